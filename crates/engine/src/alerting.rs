@@ -24,6 +24,7 @@ const LATE_MAX_S: f64 = 600.0;
 /// The alerts of a replication, and what is needed to interpret them.
 #[derive(Clone, Debug)]
 pub struct Alerting {
+    /// What the simulated Prometheus and Alertmanager recorded.
     pub seen: Alerts,
     /// `None` if nothing fired, the scenario has no faults, or the run was interrupted.
     pub control: Option<Control>,
@@ -33,6 +34,7 @@ pub struct Alerting {
     pub reaction: SimDuration,
     /// The end of the warm-up, if the rate of some workload is not constant.
     pub traffic_varies_from: Option<Time>,
+    /// The simulated time at which the replication ended.
     pub end: Time,
 }
 
@@ -46,6 +48,7 @@ pub struct Control {
 }
 
 impl Alerting {
+    /// Combines the alerts `seen` in a run that ended at `end` with the timing of its monitoring.
     pub fn new(
         seen: Alerts,
         control: Option<Control>,

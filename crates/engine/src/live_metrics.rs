@@ -59,6 +59,7 @@ impl IntervalCounts {
 }
 
 impl LiveMetrics {
+    /// Starts with no requests counted, and with the latency thresholds of `measure`.
     pub fn new(layout: &Layout<'_>, measure: &Measure) -> LiveMetrics {
         let length = (layout.scenario.step() / INTERVALS_PER_STEP).max(SimDuration::from_secs(1));
         let intervals = [layout.sites.len(); 2].map(IntervalCounts::new);

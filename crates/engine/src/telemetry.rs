@@ -54,7 +54,9 @@ pub struct TelemetryStats {
 /// A count and the total that it is part of.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Fraction {
+    /// The numerator.
     pub some: u64,
+    /// The denominator.
     pub all: u64,
 }
 

@@ -21,6 +21,7 @@ pub struct Topology {
 }
 
 impl Topology {
+    /// Collects which services call each other, and which components they use.
     pub fn new(layout: &Layout<'_>) -> Topology {
         let services = &layout.scenario.services;
         let mut topology = Topology {

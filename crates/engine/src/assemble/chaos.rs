@@ -69,13 +69,13 @@ impl Assembly<'_> {
         match &check.workload {
             Some(workload) => chaos::SteadyState::Requests {
                 workload: self.layout.workload(workload),
-                good: check.good.expect("validated checks of requests say how many").fraction(),
+                good: check.good.expect("a validated request check has a target").fraction(),
                 within: check.within,
                 window: check.window(),
             },
             None => chaos::SteadyState::Ready {
-                service: self.layout.service(check.service.as_ref().expect("validated checks are of something")),
-                least: check.ready.expect("validated checks of replicas say how many"),
+                service: self.layout.service(check.service.as_ref().expect("a validated check has a subject")),
+                least: check.ready.expect("a validated replica check has a count"),
             },
         }
     }

@@ -109,7 +109,7 @@ impl Assembly<'_> {
         let pool = pool.with_outliers(service.outliers.clone()).with_maxconn(maxconn);
         let max_weight = service.groups.iter().map(|group| group.weight).max().unwrap_or(1);
         let pool = pool.with_locality(service.routing.locality).with_slow_start(service.routing.slow_start, max_weight);
-        assert_eq!(world.add_service(settings, pool), id, "services are numbered as the layout says");
+        assert_eq!(world.add_service(settings, pool), id, "service IDs match the layout");
         if let Some(lag) = &service.routing.endpoint_lag {
             world.set_endpoint_lag(id, lag.sampler(&self.inputs.recordings));
         }

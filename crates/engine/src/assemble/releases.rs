@@ -35,7 +35,7 @@ impl Assembly<'_> {
             let migration = self.scenario.migration(release).map(|how| (self.layout.component(&how.of), how.clone()));
             let added = cluster::Release { at, version, rollout, slow: release.slow, migration, again };
             let (_, added) = world.add_release(head, added);
-            assert_eq!(added, pods, "pods are numbered as the layout says");
+            assert_eq!(added, pods, "replica set IDs match the layout");
             if !self.scenario.nodes.is_empty() && is_new {
                 let pod = service.filled_pod();
                 for number in usize::from(pods.0)..usize::from(pods.0) + sets {

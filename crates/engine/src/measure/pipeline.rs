@@ -39,7 +39,7 @@ pub(crate) fn record(pushes: &mut Pushes, now: Time, pipeline: PipelineId, run: 
         pushes.insert((pipeline, run), push);
         return;
     }
-    let push = pushes.get_mut(&(pipeline, run)).expect("a push is told of first");
+    let push = pushes.get_mut(&(pipeline, run)).expect("a push is recorded before its later events");
     match event {
         PipelineEvent::Ended(job, Conclusion::Failure | Conclusion::Cancelled) => {
             _ = push.stopped_by.get_or_insert(job)

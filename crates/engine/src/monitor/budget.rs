@@ -9,6 +9,7 @@ use super::code;
 /// The remaining error budget of an SLO, if the rest of its period has no errors.
 #[derive(Clone, Debug)]
 pub struct Budget {
+    /// The name of the SLO.
     pub name: String,
     slo: Slo,
     bad: u64,

@@ -43,7 +43,9 @@ pub fn record_series(
     let seed = Seed::new(scenario.seed).replication(0);
     let settings = scenario.monitoring.clone().unwrap_or_default();
     let mut monitor = monitor.unwrap_or_else(|| {
-        let config = "{ route: { receiver: none }, receivers: [{ name: none }] }".parse().expect("it is valid");
+        let config = "{ route: { receiver: none }, receivers: [{ name: none }] }"
+            .parse()
+            .expect("the default Alertmanager configuration is valid");
         let watch = Watch::new(Settings::default(), Vec::new(), Vec::new(), config);
         Box::new(Monitor::new(&layout, watch, &settings, seed, Time::ZERO))
     });

@@ -26,7 +26,7 @@ pub(crate) fn run_watched<O: Observer<World>>(
     loop {
         let Some(monitor) = &mut sim.look().1.1 else { return run_until(sim, end, stop, report) };
         let pause = monitor.next();
-        let mut server = monitor.server.take().expect("it is put back below");
+        let mut server = monitor.server.take().expect("the monitor is restored after each use");
         // Rules that are due at the time of the pause must wait for that scrape.
         let limit = |now: Time| pause.min(now + SimDuration::from_nanos(1));
         let mut is_reached = false;

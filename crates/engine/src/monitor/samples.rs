@@ -68,8 +68,7 @@ impl Collector {
         match self.places[group] {
             Some(place) => merge(&mut entries[place as usize], all, start, is_proxy),
             None => {
-                self.places[group] =
-                    Some(u32::try_from(entries.len()).expect("memory ends before four billion series"));
+                self.places[group] = Some(u32::try_from(entries.len()).expect("the number of series fits in a u32"));
                 entries.push(Entry { group, values: start..all.len(), without_proxy: (!is_proxy).then_some(start) });
             }
         }
