@@ -14,6 +14,8 @@ use crate::shape::Shape;
 const GUESSED_RATE: f64 = 10.0;
 /// The share of a service's spans, or of all calls, that a recording can lack and still validate a scenario.
 const MISSING_MAX: f64 = 0.25;
+/// A guessed rate is at least this fraction of the busiest workload's.
+const GUESSED_SHARE_MIN: f64 = 1e-4;
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Model {
@@ -320,7 +322,7 @@ impl Model {
     pub(crate) fn guessed_rate(&self, workload: &Workload) -> f64 {
         let totals = self.workloads.iter().filter(|other| other.profile.is_none()).map(|other| other.observed.count);
         let share = workload.observed.count / totals.fold(0.0, f64::max);
-        GUESSED_RATE * if share > 0.0 { share.max(1e-4) } else { 1.0 }
+        GUESSED_RATE * if share > 0.0 { share.max(GUESSED_SHARE_MIN) } else { 1.0 }
     }
 
     /// The endpoints of each service.
@@ -339,6 +341,7 @@ impl Model {
     pub(crate) fn add_unknown(&mut self, about: &str, limit: String, measure: &str) {
         let unknown = Unknown { about: about.to_owned(), limit, measure: measure.to_owned() };
         if !self.unknowns.contains(&unknown) {
+            tracing::debug!(about, "unknown: {}", unknown.limit);
             self.unknowns.push(unknown);
         }
     }
@@ -346,6 +349,7 @@ impl Model {
     /// Adds an unknown that makes the verdict `Unvalidated` at best.
     pub(crate) fn add_doubt(&mut self, about: &str, limit: String, measure: &str) {
         let text = format!("There is a doubt about {about}: {limit}. To settle it, {measure}.");
+        tracing::debug!(about, "a doubt prevents validation: {limit}");
         self.objections.push(Objection { is_mismatch: false, text });
         self.add_unknown(about, limit, measure);
     }
@@ -353,6 +357,7 @@ impl Model {
     /// Adds an unknown about a missing fraction `share` of the data. A large fraction makes the verdict `Unvalidated`
     /// at best.
     pub(crate) fn add_missing(&mut self, share: f64, about: &str, limit: String, measure: &str) {
+        tracing::debug!(about, share, share_max = MISSING_MAX, "data is missing");
         if share > MISSING_MAX {
             self.add_doubt(about, limit, measure)
         } else {
@@ -363,6 +368,7 @@ impl Model {
     /// Adds an unknown that makes the verdict `Mismatch`.
     pub(crate) fn add_contradiction(&mut self, about: &str, limit: String, measure: &str) {
         let text = format!("The recording contradicts the scenario ({about}: {limit}).");
+        tracing::debug!(about, "a contradiction forces a mismatch: {limit}");
         self.objections.push(Objection { is_mismatch: true, text });
         self.add_unknown(about, limit, measure);
     }

@@ -17,6 +17,12 @@ pub(crate) const GAP_MIN: f64 = 30.0;
 /// The squared z-score above which adjacent steps differ significantly: six standard deviations. Among hundreds of
 /// thousands of pairs, five occur by chance.
 const SIGNIFICANT: f64 = 36.0;
+/// An empty interval is kept only if more than this fraction of it lies outside the gaps.
+const RECORDED_SHARE_MIN: f64 = 1e-3;
+/// A step is a spike above this multiple of the sustained rate.
+const SPIKE_FACTOR: f64 = 1.01;
+/// It takes this many bins to estimate how bursty the arrivals are.
+const DISPERSION_BINS_MIN: usize = 12;
 
 /// The request rate over time.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -107,7 +113,7 @@ impl LoadProfile {
         let closed = |interval: &Interval| {
             let length = (interval.length - idle(interval.start, interval.start + interval.length)).max(0.0);
             let start = interval.start - idle(period.start, interval.start);
-            (interval.count > 0.0 || length > 1e-3 * interval.length).then_some(Interval {
+            (interval.count > 0.0 || length > RECORDED_SHARE_MIN * interval.length).then_some(Interval {
                 start,
                 length,
                 count: interval.count,
@@ -132,7 +138,7 @@ impl LoadProfile {
 
     /// The highest rate of any step, if it lasts too briefly to be sustained.
     pub(crate) fn spike(&self) -> Option<f64> {
-        self.steps.iter().map(|(_, rate)| *rate).reduce(f64::max).filter(|rate| *rate > 1.01 * self.sustained())
+        self.steps.iter().map(|(_, rate)| *rate).reduce(f64::max).filter(|rate| *rate > SPIKE_FACTOR * self.sustained())
     }
 
     pub(crate) fn scale(&mut self, factor: f64) {
@@ -176,7 +182,7 @@ fn merged(mut steps: Vec<Step>) -> Vec<Step> {
 }
 
 fn dispersion(bins: &[Step], steps: &[Step]) -> Option<f64> {
-    let inner = bins.get(1..bins.len() - 1).filter(|inner| inner.len() >= 12)?;
+    let inner = bins.get(1..bins.len() - 1).filter(|inner| inner.len() >= DISPERSION_BINS_MIN)?;
     let mut squares = 0.0;
     let mut total = 0.0;
     for bin in inner {

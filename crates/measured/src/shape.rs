@@ -8,7 +8,7 @@ use crate::samples::{condensed, mean, variance};
 use crate::units::{duration, significant};
 
 /// Shorter durations are treated as this one, in seconds.
-const SHORTEST: f64 = 1e-6;
+pub(crate) const SHORTEST: f64 = 1e-6;
 /// A component with less variation is written as a constant.
 const CV_MIN: f64 = 0.02;
 /// The minimum number of samples for each additional mixture component.
@@ -16,6 +16,20 @@ const SAMPLES_PER_COMPONENT: usize = 25;
 /// The Kolmogorov-Smirnov distance above which the longest samples may get a component of their own.
 const DISTANCE_MAX: f64 = 0.05;
 const ITERATIONS: usize = 25;
+/// A separate tail component is tried for the slowest one in this many values.
+const TAILS_ONE_IN: [usize; 3] = [1_000, 200, 50];
+/// The gamma distribution is penalised as if it had this many parameters, which favours the log-normal.
+const GAMMA_PENALTY: f64 = 3.0;
+/// A fitted mixture has at most this many components.
+const COMPONENTS_MAX: usize = 3;
+/// One component is enough if the standard deviation is below this fraction of the latency.
+const NEGLIGIBLE_DEVIATION: f64 = 0.03;
+/// A moved component keeps at least this fraction of its proportional mean.
+const MOVED_MEAN_MIN: f64 = 0.1;
+/// Moving a component may raise its coefficient of variation by this factor, or up to 1.
+const CV_GROWTH_MAX: f64 = 2.0;
+/// A component with no more than this weight is dropped.
+const WEIGHT_MIN: f64 = 1e-5;
 
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Shape {
@@ -52,7 +66,7 @@ impl Shape {
             shape.parts.push(Part { weight, mean: mean(tail), deviation: variance(tail).sqrt() });
             (shape.distance(&values), shape)
         };
-        let tails = [1_000, 200, 50].map(|one_in| with_tail(values.len().div_ceil(one_in)));
+        let tails = TAILS_ONE_IN.map(|one_in| with_tail(values.len().div_ceil(one_in)));
         let best = tails.into_iter().min_by(|a, b| a.0.total_cmp(&b.0));
         best.filter(|best| best.0 < distance - DISTANCE_MAX).map_or(shape, |best| best.1)
     }
@@ -86,9 +100,11 @@ impl Shape {
         let penalty = libm::log(values.len() as f64);
         let gamma = Shape { parts: vec![whole], is_gamma: true };
         // The log-normal distribution is the usual one, so the other needs clear evidence.
-        let mut best =
-            (if can_be_gamma { 2.0 * gamma_likelihood(&logs, &whole) - 3.0 * penalty } else { f64::MIN }, gamma);
-        for components in (1..=3).take_while(|count| (count - 1) * SAMPLES_PER_COMPONENT <= values.len()) {
+        let mut best = (
+            if can_be_gamma { 2.0 * gamma_likelihood(&logs, &whole) - GAMMA_PENALTY * penalty } else { f64::MIN },
+            gamma,
+        );
+        for components in (1..=COMPONENTS_MAX).take_while(|count| (count - 1) * SAMPLES_PER_COMPONENT <= values.len()) {
             let (likelihood, parts) = mixture(values, &logs, components);
             let score = 2.0 * likelihood - (4 * components - 2) as f64 * penalty;
             if score > best.0 {
@@ -113,7 +129,11 @@ impl Shape {
     /// seconds.
     pub(crate) fn simplified(&self, latency: f64) -> Shape {
         let whole = Part { weight: 1.0, mean: self.mean(), deviation: self.variance().sqrt() };
-        if whole.deviation < 0.03 * latency { Shape { parts: vec![whole], is_gamma: false } } else { self.clone() }
+        if whole.deviation < NEGLIGIBLE_DEVIATION * latency {
+            Shape { parts: vec![whole], is_gamma: false }
+        } else {
+            self.clone()
+        }
     }
 
     /// The same shape with every duration multiplied.
@@ -125,9 +145,9 @@ impl Shape {
     pub(crate) fn moved(&self, spread: f64, mean: f64) -> Shape {
         let old = self.mean();
         let moved = self.map(|part| {
-            // A component that would become negative keeps a tenth of its length.
-            let moved = (mean + spread * (part.mean - old)).max(0.1 * part.mean * mean / old);
-            let cv_max = (2.0 * part.deviation / part.mean).max(1.0);
+            // The floor keeps a component from becoming negative.
+            let moved = (mean + spread * (part.mean - old)).max(MOVED_MEAN_MIN * part.mean * mean / old);
+            let cv_max = (CV_GROWTH_MAX * part.deviation / part.mean).max(1.0);
             Part { mean: moved, deviation: (part.deviation * spread).min(cv_max * moved), ..part }
         });
         moved.scaled(mean / moved.mean().max(f64::MIN_POSITIVE))
@@ -167,7 +187,7 @@ fn mixture(values: &[f64], logs: &[f64], components: usize) -> (f64, Vec<Part>) 
     let low = logs[0];
     let range = logs[logs.len() - 1] - logs[0];
     let start = |log: &f64| (((log - low) / range * components as f64) as usize).min(components - 1);
-    let mut shares: Vec<[f64; 3]> =
+    let mut shares: Vec<[f64; COMPONENTS_MAX]> =
         logs.iter().map(|log| [0, 1, 2].map(|component| f64::from(start(log) == component))).collect();
     let mut likelihood = 0.0;
     for _ in 0..if components == 1 { 1 } else { ITERATIONS } {
@@ -185,10 +205,10 @@ fn mixture(values: &[f64], logs: &[f64], components: usize) -> (f64, Vec<Part>) 
         }
     }
     let parts = (0..components).map(|index| moments(values, &shares, index));
-    (likelihood, parts.filter(|part| part.weight > 1e-5).collect())
+    (likelihood, parts.filter(|part| part.weight > WEIGHT_MIN).collect())
 }
 
-fn moments(values: &[f64], shares: &[[f64; 3]], index: usize) -> Part {
+fn moments(values: &[f64], shares: &[[f64; COMPONENTS_MAX]], index: usize) -> Part {
     let sum = |term: &dyn Fn(f64) -> f64| -> f64 {
         values.iter().zip(shares).map(|(value, share)| share[index] * term(*value)).sum()
     };

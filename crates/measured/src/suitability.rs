@@ -9,13 +9,17 @@ const FAILED_MAX: f64 = 0.25;
 const REQUESTS_MIN: f64 = 50.0;
 /// A wait before a service's spans matters above this many seconds, and above this part of its latency.
 const UNEXPLAINED: (f64, f64) = (0.005, 0.1);
+/// A high error rate is reported only for a workload with this fraction of all requests.
+const BUSY_SHARE: f64 = 0.1;
+/// Transit time beyond this multiple of that of the fastest calls counts as waiting.
+const TRANSIT_FACTOR: f64 = 3.0;
 
 pub(crate) fn check(model: &mut Model) {
     let total: f64 = model.workloads.iter().map(|workload| workload.observed.count).sum();
     for workload in model.workloads.clone() {
         let name = &workload.name;
         let observed = &workload.observed;
-        let is_busy = observed.count >= REQUESTS_MIN.max(0.1 * total);
+        let is_busy = observed.count >= REQUESTS_MIN.max(BUSY_SHARE * total);
         if let Some(failed) = observed.failed.filter(|failed| *failed > FAILED_MAX && is_busy) {
             let limit = format!("{} of its requests failed, which is modelled as random at any load", percent(failed));
             model.add_doubt(name, limit, "record a calm period");
@@ -34,7 +38,7 @@ pub(crate) fn check(model: &mut Model) {
         let endpoint = &model.endpoints[index];
         let (Some(least), Some(latency)) = (endpoint.transit.least, &endpoint.observed.latency) else { continue };
         // The network and the frameworks take about the same time for every call, but a queue does not.
-        let wait = endpoint.transit.fitted - 3.0 * least;
+        let wait = endpoint.transit.fitted - TRANSIT_FACTOR * least;
         if wait > UNEXPLAINED.0.max(UNEXPLAINED.1 * latency.mean) && endpoint.observed.count >= REQUESTS_MIN {
             let limit = format!(
                 "calls wait {} before its spans begin, which no known limit explains, so it is modelled as fixed",

@@ -9,11 +9,19 @@ use crate::model::{Body, Model};
 use crate::samples::quantile;
 use crate::units::percent;
 
+/// A call is impossible only if this quantile of the caller's latency is below the callee's median.
+const SLOW_REQUEST_QUANTILE: f64 = 0.99;
+/// An endpoint's calls are limited if its mean latency is below this fraction of its callee's.
+const MUCH_FASTER: f64 = 0.5;
+/// The quantile that stands for a callee's fastest calls.
+const FAST_CALL_QUANTILE: f64 = 0.05;
+
 impl Model {
     /// The most calls to a service that a request without traces can wait for on average, given both latencies.
     pub(crate) fn calls_possible(&self, endpoint: usize, callees: &[usize]) -> f64 {
         let Some((own, callee)) = self.much_faster(endpoint, callees) else { return f64::MAX };
-        let is_impossible = quantile(&own.samples, 0.99) < quantile(&callee.samples, 0.5) && !has_room(own, callee);
+        let is_impossible =
+            quantile(&own.samples, SLOW_REQUEST_QUANTILE) < quantile(&callee.samples, 0.5) && !has_room(own, callee);
         if is_impossible { 0.0 } else { own.mean / callee.mean }
     }
 
@@ -21,13 +29,13 @@ impl Model {
     fn much_faster(&self, endpoint: usize, callees: &[usize]) -> Option<(&Latency, &Latency)> {
         let latency = |index: usize| self.endpoints[index].observed.latency.as_ref();
         let fastest = callees.iter().filter_map(|callee| latency(*callee)).min_by(|a, b| a.mean.total_cmp(&b.mean));
-        latency(endpoint).zip(fastest).filter(|(own, callee)| own.mean < 0.5 * callee.mean)
+        latency(endpoint).zip(fastest).filter(|(own, callee)| own.mean < MUCH_FASTER * callee.mean)
     }
 }
 
 /// Whether a median request is long enough to contain one of the callee's fastest calls (its p5).
 fn has_room(own: &Latency, callee: &Latency) -> bool {
-    quantile(&own.samples, 0.5) >= quantile(&callee.samples, 0.05)
+    quantile(&own.samples, 0.5) >= quantile(&callee.samples, FAST_CALL_QUANTILE)
 }
 
 /// Adds an unknown for each call that is removed or thinned, and a doubt if every request could have made it.

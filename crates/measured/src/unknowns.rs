@@ -10,6 +10,15 @@ use crate::model::{Body, Cpu, Model, Unknown, Workload};
 use crate::profile::rate_text;
 use crate::units::{listed, percent, significant, time};
 
+/// Guessed calls contradict the recording if they leave an endpoint less than this fraction of its latency.
+const OWN_SHARE_MIN: f64 = 0.01;
+/// A latency of up to this many seconds is too short to contradict a guessed call.
+const CONTRADICTING_LATENCY_MIN_S: f64 = 1e-3;
+/// CPU usage above this multiple of what requests explain is reported as background work.
+const BACKGROUND_CPU_FACTOR: f64 = 1.2;
+/// The cores that a service may use in addition before background work is reported.
+const IDLE_CORES: f64 = 0.01;
+
 /// Adds the unknown limits to the model, starting with those of the busiest services.
 pub(crate) fn add(base: &Base<'_>, model: &mut Model, simulation: Option<&Simulation>) {
     let by_service = model.by_service();
@@ -116,7 +125,7 @@ fn capacity(base: &Base<'_>, model: &mut Model, index: usize, endpoints: &[usize
     }
     for endpoint in endpoints {
         let Some(own) = model.endpoints[*endpoint].time.as_ref().filter(|time| time.is_whole_latency) else { continue };
-        if own.mean < 0.01 * own.measured.mean() && own.measured.mean() > 1e-3 {
+        if own.mean < OWN_SHARE_MIN * own.measured.mean() && own.measured.mean() > CONTRADICTING_LATENCY_MIN_S {
             let reference = model.reference(*endpoint);
             let latency = time(own.measured.mean());
             let limit = format!("it takes {latency}, which is less than its calls take, so a guessed call is wrong");
@@ -162,7 +171,9 @@ fn cpu_time(model: &mut Model, service: &crate::model::Service) {
                 "add container_cpu_usage_seconds_total or process_cpu_seconds_total",
             );
         }
-        (Cpu::Measured { cores: measured, .. }, _) if *measured > 1.2 * service.used_cores + 0.01 => {
+        (Cpu::Measured { cores: measured, .. }, _)
+            if *measured > BACKGROUND_CPU_FACTOR * service.used_cores + IDLE_CORES =>
+        {
             let rest = significant(measured - service.used_cores, 2);
             let limit = format!(
                 "it used {rest} cores more than its requests explain, which is taken to be background work and left out"

@@ -13,6 +13,11 @@ use crate::samples::{mean, sorted};
 use crate::shape::Shape;
 use crate::units::{count, significant};
 
+/// A service is CPU-bound if its CPU usage exceeds this fraction of its busy time.
+const CPU_BOUND_SHARE: f64 = 0.5;
+/// A lock with one holder per core stands for the CPU if it covers more than this fraction of the own time.
+const CORE_LOCK_SHARE: f64 = 0.7;
+
 pub(super) fn infer(subject: &Subject<'_>, base: &Base<'_>, model: &mut Model) {
     let groups = subject.groups(&|index, _| vec![subject.timelines[index].longest]);
     let service = &model.services[subject.service];
@@ -22,20 +27,20 @@ pub(super) fn infer(subject: &Subject<'_>, base: &Base<'_>, model: &mut Model) {
     // The simulation already models waiting for a core. A CPU-bound service needs a lock only if its requests run one
     // after another, whereas simulated threads would share the core.
     let shares_cores = !service.is_event_loop && !subject.is_dependency;
-    let is_computing =
-        matches!(service.cpu, Cpu::Measured { cores, .. } if cores > 0.5 * busy) || service.cpu == Cpu::Saturating;
+    let is_computing = matches!(service.cpu, Cpu::Measured { cores, .. } if cores > CPU_BOUND_SHARE * busy)
+        || service.cpu == Cpu::Saturating;
     let overlap = Overlap::new(&groups);
     let mut lock = (subject.is_complete && (!is_computing || shares_cores))
         .then(|| Serialisation::find(&groups, overlap.peak()))
         .flatten()
-        .filter(|lock| !is_computing || Some(lock.holders) == cores && lock.share > 0.7);
+        .filter(|lock| !is_computing || Some(lock.holders) == cores && lock.share > CORE_LOCK_SHARE);
     // Ignore an uncertain lock in a CPU-bound service, because its cores impose the same limit.
     let uncertain = lock.take_if(|lock| !lock.is_certain).filter(|_| !is_computing);
     let is_at_cores = |limit: usize| Some(limit) == cores && service.cpu == Cpu::Unknown;
     let has_ceiling = subject.is_complete && overlap.ceiling().is_some_and(|ceiling| is_at_cores(ceiling.limit));
     let cpu = match &lock {
         _ if service.cpu != Cpu::Unknown => service.cpu.clone(),
-        Some(lock) if is_at_cores(lock.holders) && lock.share > 0.7 => Cpu::Saturating,
+        Some(lock) if is_at_cores(lock.holders) && lock.share > CORE_LOCK_SHARE => Cpu::Saturating,
         Some(_) => Cpu::Waiting,
         None if has_ceiling => Cpu::Saturating,
         None if cores.is_some_and(|cores| overlap_freely(&groups, cores)) || is_mostly_network(subject, base) => {
@@ -43,6 +48,7 @@ pub(super) fn infer(subject: &Subject<'_>, base: &Base<'_>, model: &mut Model) {
         }
         None => Cpu::Unknown,
     };
+    tracing::debug!(?cpu, is_computing, has_ceiling, has_lock = lock.is_some(), "classified the own time");
     if let Some(lock) = &uncertain {
         report_uncertain(subject, lock, model);
     }

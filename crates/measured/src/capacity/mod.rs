@@ -21,6 +21,11 @@ use crate::shape::Shape;
 use crate::structure::{Timeline, Traced};
 use crate::units::{count, listed};
 
+/// Fewer missing server spans than this are not reported.
+const MISSING_SPANS_MIN: usize = 10;
+/// Missing server spans are reported if more than one in this many calls lacks one.
+const MISSING_SPANS_ONE_IN: usize = 10;
+
 /// A start and an end, in nanoseconds.
 type Times = (u64, u64);
 
@@ -70,6 +75,7 @@ pub(crate) fn infer(traced: &Traced<'_>, timelines: &[Timeline], cpu: &[CpuUsage
     let by_service = model.by_service();
     add_cpu(cpu, &by_service, base, model);
     for (service, endpoints) in by_service.iter().enumerate() {
+        let _span = tracing::debug_span!("capacity", service = model.services[service].name).entered();
         let all = endpoints.iter().filter_map(|endpoint| traced.by_endpoint.get(*endpoint)).flatten().copied();
         let has_spans = all.clone().any(|index| !traced.requests[index].is_dependency);
         if has_spans {
@@ -110,7 +116,7 @@ pub(crate) fn infer(traced: &Traced<'_>, timelines: &[Timeline], cpu: &[CpuUsage
 /// Reports a traced service that has no span for many of the calls that it answered.
 fn report_missing_spans(requests: Vec<&Request>, service: usize, model: &mut Model) {
     let missing = requests.iter().filter(|request| request.is_dependency && request.is_ok()).count();
-    if missing >= 10 && 10 * missing > requests.len() {
+    if missing >= MISSING_SPANS_MIN && MISSING_SPANS_ONE_IN * missing > requests.len() {
         let share = missing as f64 / requests.len() as f64;
         let missing = count(missing as f64);
         let all = count(requests.len() as f64);

@@ -12,6 +12,22 @@ use crate::samples::median;
 /// A ceiling is accepted only if random arrivals would have exceeded it this many times on average. The probability
 /// that they never do is then 0.03%.
 const EXCEEDED_MIN: f64 = 8.0;
+/// The end of a period is uncertain by at least its length divided by this.
+const END_MARGIN_DIVISOR: u64 = 100;
+/// A period takes over a slot if it starts within this fraction of the mean length after another ends.
+const HANDOVER_SHARE: f64 = 0.05;
+/// The window for taking over a slot is at least this many seconds.
+const HANDOVER_MIN_S: f64 = 0.004;
+/// A concurrency level is trusted once it was reached this many times.
+const PEAK_STARTS_MIN: f64 = 5.0;
+/// A limit holds if it is exceeded at most this fraction as often as random arrivals would exceed it.
+const VIOLATIONS_MAX: f64 = 0.05;
+/// A limit needs handovers for this fraction of the arrivals that are expected to meet it.
+const HANDOVERS_MIN: f64 = 0.4;
+/// Handovers must exceed those expected by chance by this many standard deviations.
+const HANDOVER_SIGMAS: f64 = 4.0;
+/// Clients are closed-loop if the concurrency stays at one level for more than this fraction of the time.
+const CLOSED_LOOP_SHARE: f64 = 0.85;
 
 /// A period of work. Times are in nanoseconds.
 #[derive(Clone, Copy, Debug)]
@@ -35,7 +51,8 @@ impl Period {
 
     /// The end time, minus a margin for the overlap that inexact timestamps can cause.
     pub(super) fn certain_end(&self) -> u64 {
-        self.end - resolution(self.start).max((self.end - self.start) / 100).min((self.end - self.start) / 2)
+        self.end
+            - resolution(self.start).max((self.end - self.start) / END_MARGIN_DIVISOR).min((self.end - self.start) / 2)
     }
 }
 
@@ -83,7 +100,8 @@ impl Overlap {
         // The periods of one trace are not independent arrivals.
         let traces = group.iter().map(|period| period.trace).collect::<std::collections::BTreeSet<_>>().len();
         let rate = traces as f64 / seconds(group[0].start, group[group.len() - 1].end).max(1e-9);
-        let soon = (0.05 * group.iter().map(Period::seconds).sum::<f64>() / group.len() as f64).max(0.004);
+        let soon =
+            (HANDOVER_SHARE * group.iter().map(Period::seconds).sum::<f64>() / group.len() as f64).max(HANDOVER_MIN_S);
         let mut running = BinaryHeap::<Reverse<(u64, u64, u64)>>::new();
         let mut now = group[0].start;
         let mut ended = None;
@@ -112,9 +130,12 @@ impl Overlap {
         self.levels.len() - 1
     }
 
-    /// The highest concurrency that was reached at least five times, which one wrong timestamp cannot explain.
+    /// The highest concurrency that was reached [`PEAK_STARTS_MIN`] times, which one wrong timestamp cannot explain.
     pub(super) fn usual_peak(&self) -> usize {
-        self.levels.iter().rposition(|level| level.starts >= 5.0).map_or(self.peak().min(1), |level| level + 1)
+        self.levels
+            .iter()
+            .rposition(|level| level.starts >= PEAK_STARTS_MIN)
+            .map_or(self.peak().min(1), |level| level + 1)
     }
 
     /// The concurrency limit, if periods evidently waited for a free slot before they began.
@@ -123,10 +144,22 @@ impl Overlap {
         (1..self.levels.len()).find_map(|limit| {
             let (Level { expected, starts, .. }, below) = (&self.levels[limit], &self.levels[limit - 1]);
             let handovers = below.handovers.len() as f64;
-            let is_kept = *expected >= EXCEEDED_MIN && *starts <= 0.05 * expected;
-            let have_waited = handovers >= 0.4 * expected && handovers > below.by_chance + 4.0 * below.by_chance.sqrt();
+            let is_kept = *expected >= EXCEEDED_MIN && *starts <= VIOLATIONS_MAX * expected;
+            let have_waited = handovers >= HANDOVERS_MIN * expected
+                && handovers > below.by_chance + HANDOVER_SIGMAS * below.by_chance.sqrt();
             // Closed-loop clients without think time keep the concurrency constant, which is no evidence of a limit.
-            let is_closed_loop = *expected > 0.85 * all;
+            let is_closed_loop = *expected > CLOSED_LOOP_SHARE * all;
+            if is_kept {
+                tracing::debug!(
+                    limit,
+                    have_waited,
+                    is_closed_loop,
+                    handovers,
+                    handovers_min = HANDOVERS_MIN * expected,
+                    by_chance = below.by_chance,
+                    "tested a concurrency limit"
+                );
+            }
             let ceiling =
                 || Ceiling { limit, handovers: below.handovers.len(), delay: median(below.handovers.clone()) };
             (is_kept && have_waited && !is_closed_loop).then(ceiling)

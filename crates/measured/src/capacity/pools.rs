@@ -58,6 +58,7 @@ pub(super) fn infer(subject: &Subject<'_>, base: &Base<'_>, model: &mut Model) {
             (None, Some((_, size, false))) if size < peak => Some((peak, Mark::Guess)),
             _ => None,
         };
+        tracing::debug!(pool = name, ?configured, peak, inferred = ?size, "sized a connection pool");
         if let (Some((_, before, true)), Some((size, _))) = (configured, &size) {
             model.notes.push(format!(
                 "{name} had {before} connections per replica, but the traces show {size}, which are used"

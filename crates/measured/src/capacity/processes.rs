@@ -11,6 +11,10 @@ use crate::units::counted;
 
 /// The instrumentations of Python's asynchronous servers.
 const ASYNC_SCOPES: [&str; 6] = ["asgi", "fastapi", "starlette", "aiohttp", "tornado", "aio_pika"];
+/// With this many traced requests per replica, every replica is expected to appear.
+const REQUESTS_PER_REPLICA_MIN: usize = 20;
+/// The peak number of processes is looked for at no more than this many process starts.
+const STARTS_CHECKED_MAX: usize = 2_000;
 
 /// The identifier that distinguishes the process of a request from the other processes of its service.
 pub(super) fn instance<'a>(traced: &Traced<'a>, request: &Request) -> &'a str {
@@ -45,7 +49,8 @@ pub(super) fn infer(subject: &mut Subject<'_>, reported: Option<f64>, base: &Bas
         }
         Some(settings) if seen != subject.replicas && (seen > 1 || reported.is_some() || is_uneven) => {
             // A few traces can miss a replica by chance.
-            let is_certain = reported.is_some() || subject.requests.len() >= 20 * subject.replicas;
+            let is_certain =
+                reported.is_some() || subject.requests.len() >= REQUESTS_PER_REPLICA_MIN * subject.replicas;
             report_replicas(subject, seen, (base.scenario.is_scaled(settings), is_certain), model);
         }
         _ => {}
@@ -99,7 +104,7 @@ fn concurrent<'a>(subject: &Subject<'a>, key: &dyn Fn(&Request) -> &'a str) -> u
         *life = (life.0.min(request.start), life.1.max(request.end));
     }
     let alive = |at: u64| lives.values().filter(|(start, end)| (*start..=*end).contains(&at)).count();
-    lives.values().take(2_000).map(|(start, _)| alive(*start)).max().unwrap_or(1)
+    lives.values().take(STARTS_CHECKED_MAX).map(|(start, _)| alive(*start)).max().unwrap_or(1)
 }
 
 /// The runtime of a service that runs on one core per process, and whether it is an event loop.

@@ -15,6 +15,30 @@ const SEARCHED_MAX: usize = 4_000;
 const HOLDERS_MAX: usize = 32;
 /// A lock that explains less of the variance is uncertain. Any busy machine makes overlapping requests a little slower.
 const EXPLAINED_MIN: f64 = 0.1;
+/// The search for a lock may use this many periods of each group, however many groups there are.
+const GROUP_PERIODS_MIN: usize = 200;
+/// The search for a lock uses at most this many groups.
+const GROUPS_MAX: usize = 50;
+/// The fractions of a period under the lock that are tried.
+const LOCK_SHARES: [f64; 6] = [1.0, 0.8, 0.6, 0.45, 0.3, 0.2];
+/// A lock is significant if the variance that it explains has a larger F statistic than this.
+const F_STATISTIC_MIN: f64 = 30.0;
+/// A lock is accepted only above this utilisation.
+const UTILISATION_MIN: f64 = 0.05;
+/// A period clearly waited if its wait exceeds this fraction of the usual length.
+const CLEAR_WAIT: f64 = 0.1;
+/// A wait is impossible if it exceeds its period by more than this fraction of the usual length.
+const WAIT_EXCESS_MAX: f64 = 0.02;
+/// Without their waits, contended periods must match the others within this fraction, plus sampling error.
+const LENGTH_TOLERANCE: f64 = 0.15;
+/// A lock needs this many periods that clearly waited.
+const CONTENDED_MIN: usize = 10;
+/// A lock is rejected if more than one in this many waits is impossible.
+const IMPOSSIBLE_ONE_IN: usize = 30;
+/// It takes this many overlapping periods to show that they do not compete for cores.
+const CROWDED_MIN: usize = 15;
+/// Periods overlap freely if they slow down by less than this fraction, divided by the number of cores.
+const FREE_SLOWDOWN_MAX: f64 = 0.25;
 
 /// A lock that periods wait for after they have begun.
 #[derive(Clone, Debug, PartialEq)]
@@ -44,14 +68,15 @@ impl Serialisation {
     /// Finds the lock that explains the most variance in the lengths of the periods. It is accepted only if the periods
     /// that waited for it otherwise resemble the rest.
     pub(super) fn find(groups: &[Group], peak: usize) -> Option<Serialisation> {
-        let each = (SEARCHED_MAX / groups.len().max(1)).max(200);
-        let groups: Vec<&[Period]> = groups.iter().take(50).map(|group| &group[..group.len().min(each)]).collect();
+        let each = (SEARCHED_MAX / groups.len().max(1)).max(GROUP_PERIODS_MIN);
+        let groups: Vec<&[Period]> =
+            groups.iter().take(GROUPS_MAX).map(|group| &group[..group.len().min(each)]).collect();
         let periods: Vec<Period> = groups.concat();
         let lengths: Vec<f64> = periods.iter().map(Period::seconds).collect();
         let unexplained = squares(&periods, &lengths);
         let mut best: Option<(f64, Serialisation, Vec<f64>)> = None;
         for holders in 1..peak.min(HOLDERS_MAX + 1) {
-            for share in [1.0, 0.8, 0.6, 0.45, 0.3, 0.2] {
+            for share in LOCK_SHARES {
                 let lock = Serialisation { holders, share, contended: 0, utilisation: 0.0, is_certain: false };
                 let waits: Vec<f64> = groups.iter().flat_map(|group| lock.waits(group)).collect();
                 let own: Vec<f64> = lengths.iter().zip(&waits).map(|(length, wait)| length - wait).collect();
@@ -62,12 +87,21 @@ impl Serialisation {
             }
         }
         let (left, lock, waits) = best?;
-        let is_significant = (unexplained - left) * periods.len() as f64 > 30.0 * left;
+        let is_significant = (unexplained - left) * periods.len() as f64 > F_STATISTIC_MIN * left;
         let is_certain = left < (1.0 - EXPLAINED_MIN) * unexplained;
         let time: f64 = groups.iter().filter_map(|group| Some(seconds(group.first()?.start, group.last()?.end))).sum();
         let utilisation =
             lock.share * (lengths.iter().sum::<f64>() - waits.iter().sum::<f64>()) / time / lock.holders as f64;
-        let contended = contended(&periods, &waits).filter(|_| is_significant && utilisation > 0.05)?;
+        tracing::debug!(
+            holders = lock.holders,
+            is_significant,
+            explained = 1.0 - left / unexplained,
+            certain_from = EXPLAINED_MIN,
+            utilisation,
+            utilisation_min = UTILISATION_MIN,
+            "tested the best-fitting lock"
+        );
+        let contended = contended(&periods, &waits).filter(|_| is_significant && utilisation > UTILISATION_MIN)?;
         Some(Serialisation { contended, utilisation, is_certain, ..lock })
     }
 }
@@ -99,15 +133,17 @@ fn contended(periods: &[Period], waits: &[f64]) -> Option<usize> {
         || periods.iter().zip(waits).filter(|(_, wait)| **wait == 0.0).map(|(period, _)| (period, period.seconds()));
     let usual = class_means(free());
     let relative = |period: &Period, value: f64| Some(value / usual.get(&period.class)?);
-    let waited =
-        periods.iter().zip(waits).filter(|(period, wait)| relative(period, **wait).is_some_and(|wait| wait > 0.1));
+    let waited = periods
+        .iter()
+        .zip(waits)
+        .filter(|(period, wait)| relative(period, **wait).is_some_and(|wait| wait > CLEAR_WAIT));
     let own: Vec<f64> = waited.filter_map(|(period, wait)| relative(period, period.seconds() - wait)).collect();
-    let impossible = own.iter().filter(|own| **own < -0.02).count();
+    let impossible = own.iter().filter(|own| **own < -WAIT_EXCESS_MAX).count();
     let typical = median(free().filter_map(|(period, length)| relative(period, length)).collect());
     let count = own.len();
-    let tolerance = 0.15 + 1.0 / (own.len() as f64).sqrt();
+    let tolerance = LENGTH_TOLERANCE + 1.0 / (own.len() as f64).sqrt();
     let is_alike = (median(own) / typical - 1.0).abs() < tolerance;
-    (count >= 10 && 30 * impossible <= count && is_alike).then_some(count)
+    (count >= CONTENDED_MIN && IMPOSSIBLE_ONE_IN * impossible <= count && is_alike).then_some(count)
 }
 
 /// Whether periods that begin while `cores` others are in progress take no longer than the rest, so that they do not
@@ -129,5 +165,5 @@ pub(super) fn overlap_freely(groups: &[Group], cores: usize) -> bool {
     let ratios: Vec<f64> =
         crowded.iter().filter_map(|(period, length)| Some(length / usual.get(&period.class)?)).collect();
     // Sharing the cores with one more request would add about `0.5 / cores`. The threshold is half of that.
-    ratios.len() >= 15 && mean(&ratios) < 1.0 + 0.25 / cores as f64
+    ratios.len() >= CROWDED_MIN && mean(&ratios) < 1.0 + FREE_SLOWDOWN_MAX / cores as f64
 }

@@ -24,6 +24,7 @@ pub(super) fn infer(subject: &Subject<'_>, base: &Base<'_>, model: &mut Model) {
         settings.and_then(|settings| settings.workers).filter(|_| !has_runtime).map(|workers| workers as usize);
     let is_guess = !has_runtime && (settings.is_none() || base.is_unknown(&format!("{}.workers", service_path(&name))));
     let ceiling = overlap.ceiling().filter(|_| subject.is_complete);
+    tracing::debug!(configured, is_guess, peak = overlap.peak(), ?ceiling, "evidence on workers");
     let (workers, mark) = match ceiling {
         // The spans of a CPU-bound event loop that makes no calls never overlap, so this is no worker limit.
         Some(ceiling)

@@ -3,6 +3,7 @@
 //! Measured CPU usage is divided among a service's endpoints in proportion to their own times. What is left over is
 //! spent around the spans, and is the same for every request.
 
+use super::CHANGE_BASE_MIN_S;
 use crate::model::{Body, Cpu, Model};
 
 /// Without CPU evidence, own time counts as CPU time up to this utilisation, because the recording is assumed to be
@@ -13,6 +14,12 @@ const WAITING: (f64, f64) = (5e-4, 0.1);
 /// The fraction by which a request's CPU time can exceed its observed time, for span export and garbage collection. Any
 /// more is treated as background work.
 const UNSEEN: f64 = 0.25;
+/// A CPU time is updated only if it changes by more than this fraction.
+const CHANGE_MIN: f64 = 0.004;
+/// A change in CPU time is divided by this in the test for convergence.
+const CHANGE_DISCOUNT: f64 = 2.0;
+/// The CPU seconds that a call may use outside its spans without a measured transit to show it.
+const CALL_OVERHEAD_S: f64 = 1e-3;
 
 /// Sets the CPU time of each endpoint, given their rates. Returns the largest relative change.
 pub(super) fn allocate(model: &mut Model, rates: &[f64], is_loaded: bool) -> f64 {
@@ -49,8 +56,8 @@ pub(super) fn allocate(model: &mut Model, rates: &[f64], is_loaded: bool) -> f64
         for (index, cpu) in timed.iter().zip(cpu) {
             let Some(time) = &mut model.endpoints[*index].time else { continue };
             // Ignore tiny changes, because simulated rates are noisy.
-            if (cpu - time.cpu).abs() > 0.004 * time.cpu {
-                change = change.max((cpu - time.cpu).abs() / cpu.max(2e-3) / 2.0);
+            if (cpu - time.cpu).abs() > CHANGE_MIN * time.cpu {
+                change = change.max((cpu - time.cpu).abs() / cpu.max(CHANGE_BASE_MIN_S) / CHANGE_DISCOUNT);
                 time.cpu = cpu;
             }
         }
@@ -84,8 +91,8 @@ fn room(model: &Model, index: usize, own: f64) -> f64 {
         // A client library's work is inside the span of its call.
         _ => {
             UNSEEN * own
-                + endpoint.transit.measured.unwrap_or(1e-3)
-                + model.sum_over_calls(index, &|callee| transit(callee).max(1e-3))
+                + endpoint.transit.measured.unwrap_or(CALL_OVERHEAD_S)
+                + model.sum_over_calls(index, &|callee| transit(callee).max(CALL_OVERHEAD_S))
         }
     }
 }

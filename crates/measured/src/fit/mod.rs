@@ -21,6 +21,16 @@ const RUNS_MAX: usize = 14;
 const TOLERANCE: f64 = 0.005;
 /// The factor on the times that include queueing, after a run that was too saturated to finish.
 const SATURATED_FACTOR: f64 = 0.6;
+/// A change in a time is taken relative to at least this many seconds.
+const CHANGE_BASE_MIN_S: f64 = 2e-3;
+/// An error rate is adjusted if it is off by more than this many standard errors.
+const FAILURE_SIGMAS: f64 = 2.5;
+/// The calls to a service are adjusted if its rate is off by more than this fraction.
+const CALL_RATE_TOLERANCE: f64 = 0.05;
+/// The smallest factor by which the calls to a service are scaled.
+const CALL_FACTOR_MIN: f64 = 0.001;
+/// The largest factor by which the calls to a service are scaled.
+const CALL_FACTOR_MAX: f64 = 50.0;
 
 /// Fits the model. Returns its scenario and the last run, which is `None` if the recorded load saturates it.
 pub(crate) fn fit(
@@ -43,6 +53,7 @@ pub(crate) fn fit(
             Some(simulation) => adjust(model, simulation, &mut steps, is_loaded),
             None => shorten(model),
         };
+        tracing::debug!(run, change, tolerance = TOLERANCE, is_saturated = simulation.is_none(), "fitting iteration");
         if change < TOLERANCE || run == RUNS_MAX {
             // Undo the last adjustment, so that the model matches the scenario that was run.
             let used: Vec<f64> = model.services.iter().map(|service| service.used_cores).collect();
@@ -81,7 +92,7 @@ fn adjust_failures(model: &mut Model, runs: &[Option<&Simulated>]) -> f64 {
             continue;
         };
         let excess = run.failed / run.attempts - measured;
-        if excess.abs() > 2.5 * (measured * (1.0 - measured) / run.attempts).sqrt() {
+        if excess.abs() > FAILURE_SIGMAS * (measured * (1.0 - measured) / run.attempts).sqrt() {
             let share = (failure.share - excess).clamp(0.0, measured);
             (change, failure.share) = (change.max((share - failure.share).abs()), share);
         }
@@ -96,8 +107,9 @@ fn adjust_calls(model: &mut Model, rates: &[f64]) -> f64 {
         let Some((measured, factor)) = service.1.counted_rate.zip(service.1.call_factor.as_mut()) else { continue };
         let endpoints = model.endpoints.iter().zip(rates).filter(|(endpoint, _)| endpoint.service == service.0);
         let ratio = measured / endpoints.map(|(_, rate)| rate).sum::<f64>();
-        if ratio.is_finite() && (ratio - 1.0).abs() > 0.05 {
-            let next = (*factor * ratio).clamp(0.001, 50.0);
+        if ratio.is_finite() && (ratio - 1.0).abs() > CALL_RATE_TOLERANCE {
+            let next = (*factor * ratio).clamp(CALL_FACTOR_MIN, CALL_FACTOR_MAX);
+            tracing::debug!(service = service.1.name, ratio, tolerance = CALL_RATE_TOLERANCE, "rescaled calls");
             (change, *factor) = (change.max((next / *factor - 1.0).abs()), next);
         }
     }

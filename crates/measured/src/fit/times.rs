@@ -1,7 +1,8 @@
 //! Adjusts the own time and the transit of each endpoint after a run.
 
-use super::Simulated;
+use super::{CHANGE_BASE_MIN_S, Simulated};
 use crate::model::{Body, Cpu, Model, OwnTime, Transit, Workload};
+use crate::shape::SHORTEST;
 
 /// Fitting never reduces an endpoint's own time below this fraction of the measured value.
 const KEPT_MIN: f64 = 0.05;
@@ -9,6 +10,44 @@ const KEPT_MIN: f64 = 0.05;
 const CHANGE_MAX: f64 = 0.4;
 /// The factor on the assumed CPU time of a service, after a run that refutes it.
 const REFUTED_FACTOR: f64 = 0.5;
+/// The step size is multiplied by this whenever the correction changes direction.
+const REVERSAL_DAMPING: f64 = 0.6;
+/// Queueing reduces a step by at most this factor.
+const STRETCH_MAX: f64 = 3.0;
+/// An endpoint queues if its simulated time exceeds this multiple of the planned time.
+const QUEUEING_STRETCH: f64 = 1.1;
+/// An endpoint with fewer simulated requests is not adjusted.
+const SIMULATED_MIN: f64 = 10.0;
+/// A change in spread is divided by this in the test for convergence.
+const SPREAD_DISCOUNT: f64 = 10.0;
+/// Below this spread, excess variance is attributed to queueing for the CPU.
+const NARROW_SPREAD: f64 = 0.35;
+/// Variances are compared once the mean latency matches within this fraction.
+const SETTLED_ERROR: f64 = 0.1;
+/// It takes this many measured and simulated requests to refute a CPU time.
+const REFUTING_REQUESTS_MIN: f64 = 100.0;
+/// A CPU time is refuted only if the simulated own time exceeds this multiple of the planned time.
+const REFUTING_STRETCH: f64 = 1.05;
+/// A CPU time is refuted only if the simulated variance exceeds this multiple of the measured one.
+const REFUTING_VARIANCE: f64 = 1.3;
+/// A difference in mean time within this many standard errors is ignored.
+const NOISE_SIGMAS: f64 = 2.0;
+/// A span includes the queue if callers see less than this fraction of the queueing outside it.
+const QUEUE_OUTSIDE_MIN: f64 = 0.5;
+/// A traced time's spread is fitted if unexplained waiting exceeds this fraction of its mean.
+const SPREAD_WAIT_MIN: f64 = 0.03;
+/// The median transit is used if queueing exceeds this fraction of the remaining gap to the mean.
+const SKEW_EXPLAINED_MIN: f64 = 0.5;
+/// At most this fraction of a dependency's time is attributed to its caller's event loop.
+const CALLER_WAIT_MAX: f64 = 0.8;
+/// The spread is kept if the variance matches within this fraction, plus sampling error.
+const VARIANCE_TOLERANCE: f64 = 0.03;
+/// The relative sampling error of a variance is taken as this over the square root of the sample size.
+const VARIANCE_NOISE: f64 = 6.0;
+/// One iteration corrects this fraction of the error in variance.
+const SPREAD_GAIN: f64 = 0.6;
+/// A narrowed distribution keeps at least this fraction of its variance.
+const VARIANCE_KEPT_MIN: f64 = 0.01;
 
 /// The step size with which an endpoint's time approaches its target. The gain is reduced after each overshoot.
 #[derive(Clone, Copy, Debug)]
@@ -29,10 +68,12 @@ impl Step {
     fn towards(&mut self, current: f64, target: f64, planned: f64, stretch: f64) -> f64 {
         let is_up = target > current;
         if self.was_up.replace(is_up).is_some_and(|was_up| was_up != is_up) {
-            self.gain *= 0.6;
+            self.gain *= REVERSAL_DAMPING;
         }
-        let change = self.gain * (target - current) / stretch.clamp(1.0, 3.0);
-        current + change.clamp(-CHANGE_MAX * planned, if stretch < 1.1 { f64::MAX } else { CHANGE_MAX * planned })
+        let change = self.gain * (target - current) / stretch.clamp(1.0, STRETCH_MAX);
+        current
+            + change
+                .clamp(-CHANGE_MAX * planned, if stretch < QUEUEING_STRETCH { f64::MAX } else { CHANGE_MAX * planned })
     }
 }
 
@@ -42,7 +83,8 @@ pub(super) fn adjust(model: &mut Model, runs: &[Option<&Simulated>], steps: &mut
     let errors = latency_errors(&before, runs);
     model.endpoints.iter_mut().filter_map(|endpoint| endpoint.time.as_mut()).for_each(|time| time.caller_wait = 0.0);
     for (index, (run, step)) in runs.iter().zip(steps).enumerate() {
-        let (Some(run), Some(time)) = (run.filter(|run| run.own.count >= 10.0), &before.endpoints[index].time) else {
+        let (Some(run), Some(time)) = (run.filter(|run| run.own.count >= SIMULATED_MIN), &before.endpoints[index].time)
+        else {
             continue;
         };
         match time.is_whole_latency {
@@ -58,14 +100,15 @@ pub(super) fn adjust(model: &mut Model, runs: &[Option<&Simulated>], steps: &mut
     let refuted =
         (0..runs.len()).filter(|index| is_random && runs[*index].is_some_and(|run| refutes_cpu(&before, *index, run)));
     for service in refuted.map(|index| before.endpoints[index].service) {
+        tracing::debug!(service = before.services[service].name, "assumed CPU time reduced: latency varies too much");
         model.services[service].refuted_cpu = 1.0 - REFUTED_FACTOR * (1.0 - before.services[service].refuted_cpu);
     }
     let change = |index: usize| {
         let total = |model: &Model| model.planned_time(index) + model.endpoints[index].transit.fitted;
         let spread = |model: &Model| model.endpoints[index].time.as_ref().map_or(1.0, |time| time.spread);
-        // The 2 ms floor ignores microsecond changes in fast endpoints, such as cache lookups.
-        ((total(model) - total(&before)).abs() / total(&before).max(2e-3))
-            .max((spread(model) - spread(&before)).abs() / 10.0)
+        // The floor ignores microsecond changes in fast endpoints, such as cache lookups.
+        ((total(model) - total(&before)).abs() / total(&before).max(CHANGE_BASE_MIN_S))
+            .max((spread(model) - spread(&before)).abs() / SPREAD_DISCOUNT)
     };
     (0..runs.len()).map(change).fold(0.0, f64::max)
 }
@@ -77,15 +120,15 @@ fn refutes_cpu(model: &Model, index: usize, run: &Simulated) -> bool {
     let Some(time) = endpoint.time.as_ref().filter(|time| time.is_whole_latency) else { return false };
     let simulated = if endpoint.observed.includes_queue { &run.latency } else { &run.after_queue };
     let measured = time.measured.variance();
-    let is_narrow = time.spread < 0.35;
+    let is_narrow = time.spread < NARROW_SPREAD;
     // Wait until the mean matches, so that excess variance cannot come from too long a service time.
-    let is_settled = (simulated.mean() / 1e9 / time.measured.mean() - 1.0).abs() < 0.1;
+    let is_settled = (simulated.mean() / 1e9 / time.measured.mean() - 1.0).abs() < SETTLED_ERROR;
     model.services[endpoint.service].cpu == Cpu::Unknown
-        && endpoint.observed.count.min(run.own.count) >= 100.0
-        && run.own.mean() > 1.05 * model.planned_time(index)
+        && endpoint.observed.count.min(run.own.count) >= REFUTING_REQUESTS_MIN
+        && run.own.mean() > REFUTING_STRETCH * model.planned_time(index)
         && is_settled
         && (is_narrow || measured == 0.0)
-        && histogram_variance(simulated) > 1.3 * measured
+        && histogram_variance(simulated) > REFUTING_VARIANCE * measured
 }
 
 /// By how much the measured mean latency of each endpoint exceeds the simulated one.
@@ -111,7 +154,7 @@ fn fit_latency(
     let of_callees: f64 =
         run.calls.iter().filter_map(|(callee, count)| Some(errors.get(callee)? * count / run.own.count)).sum();
     let has_cpu = matches!(model.services[model.endpoints[index].service].cpu, Cpu::Measured { .. });
-    let planned = model.planned_time(index).max(1e-6);
+    let planned = model.planned_time(index).max(SHORTEST);
     let endpoint = &mut model.endpoints[index];
     let Some(time) = &mut endpoint.time else { return };
     let simulated = if endpoint.observed.includes_queue { &run.latency } else { &run.after_queue };
@@ -119,16 +162,17 @@ fn fit_latency(
     let spread = time.spread;
     let stretch = (run.own.mean() + run.queued.mean()) / planned;
     // Measured CPU time cannot be shortened, so too much queueing for it comes from too much variation.
-    let queues_for_cpu = has_cpu && *error < 0.0 && stretch > 1.1 && time.cpu > (1.0 - CHANGE_MAX) * time.mean;
-    if queues_for_cpu || error.abs() < 0.1 * time.measured.mean() {
+    let queues_for_cpu =
+        has_cpu && *error < 0.0 && stretch > QUEUEING_STRETCH && time.cpu > (1.0 - CHANGE_MAX) * time.mean;
+    if queues_for_cpu || error.abs() < SETTLED_ERROR * time.measured.mean() {
         fit_spread(time, variance, run.own.count);
     }
     let least = if queues_for_cpu && time.spread < spread { time.cpu.min(time.mean) } else { 0.0 };
-    if (error - of_callees).abs() > 2.0 * (variance / run.own.count).sqrt() {
+    if (error - of_callees).abs() > NOISE_SIGMAS * (variance / run.own.count).sqrt() {
         let target = time.mean + error - of_callees;
         // Without queueing, latency changes one for one with the own time, so apply the whole correction at once.
-        let next = if stretch < 1.1 { target } else { step.towards(time.mean, target, planned, stretch) };
-        time.mean = next.max(least).min(time.measured.mean()).max(1e-6);
+        let next = if stretch < QUEUEING_STRETCH { target } else { step.towards(time.mean, target, planned, stretch) };
+        time.mean = next.max(least).min(time.measured.mean()).max(SHORTEST);
     }
 }
 
@@ -142,7 +186,7 @@ fn fit_traced(model: &mut Model, before: &Model, index: usize, run: &Simulated, 
     let Some(time) = &mut endpoint.time else { return };
     // The mean of a run differs a little from the planned one by chance.
     let inside = run.own.mean() - planned - before.held_time(index);
-    let inside = if inside > 2.0 * (run.own.variance() / run.own.count).sqrt() { inside } else { 0.0 };
+    let inside = if inside > NOISE_SIGMAS * (run.own.variance() / run.own.count).sqrt() { inside } else { 0.0 };
     let mut unexplained = (inside - time.known_wait).max(0.0);
     let mut queued = run.queued.mean();
     // An event loop makes a request wait before its span begins, and again in the span of each call.
@@ -156,7 +200,7 @@ fn fit_traced(model: &mut Model, before: &Model, index: usize, run: &Simulated, 
     time.own_transit = fitted.min(endpoint.transit.own_max);
     endpoint.transit.fitted = fitted - time.own_transit;
     // If callers see much less time outside the span than requests queue, the span includes the queue.
-    let gap = endpoint.transit.measured.filter(|gap| *gap < 0.5 * queued && !is_event_loop);
+    let gap = endpoint.transit.measured.filter(|gap| *gap < QUEUE_OUTSIDE_MIN * queued && !is_event_loop);
     unexplained += gap.map_or(0.0, |gap| queued - gap);
     if is_event_loop {
         time.mean = time.measured.mean() - unexplained.min(carried);
@@ -165,8 +209,8 @@ fn fit_traced(model: &mut Model, before: &Model, index: usize, run: &Simulated, 
     if !time.is_exact {
         let target = (time.measured.mean() - unexplained).max(KEPT_MIN * time.measured.mean());
         time.mean =
-            step.towards(time.mean, target, planned, 1.0 + inside / planned.max(1e-6)).min(time.measured.mean());
-        if unexplained > 0.03 * time.measured.mean() && time.known_wait == 0.0 {
+            step.towards(time.mean, target, planned, 1.0 + inside / planned.max(SHORTEST)).min(time.measured.mean());
+        if unexplained > SPREAD_WAIT_MIN * time.measured.mean() && time.known_wait == 0.0 {
             fit_spread(time, run.own.variance(), run.own.count);
         }
     }
@@ -176,7 +220,11 @@ fn fit_traced(model: &mut Model, before: &Model, index: usize, run: &Simulated, 
 fn transit(transit: Transit, queued: f64) -> f64 {
     let rest = transit.measured.unwrap_or(0.0) - queued;
     // If queueing explains much of the gap between the mean and the median, treat the rest as noise and use the median.
-    if transit.typical > 0.0 && queued > 0.5 * (rest - transit.typical) { rest.min(transit.typical) } else { rest }
+    if transit.typical > 0.0 && queued > SKEW_EXPLAINED_MIN * (rest - transit.typical) {
+        rest.min(transit.typical)
+    } else {
+        rest
+    }
 }
 
 /// Subtracts a caller's wait for its event loop from the dependencies whose client spans include that wait.
@@ -189,7 +237,7 @@ fn charge_dependencies(model: &mut Model, caller: usize, wait: f64) {
     });
     for callee in dependencies.into_inner() {
         if let Some(time) = &mut model.endpoints[callee].time {
-            time.caller_wait = (wait / calls.max(1.0)).min(0.8 * time.measured.mean());
+            time.caller_wait = (wait / calls.max(1.0)).min(CALLER_WAIT_MAX * time.measured.mean());
         }
     }
 }
@@ -197,9 +245,9 @@ fn charge_dependencies(model: &mut Model, caller: usize, wait: f64) {
 /// Narrows or widens the distribution, so that the simulated variance becomes the measured one.
 fn fit_spread(time: &mut OwnTime, simulated: f64, count: f64) {
     let measured = time.measured.variance();
-    if measured > 0.0 && (simulated / measured - 1.0).abs() > 0.03 + 6.0 / count.sqrt() {
-        let squared = time.spread * time.spread + 0.6 * (1.0 - simulated / measured);
-        time.spread = squared.clamp(0.01, 1.0).sqrt();
+    if measured > 0.0 && (simulated / measured - 1.0).abs() > VARIANCE_TOLERANCE + VARIANCE_NOISE / count.sqrt() {
+        let squared = time.spread * time.spread + SPREAD_GAIN * (1.0 - simulated / measured);
+        time.spread = squared.clamp(VARIANCE_KEPT_MIN, 1.0).sqrt();
     }
 }
 

@@ -5,6 +5,9 @@ use telemetry::traces::{DatabaseAction, Operation, Protocol};
 use super::tree::names_peer;
 use super::{Call, resolution};
 
+/// A span without a scope duplicates an enclosing one if it covers more than this fraction of it.
+const DUPLICATE_COVERAGE: f64 = 0.9;
+
 /// Removes the sibling spans that a second instrumentation writes for a call, as SQLAlchemy's and psycopg2's do, and
 /// returns their number.
 pub(super) fn merge_duplicates(calls: &mut Vec<Call>, operations: &[Operation]) -> usize {
@@ -20,7 +23,11 @@ pub(super) fn merge_duplicates(calls: &mut Vec<Call>, operations: &[Operation]) 
         let is_inside = inner.end <= outer.end + resolution(inner.start);
         // Parallel calls of one instrumentation differ in their lengths, or have the same name.
         let is_second_view = match first.scope == second.scope {
-            true => first.name != second.name && first.scope.is_empty() && inner.seconds() > 0.9 * outer.seconds(),
+            true => {
+                first.name != second.name
+                    && first.scope.is_empty()
+                    && inner.seconds() > DUPLICATE_COVERAGE * outer.seconds()
+            }
             false => true,
         };
         let has_two_callees = inner.callee.is_some() && outer.callee.is_some();

@@ -15,6 +15,11 @@ use telemetry::traces::{Status, Traces};
 use crate::base::{Base, Names};
 use crate::model::Model;
 
+/// The error of a timestamp from a clock with whole milliseconds.
+const COARSE_CLOCK_ERROR_NS: u64 = 1_100_000;
+/// The error of any other timestamp.
+const FINE_CLOCK_ERROR_NS: u64 = 20_000;
+
 /// A request that a service handled. Times are in nanoseconds since 1970.
 #[derive(Clone, Debug)]
 pub(crate) struct Request {
@@ -96,7 +101,7 @@ pub(crate) fn seconds(start: u64, end: u64) -> f64 {
 
 /// The error of a span's times in nanoseconds. The Node.js SDK takes its start from a clock with whole milliseconds.
 pub(crate) fn resolution(start: u64) -> u64 {
-    if start.is_multiple_of(1_000_000) { 1_100_000 } else { 20_000 }
+    if start.is_multiple_of(1_000_000) { COARSE_CLOCK_ERROR_NS } else { FINE_CLOCK_ERROR_NS }
 }
 
 /// The requests of the traces that begin in `window`. Callers come before their callees.

@@ -6,6 +6,9 @@ use telemetry::traces::{Kind, Traces};
 
 use crate::base::{Base, Names};
 
+/// The parent of a server span is looked for among this many spans of its trace.
+const PARENT_SEARCH_MAX: usize = 1_000;
+
 /// The service of each process. A traced service that the scenario lacks is added to `names`.
 pub(super) fn assign(traces: &Traces, base: &Base<'_>, names: &mut Names, notes: &mut Vec<String>) -> Vec<u32> {
     let processes = traces.processes();
@@ -46,7 +49,7 @@ fn called_hosts(traces: &Traces) -> BTreeMap<&str, &str> {
         for server in trace.iter().filter(|span| operation(span).kind == Kind::Server && span.parent != 0) {
             let service = traces.processes()[server.process as usize].service.as_str();
             if !hosts.contains_key(service)
-                && let Some(client) = trace.iter().take(1_000).find(|span| span.id == server.parent)
+                && let Some(client) = trace.iter().take(PARENT_SEARCH_MAX).find(|span| span.id == server.parent)
             {
                 hosts.insert(service, operation(client).peer_host.as_str());
             }

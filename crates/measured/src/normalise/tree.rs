@@ -12,6 +12,11 @@ use super::{Call, Cause, Request, resolution};
 use crate::model::Model;
 use crate::units::{count, counted};
 
+/// An awaited call may outlast its request by its own length divided by this.
+const OVERHANG_DIVISOR: u64 = 10;
+/// Calls without a request count as missing data above one per this many other calls.
+const ORPHANS_ONE_IN: usize = 20;
+
 /// A request and the start of one of its calls, which identify the call while the list still changes.
 pub(super) type Producer = (u32, u64);
 
@@ -100,7 +105,8 @@ impl<'a> Builder<'a> {
                 {
                     call.status = Status::Ok;
                 }
-                call.is_awaited &= call.end <= end + (2 * resolution(call.start)).max((call.end - call.start) / 10);
+                call.is_awaited &=
+                    call.end <= end + (2 * resolution(call.start)).max((call.end - call.start) / OVERHANG_DIVISOR);
             }
             request.calls.shrink_to_fit();
         }
@@ -115,7 +121,7 @@ impl<'a> Builder<'a> {
             let name = &self.operations[example as usize].name;
             let text = format!("left out {calls} without a request in the traces, such as {name:?}");
             let placed: usize = self.requests.iter().map(|request| request.calls.len()).sum();
-            match 20 * orphans > placed {
+            match ORPHANS_ONE_IN * orphans > placed {
                 true => model.add_missing(
                     orphans as f64 / (orphans + placed).max(self.requests.len()) as f64,
                     "traces",

@@ -17,6 +17,50 @@ use crate::units::{count, significant};
 const ATTEMPTS_MAX: u32 = 10;
 /// The assumed time of a dependency's request that timed out, as a multiple of the timeout.
 const CENSORED: f64 = 1.3;
+/// At most this many failed calls of a request are tracked as candidates for a retry.
+const OPEN_FAILURES_MAX: usize = 100;
+/// The quantile that stands for the longest successful call.
+const LONGEST_QUANTILE: f64 = 0.99;
+/// The quantile that stands for the shortest failed call.
+const SHORT_ERROR_QUANTILE: f64 = 0.1;
+/// The quantile that stands for the longest failed call.
+const LONG_ERROR_QUANTILE: f64 = 0.9;
+/// It takes this many errors of equal duration to infer a timeout.
+const TIMEOUT_ERRORS_MIN: usize = 5;
+/// Errors have equal durations if they differ by less than this fraction, plus [`TIMER_JITTER_S`].
+const TIMEOUT_SPREAD: f64 = 0.03;
+/// The seconds by which calls that hit the same timeout may differ, however short it is.
+const TIMER_JITTER_S: f64 = 0.002;
+/// Errors within this many seconds are not taken for timeouts.
+const TIMEOUT_MIN_S: f64 = 0.01;
+/// Errors are taken for timeouts only if the longest success exceeds this fraction of their duration.
+const SUCCESS_REACH_MIN: f64 = 0.3;
+/// A call has reached a timeout if it lasts more than this fraction of it.
+const NEAR_TIMEOUT: f64 = 0.95;
+/// The quantile of the timed-out calls that estimates the timeout.
+const TIMEOUT_QUANTILE: f64 = 0.25;
+/// A timeout is rounded if that changes it by less than this fraction, plus [`ROUNDING_S`].
+const ROUNDING_SHARE: f64 = 0.04;
+/// The seconds by which any timeout may be rounded.
+const ROUNDING_S: f64 = 0.001;
+/// A timeout below this fraction of the longest success is rejected.
+const TIMEOUT_OF_LONGEST_MIN: f64 = 0.9;
+/// A retry policy is inferred if at least one in this many failed calls is retried.
+const RETRIED_ONE_IN: usize = 4;
+/// More attempts are assumed if calls exhaust their retries too rarely by this many standard deviations.
+const EXHAUSTED_SIGMAS: f64 = 3.0;
+/// Jitter and growth are inferred only for a backoff above this many seconds.
+const MEASURABLE_BACKOFF_S: f64 = 0.005;
+/// A backoff has jitter if its coefficient of variation exceeds this.
+const JITTER_CV_MIN: f64 = 0.35;
+/// It takes this many second retries to measure the growth of a backoff.
+const SECOND_RETRIES_MIN: usize = 3;
+/// The growth of a backoff that cannot be measured.
+const DEFAULT_BACKOFF_FACTOR: f64 = 2.0;
+/// A retry in less than this many seconds counts as immediate.
+const BACKOFF_MIN_S: f64 = 0.002;
+/// Apparent retries are a loop if merging them leaves their requests short by more than this many calls.
+const LOOP_CALL_DEFICIT: f64 = 0.5;
 
 /// A call with all its attempts.
 pub(super) struct LogicalCall<'a> {
@@ -50,7 +94,7 @@ pub(super) fn logical_calls<'a>(request: &'a Request, traced: &Traced<'_>, targe
             None => calls.push(LogicalCall { target, attempts: vec![call] }),
         }
         let is_loop = traced.loops.contains(&(request.endpoint as usize, target));
-        failed.extend((!call.is_ok() && !is_loop && failed.len() < 100).then_some(index));
+        failed.extend((!call.is_ok() && !is_loop && failed.len() < OPEN_FAILURES_MAX).then_some(index));
     }
     calls
 }
@@ -98,24 +142,35 @@ impl History {
 
     fn timeout(&self) -> Option<(f64, usize)> {
         let successes = sorted(self.successes.clone());
-        let longest = quantile(&successes, 0.99);
+        let longest = quantile(&successes, LONGEST_QUANTILE);
         let errors = sorted(self.errors.clone());
-        let low = quantile(&errors, 0.1);
-        let high = quantile(&errors, 0.9);
-        let are_alike = errors.len() >= 5 && high - low < 0.03 * low + 0.002 && low > 0.01 && longest > 0.3 * low;
+        let low = quantile(&errors, SHORT_ERROR_QUANTILE);
+        let high = quantile(&errors, LONG_ERROR_QUANTILE);
+        let are_alike = errors.len() >= TIMEOUT_ERRORS_MIN
+            && high - low < TIMEOUT_SPREAD * low + TIMER_JITTER_S
+            && low > TIMEOUT_MIN_S
+            && longest > SUCCESS_REACH_MIN * low;
         // Errors that take as long as a typical success come from a dependency with a constant latency.
-        let are_timeouts = self.timeouts.is_empty() && are_alike && quantile(&successes, 0.5) < 0.95 * low;
+        let are_timeouts = self.timeouts.is_empty() && are_alike && quantile(&successes, 0.5) < NEAR_TIMEOUT * low;
         let lengths = if are_timeouts { errors } else { sorted(self.timeouts.clone()) };
-        let length = quantile(&lengths, 0.25);
+        let length = quantile(&lengths, TIMEOUT_QUANTILE);
+        tracing::debug!(
+            calls = lengths.len(),
+            length,
+            length_min = TIMEOUT_OF_LONGEST_MIN * longest,
+            "tested for a timeout"
+        );
         // Timers fire slightly late, and configured timeouts are usually round numbers.
         let round = [1, 2].map(|digits| significant(length, digits));
-        let round = round.into_iter().find(|round| (round - length).abs() < 0.04 * length + 0.001);
-        (length > 0.0 && length >= 0.9 * longest).then(|| (round.unwrap_or(significant(length, 3)), lengths.len()))
+        let round = round.into_iter().find(|round| (round - length).abs() < ROUNDING_SHARE * length + ROUNDING_S);
+        (length > 0.0 && length >= TIMEOUT_OF_LONGEST_MIN * longest)
+            .then(|| (round.unwrap_or(significant(length, 3)), lengths.len()))
     }
 
     fn retry(&self, files: &str) -> Option<Retry> {
         let retried = self.backoffs[0].len();
-        if retried == 0 || retried < self.failed[0] / 4 {
+        tracing::debug!(retried, retried_min = (self.failed[0] / RETRIED_ONE_IN).max(1), "tested for retries");
+        if retried == 0 || retried < self.failed[0] / RETRIED_ONE_IN {
             return None;
         }
         // If retries fail less often than first attempts, the scenario needs more of them for the same error rate.
@@ -124,18 +179,18 @@ impl History {
         let mut attempts = self.most_attempts.min(ATTEMPTS_MAX);
         let seen = self.failed[1] as f64;
         let mut source = format!("{} retried calls in {files}", count(retried as f64));
-        if exhausted(attempts) > seen + 3.0 * exhausted(attempts).sqrt() + 1.0 {
+        if exhausted(attempts) > seen + EXHAUSTED_SIGMAS * exhausted(attempts).sqrt() + 1.0 {
             attempts = (attempts..ATTEMPTS_MAX).find(|more| exhausted(*more) <= seen + 1.0).unwrap_or(ATTEMPTS_MAX);
             source += &format!("; at most {} attempts were seen, but retries fail less often", self.most_attempts);
         }
         let first = mean(&self.backoffs[0]);
-        let has_jitter = first > 0.005 && variance(&self.backoffs[0]).sqrt() > 0.35 * first;
+        let has_jitter = first > MEASURABLE_BACKOFF_S && variance(&self.backoffs[0]).sqrt() > JITTER_CV_MIN * first;
         let first = if has_jitter { 2.0 * first } else { median(self.backoffs[0].clone()) };
-        let factor = match self.backoffs[1].len() >= 3 && first > 0.005 {
+        let factor = match self.backoffs[1].len() >= SECOND_RETRIES_MIN && first > MEASURABLE_BACKOFF_S {
             true => (mean(&self.backoffs[1]) / mean(&self.backoffs[0]) * 2.0).round().max(2.0) / 2.0,
-            false => 2.0,
+            false => DEFAULT_BACKOFF_FACTOR,
         };
-        let backoff = (if first < 0.002 { 0.0 } else { significant(first, 2) }, factor);
+        let backoff = (if first < BACKOFF_MIN_S { 0.0 } else { significant(first, 2) }, factor);
         let is_in_proxy = 2 * self.retried_by_client < retried;
         Some(Retry { attempts, backoff, has_jitter, is_in_proxy, mark: Mark::Measured(source) })
     }
@@ -157,9 +212,12 @@ pub(super) fn infer(traced: &mut Traced<'_>, targets: &Targets, model: &mut Mode
         }
     }
     for (link, history) in histories {
+        let _span = tracing::debug_span!("calls", from = model.services[link.0].name, to = model.services[link.1].name)
+            .entered();
         let source = |calls: usize| Mark::Measured(format!("{} timeouts in {}", count(calls as f64), traced.files));
         let timeout = history.timeout().map(|(seconds, calls)| (seconds, source(calls)));
         let retry = history.retry(traced.files);
+        tracing::debug!(?timeout, ?retry, "inferred call policies");
         let retried_methods = history.retried_methods;
         model.links.insert(link, Link { timeout, retry, retried_methods, ..Link::default() });
     }
@@ -197,7 +255,9 @@ fn loops(traced: &Traced<'_>, targets: &Targets) -> BTreeSet<(usize, usize)> {
             counts.entry((request.endpoint as usize, target)).or_default()[usize::from(is_retried)].push(count);
         }
     }
-    counts.retain(|_, [plain, retried]| !plain.is_empty() && !retried.is_empty() && mean(retried) < mean(plain) - 0.5);
+    counts.retain(|_, [plain, retried]| {
+        !plain.is_empty() && !retried.is_empty() && mean(retried) < mean(plain) - LOOP_CALL_DEFICIT
+    });
     counts.into_keys().collect()
 }
 
@@ -210,7 +270,8 @@ fn extend_timed_out(traced: &mut Traced<'_>, model: &Model) {
         let link = (traced.requests[caller as usize].service as usize, request.service as usize);
         let timeout = model.links.get(&link).and_then(|link| link.timeout.as_ref());
         let has_no_response = request.is_dependency && matches!(request.status, Status::Timeout | Status::Error);
-        if let Some((timeout, _)) = timeout.filter(|(timeout, _)| has_no_response && request.seconds() > 0.95 * timeout)
+        if let Some((timeout, _)) =
+            timeout.filter(|(timeout, _)| has_no_response && request.seconds() > NEAR_TIMEOUT * timeout)
         {
             let request = &mut traced.requests[index];
             (request.status, request.end) = (Status::Ok, request.start + (CENSORED * timeout * 1e9) as u64);

@@ -20,6 +20,10 @@ const DEPENDENCY_REQUESTS_MIN: usize = 15;
 const ROUTE_SHARE_MIN: f64 = 0.001;
 /// The endpoint of a request that is left out.
 pub(super) const NONE: u32 = u32::MAX;
+/// An endpoint with this many external requests is an entry point.
+const EXTERNAL_REQUESTS_MIN: usize = 5;
+/// An endpoint is also an entry point if more than one in this many requests is external.
+const EXTERNAL_ONE_IN: usize = 10;
 
 /// What the requests of one endpoint have in common.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -71,7 +75,7 @@ fn roots(all: &[usize], traced: &Traced<'_>) -> Vec<usize> {
     let are_external = 2 * with(Cause::MissingParent).count() > all.len();
     let roots: Vec<usize> = with(Cause::Client).chain(with(Cause::MissingParent).filter(|_| are_external)).collect();
     // A few external requests to an internal service are probably manual tests.
-    if roots.len() >= 5 || 10 * roots.len() > all.len() { roots } else { Vec::new() }
+    if roots.len() >= EXTERNAL_REQUESTS_MIN || EXTERNAL_ONE_IN * roots.len() > all.len() { roots } else { Vec::new() }
 }
 
 fn dependency_key(traced: &Traced<'_>, index: usize) -> Key {

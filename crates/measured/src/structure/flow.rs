@@ -20,6 +20,14 @@ const WAYS_MAX: usize = 8;
 const REACH: usize = 12;
 /// Beyond this many slots, steps are added to any slot of their kind.
 const SLOTS_MAX: usize = 200;
+/// Calls are dependent if the chi-squared statistic exceeds its mean by this many standard deviations.
+const DEPENDENCE_SIGMAS: f64 = 4.0;
+/// Raises the chi-squared limit, for the long tail that few degrees of freedom have.
+const DEPENDENCE_MARGIN: f64 = 4.0;
+/// The quantiles at which too many distinct call counts are divided into ranges.
+const COUNT_QUANTILES: [f64; 8] = [0.15, 0.35, 0.55, 0.75, 0.9, 0.97, 0.995, 1.0];
+/// The peak concurrency of a stage is looked for at the starts of at most this many calls.
+const STARTS_CHECKED_MAX: usize = 100;
 
 /// One position of the template.
 struct Slot<'a> {
@@ -155,7 +163,7 @@ fn are_dependent(group: &[Slot<'_>], next: &Slot<'_>) -> bool {
     };
     let statistic = next.counts.len() as f64 * (cells.iter().map(term).sum::<f64>() - 1.0);
     let freedom = ((rows.len() - 1) * (columns.len() - 1)) as f64;
-    statistic > freedom + 4.0 * (2.0 * freedom).sqrt() + 4.0
+    statistic > freedom + DEPENDENCE_SIGMAS * (2.0 * freedom).sqrt() + DEPENDENCE_MARGIN
 }
 
 /// The counts of each alternative, with its share. Too many counts of one slot are replaced by the means of ranges.
@@ -167,7 +175,7 @@ fn ways(slots: &[Slot<'_>]) -> Vec<(f64, Vec<usize>)> {
         counts.sort_unstable();
         patterns.clear();
         let mut start = 0;
-        for share in [0.15, 0.35, 0.55, 0.75, 0.9, 0.97, 0.995, 1.0] {
+        for share in COUNT_QUANTILES {
             let range = &counts[start..((share * requests as f64) as usize).max(start)];
             if !range.is_empty() {
                 let mean = range.iter().sum::<usize>() as f64 / range.len() as f64;
@@ -225,7 +233,7 @@ impl Kind {
 fn width(stages: &[&Item]) -> Option<usize> {
     let peak = |stage: &&Item| {
         let running = |at: u64| stage.calls.iter().filter(|call| call.1 <= at && at + resolution(at) < call.2).count();
-        stage.calls.iter().take(100).map(|call| running(call.1)).max().unwrap_or(1).max(1)
+        stage.calls.iter().take(STARTS_CHECKED_MAX).map(|call| running(call.1)).max().unwrap_or(1).max(1)
     };
     let limited: Vec<f64> =
         stages.iter().filter(|stage| peak(stage) < stage.calls.len()).map(|stage| peak(stage) as f64).collect();

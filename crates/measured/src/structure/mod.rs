@@ -31,6 +31,14 @@ use crate::{Options, capacity, profile};
 
 /// The part of each recording that is held out for validation. It is at the end, so a drift shows.
 const HELD_OUT: f64 = 0.25;
+/// Traces of less than this fraction of the counted requests give way to the counted latency.
+const SAMPLED_SHARE: f64 = 0.5;
+/// Failures get their own duration below this multiple of the mean latency of successes.
+const FAST_FAILURE: f64 = 0.7;
+/// Failures get their own duration from this multiple of the mean latency of successes.
+const SLOW_FAILURE: f64 = 1.4;
+/// A gap in the recording is longer than this many median intervals between traces.
+const GAP_INTERVALS: f64 = 20.0;
 
 /// A part of the recordings.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -181,7 +189,7 @@ fn trace_period(traces: &telemetry::traces::Traces, part: Part) -> Range<f64> {
     let last = starts.last().copied().unwrap_or(0);
     let intervals = || starts.windows(2).map(|pair| normalise::seconds(pair[0], pair[1]));
     // A gap in the recording says nothing about the usual interval.
-    let longest = profile::GAP_MIN.max(20.0 * median(intervals().collect()));
+    let longest = profile::GAP_MIN.max(GAP_INTERVALS * median(intervals().collect()));
     let seconds = normalise::seconds(first, last);
     let idle = intervals().filter(|interval| *interval > longest).sum::<f64>();
     let usual = (seconds - idle).max(0.0) / intervals().filter(|interval| *interval <= longest).count().max(1) as f64;

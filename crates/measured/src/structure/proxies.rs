@@ -8,6 +8,9 @@ use super::{Traced, routes};
 use crate::base::{Base, Role};
 use crate::model::{Body, Endpoint, Model, Route};
 
+/// The score of a hop whose name matches the route, where a generic name scores 1.
+const NAME_MATCH_SCORE: usize = 4;
+
 /// A base endpoint: its service, and its index there.
 type Hop = (usize, usize);
 
@@ -91,7 +94,7 @@ impl<'a, 'b> Proxies<'a, 'b> {
             let of = |(service, endpoint): Hop| {
                 let endpoints = self.base.endpoints_of(service);
                 match routes::named(endpoints, route) == Some(endpoint) {
-                    true => 4,
+                    true => NAME_MATCH_SCORE,
                     false => usize::from(endpoints[endpoint].is_generic() || endpoints[endpoint].name == "root"),
                 }
             };

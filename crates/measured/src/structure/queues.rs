@@ -15,6 +15,19 @@ use crate::normalise::{Cause, Request, seconds};
 use crate::samples::median;
 use crate::units::time;
 
+/// A mean within this distance of 1, plus sampling error, counts as one message per request.
+const ONE_MESSAGE_TOLERANCE: f64 = 0.1;
+/// The sampling error allowed in the messages per request, in standard errors.
+const ONE_MESSAGE_SIGMAS: f64 = 4.0;
+/// A floor on the square root of the sample size, which bounds the error allowed to small samples.
+const SAMPLE_ROOT_MIN: f64 = 10.0;
+/// Consumer lag is compared between the first and the last of this many parts of the messages.
+const LAG_PARTS: usize = 4;
+/// A consumer is saturated only if its final lag exceeds this many seconds.
+const LAG_MIN_S: f64 = 1.0;
+/// A consumer is saturated only if its lag grows by more than this factor.
+const LAG_GROWTH: f64 = 2.0;
+
 /// Returns the endpoints at which messages enter the system, each with the endpoint that processes them.
 pub(super) fn infer(
     traced: &Traced<'_>,
@@ -40,7 +53,12 @@ pub(super) fn infer(
             let sent = traced.requests_of(*publisher).filter(|request| request.is_ok()).count().max(1) as f64;
             let each = total * share / sent;
             // Some messages are still queued when a recording ends, and linked traces are sampled separately.
-            let each = if (each - 1.0).abs() < 0.1 + 4.0 / sent.sqrt().max(10.0) { 1.0 } else { each };
+            let each =
+                if (each - 1.0).abs() < ONE_MESSAGE_TOLERANCE + ONE_MESSAGE_SIGMAS / sent.sqrt().max(SAMPLE_ROOT_MIN) {
+                    1.0
+                } else {
+                    each
+                };
             if let Body::Dependency(queues) = &mut model.endpoints[*publisher].body {
                 queues.push((queue, each));
             }
@@ -71,10 +89,10 @@ fn report_lag(traced: &Traced<'_>, messages: &[&Request], consumer: usize, model
     };
     let mut waits: Vec<(u64, f64)> = messages.iter().filter_map(wait).collect();
     waits.order_by_key(|(start, _)| *start);
-    let quarter = waits.len() / 4;
+    let quarter = waits.len() / LAG_PARTS;
     let [first, last] = [&waits[..quarter], &waits[waits.len() - quarter..]]
         .map(|part| median(part.iter().map(|sample| sample.1).collect()));
-    if last > 1.0 && last > 2.0 * first {
+    if last > LAG_MIN_S && last > LAG_GROWTH * first {
         let limit = format!(
             "its messages waited {} at the start of the recording and {} at the end, so it is already saturated",
             time(first),

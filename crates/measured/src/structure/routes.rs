@@ -10,6 +10,8 @@ const NAME_LENGTH_MAX: usize = 48;
 /// The maximum number of endpoints per service, and in total. Each is simulated in every round of fitting.
 const SERVICE_ENDPOINTS_MAX: usize = 40;
 const ENDPOINTS_MAX: usize = 1_500;
+/// The bonus that ranks a route with as many segments above one with an added or removed prefix.
+const SAME_LENGTH_SCORE: usize = 100;
 
 /// The catch-all route into which rare routes are merged.
 pub(super) fn other() -> Route {
@@ -73,7 +75,7 @@ pub(super) fn similarity(counted: &Route, traced: &Route) -> Option<usize> {
             return None;
         }
     }
-    (equal > 0 || is_same_length).then_some(equal + if is_same_length { 100 } else { 0 })
+    (equal > 0 || is_same_length).then_some(equal + if is_same_length { SAME_LENGTH_SCORE } else { 0 })
 }
 
 /// The base endpoint that has a route's name, or whose name's words are in the route.

@@ -17,6 +17,22 @@ use crate::units::{percent, time};
 const COMPLETE: f64 = 0.9;
 /// A time before 1980 counts from the start of the recording, as in a Chrome trace, so its real date is unknown.
 const UNDATED: f64 = 315_532_800.0;
+/// Counts are incomplete if the traces reach this multiple of them, plus sampling error.
+const UNDERCOUNT_FACTOR: f64 = 1.1;
+/// The sampling error allowed in a number of traces, in standard deviations.
+const COUNT_SIGMAS: f64 = 4.0;
+/// Counts are taken from the period of the traces if they cover this fraction of it.
+const COMMON_PERIOD_MIN: f64 = 0.5;
+/// Traces are biased above this multiple of the counted error rate, plus sampling error.
+const ERROR_BIAS_FACTOR: f64 = 1.5;
+/// Traces are biased above this multiple of the counted mean latency, plus sampling error.
+const LATENCY_BIAS_FACTOR: f64 = 1.15;
+/// The sampling error allowed in the mean latency of traces, in standard errors.
+const LATENCY_SIGMAS: f64 = 3.0;
+/// Without counts, it takes this many traces to suspect tail sampling.
+const BIAS_TRACES_MIN: f64 = 20.0;
+/// Without counts, a larger fraction of failed traces suggests tail sampling.
+const FAILED_TRACES_MAX: f64 = 0.2;
 
 /// Sets the model's sampling ratio, and the rate of each traced endpoint.
 pub(super) fn infer(evidence: Evidence<'_>, traced: &Traced<'_>, counted: &mut [Counted], model: &mut Model) {
@@ -50,6 +66,7 @@ pub(super) fn infer(evidence: Evidence<'_>, traced: &Traced<'_>, counted: &mut [
     let given = evidence.options.sample_ratio.map(|ratio| (ratio * kept, "--sample-ratio"));
     let stated = traced.traces.sampling().map(|stated| (stated.ratio * kept, stated.evidence));
     let found = compared.or(given).or(stated);
+    tracing::debug!(chosen = ?found, ?given, ?stated, complete_above = COMPLETE, "sampling ratio");
     model.sampling = found.map(|(ratio, _)| ratio);
     if let Some((ratio, basis)) = found.filter(|(ratio, _)| *ratio / kept <= COMPLETE) {
         model.notes.push(format!("the traces are {} of the requests, judging by {basis}", percent(ratio / kept)));
@@ -113,7 +130,7 @@ fn complete_counts(traced: &Traced<'_>, counted: &mut [Counted], model: &mut Mod
         let expected = own.iter().filter_map(|counts| rate_during(counts, traced)).sum::<f64>() * traced.seconds();
         let seen =
             endpoints.into_iter().filter(is_counted).map(|index| traced.roots(index).count()).sum::<usize>() as f64;
-        if expected <= 0.0 || seen < 1.1 * expected + 4.0 * expected.sqrt() {
+        if expected <= 0.0 || seen < UNDERCOUNT_FACTOR * expected + COUNT_SIGMAS * expected.sqrt() {
             continue;
         }
         let factor = seen / expected;
@@ -134,7 +151,7 @@ fn complete_counts(traced: &Traced<'_>, counted: &mut [Counted], model: &mut Mod
 fn rate_during(counted: &Counted, traced: &Traced<'_>) -> Option<f64> {
     let start = traced.period.start.max(counted.period.start);
     let end = traced.period.end.min(counted.period.end);
-    if end - start < 0.5 * traced.seconds() || counted.stats.arrivals.is_empty() {
+    if end - start < COMMON_PERIOD_MIN * traced.seconds() || counted.stats.arrivals.is_empty() {
         return counted.rate();
     }
     let inside = |interval: &telemetry::Interval| {
@@ -150,18 +167,22 @@ fn bias(requests: &[&Request], counted: &[&Counted]) -> Option<String> {
     let all = combined(counted);
     let size = requests.len() as f64;
     let failed = requests.iter().filter(|request| !request.is_ok()).count() as f64;
-    if let Some(share) = all.failed.filter(|share| failed > 1.5 * share * size + 4.0 * (share * size + 1.0).sqrt()) {
+    if let Some(share) = all
+        .failed
+        .filter(|share| failed > ERROR_BIAS_FACTOR * share * size + COUNT_SIGMAS * (share * size + 1.0).sqrt())
+    {
         return Some(format!("{} of the traces fail but {} of the requests", percent(failed / size), percent(share)));
     }
     let times: Vec<f64> = requests.iter().filter(|request| request.is_ok()).map(|request| request.seconds()).collect();
     let traced = mean(&times);
     let error = (variance(&times) / size).sqrt();
-    let latency = all.latency.filter(|latency| traced > 1.15 * latency.mean + 3.0 * error)?;
+    let latency = all.latency.filter(|latency| traced > LATENCY_BIAS_FACTOR * latency.mean + LATENCY_SIGMAS * error)?;
     Some(format!("traced requests take {} on average but all take {}", time(traced), time(latency.mean)))
 }
 
 fn many_errors(traced: &Traced<'_>) -> Option<String> {
     let roots = (0..traced.by_endpoint.len()).flat_map(|endpoint| traced.roots(endpoint));
     let (failed, all) = roots.fold((0.0, 0.0), |(failed, all), root| (failed + f64::from(!root.is_ok()), all + 1.0));
-    (all >= 20.0 && failed > 0.2 * all).then(|| format!("{} of the traces fail", percent(failed / all)))
+    (all >= BIAS_TRACES_MIN && failed > FAILED_TRACES_MAX * all)
+        .then(|| format!("{} of the traces fail", percent(failed / all)))
 }

@@ -6,7 +6,7 @@ use telemetry::traces::Status;
 
 use super::proxies::Targets;
 use super::timeline::{self, Item, Timeline};
-use super::{Traced, flow};
+use super::{FAST_FAILURE, SLOW_FAILURE, Traced, flow};
 use crate::model::{Body, Failure, Flow, Model, Observed, OwnTime, Transit};
 use crate::normalise::{Call, Cause, Request};
 use crate::samples::{latency, mean, quantile, sorted};
@@ -15,6 +15,12 @@ use crate::units::{count, counted};
 
 /// The maximum number of requests from which a flow is inferred. Larger sets are sampled evenly.
 const FLOW_REQUESTS_MAX: usize = 4_000;
+/// The quantile of the transit times that stands for a call that did not queue.
+const UNQUEUED_QUANTILE: f64 = 0.1;
+/// A checkout's time beyond this multiple of an uncontended one is a wait for the pool.
+const CHECKOUT_WAIT_FACTOR: f64 = 1.5;
+/// The quantile that stands for an uncontended checkout.
+const FREE_CHECKOUT_QUANTILE: f64 = 0.25;
 
 /// Returns the timeline of each request.
 pub(super) fn measure(traced: &Traced<'_>, targets: &Targets, model: &mut Model) -> Vec<Timeline> {
@@ -59,7 +65,7 @@ pub(super) fn measure(traced: &Traced<'_>, targets: &Targets, model: &mut Model)
                 measured: Some(measured),
                 typical: typical.min(measured),
                 fitted: typical.min(measured),
-                least: Some(quantile(&gaps, 0.1)),
+                least: Some(quantile(&gaps, UNQUEUED_QUANTILE)),
                 own_max: 0.0,
             };
         }
@@ -85,7 +91,7 @@ fn flow(sequences: &[(Vec<Item>, f64)]) -> Flow {
 fn own_time(typical: &[usize], timelines: &[Timeline], traced: &Traced<'_>) -> OwnTime {
     // A checkout takes some time even if a connection is free.
     let checkouts = typical.iter().map(|index| timelines[*index].checkout).filter(|time| *time > 0.0);
-    let usual = 1.5 * quantile(&sorted(checkouts.collect()), 0.25);
+    let usual = CHECKOUT_WAIT_FACTOR * quantile(&sorted(checkouts.collect()), FREE_CHECKOUT_QUANTILE);
     let own = |index: &usize| {
         let timeline = &timelines[*index];
         (timeline.own + timeline.checkout.min(usual)) / f64::from(traced.requests[*index].messages)
@@ -108,7 +114,7 @@ fn failure(all: &[usize], typical: &[usize], timelines: &[Timeline], traced: &Tr
     let times = sorted(own.iter().map(|request| request.seconds()).collect());
     let usual = mean(&typical.iter().map(|index| traced.requests[*index].seconds()).collect::<Vec<_>>());
     let has_no_calls = 2 * own.iter().filter(|request| request.calls.is_empty()).count() > own.len();
-    let is_different = !(0.7 * usual..1.4 * usual).contains(&mean(&times));
+    let is_different = !(FAST_FAILURE * usual..SLOW_FAILURE * usual).contains(&mean(&times));
     let time = (has_no_calls && is_different).then(|| Shape::fit(&times));
     let total = if time.is_some() { all.len() } else { own.len() + passed.len() };
     let source = format!("{} of {} spans in {}", count(own.len() as f64), count(total as f64), traced.files);

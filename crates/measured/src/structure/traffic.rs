@@ -9,10 +9,10 @@ use sim_core::SimDuration;
 use telemetry::Interval;
 use telemetry::traces::Kind;
 
-use super::Traced;
 use super::counted::{Counted, combined};
 use super::coverage::{Coverage, arrival};
 use super::proxies::Proxies;
+use super::{SAMPLED_SHARE, Traced};
 use crate::base::workload_path;
 use crate::model::{Body, Model, Observed, Workload};
 use crate::normalise::Request;
@@ -261,7 +261,7 @@ fn mix(traffic: &Traffic<'_>, per_trace: f64, factor: f64, model: &Model) -> (Ve
     if !whole.is_empty() {
         let whole = combined(&whole);
         observed.failed = whole.failed.or(observed.failed);
-        if whole.latency.is_some() && (observed.latency.is_none() || observed.count < 0.5 * whole.count) {
+        if whole.latency.is_some() && (observed.latency.is_none() || observed.count < SAMPLED_SHARE * whole.count) {
             observed = Observed { failed: observed.failed, ..whole };
         }
     }

@@ -22,6 +22,22 @@ const ROUTE_FLOOR: f64 = 0.005;
 const ROUTE_ERROR_RATE_TOLERANCE: f64 = 0.05;
 /// With fewer simulated requests than this, a difference within their sampling error is inconclusive.
 const SIMULATED_MIN: f64 = 1_000.0;
+/// Agreement does not count if a larger fraction of the requests could not be compared.
+const UNCOMPARED_MAX: f64 = 0.5;
+/// A measured percentile shows agreement only if the ends of its range are within this factor.
+const RANGE_RATIO_MAX: f64 = 3.0;
+/// The range of a percentile may be wider by this multiple of [`LATENCY_FLOOR`].
+const RANGE_FLOORS: f64 = 2.0;
+/// A service's traced rate is checked from this many requests.
+const TRACED_REQUESTS_MIN: f64 = 50.0;
+/// A service's counted rate is checked above this many requests per second.
+const COUNTED_RATE_MIN: f64 = 0.5;
+/// A busy route must get this fraction of its measured rate.
+const ROUTE_RATE_MIN: f64 = 0.5;
+/// The smallest multiple of its measured p50 at which a route matches.
+const ROUTE_P50_MIN: f64 = 0.5;
+/// The largest multiple of its measured p50 at which a route matches.
+const ROUTE_P50_MAX: f64 = 2.0;
 
 impl Comparison {
     /// `fitted` is the model that was run, and `measured` has the measurements.
@@ -50,8 +66,7 @@ impl Comparison {
             }
             comparison.entry_points.push(rows::row(name.clone(), observed, run, simulation.seconds));
         }
-        // Agreement counts only if the compared entry points have at least half of the requests.
-        comparison.agreement.take_if(|_| uncompared > 0.5 * comparison.requests);
+        comparison.agreement.take_if(|_| uncompared > UNCOMPARED_MAX * comparison.requests);
         comparison.has_latency = measured.workloads.iter().any(|workload| workload.observed.latency.is_some());
         comparison.has_rate = measured.workloads.iter().any(|workload| workload.profile.is_some());
         let endpoints = rows::endpoints(fitted, measured, simulation);
@@ -92,6 +107,7 @@ impl Comparison {
             let tolerance = ERROR_RATE_TOLERANCE
                 + ERRORS * (real.max(simulated) * (1.0 - real.min(simulated)) / measured.count).sqrt();
             let distance = (simulated - real).abs();
+            tracing::debug!(name, matches = distance <= tolerance, real, simulated, tolerance, "compared error rates");
             if distance > tolerance {
                 let text = format!("{name} has an error rate of {} instead of {}", percent(simulated), percent(real));
                 miss(distance / tolerance, distance > tolerance + chance(real.midpoint(simulated), run.attempts), text);
@@ -108,12 +124,13 @@ impl Comparison {
             let size = |error: f64| {
                 ((low - at(share + error)).max(at(share - error) - high) - LATENCY_FLOOR) / (tolerance * real)
             };
+            tracing::debug!(name, matches = size(0.0) <= 1.0, simulated, low, high, tolerance, "compared {percentile}");
             if size(0.0) > 1.0 {
                 let text = format!("{name} has a {percentile} of {} instead of {}", time(simulated), time(real));
                 miss(size(0.0), size(chance(share, histogram.count() as f64)) > 1.0, text);
             }
             // A histogram with one wide bucket agrees with almost anything.
-            if high < 3.0 * low + 2.0 * LATENCY_FLOOR {
+            if high < RANGE_RATIO_MAX * low + RANGE_FLOORS * LATENCY_FLOOR {
                 agreed.push(format!("a {percentile} of {} (measured {})", time(simulated), time(real)));
             }
         }
@@ -135,6 +152,7 @@ impl Comparison {
             let observed = &endpoint.observed;
             let text =
                 route_rate(row, scale).or_else(|| route_errors(row, observed)).or_else(|| route_p50(row, observed))?;
+            tracing::debug!("route mismatch: {text}");
             // Size 0 gives any mismatch at an entry point priority in the report.
             Some(Miss { size: 0.0, text, workload: None })
         };
@@ -152,9 +170,11 @@ impl Comparison {
         for (service, endpoints) in model.services.iter().zip(model.by_service()) {
             let observed = endpoints.iter().map(|endpoint| &model.endpoints[*endpoint].observed);
             let requests: f64 = observed.clone().map(|measured| measured.count).sum();
-            let traced =
-                observed.filter_map(|measured| measured.rate).reduce(|a, b| a + b).filter(|_| requests >= 50.0);
-            let Some(real) = service.counted_rate.filter(|rate| *rate > 0.5).or(traced) else { continue };
+            let traced = observed
+                .filter_map(|measured| measured.rate)
+                .reduce(|a, b| a + b)
+                .filter(|_| requests >= TRACED_REQUESTS_MIN);
+            let Some(real) = service.counted_rate.filter(|rate| *rate > COUNTED_RATE_MIN).or(traced) else { continue };
             let runs = endpoints.iter().filter_map(|endpoint| simulation.endpoints.get(&model.reference(*endpoint)));
             let simulated = runs.map(|run| run.attempts).sum::<f64>() / simulated_total * total;
             // Traces can miss requests, so they only give a lower bound.
@@ -162,6 +182,7 @@ impl Comparison {
                 Some(_) => (simulated / real - 1.0).abs() > RATE_TOLERANCE,
                 None => simulated / real < 1.0 - RATE_TOLERANCE - ERRORS / requests.sqrt(),
             };
+            tracing::debug!(name = service.name, is_off, real, simulated, tolerance = RATE_TOLERANCE, "compared rates");
             if is_off && simulated.is_finite() && total > 0.0 {
                 let text = format!("{} gets {simulated:.1} requests per second instead of {real:.1}", service.name);
                 self.misses.push(Miss { size: (simulated / real - 1.0).abs() / RATE_TOLERANCE, text, workload: None });
@@ -175,7 +196,7 @@ fn route_rate(row: &Row, scale: Option<f64>) -> Option<String> {
     let real = row.measured.rate?;
     let simulated = row.simulated.rate.unwrap_or(0.0) * scale?;
     let text = || format!("{} gets {} instead of {}", row.place, rate_text(simulated), rate_text(real));
-    (simulated < 0.5 * real).then(text)
+    (simulated < ROUTE_RATE_MIN * real).then(text)
 }
 
 fn route_errors(row: &Row, observed: &Observed) -> Option<String> {
@@ -190,6 +211,7 @@ fn route_p50(row: &Row, observed: &Observed) -> Option<String> {
     let (low, high) = range(observed.latency.as_ref()?, 0)?;
     let simulated = row.simulated.latency[0]?;
     let nearest = simulated.max(low).min(high);
-    let is_off = (simulated - nearest).abs() > ROUTE_FLOOR && !(0.5 * nearest..=2.0 * nearest).contains(&simulated);
+    let is_off = (simulated - nearest).abs() > ROUTE_FLOOR
+        && !(ROUTE_P50_MIN * nearest..=ROUTE_P50_MAX * nearest).contains(&simulated);
     is_off.then(|| format!("{} has a p50 of {} instead of {}", row.place, time(simulated), time(nearest)))
 }

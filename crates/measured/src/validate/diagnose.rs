@@ -10,6 +10,15 @@ use crate::model::{Body, Endpoint, Model};
 use crate::profile::rate_text;
 use crate::units::time;
 
+/// Load is blamed only if it exceeds the measured rate by more than this fraction.
+const EXCESS_LOAD_MIN: f64 = 0.1;
+/// A wait inside a span counts above this many standard errors.
+const WAIT_SIGMAS: f64 = 3.0;
+/// Queueing is blamed above this fraction of the latency.
+const WAIT_SHARE_MIN: f64 = 0.3;
+/// An endpoint is blamed only if its p50 is off by more than this fraction.
+const P50_TOLERANCE: f64 = 0.15;
+
 /// Describes the likely cause among the endpoints that `workload` reaches, or among all endpoints. `scale` converts
 /// simulated rates to measured ones.
 pub(super) fn suspect(
@@ -42,11 +51,11 @@ fn excess_load(service: &str, rows: &[(Row, &Endpoint)], scale: f64) -> Option<S
         Some((row.measured.rate?, row.simulated.rate? * scale, endpoint.observed.count))
     };
     let (real, simulated, count) = own.filter_map(metrics).reduce(|a, b| (a.0 + b.0, a.1 + b.1, a.2 + b.2))?;
-    let is_higher = simulated > real * (1.0 + (ERRORS / count.sqrt()).max(0.1));
+    let is_higher = simulated > real * (1.0 + (ERRORS / count.sqrt()).max(EXCESS_LOAD_MIN));
     is_higher.then(|| format!("{} instead of {}", rate_text(simulated), rate_text(real)))
 }
 
-/// The service with the most queueing, and its mean wait, if the wait exceeds 30% of the latency. That is unlikely
+/// The service with the most queueing, and its mean wait, if the wait exceeds [`WAIT_SHARE_MIN`]. That is unlikely
 /// under normal load.
 fn queueing<'a>(
     model: &'a Model,
@@ -61,9 +70,13 @@ fn queueing<'a>(
             _ => run.own.mean() - model.planned_time(index) - model.held_time(index),
         };
         // Require significance, because a few samples from a long tail also raise the mean.
-        let is_real = inside > 3.0 * (run.own.variance() / run.own.count).sqrt();
+        let is_real = inside > WAIT_SIGMAS * (run.own.variance() / run.own.count).sqrt();
         let wait = run.queued.mean() + if is_real { inside } else { 0.0 };
-        (wait > 0.3 * run.latency.mean() / 1e9 && wait > LATENCY_FLOOR).then_some((wait * run.attempts, wait, index))
+        (wait > WAIT_SHARE_MIN * run.latency.mean() / 1e9 && wait > LATENCY_FLOOR).then_some((
+            wait * run.attempts,
+            wait,
+            index,
+        ))
     };
     let (_, wait, index) = (0..model.endpoints.len()).filter_map(wait).max_by(|a, b| a.0.total_cmp(&b.0))?;
     Some((&model.services[model.endpoints[index].service].name, wait))
@@ -77,7 +90,7 @@ fn furthest(rows: &[(Row, &Endpoint)], is_reached: &dyn Fn(&str) -> bool) -> Opt
         let (low, high) = range(observed.latency.as_ref()?, 0)?;
         // Callers inherit a difference, so the share of their own latency points to where it arises.
         let weight = (simulated - real).abs() * libm::log(simulated.max(1e-9) / real.max(1e-9)).abs() * observed.count;
-        let differs = (simulated / real - 1.0).abs() > 0.15 && !(low..=high).contains(&simulated);
+        let differs = (simulated / real - 1.0).abs() > P50_TOLERANCE && !(low..=high).contains(&simulated);
         let text = || format!("{} has a p50 of {} instead of {}", row.place, time(simulated), time(real));
         (differs && weight > 0.0 && is_reached(&row.place)).then(|| (weight, text()))
     };

@@ -141,6 +141,7 @@ pub(crate) fn verdict(held_out: Option<Comparison>, whole: Comparison) -> Valida
     };
     let held_out = held_out.filter(|_| whole.worst().is_none());
     let is_held_out = held_out.is_some();
+    tracing::debug!(?verdict, is_held_out, "verdict: {summary}");
     let Comparison { entry_points, endpoints, .. } = held_out.unwrap_or(whole);
     Validation { verdict, summary, advice, is_held_out, entry_points, endpoints }
 }

@@ -12,6 +12,8 @@ use crate::{EndpointMetrics, Row};
 
 /// A percentile is compared only if at least this many requests lie above it.
 const BEYOND_MIN: f64 = 3.0;
+/// A percentile in the first bucket is shown only if that ends below this multiple of [`LATENCY_FLOOR`].
+const FIRST_BUCKET_FLOORS: f64 = 5.0;
 
 /// The row of each measured endpoint.
 pub(super) fn endpoints<'a>(fitted: &Model, measured: &'a Model, simulation: &Simulation) -> Vec<(Row, &'a Endpoint)> {
@@ -67,7 +69,7 @@ pub(super) fn row(place: String, measured: &Observed, run: Option<&Simulated>, s
     let percentile = |index: usize| {
         let latency = measured.latency.as_ref()?;
         // A histogram says nothing about the values inside its first bucket.
-        let is_known = |(low, high): &(f64, f64)| *low > 0.0 || *high < 5.0 * LATENCY_FLOOR;
+        let is_known = |(low, high): &(f64, f64)| *low > 0.0 || *high < FIRST_BUCKET_FLOORS * LATENCY_FLOOR;
         range(latency, index).filter(is_known).map(|_| quantile(&latency.samples, PERCENTILES[index].1))
     };
     let simulated = run.map(|run| {

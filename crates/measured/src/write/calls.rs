@@ -11,6 +11,8 @@ use crate::units::duration;
 
 /// The comment with which the import marks nginx's retries.
 const IDEMPOTENT_ONLY: &str = "// Not for POST, LOCK or PATCH";
+/// A configured timeout below this multiple of the measured one accounts for it.
+const TIMEOUT_MATCH_FACTOR: f64 = 1.2;
 
 impl<'b> Writer<'_, 'b> {
     /// The base scenario's call from an endpoint, or else from its service, to a service.
@@ -100,7 +102,11 @@ impl<'b> Writer<'_, 'b> {
                 _ => None,
             };
             policies.retain(|(policy, item)| timeout(*policy).is_none() || !item.is_open());
-            if !policies.iter().filter_map(|(policy, _)| timeout(*policy)).any(|own| own < 1.2 * seconds) {
+            if !policies
+                .iter()
+                .filter_map(|(policy, _)| timeout(*policy))
+                .any(|own| own < TIMEOUT_MATCH_FACTOR * seconds)
+            {
                 policies.push((None, Item::new(format!("Timeout(\"{}\")", duration(*seconds))).marked(mark)));
             }
         }

@@ -15,6 +15,8 @@ use crate::units::{count, percent};
 
 /// The age at which an unprocessed message fails a check, as in an import of configuration.
 const MESSAGE_AGE: &str = "10s";
+/// Messages are delivered only once to a consumer with a higher error rate than this.
+const REDELIVERED_FAILURES_MAX: f64 = 0.25;
 
 fn field(name: &str, value: impl ToString, mark: &Mark) -> Item {
     Item::new(value.to_string()).named(name).marked(mark)
@@ -91,8 +93,9 @@ impl Writer<'_, '_> {
             queue.base.as_ref().and_then(|name| Some((component_path(name), self.base.scenario.components.get(name)?)));
         // The recorded rate already includes redeliveries. At this error rate, unlimited redelivery would multiply it.
         let failure = self.model.endpoints[queue.consumer].failure.as_ref();
-        let deliveries =
-            failure.filter(|failure| failure.share > 0.25).map(|_| field("max_deliveries", 1, &Mark::Guess));
+        let deliveries = failure
+            .filter(|failure| failure.share > REDELIVERED_FAILURES_MAX)
+            .map(|_| field("max_deliveries", 1, &Mark::Guess));
         match configured {
             Some((path, component)) if queue.base.as_ref() == Some(&queue.name) => {
                 patch.set(&path, "to", Item::new(to).marked(&traced));

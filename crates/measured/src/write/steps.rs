@@ -13,6 +13,10 @@ use crate::units::{counted, percent, significant};
 
 /// The minimum own time, in seconds, that gets a step inside a held connection.
 const HELD_MIN: f64 = 5e-5;
+/// A proxy's own time is written only above this many seconds.
+const FORWARD_TIME_MIN_S: f64 = 1e-5;
+/// An error rate is written only above this fraction.
+const FAILURE_SHARE_MIN: f64 = 1e-7;
 
 fn branch(ways: Vec<(f64, Vec<Item>)>) -> Item {
     let way = |(share, steps): (f64, Vec<Item>)| {
@@ -65,11 +69,17 @@ impl<'b> Writer<'_, 'b> {
             }
             Body::Forward(callee) => {
                 let forward = self.base_of(index).map(|own| self.forward(own, (&own.path, own.steps), *callee));
-                let time = if self.model.planned_time(index) > 1e-5 { self.own_time(index, 0.0) } else { Vec::new() };
+                let time = if self.model.planned_time(index) > FORWARD_TIME_MIN_S {
+                    self.own_time(index, 0.0)
+                } else {
+                    Vec::new()
+                };
                 time.into_iter().chain(forward.into_iter().flatten()).collect()
             }
         };
-        let Some(failure) = endpoint.failure.as_ref().filter(|failure| failure.share > 1e-7) else { return steps };
+        let Some(failure) = endpoint.failure.as_ref().filter(|failure| failure.share > FAILURE_SHARE_MIN) else {
+            return steps;
+        };
         let fail =
             failure.time.iter().map(|time| step("Sleep", time)).chain([Item::new(format!("Fail({})", failure.status))]);
         let failing =

@@ -6,7 +6,7 @@ use super::Writer;
 use super::ron::{Item, quoted};
 use crate::base::PROXY_TIME;
 use crate::model::{Body, Cpu, Mark};
-use crate::shape::Shape;
+use crate::shape::{SHORTEST, Shape};
 use crate::units::time;
 
 /// A `Work` or `Sleep` step shorter than this many seconds is omitted.
@@ -14,6 +14,22 @@ const NEGLIGIBLE: f64 = 1e-5;
 /// The CPU time with which an event loop resumes a request after a call, and the utilisation from which it matters.
 const RESUME: f64 = 1e-4;
 const RESUME_UTILISATION: f64 = 0.03;
+/// The extra turns on an event loop take at most this fraction of a request's CPU time.
+const RESUME_SHARE_MAX: f64 = 0.3;
+/// A comment mentions removed queueing only above this fraction of the measured time.
+const NOTED_QUEUEING_SHARE: f64 = 0.02;
+/// A comment mentions removed queueing only above this many seconds.
+const NOTED_QUEUEING_S: f64 = 1e-4;
+/// A comment mentions removed calls if less than this fraction of the latency remains.
+const NOTED_OWN_SHARE: f64 = 0.9;
+/// From this fraction of CPU time, its comment also cites the source of the latency.
+const MOSTLY_CPU: f64 = 0.5;
+/// At least this fraction of an endpoint's time counts as its own when a lock is placed.
+const LOCKABLE_SHARE_MIN: f64 = 0.05;
+/// A lock that covers more than this fraction of the time covers all of it.
+const FULLY_LOCKED: f64 = 0.98;
+/// A `Work` or `Sleep` below this fraction of the total gets no step of its own.
+const NEGLIGIBLE_SHARE: f64 = 0.002;
 
 pub(super) fn step(name: &str, shape: &Shape) -> Item {
     match &shape.components()[..] {
@@ -33,7 +49,7 @@ impl Writer<'_, '_> {
         let turns = self.model.sum_over_calls(endpoint, &|_| 1.0);
         let is_traced = matches!(self.model.endpoints[endpoint].body, Body::Traced(_));
         match service.is_event_loop && is_busy && is_traced && turns > 0.0 {
-            true => RESUME.min(0.3 * self.model.cpu_outside_holds(endpoint) / turns),
+            true => RESUME.min(RESUME_SHARE_MAX * self.model.cpu_outside_holds(endpoint) / turns),
             false => 0.0,
         }
     }
@@ -48,21 +64,24 @@ impl Writer<'_, '_> {
         let endpoint = &self.model.endpoints[index];
         let (Some(own), service) = (&endpoint.time, &self.model.services[endpoint.service]) else { return Vec::new() };
         let cpu = (self.model.cpu_outside_holds(index) - elsewhere).max(0.0);
-        let total = (self.model.planned_time(index) - elsewhere).max(cpu).max(1e-6);
+        let total = (self.model.planned_time(index) - elsewhere).max(cpu).max(SHORTEST);
         let queueing = own.measured.mean() - own.mean + own.known_wait;
         let mut source = match endpoint.body {
             Body::Forward(_) => format!("{PROXY_TIME} and network"),
             _ => own.source.clone(),
         };
-        if !own.is_whole_latency && queueing > 0.02 * own.measured.mean() && queueing > 1e-4 {
+        if !own.is_whole_latency && queueing > NOTED_QUEUEING_SHARE * own.measured.mean() && queueing > NOTED_QUEUEING_S
+        {
             source += &format!(", minus {} of queueing", time(queueing));
         }
-        if own.is_whole_latency && own.mean < 0.9 * own.measured.mean() {
+        if own.is_whole_latency && own.mean < NOTED_OWN_SHARE * own.measured.mean() {
             source += ", minus calls and queueing";
         }
         let cpu_source = match (&service.cpu, &endpoint.body) {
             (Cpu::Measured { source, .. }, Body::Forward(_)) => format!("{PROXY_TIME}, {source}"),
-            (Cpu::Measured { source: metric, .. }, _) if cpu < 0.5 * total || source.is_empty() => metric.clone(),
+            (Cpu::Measured { source: metric, .. }, _) if cpu < MOSTLY_CPU * total || source.is_empty() => {
+                metric.clone()
+            }
             (Cpu::Measured { source: metric, .. }, _) => format!("{source}; {metric}"),
             _ => source.clone(),
         };
@@ -74,8 +93,8 @@ impl Writer<'_, '_> {
             return steps.map(|item| if is_guess(&item) { item.marked(&Mark::Guess) } else { item }).collect();
         };
         // The transit of calls is not spent under the lock.
-        let share = lock.share * (own.mean / total).clamp(0.05, 1.0).max(cpu / total);
-        let share = if share > 0.98 { 1.0 } else { share };
+        let share = lock.share * (own.mean / total).clamp(LOCKABLE_SHARE_MIN, 1.0).max(cpu / total);
+        let share = if share > FULLY_LOCKED { 1.0 } else { share };
         let inside = split(&shape.scaled(share), cpu * share, [&cpu_source, &source]);
         let of = Item::new(quoted(&lock_name(&service.name))).named("of");
         let held =
@@ -94,7 +113,7 @@ pub(super) fn lock_name(service: &str) -> String {
 pub(super) fn split(shape: &Shape, cpu: f64, sources: [&str; 2]) -> Vec<Item> {
     let total = shape.mean();
     let waiting = shape.mean() - cpu;
-    let is_small = |part: f64| part < NEGLIGIBLE.max(0.002 * total);
+    let is_small = |part: f64| part < NEGLIGIBLE.max(NEGLIGIBLE_SHARE * total);
     let (work, sleep) = match cpu >= waiting {
         true if is_small(waiting) => (Some(shape.clone()), None),
         true => (Some(shape.moved(1.0, cpu)), Some(Shape::constant(waiting))),

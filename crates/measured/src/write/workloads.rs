@@ -10,6 +10,13 @@ use crate::samples::quantile;
 use crate::structure::guessed_keys;
 use crate::units::{duration, significant};
 
+/// The smallest weight of an endpoint in a mix, in percent.
+const WEIGHT_MIN: f64 = 1e-4;
+/// The latency thresholds, in seconds, from which a workload's is chosen.
+const ROUND_THRESHOLDS_S: [f64; 8] = [1.0, 2.0, 3.0, 5.0, 10.0, 20.0, 30.0, 60.0];
+/// A latency threshold is at least this multiple of the measured p99.
+const P99_HEADROOM: f64 = 2.0;
+
 impl Writer<'_, '_> {
     /// Returns the checks that new workloads need.
     pub(super) fn workloads(&self, patch: &mut Patch<'_, '_>) -> Vec<Item> {
@@ -124,7 +131,7 @@ impl Writer<'_, '_> {
         let mut mix = workload.mix.clone();
         mix.sort_by(|a, b| b.1.total_cmp(&a.1));
         let entry = |(endpoint, share): &(usize, f64)| {
-            Item::new(significant(100.0 * share, 3).max(1e-4).to_string()).named(&self.refer(*endpoint))
+            Item::new(significant(100.0 * share, 3).max(WEIGHT_MIN).to_string()).named(&self.refer(*endpoint))
         };
         Item::group("{", mix.iter().map(entry).collect(), "}").named("mix").measured(&workload.source)
     }
@@ -137,6 +144,6 @@ fn rate(workload: &Workload) -> Option<Item> {
 /// A round latency threshold in seconds, of at least twice the measured p99.
 fn threshold(workload: &Workload) -> f64 {
     let p99 = workload.observed.latency.as_ref().map_or(0.0, |latency| quantile(&latency.samples, 0.99));
-    let round = [1.0, 2.0, 3.0, 5.0, 10.0, 20.0, 30.0, 60.0].into_iter().find(|seconds| *seconds >= 2.0 * p99);
-    round.unwrap_or((2.0 * p99).ceil())
+    let round = ROUND_THRESHOLDS_S.into_iter().find(|seconds| *seconds >= P99_HEADROOM * p99);
+    round.unwrap_or((P99_HEADROOM * p99).ceil())
 }

@@ -11,12 +11,15 @@ use telemetry::{Latency, RequestStats, Vantage};
 
 pub(super) use self::callees::mark_callees;
 pub(super) use self::matching::place;
-use super::Traced;
+use super::{FAST_FAILURE, SAMPLED_SHARE, SLOW_FAILURE, Traced};
 use crate::base::{Base, Role};
 use crate::model::{Body, Endpoint, Failure, Model, Observed, OwnTime};
 use crate::samples::merged;
-use crate::shape::Shape;
+use crate::shape::{SHORTEST, Shape};
 use crate::units::count;
+
+/// Up to this many standard errors of the gap between counted and sampled latency count as own time.
+const SAMPLING_SIGMAS: f64 = 3.0;
 
 /// Request counts from a log or metric, with the service and endpoint that they belong to.
 pub(super) struct Counted {
@@ -83,12 +86,13 @@ fn add_to_traced(endpoint: &mut Endpoint, counted: Observed, traced: &Traced<'_>
     let own = &mut endpoint.observed;
     (own.rate, own.failed) = (counted.rate.or(own.rate), counted.failed.or(own.failed));
     let is_root = 2 * traced.roots(index).count() > traced.count(index);
-    let is_sampled = own.count < 0.5 * counted.count;
+    let is_sampled = own.count < SAMPLED_SHARE * counted.count;
     let Some(latency) = counted.latency.filter(|_| is_root && (counted.includes_queue || is_sampled)) else { return };
     if let Some(spans) = own.latency.as_ref().filter(|_| counted.includes_queue && !own.includes_queue) {
         endpoint.transit.measured = Some((latency.mean - spans.mean).max(0.0));
         if is_sampled {
-            endpoint.transit.own_max = 3.0 * (crate::samples::variance(&spans.samples) / spans.count).sqrt();
+            endpoint.transit.own_max =
+                SAMPLING_SIGMAS * (crate::samples::variance(&spans.samples) / spans.count).sqrt();
         }
     }
     (own.count, own.latency, own.includes_queue) = (counted.count, Some(latency), counted.includes_queue);
@@ -99,14 +103,15 @@ fn measure(endpoint: &mut Endpoint, group: &[&Counted]) {
     let (Observed { count: total, failed, latency, .. }, example) = (&endpoint.observed, &group[0].stats);
     let shape = |latency: &Latency| {
         let shape = Shape::fit(&latency.samples);
-        shape.scaled(latency.mean.max(1e-6) / shape.mean())
+        shape.scaled(latency.mean.max(SHORTEST) / shape.mean())
     };
     let latency = latency.as_ref().filter(|latency| !latency.samples.is_empty());
     endpoint.time = latency
         .map(|latency| OwnTime { is_whole_latency: true, ..OwnTime::new(shape(latency), latency.source.clone()) });
     let failures = group.iter().filter_map(|counts| counts.stats.failed.zip(counts.stats.failure_latency.as_ref()));
-    let is_different =
-        |failures: &Latency| latency.is_none_or(|usual| !(0.7 * usual.mean..1.4 * usual.mean).contains(&failures.mean));
+    let is_different = |failures: &Latency| {
+        latency.is_none_or(|usual| !(FAST_FAILURE * usual.mean..SLOW_FAILURE * usual.mean).contains(&failures.mean))
+    };
     endpoint.failure = failed.filter(|share| *share > 0.0).map(|share| Failure {
         share,
         status: example.failure_status.filter(|status| *status == 429 || (500..600).contains(status)).unwrap_or(500),
