@@ -22,6 +22,8 @@ const ROUNDS: [f64; 4] = [1.1, 1.3, 1.7, 2.5];
 const SUSPECTS_MAX: usize = 4;
 /// The utilisation, in percent, below which neither the workers nor the CPU of a bottleneck set the limit.
 const IDLE: f64 = 30.0;
+/// At most this many parts from the causal chain become suspects.
+const CAUSES_MAX: usize = 2;
 
 /// Finds the bottleneck of a system with the overrides `set`. The parts in `relieved` have more capacity already.
 /// `rate` is that of today's load.
@@ -39,7 +41,7 @@ pub(crate) fn find(
     let limiting = causes().next().map(|(root, _)| limiting_callers(scenario, root)).unwrap_or_default();
     for name in causes()
         .map(|(at, _)| at.as_str())
-        .take(2)
+        .take(CAUSES_MAX)
         .chain(limiting)
         .chain(beyond.busiest().into_iter().map(|(name, _)| name))
     {

@@ -20,6 +20,8 @@ const CURVE: [f64; 11] = [0.1, 0.25, 0.4, 0.55, 0.7, 0.8, 0.9, 1.0, 1.1, 1.25, 1
 const DECISIVE: f64 = 0.1;
 /// The utilisation, in percent, at which a queue can keep growing.
 const SATURATED: f64 = 98.0;
+/// The search for the next bottleneck first raises the load by this factor.
+const NEXT_LIMIT_STRIDE: f64 = 1.3;
 
 impl Question {
     /// Finds the capacity. If the runner is stopped, the answer has the parts that were known by then.
@@ -35,7 +37,7 @@ impl Question {
         let mut system = System {
             question: self,
             template: &self.template,
-            lab: &trial_runner,
+            runner: &trial_runner,
             load: &load,
             losses,
             active: RefCell::default(),
@@ -137,7 +139,7 @@ impl<'a> CapacityAnalysis<'a> {
         capacity.rate = rounded(today);
         system.add_worst_loss(&Point::new(1.0, &[]), INITIAL_REPLICATIONS)?;
         let searched = Search { system, grid: &self.grid, set: &[] }.precisely(&mut found);
-        capacity.limit_runs = system.lab.runs();
+        capacity.limit_runs = system.runner.runs();
         found.iter().for_each(|found| self.describe(found, capacity));
         searched?;
         let limit = match found {
@@ -245,7 +247,7 @@ impl<'a> CapacityAnalysis<'a> {
         let search = Search { system: &system, grid: &self.grid, set: &self.knobs.relieve(&relieved) };
         if self.knobs.has(&relieved[0])
             && let Found::Limit(next) =
-                search.roughly(limit.factor(), self.grid.index(1.3), 2 * INITIAL_REPLICATIONS)?
+                search.roughly(limit.factor(), self.grid.index(NEXT_LIMIT_STRIDE), 2 * INITIAL_REPLICATIONS)?
         {
             let next = bottleneck::find((&system, &self.knobs), &next, &relieved, self.unit_rate(&next.below))?;
             capacity.bottlenecks.extend(next);

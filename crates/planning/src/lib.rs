@@ -3,7 +3,7 @@
 //!
 //! ```text
 //! question ──▶ system (load, loss) ──▶ limit ──▶ bottleneck, recovery, sizing, guesses ──▶ capacity
-//!                 └─ lab ──▶ trial
+//!                 └─ runner ──▶ trial
 //! ```
 //!
 //! A trial is the scenario with some overrides, run and judged as `gameday run --reps N` would. All trials have the same

@@ -8,7 +8,7 @@ use std::ops::RangeInclusive;
 
 use crate::load::rounded;
 use crate::runner::Halt;
-use crate::system::{INITIAL_REPLICATIONS, Point, PointOutcome, System};
+use crate::system::{INITIAL_REPLICATIONS, Point, PointOutcome, REPLICATION_GROWTH, System};
 
 /// The lowest and the highest multiple of today's load that are tried.
 const FACTORS: RangeInclusive<f64> = 1.0 / 1_024.0..=65_536.0;
@@ -19,6 +19,10 @@ const REQUESTS_MAX: f64 = 4e6;
 const FACTOR_MIN: f64 = 16.0;
 /// How many grid steps from the limit to search for the ends of its confidence interval.
 const INTERVAL_STEPS_MAX: i32 = 32;
+/// The grid reaches down to at least this multiple of today's load.
+const LOWEST_FACTOR_MAX: f64 = 0.5;
+/// One step of the search changes the load by at most this factor.
+const STRIDE_MAX: f64 = 2.0;
 
 /// A geometric grid of load factors. Index 0 is today's load.
 #[derive(Clone)]
@@ -31,7 +35,7 @@ impl Grid {
     /// A grid on which three steps are twice `precision`, for a scenario with this many `requests` in a run today.
     pub(crate) fn new(precision: f64, requests: f64) -> Grid {
         let mut grid = Grid { log_ratio: libm::log1p(precision * 2.0 / 3.0), range: 0..=0 };
-        let lowest = (REQUESTS_MIN / requests).clamp(*FACTORS.start(), 0.5);
+        let lowest = (REQUESTS_MIN / requests).clamp(*FACTORS.start(), LOWEST_FACTOR_MAX);
         grid.range = grid.index(lowest)..=grid.index((REQUESTS_MAX / requests).clamp(FACTOR_MIN, *FACTORS.end()));
         grid
     }
@@ -61,7 +65,7 @@ impl Grid {
             if passes(next)? != rises {
                 break next;
             }
-            (near, stride) = (next, (2 * stride).min(self.index(2.0)).max(1));
+            (near, stride) = (next, (2 * stride).min(self.index(STRIDE_MAX)).max(1));
         };
         let mut low = near.min(far);
         let mut high = near.max(far);
@@ -151,7 +155,7 @@ impl Search<'_> {
     pub(crate) fn precisely(&self, best: &mut Option<Found>) -> Result<(), Halt> {
         let fixed = self.system.question.replications;
         let mut from = 1.0;
-        let mut stride = self.grid.index(2.0);
+        let mut stride = self.grid.index(STRIDE_MAX);
         let mut replications = fixed.unwrap_or(INITIAL_REPLICATIONS);
         loop {
             let found = best.insert(self.roughly(from, stride, replications)?);
@@ -181,7 +185,7 @@ impl Search<'_> {
             if replications >= most {
                 return Ok(());
             }
-            (stride, replications) = (1, most.min(4 * replications));
+            (stride, replications) = (1, most.min(REPLICATION_GROWTH * replications));
         }
     }
 

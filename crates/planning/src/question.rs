@@ -12,6 +12,11 @@ use language::text::{Diagnostics, Outline, key};
 use models::component::Component;
 use sim_core::{Rate, Ratio};
 
+/// The relative precision of a load limit, unless another is requested.
+const DEFAULT_PRECISION: f64 = 0.03;
+/// The default of [`Question::cap`].
+const DEFAULT_CAP: u32 = 200;
+
 /// A scenario, and the settings of the search for its capacity.
 #[derive(Debug)]
 #[non_exhaustive]
@@ -93,9 +98,9 @@ impl Question {
             workload: None,
             survive: None,
             target: None,
-            precision: Ratio::new(0.03),
+            precision: Ratio::new(DEFAULT_PRECISION),
             replications: None,
-            cap: 200,
+            cap: DEFAULT_CAP,
             template: Arc::new(template),
             folder,
             loaded,

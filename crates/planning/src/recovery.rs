@@ -32,6 +32,12 @@ const DRAINING: f64 = 0.95;
 /// system can fail these tests by chance.
 const METASTABLE: f64 = 0.9;
 const REPLICATIONS: u32 = 3;
+/// The overload is sized as if the busiest service had at least this utilisation at the limit.
+const UTILISATION_MIN: f64 = 0.25;
+/// The search for the recovery limit ends this factor below the load limit.
+const SEARCH_RANGE: f64 = 32.0;
+/// The search for the recovery limit first lowers the load by this factor.
+const FIRST_STRIDE: f64 = 1.2;
 
 /// Returns the recovery limit, or why it cannot be measured. `rate` is that of today's load.
 pub(crate) fn find(
@@ -43,7 +49,7 @@ pub(crate) fn find(
     let scenario = system.scenario();
     let loss = &limit.below.loss;
     let busiest = limit.below.trial.busiest().first().map_or(1.0, |(_, percent)| percent / 100.0);
-    let overload = OVERLOAD_FACTOR * limit.factor() / busiest.clamp(0.25, 1.0);
+    let overload = OVERLOAD_FACTOR * limit.factor() / busiest.clamp(UTILISATION_MIN, 1.0);
     let start = scenario.warm_up.max(if loss.is_fault() { SETTLING } else { WINDOW / 2 });
     let test = |index: i32| -> Result<Rc<Trial>, Halt> {
         let held = system.load.held(grid.factor(index), Some((overload, start + WINDOW, OVERLOAD)));
@@ -53,16 +59,16 @@ pub(crate) fn find(
         let mut calm = scenario.clone();
         calm.faults.clear();
         let overrides = [held, drill(start), loss.overrides(&calm)].concat();
-        Ok(system.lab.run(system.template, &[overrides], REPLICATIONS)?.remove(0))
+        Ok(system.runner.run(system.template, &[overrides], REPLICATIONS)?.remove(0))
     };
     let top = grid.index(limit.below.factor);
     if let Some(error) = &test(top)?.error {
         return Ok(Err(error.clone()));
     }
     let mut below = grid.clone();
-    below.range = grid.index(limit.factor() / 32.0)..=top;
+    below.range = grid.index(limit.factor() / SEARCH_RANGE)..=top;
     let (factor, failing) =
-        match below.locate((top, grid.index(1.2).max(1)), &mut |at| Ok(has_recovered(&*test(at)?)))? {
+        match below.locate((top, grid.index(FIRST_STRIDE).max(1)), &mut |at| Ok(has_recovered(&*test(at)?)))? {
             Located::All => (limit.factor(), None),
             Located::UpTo(index) => (grid.factor(index), Some(index + 1)),
             Located::None => (0.0, Some(*below.range.start())),

@@ -15,6 +15,9 @@ use sim_core::rng::{hash_name, mix};
 
 use crate::trial::Trial;
 
+/// At most this many variants are loaded at once.
+const BATCH_SIZE: usize = 32;
+
 /// The execution context of an analysis: the run store, the progress reporter and the stop flag.
 #[derive(Clone, Copy)]
 pub struct Runner<'a> {
@@ -95,8 +98,7 @@ impl<'a> TrialRunner<'a> {
         replications: u32,
     ) -> Result<Vec<Rc<Trial>>, Halt> {
         let mut trials = Vec::new();
-        // Only a few scenarios are in memory at once.
-        for batch in variants.chunks(32) {
+        for batch in variants.chunks(BATCH_SIZE) {
             let mut names = Vec::new();
             let mut new = BTreeMap::new();
             for overrides in batch {

@@ -20,6 +20,8 @@ pub(crate) const INITIAL_REPLICATIONS: u32 = 2;
 const SIZE_MAX: usize = 2_000;
 /// The number of requests beyond which a trial gets no more replications.
 const REQUESTS_MAX: f64 = 3e6;
+/// An uncertain test is repeated with this many times the replications.
+pub(crate) const REPLICATION_GROWTH: u32 = 4;
 
 /// A configuration to test: a multiple of the current load, and overrides of the scenario's settings.
 #[derive(Clone, Debug, Default)]
@@ -46,7 +48,7 @@ pub(crate) struct PointOutcome {
 pub(crate) struct System<'a> {
     pub(crate) question: &'a Question,
     pub(crate) template: &'a Template,
-    pub(crate) lab: &'a TrialRunner<'a>,
+    pub(crate) runner: &'a TrialRunner<'a>,
     pub(crate) load: &'a Load<'a>,
     pub(crate) losses: Vec<Loss>,
     /// The losses that searches use.
@@ -97,7 +99,7 @@ impl<'a> System<'a> {
     ) -> Result<Vec<PointOutcome>, Halt> {
         let cases = || points.iter().flat_map(|point| losses.iter().map(move |loss| (point, loss)));
         let variants: Vec<Vec<String>> = cases().map(|(point, loss)| self.overrides(point, loss)).collect();
-        let trials = self.lab.run(self.template, &variants, self.question.replications.unwrap_or(replications))?;
+        let trials = self.runner.run(self.template, &variants, self.question.replications.unwrap_or(replications))?;
         let outcome = |((point, loss), trial): ((&Point, &Loss), _)| PointOutcome {
             factor: point.factor,
             trial,
@@ -125,7 +127,7 @@ impl<'a> System<'a> {
             if outcome.trial.is_certain() || replications >= most {
                 return Ok(outcome);
             }
-            replications = most.min(4 * replications);
+            replications = most.min(REPLICATION_GROWTH * replications);
         }
     }
 

@@ -23,6 +23,10 @@ const SATURATED: f64 = 90.0;
 const GROWTH: f64 = 1.5;
 /// The number of intervals into which a run is split. The busiest interval gives the peak CPU use.
 const PARTS: usize = 10;
+/// Excess requests in flight are noise up to the square root of all requests, divided by this.
+const BACKLOG_NOISE_DIVISOR: f64 = 2.0;
+/// A growing backlog is certain above this multiple of the noise.
+const CERTAIN_BACKLOG: f64 = 2.0;
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Trial {
@@ -107,13 +111,13 @@ impl Trial {
         let of_run = |name| self.metric("run", "", name);
         // By Little's law, a steady system ends with about this many requests in flight.
         let excess = of_run("unfinished")? - of_run("rate")? * of_run("latency.mean")? / 1e3;
-        let noise = of_run("requests")?.sqrt() / 2.0;
+        let noise = of_run("requests")?.sqrt() / BACKLOG_NOISE_DIVISOR;
         (excess > noise).then(|| CheckValue {
             check: "no growing backlog".to_owned(),
             value: of_run("unfinished"),
             unit: "requests".to_owned(),
             passes: false,
-            is_certain: excess > 2.0 * noise,
+            is_certain: excess > CERTAIN_BACKLOG * noise,
             margin: Some(1.0 - excess / noise),
             reason: "requests pile up, so a longer run would fail".to_owned(),
         })

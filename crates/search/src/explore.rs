@@ -32,6 +32,8 @@ const ROUND: (u64, u64) = (2, 16);
 const OBVIOUS_MAX: usize = 32;
 /// The space counts as exhausted if this many proposals contain no new schedule.
 const PROPOSALS_MAX: usize = 2_000;
+/// Scales the squared use of a goal's allowance, so that each doubling from 1/32 is a new state.
+const NEARNESS_SCALE: f64 = 1_024.0;
 
 /// When a search ends, and where it reports progress.
 pub struct Limits<'a> {
@@ -254,7 +256,7 @@ impl FaultSearch<'_> {
             let results = self.record(&cases[index], &jobs[index]);
             for (goal, measured) in results.into_iter().enumerate() {
                 // How close the run came to violating a goal is an abstract state too.
-                let nearness = magnitude((measured.used * measured.used * 1_024.0) as u64);
+                let nearness = magnitude((measured.used * measured.used * NEARNESS_SCALE) as u64);
                 coverage.reach(Time::ZERO + SimDuration::from_secs(schedule[0].at), &[goal as u64, nearness]);
                 if measured.is_clearly_missed() {
                     suspects.push((measured.clone(), index, goal));

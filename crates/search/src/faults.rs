@@ -20,6 +20,41 @@ const ROUND: [u64; 14] = [1, 2, 3, 5, 10, 20, 30, 50, 100, 200, 500, 1_000, 2_00
 const ROUND_SECONDS: [u64; 9] = [1, 5, 10, 20, 30, 60, 120, 300, 600];
 /// The maximum number of pods of a stateful service that are targeted by ordinal. It matters which pod is the leader.
 const NUMBERED_MAX: u32 = 6;
+/// The percentages of a service's pods that are targeted besides the largest allowed.
+const SMALL_PERCENTS: [u32; 2] = [10, 25];
+/// The factor of the weakest slowdown.
+const SLOWDOWN_MIN: u64 = 2;
+/// The weakest surge, in percent of added traffic.
+const EXTRA_TRAFFIC_MIN: u64 = 10;
+/// The factor of the strongest surge is that of the strongest slowdown divided by this.
+const SURGE_DIVISOR: u64 = 3;
+/// A fault follows another closely if it starts within the longest duration divided by this.
+const FOLLOW_UP_DIVISOR: usize = 4;
+/// The probability that a fault is given the maximum strength.
+const STRONGEST_PROBABILITY: f64 = 0.4;
+/// The probability that a fault is given the maximum duration.
+const LONGEST_PROBABILITY: f64 = 0.3;
+/// Shrinking rounds the start of a fault down to multiples of these seconds.
+const START_GRAINS_S: [u64; 3] = [600, 60, 10];
+/// A new schedule uses at most this many kinds of fault.
+const KINDS_MAX: usize = 4;
+/// The probability that the faults of a new schedule are close together.
+const CLUSTERED_PROBABILITY: f64 = 0.5;
+/// The probability that a mutation redraws a fault instead of adding one.
+const REDRAW_PROBABILITY: f64 = 0.4;
+/// The probability that a redrawn fault keeps its start time.
+const SAME_START_PROBABILITY: f64 = 0.5;
+
+/// Why no fault can be drawn within the bounds of a search.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum BoundsError {
+    #[error("the window for faults must be at least 1s long and inside the run ({duration})")]
+    EmptyWindow { duration: sim_core::SimDuration },
+    #[error("a search cannot inject {kind}; supported faults: {}", .supported.join(", "))]
+    Unsupported { kind: String, supported: Vec<String> },
+    #[error("none of these faults has a target; a single point of failure can only be slowed down")]
+    NoTarget,
+}
 
 /// All schedules that may be tried.
 #[derive(Clone)]
@@ -48,7 +83,7 @@ pub(crate) fn possible_targets(scenario: &Scenario, kind: Kind, share: u32) -> V
             _ if pods < 2 => Vec::new(),
             true => (0..pods.min(NUMBERED_MAX)).map(Extent::Pod).collect(),
             false => {
-                let shares = [10, 25].into_iter().filter(|less| *less < share).chain([share]);
+                let shares = SMALL_PERCENTS.into_iter().filter(|less| *less < share).chain([share]);
                 [Extent::One]
                     .into_iter()
                     .chain(shares.filter(|share| share * pods > 100).map(Extent::Percent))
@@ -104,12 +139,17 @@ fn drainable(scenario: &Scenario) -> impl Iterator<Item = &String> {
 
 impl Faults {
     /// The faults within `bounds` that are valid in the `given` scenario.
-    pub(crate) fn new(given: &Loaded, bounds: Search, between: (u64, u64), goals: &[Goal]) -> Result<Faults, String> {
+    pub(crate) fn new(
+        given: &Loaded,
+        bounds: Search,
+        between: (u64, u64),
+        goals: &[Goal],
+    ) -> Result<Faults, BoundsError> {
         let scenario = &given.scenario;
         let mut validator = Validator::new(given);
         let known = KINDS.map(|(kind, ..)| kind.name());
         if let Some(other) = bounds.faults.iter().find(|kind| !known.contains(kind)) {
-            return Err(format!("a search cannot inject {other}; supported faults: {}", known.join(", ")));
+            return Err(BoundsError::Unsupported { kind: other.clone(), supported: known.to_vec() });
         }
         // Taking down a single point of failure is only informative for safety goals, with explicitly listed faults.
         let is_listed = !bounds.faults.is_empty();
@@ -128,9 +168,7 @@ impl Faults {
             }
         }
         match faults.menu.is_empty() {
-            true => {
-                Err("none of these faults has a target; a single point of failure can only be slowed down".to_owned())
-            }
+            true => Err(BoundsError::NoTarget),
             false => Ok(faults),
         }
     }
@@ -175,7 +213,7 @@ impl Faults {
         let slowdown = u64::from(self.bounds.slowdown);
         match fault.unit() {
             Strength::Fixed => (0, 0),
-            Strength::Factor => (2, slowdown),
+            Strength::Factor => (SLOWDOWN_MIN, slowdown),
             Strength::Percent => (1, self.percent_max()),
             Strength::Millis => (1, self.bounds.delay.as_nanos() / 1_000_000),
             Strength::Mebibytes => {
@@ -183,7 +221,7 @@ impl Faults {
                 (1, limit.map_or(0, |limit| limit * self.percent_max() / 100).max(1))
             }
             // Unlike a slowdown, a surge loads every service at once. `Load` accepts at most 100 times the traffic.
-            Strength::ExtraTraffic => (10, 100 * ((slowdown / 3).clamp(2, 100) - 1)),
+            Strength::ExtraTraffic => (EXTRA_TRAFFIC_MIN, 100 * ((slowdown / SURGE_DIVISOR).clamp(2, 100) - 1)),
         }
     }
 
@@ -229,7 +267,7 @@ impl Faults {
     fn fault(&self, kinds: &[Kind], after: Option<u64>, rng: &mut RequestRng) -> ScheduledFault {
         let kind = kinds[rng.below(kinds.len())];
         let menu: Vec<&ScheduledFault> = self.menu.iter().filter(|fault| fault.kind == kind).collect();
-        let at = after.map(|after| after + rng.below(1 + self.lasts_max() as usize / 4) as u64);
+        let at = after.map(|after| after + rng.below(1 + self.lasts_max() as usize / FOLLOW_UP_DIVISOR) as u64);
         self.settings(menu[rng.below(menu.len())], at, rng)
     }
 
@@ -239,8 +277,8 @@ impl Faults {
             true => most,
             false => least + rng.below((most - least + 1) as usize) as u64,
         };
-        let strength = within(self.range(fault), 0.4);
-        let lasts = if fault.lasts == 0 { 0 } else { within((1, self.lasts_max()), 0.3) };
+        let strength = within(self.range(fault), STRONGEST_PROBABILITY);
+        let lasts = if fault.lasts == 0 { 0 } else { within((1, self.lasts_max()), LONGEST_PROBABILITY) };
         let (from, until) = self.between;
         let at = at.unwrap_or_else(|| within((from, until - lasts), 0.0)).clamp(from, until - lasts.min(1));
         ScheduledFault { strength, at, lasts: lasts.min(until - at), ..fault.clone() }
@@ -258,7 +296,7 @@ impl Faults {
         for (index, fault) in schedule.iter().enumerate() {
             let below = |round: &[u64], least, now| round.iter().copied().rfind(|less| (least..now).contains(less));
             let smaller = self.alike(fault).take_while(|other| other.extent != fault.extent).last();
-            let mut times = [600, 60, 10].map(|grain| fault.at / grain * grain).to_vec();
+            let mut times = START_GRAINS_S.map(|grain| fault.at / grain * grain).to_vec();
             times.insert(0, self.between.0);
             let changed = [
                 below(&ROUND_SECONDS, 1, fault.lasts).map(|lasts| ScheduledFault { lasts, ..fault.clone() }),
@@ -281,9 +319,9 @@ impl Space for Faults {
     /// Each schedule uses a few kinds (swarm testing). Its faults are either close together or at independent times.
     fn draw(&self, rng: &mut RequestRng) -> Vec<ScheduledFault> {
         let all = self.kinds();
-        let kinds: Vec<Kind> = (0..=rng.below(4)).map(|_| all[rng.below(all.len())]).collect();
+        let kinds: Vec<Kind> = (0..=rng.below(KINDS_MAX)).map(|_| all[rng.below(all.len())]).collect();
         let mut schedule = vec![self.fault(&kinds, None, rng)];
-        let after = rng.chance(0.5).then_some(schedule[0].at);
+        let after = rng.chance(CLUSTERED_PROBABILITY).then_some(schedule[0].at);
         // Short schedules are favoured, because they are the most likely in production.
         let more = rng.below(self.bounds.at_most as usize).min(rng.below(self.bounds.at_most as usize));
         schedule.extend((0..more).map(|_| self.fault(&kinds, after, rng)));
@@ -294,10 +332,10 @@ impl Space for Faults {
     /// Redraws the settings of one fault, or adds a fault soon after `moment`.
     fn vary(&self, case: &Vec<ScheduledFault>, moment: Time, rng: &mut RequestRng) -> Vec<ScheduledFault> {
         let mut schedule = case.clone();
-        if !schedule.is_empty() && rng.chance(0.4) {
+        if !schedule.is_empty() && rng.chance(REDRAW_PROBABILITY) {
             let index = rng.below(schedule.len());
             let alike: Vec<&ScheduledFault> = self.alike(&case[index]).collect();
-            let at = rng.chance(0.5).then_some(case[index].at);
+            let at = rng.chance(SAME_START_PROBABILITY).then_some(case[index].at);
             schedule[index] = self.settings(alike[rng.below(alike.len())], at, rng);
         } else {
             schedule.truncate(self.bounds.at_most as usize - 1);

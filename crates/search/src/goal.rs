@@ -29,6 +29,31 @@ const NAMED: [(SideEffect, [&str; 2], &str); 3] = [
     (SideEffect::Lost, ["no lost writes", "no acknowledged write lost"], "a Database, a Store or a writable Cache"),
     (SideEffect::Stale, ["read your writes", "own writes read"], "a Database or a Store"),
 ];
+/// The default recovery time is the measured time divided by this.
+const RECOVERY_DIVISOR: u64 = 5;
+/// The default recovery time is at most this many seconds.
+const RECOVERY_MAX_S: u64 = 300;
+/// A relaxed goal allows a result this many times as bad as the one without faults.
+const RELAXED_FACTOR: f64 = 2.0;
+
+/// Why the text of a goal is invalid.
+#[derive(Debug, PartialEq, thiserror::Error)]
+pub(crate) enum GoalError {
+    #[error("the goal {goal:?} requires {needs} in `components`")]
+    MissingComponent { goal: String, needs: &'static str },
+    /// The message of the duration parser.
+    #[error("{0}")]
+    Duration(String),
+    #[error("unknown goal {goal:?}: did you mean {near:?}?")]
+    Misspelled { goal: String, near: String },
+    #[error(
+        "unknown goal {goal:?}: write a limit such as \"p99 < 250ms\", \"{} 5min\" or one of {names:?}",
+        RECOVERS[0]
+    )]
+    Unknown { goal: String, names: Vec<&'static str> },
+    #[error("invalid goal {goal:?}: the comparison must be < or >")]
+    Comparison { goal: String },
+}
 
 /// Where a goal comes from.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -122,8 +147,9 @@ impl Goal {
         let own = scenario.expect.iter().filter(|expect| expect.during != During::BeforeFaults);
         let mut goals: Vec<Goal> = own.cloned().map(Goal::from_expect).collect();
         let measured = scenario.duration.saturating_sub(scenario.warm_up);
-        let fifth = SimDuration::from_secs(((measured / 5).as_secs_f64() as u64).clamp(1, 300));
-        let within = goals.iter().filter_map(Goal::recovery_time).max().unwrap_or(fifth);
+        let default =
+            SimDuration::from_secs(((measured / RECOVERY_DIVISOR).as_secs_f64() as u64).clamp(1, RECOVERY_MAX_S));
+        let within = goals.iter().filter_map(Goal::recovery_time).max().unwrap_or(default);
         if goals.is_empty() {
             goals.extend(Goal::never(scenario, SideEffect::Stale));
             // A threshold that the scenario does not set would change which requests count towards an incident.
@@ -138,7 +164,7 @@ impl Goal {
     }
 
     /// Parses "p99 < 250ms", "recovers within 5min" or the name of a safety goal. Each may expand to several goals.
-    pub(crate) fn parse(text: &str, scenario: &Scenario) -> Result<Vec<Goal>, String> {
+    pub(crate) fn parse(text: &str, scenario: &Scenario) -> Result<Vec<Goal>, GoalError> {
         let text = text.trim();
         if text == NO_PERMANENT_HARM {
             return Ok(HarmGoal::permanent().map(Goal::from_harm).collect());
@@ -147,7 +173,7 @@ impl Goal {
             let goals = Goal::never(scenario, *effect);
             let is_guaranteed = *effect == SideEffect::Lost && Goal::store_guarantees(scenario).is_some();
             return match goals.is_empty() && !is_guaranteed {
-                true => Err(format!("the goal {text:?} requires {needs} in `components`")),
+                true => Err(GoalError::MissingComponent { goal: text.to_owned(), needs }),
                 false => Ok(goals),
             };
         }
@@ -155,7 +181,7 @@ impl Goal {
             let span = span.trim_end_matches("after the last fault").trim();
             let spoken = [(" minutes", "min"), (" minute", "min"), (" seconds", "s")];
             let span = spoken.iter().fold(span.to_owned(), |span, (word, unit)| span.replace(word, unit));
-            let within = span.parse()?;
+            let within = span.parse().map_err(GoalError::Duration)?;
             let harm = HarmGoal::recovery(within).map(Goal::from_harm);
             return Ok(Goal::succeeds_again(scenario, within, Some(LIMIT_DEFAULT)).into_iter().chain(harm).collect());
         }
@@ -163,15 +189,12 @@ impl Goal {
             let names: Vec<&str> = NAMED.iter().map(|(_, [name, _], _)| *name).chain([NO_PERMANENT_HARM]).collect();
             let spellings = NAMED.iter().flat_map(|(_, spellings, _)| *spellings).chain([NO_PERMANENT_HARM]);
             return Err(match closest(text, spellings) {
-                Some(near) => format!("unknown goal {text:?}: did you mean {near:?}?"),
-                None => format!(
-                    "unknown goal {text:?}: write a limit such as \"p99 < 250ms\", \"{} 5min\" or one of {names:?}",
-                    RECOVERS[0]
-                ),
+                Some(near) => GoalError::Misspelled { goal: text.to_owned(), near: near.to_owned() },
+                None => GoalError::Unknown { goal: text.to_owned(), names },
             });
         };
         if text[at + 1..].starts_with('=') {
-            return Err(format!("invalid goal {text:?}: the comparison must be < or >"));
+            return Err(GoalError::Comparison { goal: text.to_owned() });
         }
         let limit = Some(Bound(text[at + 1..].trim().to_owned()));
         let (below, above) = if text[at..].starts_with('<') { (limit, None) } else { (None, limit) };
@@ -348,9 +371,9 @@ impl Goal {
         let round = |value: f64| format!("{value:.1e}").parse::<f64>().unwrap_or(value);
         let is_too_low = self.limits(unit).0.is_some_and(|above| *value <= above);
         let limit = match (is_too_low, unit.as_str()) {
-            (true, "%") => ((100.0 - round(2.0 * (100.0 - value))) * 1e6).round() / 1e6,
-            (true, _) => round(value / 2.0),
-            (false, _) => round(2.0 * value),
+            (true, "%") => ((100.0 - round(RELAXED_FACTOR * (100.0 - value))) * 1e6).round() / 1e6,
+            (true, _) => round(value / RELAXED_FACTOR),
+            (false, _) => round(RELAXED_FACTOR * value),
         };
         let text = match unit.as_str() {
             _ if !limit.is_finite() || limit <= 0.0 || (unit == "%" && limit >= 100.0) => return None,

@@ -9,6 +9,9 @@ use sim_core::results::DegradedPeriod;
 
 use crate::goal::{CLEARLY, Measured};
 
+/// A goal that is met uses at most this fraction of its allowance.
+const PASSING_USE_MAX: f64 = 0.99;
+
 /// An incident of one run.
 #[derive(Clone, Debug, PartialEq)]
 #[non_exhaustive]
@@ -121,7 +124,7 @@ impl HarmGoal {
         let used = match (is_ongoing, fails) {
             (true, _) => share.max(CLEARLY),
             (false, true) => share,
-            (false, false) => share.min(0.99),
+            (false, false) => share.min(PASSING_USE_MAX),
         };
         Measured { value, unit: "s".to_owned(), used, fails, is_ongoing }
     }

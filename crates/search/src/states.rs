@@ -17,6 +17,16 @@ use sim_core::{Observer, Time};
 
 /// The maximum number of other changes in the same step with which a change is paired.
 const PAIRED_MAX: usize = 12;
+/// Ratios are the same state within each of this many equal ranges.
+const RATIO_LEVELS: u64 = 4;
+/// Larger differences between the terms of members are the same state.
+const TERMS_APART_MAX: u64 = 3;
+/// Shorter durations are the same state as zero.
+const DURATION_UNIT_NS: u64 = 10_000_000;
+/// Shorter queues are the same state as an empty one.
+const QUEUE_UNIT: u64 = 16;
+/// Fractions of ready replicas are the same state within each of this many equal ranges.
+const READY_LEVELS: u32 = 4;
 
 /// The property of a service or component that a state describes.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -65,9 +75,11 @@ impl States {
     fn end_step(&mut self, now: Time) {
         let mut state = std::mem::take(&mut self.transient);
         state.extend(&self.persistent);
-        state.extend(std::mem::take(&mut self.shares).into_iter().map(|(part, (some, all))| (part, 4 * some / all)));
+        state.extend(
+            std::mem::take(&mut self.shares).into_iter().map(|(part, (some, all))| (part, RATIO_LEVELS * some / all)),
+        );
         let terms = std::mem::take(&mut self.terms).into_iter();
-        state.extend(terms.map(|(of, (low, high))| ((Aspect::TermsApart, of, 0), (high - low).min(3))));
+        state.extend(terms.map(|(of, (low, high))| ((Aspect::TermsApart, of, 0), (high - low).min(TERMS_APART_MAX))));
         let changed = state.iter().filter(|(part, value)| self.before.get(part) != Some(value));
         let changed: Vec<[u64; 4]> =
             changed.map(|(&(aspect, of, which), value)| [aspect as u64, of.into(), which.into(), *value]).collect();
@@ -90,7 +102,7 @@ impl States {
             }
             Kind::Span => {
                 let longest = self.transient.entry(part).or_default();
-                *longest = magnitude(value / 10_000_000).max(*longest);
+                *longest = magnitude(value / DURATION_UNIT_NS).max(*longest);
             }
             _ if value > 0 && reading.better == Better::Lower => _ = self.transient.insert(part, 1),
             Kind::Count(_) | Kind::Loss(_) => {}
@@ -111,11 +123,12 @@ impl Observer<World> for States {
                 *self.transient.entry((Aspect::Failures, service.0, 0)).or_default() |= 1 << outcome as u64;
             }
             Fact::Sampled { service, gauge: Gauge::Waiting, value, .. } => {
-                self.persistent.insert((Aspect::QueueLength, service.0, 0), magnitude(value / 16));
+                self.persistent.insert((Aspect::QueueLength, service.0, 0), magnitude(value / QUEUE_UNIT));
             }
             Fact::Counted { replica_set, desired, ready, .. } => {
                 self.persistent.insert((Aspect::Replicas, replica_set.0, 0), magnitude(desired.into()));
-                self.persistent.insert((Aspect::Replicas, replica_set.0, 1), (4 * ready / desired.max(1)).into());
+                self.persistent
+                    .insert((Aspect::Replicas, replica_set.0, 1), (READY_LEVELS * ready / desired.max(1)).into());
             }
             Fact::Turned { policy, turn } => {
                 *self.transient.entry((Aspect::Breaker, policy.site.0, policy.layer)).or_default() |= 1 << turn as u64;

@@ -15,10 +15,29 @@ use models::component::Component;
 use sim_core::SimDuration;
 
 use crate::fault::{Kind, ScheduledFault};
-use crate::faults::Faults;
+use crate::faults::{BoundsError, Faults};
 use crate::goal::{self, Goal, Measured};
 use crate::harm::Timing;
 use crate::trial::CompletedRun;
+
+/// By default, faults start after the measured time divided by this.
+const LEAD_IN_DIVISOR: u64 = 10;
+/// By default, faults end within this many quarters of the measured time.
+const FAULT_QUARTERS: u64 = 3;
+/// A recovered system is observed for at least this many steps.
+const OBSERVED_STEPS_MIN: u64 = 5;
+/// A recovered system is observed for at least its recovery time divided by this.
+const OBSERVED_DIVISOR: u64 = 4;
+/// A run below this many seconds is rounded to [`SHORT_GRAIN_S`] instead of minutes.
+const SHORT_RUN_S: u64 = 120;
+/// The duration of a short run is a multiple of this many seconds.
+const SHORT_GRAIN_S: u64 = 10;
+/// The margins beyond the shortest possible run that shrinking tries, in rounding units.
+const EXTRA_GRAINS: [u64; 3] = [1, 3, 9];
+/// Shrinking leaves this many members in a shard or consensus group.
+const MEMBERS_MIN: u32 = 3;
+/// Shrinking leaves this many stateless replicas, or nodes of a pool.
+const REPLICAS_MIN: u32 = 2;
 
 /// A scenario, its goals, and the faults that may be injected.
 #[derive(Clone)]
@@ -66,7 +85,7 @@ fn goals(asked: &[String], template: &Template, scenario: &Scenario) -> Result<V
     let invalid = |why: String| Diagnostic::new(Code::Override, "--expect", why);
     let mut goals = Vec::new();
     for text in asked {
-        goals.extend(Goal::parse(text, scenario).map_err(invalid)?);
+        goals.extend(Goal::parse(text, scenario).map_err(|error| invalid(error.to_string()))?);
     }
     for expect in goals.iter().filter_map(|goal| goal.expect.as_ref()).filter(|expect| expect.metric.is_some()) {
         if let Err(found) = template.load(&[format!("expect=[{}]", goal::written(expect))]) {
@@ -95,17 +114,15 @@ fn limits(scenario: &Scenario, goals: &[Goal]) -> Vec<Expect> {
 }
 
 /// The earliest start and the latest end of a fault, in seconds.
-fn between(scenario: &Scenario) -> Result<(u64, u64), String> {
+fn between(scenario: &Scenario) -> Result<(u64, u64), BoundsError> {
     let measured = scenario.duration.saturating_sub(scenario.warm_up);
-    let usual = (scenario.warm_up + measured / 10, scenario.warm_up + measured / 4 * 3);
+    let usual = (scenario.warm_up + measured / LEAD_IN_DIVISOR, scenario.warm_up + measured / 4 * FAULT_QUARTERS);
     let (from, until) = scenario.search.as_ref().and_then(|search| search.between).unwrap_or(usual);
     let from = seconds(from);
     let until = (until.as_secs_f64() as u64).min(seconds(scenario.duration) - 1);
     match from < until {
         true => Ok((from, until)),
-        false => {
-            Err(format!("the window for faults must be at least 1s long and inside the run ({})", scenario.duration))
-        }
+        false => Err(BoundsError::EmptyWindow { duration: scenario.duration }),
     }
 }
 
@@ -137,7 +154,7 @@ impl Subject {
         let bounds = scenario.search.clone().unwrap_or_default();
         let faults = between(scenario).and_then(|between| Faults::new(&given, bounds, between, &goals));
         let located = |why| Diagnostics::locate(&[Problem::new(Code::InvalidValue, "search", why)], template.source());
-        let faults = faults.map_err(located)?;
+        let faults = faults.map_err(|error| located(error.to_string()))?;
         let settings = for_every_run(scenario);
         let template = if overrides.is_empty() && settings.is_empty() {
             template
@@ -212,9 +229,9 @@ impl Subject {
 
     /// The shortest run that shows whether the system recovers from faults that are over at `end`.
     fn duration_least(&self, end: u64) -> SimDuration {
-        let steps = self.given.scenario.step() * 5;
+        let steps = self.given.scenario.step() * OBSERVED_STEPS_MIN;
         let needed = |goal: &Goal| match goal.recovery_time() {
-            Some(within) => within + (within / 4).max(steps),
+            Some(within) => within + (within / OBSERVED_DIVISOR).max(steps),
             None if goal.expect.as_ref().is_some_and(|expect| expect.during == During::AfterFaults) => steps,
             None => SimDuration::ZERO,
         };
@@ -329,8 +346,8 @@ impl Subject {
     /// The same faults in runs that end sooner, the shortest first.
     pub(crate) fn shorter(&self, case: &Case) -> Vec<Case> {
         let least = seconds(self.duration_least(case.schedule.iter().map(ScheduledFault::end).max().unwrap_or(0)));
-        let grain = if least < 120 { 10 } else { 60 };
-        let durations = [1, 3, 9].map(|more| SimDuration::from_secs((least + more * grain).next_multiple_of(grain)));
+        let grain = if least < SHORT_RUN_S { SHORT_GRAIN_S } else { 60 };
+        let durations = EXTRA_GRAINS.map(|more| SimDuration::from_secs((least + more * grain).next_multiple_of(grain)));
         durations
             .into_iter()
             .filter(|less| *less < case.duration)
@@ -348,7 +365,11 @@ impl Subject {
             |service: &Service| scenario.is_scaled(service) || (service.budget.is_some() && has(&[Kind::Drain]));
         let services = scenario.services.iter().filter(|(_, service)| !is_kept(service));
         let services = services.filter_map(|(name, service)| {
-            let least = if scenario.keeps_data(service) { 3 * u32::from(scenario.shards_of(name)) } else { 2 };
+            let least = if scenario.keeps_data(service) {
+                MEMBERS_MIN * u32::from(scenario.shards_of(name))
+            } else {
+                REPLICAS_MIN
+            };
             Some((format!("services.{}.replicas", key(name)), service.replicas?, least))
         });
         let loses_nodes = has(&[Kind::Drain, Kind::LoseNodes, Kind::LoseZone, Kind::LoseRegion]);
@@ -356,9 +377,9 @@ impl Subject {
             .nodes
             .iter()
             .filter(|_| !loses_nodes)
-            .map(|(name, pool)| (format!("nodes.{}.count", key(name)), pool.count, 2));
+            .map(|(name, pool)| (format!("nodes.{}.count", key(name)), pool.count, REPLICAS_MIN));
         let stores = scenario.components.iter().filter_map(|(name, component)| {
-            Some((format!("components.{}.group.members", key(name)), component.group()?.members, 3))
+            Some((format!("components.{}.group.members", key(name)), component.group()?.members, MEMBERS_MIN))
         });
         let halved = |(path, given, least): (String, u32, u32)| {
             let mut smaller = case.clone();

@@ -31,7 +31,7 @@ impl<'a> Validator<'a> {
             known.unwrap_or_else(|| {
                 classes.extend(class.map(|class| (class, samples.len())));
                 let source = Source::new("", fault.written());
-                samples.push(Fault::from_source(&source).expect("faults are written as they are read"));
+                samples.push(Fault::from_source(&source).expect("a generated fault is valid RON"));
                 samples.len() - 1
             })
         };

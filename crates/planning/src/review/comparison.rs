@@ -14,6 +14,8 @@ use crate::trial::Trial;
 
 /// The number of seeds in the round that confirms a first result. Each further round triples the number.
 const CONFIRMING: u32 = 10;
+/// An undecided comparison is repeated with this many times the seeds.
+const SEED_GROWTH: u32 = 3;
 
 /// The trials of one version in one drill, indexed by seed and then by the part of the drill.
 pub(super) struct Runs(Vec<Vec<Rc<Trial>>>);
@@ -143,7 +145,10 @@ impl DrillComparison<'_> {
                 }
                 return Ok(Ok(found));
             }
-            (open, seeds) = (Some(measures), (3 * seeds).max(if seeds == 1 { 3 } else { CONFIRMING }).min(self.cap));
+            (open, seeds) = (
+                Some(measures),
+                (SEED_GROWTH * seeds).max(if seeds == 1 { SEED_GROWTH } else { CONFIRMING }).min(self.cap),
+            );
         }
     }
 

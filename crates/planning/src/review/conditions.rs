@@ -21,6 +21,10 @@ use crate::tree::Item;
 const MEMORY_USED: f64 = 0.6;
 /// The maximum size to which a guessed node pool is enlarged.
 const NODES_MAX: u32 = 3_000;
+/// A guessed cluster has this many nodes per pod.
+const NODES_PER_POD: u32 = 2;
+/// A guessed cluster has this many nodes beyond those for its pods.
+const SPARE_NODES: u32 = 6;
 
 /// A version that is ready for drills.
 pub(super) struct Candidate {
@@ -109,7 +113,8 @@ impl<'a> Conditions<'a> {
             conditions.checks.extend(added);
             let pods: u32 = scenario.services.values().map(|service| service.replica_count()).sum();
             let zones = scenario.regions.values().map(|region| u32::from(region.zones)).sum::<u32>().max(1);
-            conditions.nodes = conditions.nodes.max((2 * pods + 6).min(NODES_MAX).next_multiple_of(zones));
+            conditions.nodes =
+                conditions.nodes.max((NODES_PER_POD * pods + SPARE_NODES).min(NODES_MAX).next_multiple_of(zones));
             regions.extend(
                 tree.get("regions").filter(|regions| regions.has_guess()).map(|regions| (zones, regions.clone())),
             );

@@ -31,6 +31,10 @@ const HANGING_MIN: f64 = 5.0;
 const BACKLOG_MIN: f64 = 10.0;
 /// The confidence with which a difference must exceed the margin, and that with which it is ruled out.
 const LEVELS: (f64, f64) = (0.99, 0.8);
+/// The smallest increase per run that counts for a check, or for harm other than a backlog.
+const HARM_MIN: f64 = 0.25;
+/// In the first round, a difference is certain only beyond this factor.
+const FIRST_ROUND_FACTOR: f64 = 3.0;
 
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Measure {
@@ -108,7 +112,7 @@ impl Measure {
             Measure::Requests => REQUESTS_MIN.0.max(share * reached) - MARGIN * background.min(bad),
             Measure::Hanging => (bad * HANGING_MIN / FAULT.as_secs_f64()).max(1.0),
             Measure::Harm(Harm::Backlog) => BACKLOG_MIN,
-            Measure::Harm(_) | Measure::Check(_) => 0.25,
+            Measure::Harm(_) | Measure::Check(_) => HARM_MIN,
         }
     }
 }
@@ -125,7 +129,8 @@ pub(super) fn judge(base: &[f64], head: &[f64], floor: f64, is_first: bool) -> J
     let better = excess(base, head);
     let [old, new] = [base, head].map(|values| mean(values.iter().copied()));
     let is_clear = |excess: &[f64], more: f64, less: f64| {
-        (!is_first || more > 3.0 * less) && Interval::of(excess, LEVELS.0).is_some_and(|interval| interval.low > 0.0)
+        (!is_first || more > FIRST_ROUND_FACTOR * less)
+            && Interval::of(excess, LEVELS.0).is_some_and(|interval| interval.low > 0.0)
     };
     let is_possible = |excess: &[f64]| Interval::of(excess, LEVELS.1).map_or(excess[0], |interval| interval.high) > 0.0;
     if is_clear(&worse, new, old) {

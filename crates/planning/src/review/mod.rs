@@ -36,6 +36,9 @@ use self::versions::{Flaw, UNREADABLE, Versions, new_flaws};
 use crate::assumptions::Assumptions;
 use crate::runner::{Error, Halt, Runner, TrialRunner};
 
+/// The maximum number of seeds per drill, unless another is requested.
+const DEFAULT_CAP: u32 = 90;
+
 /// The old and the new version of a system, and the settings of their review.
 #[derive(Debug)]
 #[non_exhaustive]
@@ -57,7 +60,7 @@ pub struct Proposal {
 impl Proposal {
     /// A review with the default settings.
     pub fn new(base: Side, head: Side) -> Proposal {
-        Proposal { base, head, assumptions: None, overrides: Vec::new(), seed: None, cap: 90 }
+        Proposal { base, head, assumptions: None, overrides: Vec::new(), seed: None, cap: DEFAULT_CAP }
     }
 
     /// Compares the versions. If the runner is stopped, the review has the parts that were known by then.

@@ -12,6 +12,9 @@ use super::results::{DecisiveGuess, Effect, GuessReport};
 use crate::guesses::{has_word, scaled};
 use crate::runner::Halt;
 
+/// A drill that was worse originally starts with this many seeds.
+const SEEDS_IF_WORSE: u32 = 3;
+
 /// A kind of guess.
 struct Guess {
     name: &'static str,
@@ -125,7 +128,7 @@ impl Variation<'_> {
         let drills: Vec<(&Drill, u32)> = drills
             .iter()
             .filter(|drill| !is_fixed(drill))
-            .map(|drill| (drill, if were_worse { 3 } else { 1 }))
+            .map(|drill| (drill, if were_worse { SEEDS_IF_WORSE } else { 1 }))
             .collect();
         if !were_worse {
             self.sides.iter().try_for_each(|side| self.comparison.warm(side, &drills))?;

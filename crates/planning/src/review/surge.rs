@@ -25,6 +25,18 @@ const REPLICA_RATE: f64 = 20.0;
 const STRETCH_MAX: f64 = 100.0;
 /// The maximum number of trial runs for tuning the surge to the peak utilisation.
 const PROBES: usize = 3;
+/// A surge is sized for at most this multiple of the current replicas.
+const SCALE_OUT_MAX: f64 = 10.0;
+/// [`SCALE_OUT_MAX`] applies to at least this many replicas.
+const SCALE_OUT_BASE_MIN: f64 = 3.0;
+/// A surge is large enough once the utilisation is within this fraction of [`PEAK`].
+const PEAK_TOLERANCE: f64 = 0.1;
+/// A higher utilisation understates the load.
+const SATURATED: f64 = 0.95;
+/// The load on a saturated service is taken as this multiple of its utilisation.
+const SATURATED_LOAD_FACTOR: f64 = 2.0;
+/// The smallest factor on a guessed service time.
+const STRETCH_MIN: f64 = 0.01;
 
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Surge {
@@ -59,10 +71,9 @@ impl Surge {
             return Ok(Some(surge));
         };
         let replicas = idle.metric("service", name, "replicas.mean").unwrap_or(service.replica_count().into());
-        let most = service
-            .autoscaler
-            .limits()
-            .map_or(replicas, |limits| f64::from(limits.max).clamp(1.0, 10.0 * replicas.max(3.0)));
+        let most = service.autoscaler.limits().map_or(replicas, |limits| {
+            f64::from(limits.max).clamp(1.0, SCALE_OUT_MAX * replicas.max(SCALE_OUT_BASE_MIN))
+        });
         let per_replica = idle.metric("service", name, "rate").unwrap_or(0.0) / replicas / utilisation;
         utilisation *= FACTOR * replicas / most;
         surge.is_guessed = true;
@@ -76,8 +87,8 @@ impl Surge {
             let overrides =
                 baseline_overrides(scenario, false).into_iter().chain(surge.work(loaded)).chain(run).collect();
             match busy(&runner.run(&base.template, &[overrides], 1)?[0]) {
-                Some(found) if (found / PEAK - 1.0).abs() > 0.1 => {
-                    utilisation = if found > 0.95 { 2.0 * found } else { found }
+                Some(found) if (found / PEAK - 1.0).abs() > PEAK_TOLERANCE => {
+                    utilisation = if found > SATURATED { SATURATED_LOAD_FACTOR * found } else { found }
                 }
                 _ => break,
             }
@@ -89,7 +100,7 @@ impl Surge {
     fn grow(&mut self, ratio: f64, [is_rate_guessed, is_work_guessed]: [bool; 2], stretch_wanted: f64) {
         let total = self.factor * self.stretch * ratio;
         let most = if is_rate_guessed { stretch_wanted.clamp(1.0, STRETCH_MAX) } else { STRETCH_MAX };
-        self.stretch = if is_work_guessed { rounded((total / FACTOR).min(most).max(0.01)) } else { 1.0 };
+        self.stretch = if is_work_guessed { rounded((total / FACTOR).min(most).max(STRETCH_MIN)) } else { 1.0 };
         self.factor = if is_rate_guessed { rounded((total / self.stretch).clamp(1.0, FACTOR_MAX)) } else { FACTOR };
     }
 

@@ -20,6 +20,10 @@ use crate::trial::Trial;
 const GENEROUS: [f64; 6] = [1.0, 2.0, 4.0, 8.0, 16.0, 32.0];
 /// The most fresh seeds on which a result is tested.
 const CONFIRMATIONS_MAX: u64 = 3;
+/// The nodes lack room from this mean number of pending pods.
+const PENDING_MAX: f64 = 0.5;
+/// Overprovisioning grows the nodes by this multiple of the factor for pods.
+const NODE_HEADROOM: f64 = 2.0;
 
 /// Sizes a system for `factor` times today's load, which is `rate`. `today` is its trial without any loss.
 pub(crate) fn size(
@@ -82,7 +86,8 @@ pub(crate) fn size(
 
 /// Whether the nodes have room for all pods. After a loss, it is enough that the checks pass.
 fn has_room(outcome: &PointOutcome) -> bool {
-    outcome.loss.is_fault() || outcome.trial.metric("cluster", "", "pods.pending").is_none_or(|pending| pending < 0.5)
+    outcome.loss.is_fault()
+        || outcome.trial.metric("cluster", "", "pods.pending").is_none_or(|pending| pending < PENDING_MAX)
 }
 
 /// Returns overprovisioned knob values and the cheapest ones that pass under every loss. If no size passes, returns the
@@ -106,7 +111,7 @@ fn generous(pods: &Optimiser<'_>) -> Result<Tried, Halt> {
     let mut best: Option<Tried> = None;
     for multiple in GENEROUS {
         let factor = multiple * pods.point.factor.max(1.0);
-        let [own, ample] = [factor, 2.0 * factor].map(|factor| pods.knobs.multiplied(factor, &|_| true));
+        let [own, ample] = [factor, NODE_HEADROOM * factor].map(|factor| pods.knobs.multiplied(factor, &|_| true));
         let value = |at: usize| if pods.knobs.is_of_nodes(at) { ample[at] } else { own[at] };
         let tried = pods.decide((0..own.len()).map(value).collect())?;
         match best {
@@ -145,7 +150,7 @@ fn confirm(mut all: Optimiser<'_>, mut values: Vec<u32>, generous: &[u32]) -> Re
 fn cost(system: &System<'_>, factor: f64, sizing: &Sizing, today: &Trial) -> Result<Option<Cost>, Halt> {
     let Ok(sized) = system.template.load(&sizing.set) else { return Ok(None) };
     let overrides = [system.load.scaled(factor), sizing.set.clone()].concat();
-    let trial = system.lab.run(system.template, &[overrides], INITIAL_REPLICATIONS)?.remove(0);
+    let trial = system.runner.run(system.template, &[overrides], INITIAL_REPLICATIONS)?.remove(0);
     let (unit, before) = cost::total(system.question, system.scenario(), today);
     let (_, after) = cost::total(system.question, &sized.scenario, &trial);
     Ok(Some(Cost { unit, today: rounded(before), sized: rounded(after) }))

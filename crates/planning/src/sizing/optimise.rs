@@ -12,6 +12,12 @@ use crate::system::{INITIAL_REPLICATIONS, Point, PointOutcome, System};
 pub(super) const REPLICATIONS_MAX: u32 = 32;
 /// The most knobs between which exchanges are tried.
 const EXCHANGED_MAX: usize = 6;
+/// When steps are ranked, each costs at least this fraction of the total.
+const STEP_COST_MIN: f64 = 0.01;
+/// One step raises a size by its value divided by this, and by at least 1.
+const STEP_DIVISOR: u32 = 25;
+/// A larger margin does not improve the score.
+const MARGIN_MAX: f64 = 0.5;
 
 pub(super) struct Optimiser<'a> {
     pub(super) system: &'a System<'a>,
@@ -87,7 +93,7 @@ impl Optimiser<'_> {
             let score = score_of(&outcomes[0]);
             let cost = (self.cost)(&current.values, &outcomes[0]);
             let gains = candidates.into_iter().zip(&outcomes[1..]).map(|(values, outcome)| {
-                ((score_of(outcome) - score) / ((self.cost)(&values, outcome) - cost).max(0.01 * cost), values)
+                ((score_of(outcome) - score) / ((self.cost)(&values, outcome) - cost).max(STEP_COST_MIN * cost), values)
             });
             let all = || steps.iter().fold(current.values.clone(), |values, (at, value)| with(&values, *at, *value));
             let best = gains.filter(|(gain, _)| *gain > 0.0).max_by(|a, b| a.0.total_cmp(&b.0));
@@ -99,7 +105,7 @@ impl Optimiser<'_> {
     fn step_up(&self, values: &[u32], index: usize, generous: &[u32]) -> Option<(usize, u32)> {
         let value = values[index];
         let ceiling = self.knobs.0[index].ceiling(generous[index]);
-        (value < ceiling).then(|| (index, ceiling.min(value + (value / 25).max(1))))
+        (value < ceiling).then(|| (index, ceiling.min(value + (value / STEP_DIVISOR).max(1))))
     }
 
     /// Moves to cheaper neighbours as long as they pass.
@@ -141,5 +147,5 @@ fn with(values: &[u32], index: usize, value: u32) -> Vec<u32> {
 
 /// The margin on a logarithmic scale, so that halving the use of a limit always gains the same.
 fn score_of(outcome: &PointOutcome) -> f64 {
-    -libm::log(1.0 - outcome.trial.margin().min(0.5))
+    -libm::log(1.0 - outcome.trial.margin().min(MARGIN_MAX))
 }
