@@ -8,13 +8,12 @@
 
 use std::process::{Command, ExitCode};
 
+use gameday_test_support::skip;
 use language::Loaded;
 use sim_core::SimDuration;
 
 #[path = "../scenarios/benches/paths/mod.rs"]
 mod paths;
-#[path = "support/skip.rs"]
-mod skip;
 
 /// Each world's name, its two run durations in milliseconds, and the baseline instructions per request.
 const RECORDED: [(&str, [u64; 2], u64); 5] = [

@@ -1,6 +1,6 @@
 //! The result of one conformance case.
 
-use crate::sample;
+use gameday_test_support::sample;
 
 /// Whether the statistical case `name` runs. In a folder that was asked for by name, every case does.
 pub(crate) fn is_in_sample(name: &str) -> bool {

@@ -52,13 +52,9 @@ mod replication;
 mod retries;
 mod rollouts;
 mod routing;
-#[path = "../support/sample.rs"]
-mod sample;
 mod scheduling;
 mod settings;
 mod sharding;
-#[path = "../support/skip.rs"]
-mod skip;
 mod slo_burn;
 mod strict;
 mod table;
@@ -70,6 +66,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use case::Case;
+use gameday_test_support::skip;
 use plan::Plan;
 
 /// How the files of a family are run.

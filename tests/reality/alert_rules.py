@@ -16,7 +16,7 @@ from pathlib import Path
 
 import yaml
 
-FILES = Path(__file__).resolve().parent.parent / "system/importing/files/series"
+FILES = Path(__file__).resolve().parent.parent / "support/fixtures/series"
 EPOCH = 946_684_800
 SCRAPE_S = 15
 DURATION_S = 34 * 60

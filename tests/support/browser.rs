@@ -11,31 +11,31 @@ use std::process::{Child, Command, Stdio};
 use serde_json::{Value, json};
 
 /// The WebDriver codes of special keys.
-pub(crate) mod key {
-    pub(crate) const TAB: char = '\u{e004}';
-    pub(crate) const ENTER: char = '\u{e007}';
-    pub(crate) const ESCAPE: char = '\u{e00c}';
-    pub(crate) const END: char = '\u{e010}';
-    pub(crate) const LEFT: char = '\u{e012}';
-    pub(crate) const RIGHT: char = '\u{e014}';
+pub mod key {
+    pub const TAB: char = '\u{e004}';
+    pub const ENTER: char = '\u{e007}';
+    pub const ESCAPE: char = '\u{e00c}';
+    pub const END: char = '\u{e010}';
+    pub const LEFT: char = '\u{e012}';
+    pub const RIGHT: char = '\u{e014}';
 }
 
 /// Width and height of screens, in pixels.
-pub(crate) const DESKTOP: (u32, u32) = (1280, 800);
-pub(crate) const PHONE: (u32, u32) = (390, 844);
+pub const DESKTOP: (u32, u32) = (1280, 800);
+pub const PHONE: (u32, u32) = (390, 844);
 
 /// A place in the window, in pixels.
-pub(crate) type Spot = (i64, i64);
+pub type Spot = (i64, i64);
 
 /// A pointing device.
 #[derive(Clone, Copy)]
-pub(crate) enum Pointer {
+pub enum Pointer {
     Mouse,
     Finger,
 }
 
 /// A window; it is closed when this is dropped.
-pub(crate) struct Browser {
+pub struct Browser {
     driver: Child,
     port: u16,
     session: String,
@@ -43,7 +43,7 @@ pub(crate) struct Browser {
 
 impl Browser {
     /// Starts a browser with a desktop screen. Reports a skipped test if chromedriver is not installed.
-    pub(crate) fn start() -> Option<Browser> {
+    pub fn start() -> Option<Browser> {
         let mut command = Command::new("chromedriver");
         command.arg("--port=0").stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::null());
         let Ok(mut driver) = command.spawn() else {
@@ -69,14 +69,14 @@ impl Browser {
     }
 
     /// Loads `url` from scratch, even if it is already open.
-    pub(crate) fn open(&self, url: &str) {
+    pub fn open(&self, url: &str) {
         for url in ["about:blank", url] {
             self.post("/url", json!({ "url": url }));
         }
     }
 
     /// Resizes the screen. The phone size also enables touch input.
-    pub(crate) fn screen(&self, size: (u32, u32)) {
+    pub fn screen(&self, size: (u32, u32)) {
         let metrics = json!({ "width": size.0, "height": size.1, "deviceScaleFactor": 1, "mobile": false });
         self.devtools("Emulation.setDeviceMetricsOverride", metrics);
         self.devtools("Emulation.setTouchEmulationEnabled", json!({ "enabled": size == PHONE }));
@@ -84,18 +84,18 @@ impl Browser {
     }
 
     /// Shows pages as for "screen" or "print", in the scheme "light" or "dark".
-    pub(crate) fn media(&self, media: &str, scheme: &str) {
+    pub fn media(&self, media: &str, scheme: &str) {
         let features = json!([{ "name": "prefers-color-scheme", "value": scheme }]);
         self.devtools("Emulation.setEmulatedMedia", json!({ "media": media, "features": features }));
     }
 
     /// Whether pages that are opened from now on run their scripts.
-    pub(crate) fn allow_scripts(&self, allowed: bool) {
+    pub fn allow_scripts(&self, allowed: bool) {
         self.devtools("Emulation.setScriptExecutionDisabled", json!({ "value": !allowed }));
     }
 
     /// Evaluates a JavaScript expression in the page, regardless of its content security policy. Awaits a promise.
-    pub(crate) fn eval(&self, expression: &str) -> Value {
+    pub fn eval(&self, expression: &str) -> Value {
         let request = json!({ "expression": expression, "returnByValue": true, "awaitPromise": true });
         let mut response = self.devtools("Runtime.evaluate", request);
         assert!(response["exceptionDetails"].is_null(), "{expression}: {response}");
@@ -103,14 +103,14 @@ impl Browser {
     }
 
     /// The texts of the elements that `selector` finds and that are displayed.
-    pub(crate) fn texts(&self, selector: &str) -> Vec<String> {
+    pub fn texts(&self, selector: &str) -> Vec<String> {
         let all = format!("[...document.querySelectorAll({})]", json!(selector));
         let texts = self.eval(&format!("{all}.filter((one) => one.checkVisibility()).map((one) => one.textContent)"));
         serde_json::from_value(texts).unwrap()
     }
 
     /// Scrolls to an element, and returns the point at half its height and the fraction `share` of its width.
-    pub(crate) fn spot(&self, selector: &str, share: f64) -> Spot {
+    pub fn spot(&self, selector: &str, share: f64) -> Spot {
         let find = "(one, share) => { one.scrollIntoView({ block: 'center' }); const box = one.getBoundingClientRect();
             return [box.left + share * box.width, box.top + box.height / 2].map(Math.round); }";
         let spot = self.eval(&format!("({find})(document.querySelector({}), {share})", json!(selector)));
@@ -118,17 +118,17 @@ impl Browser {
         serde_json::from_value(spot).unwrap()
     }
 
-    pub(crate) fn hover(&self, spot: Spot) {
+    pub fn hover(&self, spot: Spot) {
         self.point(Pointer::Mouse, vec![move_to(spot)]);
     }
 
     /// Clicks or taps the middle of an element.
-    pub(crate) fn click(&self, pointer: Pointer, selector: &str) {
+    pub fn click(&self, pointer: Pointer, selector: &str) {
         self.drag(pointer, &[self.spot(selector, 0.5)]);
     }
 
     /// Presses at the first spot of `path`, and lets go at the last.
-    pub(crate) fn drag(&self, pointer: Pointer, path: &[Spot]) {
+    pub fn drag(&self, pointer: Pointer, path: &[Spot]) {
         let mut actions: Vec<Value> = path.iter().copied().map(move_to).collect();
         actions.insert(1, json!({ "type": "pointerDown", "button": 0 }));
         actions.push(json!({ "type": "pointerUp", "button": 0 }));
@@ -136,13 +136,13 @@ impl Browser {
     }
 
     /// Turns the mouse wheel at `spot`. Negative `pixels` turn it away from the user.
-    pub(crate) fn wheel(&self, (x, y): Spot, pixels: i64) {
+    pub fn wheel(&self, (x, y): Spot, pixels: i64) {
         let scroll = json!({ "type": "scroll", "x": x, "y": y, "deltaX": 0, "deltaY": pixels });
         self.act(json!({ "type": "wheel", "id": "wheel", "actions": [scroll] }));
     }
 
     /// Puts two fingers on either side of `spot`, and moves each through these distances from it.
-    pub(crate) fn pinch(&self, (x, y): Spot, distances: &[i64]) {
+    pub fn pinch(&self, (x, y): Spot, distances: &[i64]) {
         for (at, distance) in distances.iter().enumerate() {
             let fingers = [-1, 1].map(|side| json!({ "id": 1 + side, "x": x + side * distance, "y": y }));
             let kind = if at == 0 { "touchStart" } else { "touchMove" };
@@ -154,19 +154,19 @@ impl Browser {
     }
 
     /// Presses keys, one after the other.
-    pub(crate) fn press(&self, keys: &[char]) {
+    pub fn press(&self, keys: &[char]) {
         let stroke = |key: &char| ["keyDown", "keyUp"].map(|what| json!({ "type": what, "value": key }));
         self.act(json!({ "type": "key", "id": "keys", "actions": keys.iter().flat_map(stroke).collect::<Value>() }));
     }
 
     /// The console messages since the last call, including errors and content security policy violations.
-    pub(crate) fn console(&self) -> Vec<String> {
+    pub fn console(&self) -> Vec<String> {
         let entries = self.post("/se/log", json!({ "type": "browser" }));
         entries.as_array().unwrap().iter().map(|entry| entry["message"].to_string()).collect()
     }
 
     /// The page as a PDF, in Base64.
-    pub(crate) fn print(&self) -> String {
+    pub fn print(&self) -> String {
         serde_json::from_value(self.devtools("Page.printToPDF", json!({}))["data"].take()).unwrap()
     }
 

@@ -4,11 +4,11 @@
 //! busiest subjects loses it.
 
 /// The number of services.
-pub(crate) const SERVICES: usize = 200;
+pub const SERVICES: usize = 200;
 
 /// How the services call each other.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Shape {
+pub enum Shape {
     /// One chain of calls.
     Deep,
     /// One gateway in front of all others.
@@ -20,10 +20,10 @@ pub(crate) enum Shape {
 }
 
 impl Shape {
-    pub(crate) const ALL: [Shape; 4] = [Shape::Deep, Shape::Wide, Shape::Shared, Shape::Queues];
+    pub const ALL: [Shape; 4] = [Shape::Deep, Shape::Wide, Shape::Shared, Shape::Queues];
 
     /// The text of the scenario.
-    pub(crate) fn scenario(self) -> String {
+    pub fn scenario(self) -> String {
         let last = SERVICES - 1;
         let call = |to: usize| format!("Call(to: \"{}\")", name(to));
         let branch = |steps: Vec<(usize, String)>| {

@@ -6,14 +6,14 @@
 use sim_core::rng::{hash_name, mix};
 
 /// Why a case outside the sample is skipped.
-pub(crate) const REASON: &str = "not in the sample; GAMEDAY_FULL=all runs it";
+pub const REASON: &str = "not in the sample; GAMEDAY_FULL=all runs it";
 
 const SUITES: [&str; 4] = ["all", "conformance", "scenarios", "swarm"];
 /// The sample has one case in this many.
 const ONE_IN: u64 = 12;
 
 /// Whether `case` of `suite` runs.
-pub(crate) fn includes(suite: &str, case: &str) -> bool {
+pub fn includes(suite: &str, case: &str) -> bool {
     let full = std::env::var("GAMEDAY_FULL").unwrap_or_default();
     let full: Vec<&str> = full.split_terminator(',').collect();
     assert!(full.iter().all(|name| SUITES.contains(name)), "GAMEDAY_FULL takes a list of {SUITES:?}");

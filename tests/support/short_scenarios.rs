@@ -3,7 +3,7 @@
 /// Each scenario's name, with overrides that shorten its run to well under a second.
 ///
 /// The snapshots and digests use these short versions, so that debug builds can check them too.
-pub(crate) const SHORT_SCENARIOS: &[(&str, &[&str])] = &[
+pub const SHORT_SCENARIOS: &[(&str, &[&str])] = &[
     ("ab-test", &["duration=3min", "replications=2"]),
     ("active-active", &["duration=60s", "replications=2", r#"faults[0].when=At("20s")"#, "faults[0].lasts=20s"]),
     ("alerts-that-sleep", &["duration=5min", "replications=2", r#"faults[0].when=At("1min")"#, "faults[0].lasts=2min"]),

@@ -10,7 +10,7 @@ const ALLOWED: &str = include_str!("../allowed-skips.txt");
 /// # Errors
 ///
 /// Under `CI`, if `reason` is not an allowed one.
-pub(crate) fn report(test: &str, reason: &str) -> Result<(), String> {
+pub fn report(test: &str, reason: &str) -> Result<(), String> {
     static SKIPPED: AtomicU32 = AtomicU32::new(0);
     let is_ci = std::env::var("CI").is_ok_and(|value| !["", "0", "false"].contains(&value.as_str()));
     if is_ci && !ALLOWED.lines().any(|line| line == reason) {

@@ -1,9 +1,7 @@
-//! Tests of the whole product. They share one executable, so that it is linked once and baseline runs are reused.
-
-#[path = "../support/mod.rs"]
-mod support;
+//! Tests of the command line and the `gameday` library. They share one executable, so that it is linked once.
 
 mod advise;
+mod alerts;
 mod api_compatibility;
 mod browser;
 mod built_in;
@@ -11,26 +9,25 @@ mod calibration;
 mod capacity;
 mod ci;
 mod cli;
-mod determinism;
+mod debug_build;
 mod diagnosis;
 mod docs;
 mod exports;
 mod fuzzing;
 mod importing;
-mod large_systems;
-mod library;
 mod limits;
 #[cfg(feature = "mcp")]
 mod mcp;
-mod metamorphic;
-mod production;
 mod reference;
+mod resilience_score;
 mod results_folder;
 mod review;
 mod run_files;
 mod search;
+mod series;
 mod strategies;
 mod studies;
-mod swarm;
+mod support;
 mod upgrade;
 mod variants;
+mod warnings;

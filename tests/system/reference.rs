@@ -178,7 +178,7 @@ fn is_defined(kind: &str, name: &str, unit: &str) -> bool {
 
 #[test]
 fn every_metric_has_a_definition() {
-    let snapshots = files("tests/system/snapshots", "library__");
+    let snapshots = files("scenarios/tests/integration/snapshots", "library__");
     let mut metrics = BTreeSet::new();
     for (_, snapshot) in &snapshots {
         let mut kind = "";

@@ -3,8 +3,8 @@
 use language::text::Source;
 use serde_json::Value;
 
-use super::generate::{combined, compose, log, traces};
-use super::support::{SHOP, load, mean_rate, near};
+use crate::support::fixtures::calibration::{SHOP, load, mean_rate, near};
+use crate::support::fixtures::telemetry::{combined, compose, counter, log, reply, traces};
 use crate::support::scratch::Scratch;
 
 fn with_traces(test: &str) -> Scratch {
@@ -87,4 +87,15 @@ fn a_folder_of_recordings_is_read_and_recordings_among_configuration_are_named()
     let output = scratch.expect(0, "import app app/calm --out both.ron");
     assert!(output.contains("900 spans") && output.contains("300 requests"), "{output}");
     assert!(!output.contains("like telemetry"), "{output}");
+}
+
+#[test]
+fn cpu_usage_alone_is_refused_with_the_reason() {
+    let usage = reply(&[counter("process_cpu_seconds_total", "job=a", 0.1)]);
+    let scratch = Scratch::new("calibration-only-cpu", "cpu.json", &usage);
+    let text = scratch.expect(3, "import cpu.json");
+    assert!(text.contains("the telemetry has no requests") && text.contains("1 series in cpu.json"), "{text}");
+    let scrapes = log(1, 60, |_, time| combined(time, "GET /metrics", 200, "0.020"));
+    let scratch = Scratch::new("calibration-only-scrapes", "access.log", &scrapes);
+    assert!(scratch.expect(3, "import access.log").contains("left out 60 log lines of health checks"));
 }

@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use language::text::Source;
 use serde_json::Value;
 
-use super::support::CalibratedRun;
+use crate::support::fixtures::calibration::CalibratedRun;
 use crate::support::scratch::Scratch;
 
 const REPLICATIONS: &str = "replications=10";

@@ -2,6 +2,7 @@
 
 mod generated;
 mod robustness;
+mod usual_fixes;
 
 use serde_json::Value;
 

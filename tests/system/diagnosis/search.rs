@@ -1,5 +1,6 @@
 //! `gameday search` finds every kind of harm by default, keeps its findings sound, and says what it did not test.
 
+mod components;
 mod kinds;
 mod strategies;
 

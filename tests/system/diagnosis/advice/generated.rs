@@ -10,8 +10,8 @@ use serde_json::Value;
 use sim_core::harm::Harm;
 use sim_core::results::{DegradedPeriod, Results, Verdict};
 
-use super::super::generated::{Case, seeds};
 use super::{Subject, overrides};
+use crate::support::generated::{Case, seeds};
 
 /// The budget of `advise`. A generated system offers 200 to 1,500 candidates, so the order matters.
 const RUNS: u32 = 60;

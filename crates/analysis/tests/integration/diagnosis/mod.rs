@@ -1,0 +1,12 @@
+//! Harm and root causes on systems whose truth is known. The scenarios are in `tests/incidents/`.
+#![expect(clippy::print_stdout, clippy::print_stderr, reason = "the measurements are read with --nocapture")]
+
+mod causes;
+mod generated;
+mod hanging;
+mod harm;
+mod intervals;
+mod pairwise;
+mod views;
+
+use crate::support::incidents::{load, path, run};

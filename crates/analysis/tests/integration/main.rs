@@ -1,0 +1,27 @@
+//! Runs and diagnoses scenarios whose results are known from theory, from upstream rules or by construction.
+
+mod alerts;
+mod call_graph;
+mod checks;
+mod components;
+mod databases;
+mod derived_metrics;
+mod diagnosis;
+mod ensembles;
+mod expectations;
+mod helpers;
+mod large_systems;
+mod model_servers;
+mod outages;
+mod probes;
+mod production;
+mod proxies;
+mod recordings;
+mod releases;
+mod requests;
+mod root_cause;
+mod series;
+mod swarm;
+mod triggers;
+
+use gameday_test_support as support;

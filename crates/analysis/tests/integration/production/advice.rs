@@ -1,0 +1,148 @@
+//! `gameday advise` offers the usual fixes of production incidents, and none that is unsafe outside the model.
+
+use std::path::Path;
+
+use language::Loaded;
+use language::text::Source;
+use sim_core::results::Verdict;
+
+/// One service under a light load.
+const BASE: &str = r#"Scenario(
+    name: "advice", duration: "2min",
+    services: { "api": (replicas: 3, endpoints: { "get": [Work("3ms")] }) },
+    workloads: { "users": (to: "api/get", rate: "10/s") },
+    expect: [(slo: "users", good: "99%", within: "500ms")],
+)"#;
+
+fn parse(overrides: &[&str]) -> Result<Loaded, String> {
+    let source = overrides.iter().try_fold(Source::new("advice.ron", BASE), |source, set| source.set(set));
+    gameday_analysis::parse(&source.unwrap(), Path::new("")).map_err(|errors| errors.render(false))
+}
+
+fn load(overrides: &[&str]) -> Loaded {
+    parse(overrides).unwrap_or_else(|errors| panic!("{errors}"))
+}
+
+/// The overrides of each candidate that changes a path which ends in `setting`.
+fn offered(overrides: &[&str], setting: &str) -> Vec<Vec<String>> {
+    let scenario = load(overrides).scenario;
+    let all = scenario.candidate_changes().into_iter().map(|change| vec![change]).chain(scenario.raised_limits());
+    all.filter(|changes| changes[0].path.ends_with(setting))
+        .map(|changes| changes.iter().map(|change| format!("{}={}", change.path, change.value)).collect())
+        .collect()
+}
+
+/// Asserts that the check fails, and passes with the candidate whose first override ends in `fix`.
+#[track_caller]
+fn assert_fixes(overrides: &[&str], fix: &str) {
+    let verdict = |overrides: &[&str]| crate::support::simulate(&load(overrides)).checks[0].verdict;
+    assert_eq!(verdict(overrides), Verdict::Fail, "{overrides:?}");
+    let all = offered(overrides, "");
+    let set = all.iter().find(|set| set[0].ends_with(fix)).unwrap_or_else(|| panic!("{fix} is not in {all:#?}"));
+    let changed: Vec<&str> = overrides.iter().copied().chain(set.iter().map(String::as_str)).collect();
+    assert_eq!(verdict(&changed), Verdict::Pass, "{set:?}");
+}
+
+#[test]
+fn a_stateful_set_keeps_its_majority() {
+    let nodes = r#"nodes={"pool": (count: 6, cpu: "32", memory: "8GiB")}"#;
+    let stateful = [nodes, "services.api.stateful=()", "services.api.budget=MinAvailable(2)"];
+    let budgets = |replicas: u32| {
+        offered(&[&stateful[..], &[&format!("services.api.replicas={replicas}")]].concat(), ".budget").concat()
+    };
+    assert_eq!(budgets(2), [""; 0]);
+    for replicas in [3, 4, 5] {
+        assert_eq!(budgets(replicas), ["services.api.budget=MaxUnavailable(1)"]);
+    }
+    // Two available pods are not a majority of five or more.
+    assert_eq!(offered(&stateful, ".replicas").len(), 0);
+    let stateless = [nodes, stateful[2]];
+    assert_eq!((offered(&stateless, ".budget").len(), offered(&stateless, ".replicas").len()), (2, 3));
+}
+
+#[test]
+fn a_mutex_keeps_one_holder() {
+    let holders = |count: u32| {
+        let lock = format!(r#"components={{"lock": Lock(holders: {count})}}"#);
+        offered(&[&lock, r#"services.api.endpoints.get=[Use(of: "lock", steps: [Work("1ms")])]"#], ".holders").concat()
+    };
+    assert_eq!(holders(1), [""; 0]);
+    assert_eq!(holders(2), ["components.lock.holders=4"]);
+}
+
+#[test]
+fn a_slow_start_gets_a_startup_probe_and_keeps_its_liveness_probe() {
+    let slow = [
+        "duration=4min",
+        r#"services.api.pod=(startup: "60s")"#,
+        "services.api.probes=(liveness: (), readiness: ())",
+        r#"faults=[(what: Crash, target: (service: "api"), when: At("10s"))]"#,
+        r#"expect=[(metric: "users.good_share", above: "99%", during: Between("3min", "4min"))]"#,
+    ];
+    assert_fixes(&slow, r#"probes.startup=(period: "1s", failure_threshold: 600)"#);
+    assert_eq!(offered(&slow, "probes.liveness").len(), 0);
+    let impatient = [&slow[..], &["services.api.probes.startup=()"]].concat();
+    assert_fixes(&impatient, "probes.startup.failure_threshold=30");
+    // A probe that calls an endpoint can also fail under load, where a startup probe does not help.
+    let calling = [&slow[..], &[r#"services.api.probes.liveness.endpoint="get""#]].concat();
+    assert_eq!(offered(&calling, "probes.liveness").len(), 1);
+}
+
+#[test]
+fn a_replica_that_returns_500_is_avoided() {
+    let failing = [
+        "workloads.users.policies=[Retry(elsewhere: true, retry_on: [ConnectFailure, Status(503)])]",
+        r#"services.api.outliers=(in_a_row: 0, gateway_errors: 5, share_max: "50%")"#,
+        r#"faults=[(what: Errors("100%"), status: 500, target: (service: "api", count: 1), when: At("1min"))]"#,
+        r#"expect[0].good="97%""#,
+    ];
+    assert_fixes(&failing, "ServerError]");
+    assert_fixes(&failing, "outliers.in_a_row=5");
+}
+
+#[test]
+fn a_slow_shared_cache_gets_a_shorter_timeout() {
+    let slow = [
+        r#"components={"redis": Cache(shared: true)}"#,
+        r#"services.api.endpoints.get=[Use(of: "redis", steps: [Work("3ms")])]"#,
+        "workloads.users.keys=Uniform(keys: 100)",
+        r#"faults=[(what: Latency(delay: "800ms"), target: (component: "redis"), when: At("1min"))]"#,
+    ];
+    assert_fixes(&slow, r#"components.redis.timeout="100ms""#);
+    assert_eq!(offered(&[r#"components={"redis": Cache()}"#, slow[1], slow[2]], "redis.timeout").len(), 0);
+}
+
+#[test]
+fn one_replica_is_kept_against_cold_starts() {
+    for autoscaler in ["Kpa(max: 5)", r#"Kpa(max: 5, retention: "10s")"#] {
+        let idle = [
+            "duration=6min",
+            "services.api.replicas=1",
+            r#"services.api.pod=(startup: "15s")"#,
+            &format!("services.api.autoscaler={autoscaler}"),
+            r#"workloads.users.rate=Steps([("0s", "2/s"), ("1min", "0/s"), ("5min", "2/s")])"#,
+        ];
+        assert_fixes(&idle, "autoscaler.min=1");
+    }
+}
+
+#[test]
+fn a_named_field_in_a_variant_without_fields_is_explained() {
+    let components =
+        r#"components={"etcd": Store(), "db": Database(replication: Leader(failover: Lease(store: "etcd")))}"#;
+    let errors = parse(&[components]).map(drop).unwrap_err();
+    assert!(errors.contains(r#"omit the field name: write Lease("etcd")"#), "{errors}");
+}
+
+#[test]
+fn hundreds_of_cores_get_a_warning() {
+    let help = |overrides: &[&str]| -> Vec<String> {
+        let loaded = load(overrides);
+        let warnings = language::validate::overloads(&loaded.scenario, &loaded.inputs);
+        warnings.into_iter().filter_map(|warning| warning.help).collect()
+    };
+    let limit = "services.api.pod.cpu_limit=500";
+    assert_eq!(help(&[limit]), [r#"a number without a unit means cores; for millicores, write "500m""#]);
+    assert_eq!(help(&["services.api.pod.cpu_limit=500m"]), [""; 0]);
+    assert_eq!(help(&[limit, r#"nodes={"large": (count: 3, cpu: "512", memory: "64GiB")}"#]), [""; 0]);
+}

@@ -1,0 +1,24 @@
+//! Pods with sidecars and init containers.
+
+mod autoscaling;
+mod lifecycle;
+mod proxies;
+mod validation;
+
+use sim_core::results::Results;
+
+use crate::support::fixtures::containers::{assert_cause, assert_near, load, metric, run, scenario};
+
+/// The field `faults`, with one fault at each of these times.
+fn faults(what: &str, target: &str, seconds: &[u32]) -> String {
+    let fault = |at: &u32| format!(r#"(name: "at {at}", what: {what}, target: ({target}), when: At("{at}s"))"#);
+    format!("faults: [{}],", seconds.iter().map(fault).collect::<Vec<_>>().join(", "))
+}
+
+fn failed(results: &Results) -> f64 {
+    metric(results, "workload", "users", "failed")
+}
+
+fn restarts(results: &Results, container: &str) -> f64 {
+    metric(results, "service", "api", &format!("containers.{container}.restarts"))
+}

@@ -1,0 +1,155 @@
+//! CPU limits, shared nodes, start-up work and warm-up.
+
+use sim_core::results::{Results, Verdict};
+
+use crate::support;
+use crate::support::incidents::run;
+
+fn metric(results: &Results, kind: &str, subject: &str, name: &str) -> f64 {
+    results.metric(kind, subject, name).unwrap_or_else(|| panic!("{subject}.{name} is missing")).value
+}
+
+#[track_caller]
+fn assert_near(found: f64, expected: f64, tolerance: f64) {
+    assert!((found / expected - 1.0).abs() <= tolerance, "expected {expected}, found {found}");
+}
+
+/// The kinds and places of the causal chain of the worst incident.
+fn chain(results: &Results) -> String {
+    let causes = results.troubles.first().expect("there is an incident").why.chain.iter();
+    causes.map(|cause| format!("{} at {}", cause.kind, cause.at)).collect::<Vec<_>>().join(" < ")
+}
+
+#[test]
+fn a_limit_does_not_slow_down_a_pod_that_stays_within_its_quota() {
+    let threads = ["services.proxy.workers=200", "services.proxy.discipline=Fifo", "services.proxy.pod.cpu_limit=1"];
+    for overrides in [&[][..], &threads, &["services.proxy.discipline=Fifo"]] {
+        let results = run("idle-limit", overrides);
+        assert_near(metric(&results, "workload", "users", "latency.p99"), 5.0, 0.01);
+        assert_eq!(metric(&results, "service", "proxy", "cpu.throttled"), 0.0);
+    }
+}
+
+#[test]
+fn work_beyond_the_quota_waits_for_the_next_periods() {
+    // 50 ms of work needs three quotas of 20 ms. The latency depends on the phase of the period.
+    let results = run("idle-limit", &[r#"services.proxy.endpoints.get=[Work("50ms")]"#, "workloads.users.rate=0.47/s"]);
+    let [mean, p99] = ["latency.mean", "latency.p99"].map(|name| metric(&results, "workload", "users", name));
+    assert!((160.0..180.0).contains(&mean) && (205.0..211.0).contains(&p99), "{mean}, {p99}");
+    assert_near(metric(&results, "service", "proxy", "cpu"), 100.0 * 0.47 * 0.05 / 0.2, 0.02);
+}
+
+#[test]
+fn a_node_delivers_no_more_cpu_than_it_has() {
+    let results = run("node-cpu", &["duration=20s"]);
+    assert_near(metric(&results, "service", "api", "cpu") / 100.0 * 16.0, 1.0, 0.01);
+    assert_near(metric(&results, "service", "api", "cpu.starved"), 100.0 * 15.0 / 16.0, 0.01);
+    assert!(chain(&results).ends_with("node cpu at api"), "{}", chain(&results));
+}
+
+#[test]
+fn pods_share_a_saturated_node_by_their_requests() {
+    let results = run("full-node", &["duration=20s", "services.api.pod.cpu=300m"]);
+    let cores = |service| metric(&results, "service", service, "cpu") / 100.0 * 4.0;
+    assert_near(cores("api"), 1.5, 0.02);
+    assert_near(cores("reports"), 0.5, 0.05);
+}
+
+#[test]
+fn queue_order_is_independent_of_shared_cores() {
+    let overloaded = |order: &str| {
+        let order = format!("services.proxy.discipline={order}");
+        let service = [&order, "services.proxy.workers=2", "services.proxy.cores=1", "services.proxy.pod=()"];
+        let results = run("idle-limit", &[&service[..], &["workloads.users.rate=250/s", "duration=10s"]].concat());
+        assert_near(metric(&results, "service", "proxy", "cpu"), 100.0, 0.01);
+        metric(&results, "workload", "users", "latency.p50")
+    };
+    assert!(overloaded("Lifo") < 20.0 && overloaded("Fifo") > 500.0);
+}
+
+#[test]
+fn a_busy_start_up_stretches_under_a_limit() {
+    let downtime = |limit: &str| {
+        let pod = format!(r#"services.proxy.pod=(cpu_limit: "{limit}", startup: "10s", startup_busy: true)"#);
+        let crash = r#"faults=[(what: Crash, target: (service: "proxy"), when: At("10s"))]"#;
+        let results = run("idle-limit", &[&pod, crash, "services.proxy.discipline=Sharing(cores: 2)"]);
+        results.troubles[0].failed as f64
+    };
+    // One request arrives per second, and 10 CPU seconds take 50 s at 200m.
+    assert_near(downtime("200m") - downtime("2"), 40.0, 0.03);
+    assert_eq!(downtime("1100m"), downtime("2"));
+}
+
+#[test]
+fn warm_up_decays_after_each_start_but_spares_the_initial_pods() {
+    let pod = r#"services.proxy.pod=(warm_up: (slowdown: 5, duration: "100s"))"#;
+    let crash = r#"faults=[(what: Crash, target: (service: "proxy"), when: At("10s"))]"#;
+    for cores in ["services.proxy.discipline=Fifo", "services.proxy.discipline=Sharing(cores: 2)"] {
+        assert_near(metric(&run("idle-limit", &[pod, cores]), "workload", "users", "latency.p99"), 5.0, 0.01);
+        // Of 300 requests, 100 take 10 ms longer on average.
+        let results = run("idle-limit", &[pod, cores, crash]);
+        assert_near(metric(&results, "workload", "users", "latency.mean"), 5.0 + 10.0 / 3.0, 0.03);
+    }
+}
+
+#[test]
+fn throttling_fires_the_usual_alert() {
+    let rule = r#"monitoring=(rules: ["throttling-alert.yaml"])"#;
+    let fires = |work: &str| {
+        let work = format!(r#"services.proxy.endpoints.get=[Work("{work}")]"#);
+        metric(&run("idle-limit", &[rule, &work]), "alert", "CPUThrottlingHigh", "rang")
+    };
+    assert_eq!((fires("5ms"), fires("50ms")), (0.0, 1.0));
+}
+
+#[test]
+fn the_library_scenarios_show_their_root_cause_and_fix() {
+    for (name, root, fix) in [
+        ("cold-start", "warm-up at api", r#"services.api.routing.slow_start=(window: "60s")"#),
+        ("cpu-throttling", "cpu limit at index", "services.index.pod.cpu_limit=None"),
+        (
+            "noisy-neighbour",
+            "node cpu at api < noisy neighbour at reports < traffic at batch",
+            "services.api.pod.cpu=1",
+        ),
+    ] {
+        let results = support::run(name, &[]);
+        assert_eq!(results.checks[0].verdict, Verdict::Fail, "{name}");
+        assert!(chain(&results).ends_with(root), "{name}: {}", chain(&results));
+        assert_eq!(support::run(name, &[fix]).checks[0].verdict, Verdict::Pass, "{name}");
+    }
+}
+
+#[test]
+fn the_end_of_a_start_up_does_not_save_a_container_that_failed_its_liveness_probe() {
+    let pod = r#"services.proxy.pod=(startup: "10s", startup_busy: true, termination: (pre_stop: "20s"))"#;
+    let probe = r#"services.proxy.probes=(liveness: (period: "1s", failure_threshold: 2))"#;
+    let crash = r#"faults=[(what: Crash, target: (service: "proxy"), when: At("10s"))]"#;
+    assert!(metric(&run("idle-limit", &[pod, probe, crash]), "workload", "users", "ok_share") < 5.0);
+}
+
+#[test]
+fn a_pause_during_a_start_up_leaves_no_cpu_usage_behind() {
+    let pod = r#"services.proxy.pod=(startup: "10s", startup_busy: true)"#;
+    let faults = r#"faults=[
+        (what: Crash, target: (service: "proxy"), when: At("10s")),
+        (what: Pause, target: (service: "proxy"), when: At("15s"), lasts: "20s"),
+    ]"#;
+    let results = run("idle-limit", &[pod, faults, "services.proxy.discipline=Fifo", "services.proxy.workers=4"]);
+    assert!(metric(&results, "service", "proxy", "cpu") < 5.0);
+}
+
+#[test]
+fn jobs_that_outlast_the_run_count_as_starved() {
+    let results = run("node-cpu", &["duration=10s", r#"services.api.endpoints.get=[Work("1h")]"#]);
+    assert_near(metric(&results, "service", "api", "cpu.starved"), 100.0 * 15.0 / 16.0, 0.01);
+}
+
+#[test]
+fn throttling_is_a_time_series_only_of_services_with_a_limit() {
+    let results = run("idle-limit", &[r#"services.proxy.endpoints.get=[Work("50ms")]"#, "workloads.users.rate=20/s"]);
+    let series = results.series.iter().find(|series| series.name == "cpu").expect("the pod has a limit");
+    assert_eq!(series.groups[0].values[0].last(), Some(&100.0));
+    let unlimited = run("idle-limit", &["services.proxy.pod.cpu_limit=None"]);
+    assert!(unlimited.series.iter().all(|series| series.name != "cpu"));
+}

@@ -1,0 +1,147 @@
+//! Every fault against every kind of target: it changes the results, or `check` says that it cannot.
+
+use language::Loaded;
+use sim_core::results::Results;
+
+use crate::support::incidents::path;
+use crate::support::simulate;
+
+/// Every fault that takes a target, and whether it has a duration.
+const FAULTS: [(&str, bool); 27] = [
+    ("Crash", false),
+    ("DeletePods", false),
+    ("Disconnect", false),
+    ("Pause", true),
+    ("Slow(20.0)", true),
+    (r#"Errors("100%")"#, true),
+    ("Script(answers: [Fail], repeat: true)", true),
+    (r#"CpuStress("90%")"#, true),
+    (r#"MemoryStress("1GiB")"#, true),
+    ("DiskStress(20.0)", true),
+    (r#"ClockSkew(offset: "1h", drift: "2000%")"#, true),
+    (r#"BrownOut(errors: "90%")"#, true),
+    ("LoseNodes", true),
+    ("LoseZone", true),
+    ("LoseRegion", true),
+    ("LoseMembers", true),
+    ("CapacityLoss", true),
+    ("Drain", true),
+    (r#"Reclaim("1s")"#, false),
+    (r#"Latency(delay: "300ms")"#, true),
+    (r#"Loss(share: "80%")"#, true),
+    (r#"Duplication("100%")"#, true),
+    (r#"Reordering(share: "100%", gap: "300ms")"#, true),
+    ("Partition", true),
+    (r#"Bandwidth(per_second: "50kB")"#, true),
+    ("DnsFailure", true),
+    ("ExpiredCertificate", true),
+];
+
+/// The faults that select their object by name, or take none.
+const UNTARGETED: [&str; 3] = ["GreedyAgents", "Deploy", "Flush"];
+
+const COMPONENTS: [&str; 11] =
+    ["local", "cache", "mutex", "lock", "queue", "stream", "store", "ledger", "pool", "rows", "mesh"];
+
+const SELECTORS: [&str; 12] = [
+    "",
+    r#"service: "web""#,
+    r#"service: "worker""#,
+    r#"service: "reader""#,
+    r#"service: "db""#,
+    r#"service: "external""#,
+    r#"labels: {"app": "web"}, count: 1"#,
+    r#"workload: "users""#,
+    r#"region: "eu""#,
+    "zone: 0",
+    r#"pool: "main""#,
+    "node: 0",
+];
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum Cell {
+    Rejected,
+    Warned,
+    Affected,
+}
+
+/// Whether a metric that the healthy system has differs.
+fn differs(healthy: &Results, faulty: &Results) -> bool {
+    let metrics = ["workload", "service", "component"].into_iter().flat_map(|kind| healthy.of_kind(kind));
+    metrics.into_iter().any(|before| {
+        let after = faulty.metric(&before.metric.kind, &before.metric.subject, &before.metric.name);
+        after.is_none_or(|after| after.value.to_bits() != before.value.to_bits())
+    })
+}
+
+/// Classifies a fault, or says why its treatment is wrong.
+fn cell(healthy: &Results, fault: &str) -> Result<Cell, String> {
+    let file = path("fault-matrix.ron");
+    let overrides = [format!("faults=[({fault}, when: At(\"1s\"))]")];
+    let loaded: Loaded = match gameday_analysis::load(&file, &overrides) {
+        Ok(loaded) => loaded,
+        Err(errors) if errors.render(false).contains("E007") => return Ok(Cell::Rejected),
+        Err(errors) => return Err(format!("{fault} is malformed: {}", errors.render(false))),
+    };
+    let warnings = language::validate::ineffective_faults(&loaded.scenario);
+    let is_warned = warnings.iter().any(|warning| warning.message.contains("has no effect"));
+    let is_bypassed = warnings.iter().any(|warning| warning.message.contains("does not affect calls"));
+    match (is_warned, differs(healthy, &simulate(&loaded))) {
+        (false, false) if is_bypassed => Ok(Cell::Warned),
+        (true, false) => Ok(Cell::Warned),
+        (false, true) => Ok(Cell::Affected),
+        (true, true) => Err(format!("{fault} has an effect, but `check` says that it has none")),
+        (false, false) => Err(format!("{fault} is silently ignored")),
+    }
+}
+
+/// Checks all faults against these selectors, and returns how many combinations had an effect.
+fn check_all(selectors: &[String]) -> usize {
+    let healthy = crate::support::incidents::run("fault-matrix", &[]);
+    let mut affected = 0;
+    let mut wrong = Vec::new();
+    for (what, lasts) in FAULTS {
+        let lasts = if lasts { r#", lasts: "3s""# } else { "" };
+        let mut is_accepted = false;
+        for selector in selectors {
+            match cell(&healthy, &format!("what: {what}, target: ({selector}){lasts}")) {
+                Ok(Cell::Rejected) => continue,
+                Ok(cell) => affected += usize::from(cell == Cell::Affected),
+                Err(error) => wrong.push(error),
+            }
+            is_accepted = true;
+        }
+        // Guards against an entry of `FAULTS` that is invalid in itself.
+        if !is_accepted && selectors.contains(&String::new()) && what != "LoseMembers" {
+            wrong.push(format!("{what} is rejected for every target"));
+        }
+    }
+    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+    affected
+}
+
+#[test]
+fn no_fault_on_pods_nodes_or_places_is_silently_ignored() {
+    let affected = check_all(&SELECTORS.map(str::to_owned));
+    assert!(affected >= 200, "{affected}");
+}
+
+#[test]
+fn no_fault_on_a_component_is_silently_ignored() {
+    let affected = check_all(&COMPONENTS.map(|name| format!("component: {name:?}")));
+    // Nine faults for each of the four remote components, and six for the store.
+    assert_eq!(affected, 4 * 9 + 6);
+}
+
+#[test]
+fn the_matrix_has_every_fault() {
+    let source = include_str!("../../../../../../models/src/chaos/mod.rs");
+    let list = source.split("pub enum Disruption: Settings {").nth(1).unwrap().split('}').next().unwrap();
+    let declared = list.lines().map(str::trim).filter(|line| !line.starts_with("///") && !line.is_empty());
+    let name = |text: &'static str| text.split('(').next().unwrap();
+    let mut declared: Vec<&str> = declared.map(name).collect();
+    let mut covered: Vec<&str> = FAULTS.iter().map(|(what, _)| name(what)).chain(UNTARGETED).collect();
+    declared.sort_unstable();
+    covered.sort_unstable();
+    assert_eq!(covered, declared);
+}

@@ -1,0 +1,67 @@
+//! Hedged requests and circuit breakers.
+
+use sim_core::results::Results;
+
+use crate::helpers::{near, value};
+
+/// Runs `workload` against a store whose mean service time is 10 ms.
+fn run(duration: &str, store: &str, workload: &str, more: &str) -> Results {
+    let text = format!(
+        r#"Scenario(
+            name: "requests", duration: "{duration}",
+            services: {{
+                "store": (
+                    workers: None, {store},
+                    endpoints: {{ "read": [Work(Exponential(mean: "10ms"))], "write": [Work("10ms")] }},
+                ),
+            }},
+            workloads: {{ "crowd": ({workload}) }},
+            {more}
+        )"#
+    );
+    crate::helpers::run(text)
+}
+
+#[test]
+fn hedges_cut_the_tail_for_a_few_more_attempts() {
+    let run = |policies: &str| {
+        let workload = format!(r#"to: "store/read", rate: "1000/s", policies: [{policies}]"#);
+        let results = run("10min", "replicas: 20", &workload, "");
+        let attempts =
+            value(&results, "service", "store", "attempts") / value(&results, "workload", "crowd", "requests");
+        (value(&results, "workload", "crowd", "latency.p999"), attempts)
+    };
+    // The p99.9 of an exponential distribution is ln(1000) times its mean.
+    let (plain, once) = run("");
+    near(plain, 69.1, 0.02);
+    assert_eq!(once, 1.0);
+    // After the 95th percentile, 30 ms, two attempts are in flight: (30 + 69.1) / 2.
+    let (hedged, attempts) = run("Hedge()");
+    near(hedged, 49.5, 0.02);
+    near(attempts, 1.05, 0.01);
+    let (fixed, _) = run(r#"Hedge(after: "10ms")"#);
+    near(fixed, 39.5, 0.02);
+    // An inner deadline applies to each attempt. A response after 45 ms comes from the hedge, which has until 85 ms.
+    near(run(r#"Hedge(after: "40ms"), Deadline("45ms")"#).0, 64.0, 0.03);
+}
+
+#[test]
+fn circuit_breaker_transitions_trigger_operator_actions() {
+    let results = run(
+        "3min",
+        "replicas: 2",
+        r#"to: "store/read", rate: "100/s", policies: [CircuitBreaker(wait: "20s", trials: 5)]"#,
+        r#"faults: [(what: BrownOut(errors: "100%"), target: (service: "store"), when: At("1min"), lasts: "30s")],
+           actions: [(do: Throttle(workload: "crowd", to: "50/s"), when: On(fact: Opens("store")), until: Closes("store"))],"#,
+    );
+    let journal = results.entries("journal", ["t_s", "what", "how"]);
+    let event_times = |what: &str, how: &str| -> Vec<f64> {
+        let rows = journal.iter().filter(|[_, this, so]| *this == what && *so == how);
+        rows.map(|[at, ..]| at.parse().expect("seconds")).collect()
+    };
+    // At 100 calls per second, half of the last 100 have failed after half a second.
+    near(event_times("breaker", "opens")[0], 60.5, 0.01);
+    assert_eq!(event_times("breaker", "opens")[0], event_times("action", "")[0]);
+    near(event_times("breaker", "closes")[0], 100.6, 0.02);
+    assert_eq!(event_times("breaker", "closes")[0], event_times("taken back", "")[0]);
+}

@@ -1,0 +1,15 @@
+//! Imports third-party configuration, and inspects or runs the scenario.
+
+mod alerts;
+mod applications;
+mod calls;
+mod compose;
+mod compose_mistakes;
+mod containers;
+mod field_coverage;
+mod kubernetes;
+mod nginx;
+mod production;
+mod routing;
+mod stateful_sets;
+mod support;

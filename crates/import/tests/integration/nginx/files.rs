@@ -1,0 +1,170 @@
+//! Includes, templates, and the workload that runs each configuration.
+
+use super::{APP, COMPOSE, assert_has, compact, errors, reported, slow};
+use crate::support::{files, import, import_with};
+
+const SITE: &str = "server { location / { proxy_pass http://app; } }";
+
+fn main_file(include: &str) -> String {
+    format!("events {{}}\nhttp {{ proxy_read_timeout 3s; include mime.types;\ninclude {include}; }}")
+}
+
+fn site(service: &str) -> String {
+    SITE.replace("app", service)
+}
+
+#[test]
+fn included_files_inherit_from_the_main_file() {
+    let others = [
+        ("web/conf.d/upstreams.conf", APP),
+        ("web/conf.d/app.conf", SITE),
+        ("web/conf.d/.old.conf", "}"),
+        ("web/conf.d/a.bak", "}"),
+    ];
+    for include in ["conf.d/*.conf", "/etc/nginx/conf.d/*.conf", "./conf.?/[au]*.conf"] {
+        let main = ("web/nginx.conf", main_file(include));
+        let main = (main.0, main.1.as_str());
+        // Files that are named as well as included are read once.
+        for imported in [import_with(&[main], &others), import(&[others[1], main, others[0]])] {
+            assert_has(&imported, r#"retry_on: [ConnectionError, Timeout]), Timeout("3s")])]"#);
+            assert!(!compact(&imported).contains("request-2") && reported(&imported).is_empty(), "{}", imported.text);
+        }
+    }
+    let [workers, sleep] = slow("app", "4s");
+    let imported = import_with(&[("web/nginx.conf", &main_file("conf.d/*.conf"))], &others);
+    assert_eq!(errors(&imported, &[&workers, &sleep]), 100.0);
+}
+
+#[test]
+fn a_missing_include_is_reported_and_no_absolute_path_is_opened() {
+    let imported =
+        import_with(&[("web/nginx.conf", &main_file("/etc/nginx/site.conf"))], &[("/etc/nginx/site.conf", SITE)]);
+    assert_eq!(reported(&imported), [(3, "include")]);
+}
+
+#[test]
+fn cycles_and_explosions_of_includes_are_errors() {
+    let error = |others: &[(&str, &str)]| {
+        let all = files(&[&[("nginx.conf", main_file("0.inc").as_str())], others].concat());
+        let system = import::read_with(&all[..1], &all.as_slice(), &import::Options::default()).unwrap();
+        system.errors[0].to_string()
+    };
+    assert_eq!(
+        error(&[("0.inc", "include 1.inc;"), ("1.inc", "\ninclude 0.inc;")]),
+        "1.inc:2: include: the file includes itself"
+    );
+    let doubling: Vec<_> = (0..40).map(|n| (format!("{n}.inc"), format!("include {}.inc;", n + 1).repeat(2))).collect();
+    let doubling: Vec<_> = doubling.iter().map(|(name, text)| (name.as_str(), text.as_str())).collect();
+    assert!(error(&doubling).contains("too many files are included"));
+}
+
+#[test]
+fn a_configuration_belongs_to_the_service_called_nginx_whatever_its_image() {
+    let imported =
+        import(&[("compose.yaml", &COMPOSE.replace("nginx:1.27", "example/edge:3")), ("nginx.conf", &site("alpha"))]);
+    let services = imported.load(&[]).scenario.services;
+    assert_eq!((services.len(), services["nginx"].workers), (4, None));
+}
+
+#[test]
+fn each_container_runs_the_files_that_it_mounts_or_is_built_with() {
+    let compose = "services:
+      edge: { image: nginx, ports: ['80:80'],
+              volumes: ['./edge/main.conf:/etc/nginx/nginx.conf', './sites:/etc/nginx/conf.d'] }
+      inner: { build: inner, environment: { PORT: 80 } }
+      certbot: { image: certbot/certbot, volumes: ['./sites:/etc/nginx/conf.d'] }
+      alpha: { image: example/app }";
+    let dockerfile = "FROM nginx:1.27\nENV A=b \\\n  BACKEND=alpha\n\
+        COPY site.conf /etc/nginx/templates/default.conf.template\n\
+        COPY site.conf /etc/nginx/conf.d/default.conf";
+    let imported = import_with(
+        &[("compose.yaml", compose)],
+        &[
+            ("edge/main.conf", &main_file("/etc/nginx/conf.d/*.conf")),
+            ("sites/a.conf", &site("inner")),
+            ("inner/Dockerfile", dockerfile),
+            ("inner/site.conf", &site("$BACKEND:${PORT}$request_uri")),
+        ],
+    );
+    assert_has(&imported, r#"[Call(to: "inner", policies: [Timeout("3s")])]"#);
+    assert_has(&imported, r#"[Call(to: "alpha", policies: [Timeout("1min")])]"#);
+    assert_eq!((compact(&imported).matches("worker_connections").count(), reported(&imported)), (2, vec![]));
+    assert!(!compact(&imported).contains("request-2"));
+}
+
+#[test]
+fn several_main_files_are_several_services() {
+    let main = |to: &str| format!("events {{}} http {{ {} }}", site(to));
+    let imported = import(&[("a/nginx.conf", &main("192.0.2.1")), ("b/nginx.conf", &main("nginx.example.com"))]);
+    let services = imported.load(&[]).scenario.services;
+    assert_eq!(services.keys().collect::<Vec<_>>(), ["nginx", "192-0-2-1", "nginx-2", "nginx-example-com"]);
+}
+
+fn pod(containers: &str, to: &str) -> String {
+    format!(
+        "apiVersion: v1
+kind: ConfigMap
+metadata: {{ name: sites }}
+data:
+  default.conf: |
+    server {{
+      location / {{ proxy_pass http://{to}; proxy_read_timeout 2s; }}
+      limit_rate 5k;
+    }}
+---
+{{ apiVersion: apps/v1, kind: Deployment, metadata: {{ name: edge }}, spec: {{ template: {{ spec: {{
+    volumes: [{{ name: sites, configMap: {{ name: sites }} }}],
+    containers: [{containers} {{ name: nginx, image: 'nginx:1.27',
+        volumeMounts: [{{ name: sites, mountPath: /etc/nginx/conf.d }}] }}] }} }} }} }}"
+    )
+}
+
+#[test]
+fn a_mounted_config_map_is_read_with_the_lines_of_its_manifest() {
+    let imported = import(&[("edge.yaml", &pod("", "192.0.2.1"))]);
+    assert_has(&imported, r#"[Call(to: "192-0-2-1", policies: [Timeout("2s")])]"#);
+    assert_eq!(reported(&imported), [(8, "limit_rate")]);
+    assert_eq!(imported.omission("default.conf"), None);
+}
+
+#[test]
+fn nginx_beside_its_application_is_reported_and_keeps_the_limits_of_the_application() {
+    let imported = import(&[("edge.yaml", &pod("{ name: app, image: example/app },", "127.0.0.1:9000"))]);
+    assert_eq!(reported(&imported), [(7, "proxy_pass"), (7, "proxy_read_timeout"), (8, "limit_rate")]);
+    assert_eq!(imported.load(&[]).scenario.services.len(), 1);
+    assert!(!compact(&imported).contains("worker_connections"));
+}
+
+#[test]
+fn an_outer_proxy_sees_the_statuses_of_an_inner_one() {
+    let compose = "services: { alpha: { image: example/app },
+      edge: { image: nginx, ports: ['80:80'], volumes: ['./edge.conf:/etc/nginx/conf.d/a.conf'] },
+      inner: { image: nginx, volumes: ['./inner.conf:/etc/nginx/conf.d/a.conf'] } }";
+    let edge = "server { location / { proxy_pass http://inner; proxy_intercept_errors on; error_page 502 = @sorry; }
+        location @sorry { return 200; } }";
+    for (edge, expected) in [(edge, 0.0), (site("inner").as_str(), 100.0)] {
+        let imported =
+            import_with(&[("compose.yaml", compose)], &[("edge.conf", edge), ("inner.conf", &site("alpha"))]);
+        assert!(language::validate::unused_statuses(&imported.load(&[]).scenario).is_empty());
+        assert_eq!(errors(&imported, &["services.alpha.down=true", r#"workloads.customers.to="edge""#]), expected);
+    }
+}
+
+#[test]
+fn the_variables_of_a_dockerfile_are_expanded_in_its_paths() {
+    let compose = "services: { edge: { build: edge, ports: ['80:80'] }, app: { image: app } }";
+    let site = "server { location / { proxy_pass http://app:8000; } }";
+    for dockerfile in [
+        "FROM nginx\nENV DIR=/etc/nginx\nCOPY site.conf ${DIR}/conf.d/",
+        "ARG NAME=site\nFROM nginx\nARG NAME\nENV DIR /etc/nginx\nWORKDIR $DIR/conf.d\nCOPY $NAME.conf .",
+        "FROM nginx AS base\nENV DIR=\"/etc/nginx\"\nFROM base\nCOPY ${NAME:-site}.conf $DIR/conf.d/",
+    ] {
+        let import = |dockerfile: &str| {
+            let others = [("edge/Dockerfile", dockerfile), ("edge/site.conf", site)];
+            crate::support::import_with(&[("compose.yaml", compose)], &others).text
+        };
+        let plain = import("FROM nginx\nCOPY site.conf /etc/nginx/conf.d/");
+        assert_ne!(plain, import("FROM nginx"));
+        assert_eq!(import(dockerfile), plain, "{dockerfile}");
+    }
+}

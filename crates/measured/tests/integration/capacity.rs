@@ -1,0 +1,133 @@
+//! Limits that a calm recording must reveal: workers, cores, pools, locks and consumers.
+
+use language::text::Source;
+
+use super::calls::publish;
+use crate::support::fixtures::telemetry::{Servers, combined, counter, database, log, reply, traces};
+use crate::support::{EMPTY, SHOP, calibrate, configured, load, near, node_services};
+
+#[test]
+fn concurrency_limits_come_from_commands_and_images() {
+    let compose = include_str!("../../../../tests/reality/systems/shop/compose.yaml");
+    let text = configured(&[
+        ("compose.yaml", compose),
+        ("nginx.conf", include_str!("../../../../tests/reality/systems/shop/nginx.conf")),
+    ]);
+    let services = load(&Source::new("shop.ron", text), &[]).scenario.services;
+    assert_eq!(services["db"].connections, Some(100), "the default max_connections of PostgreSQL");
+    let unknown = configured(&[("compose.yaml", "services:\n  app: {image: my/app, ports: [\"80:80\"]}\n")]);
+    assert!(unknown.lines().any(|line| line.contains("workers: ") && line.ends_with("// guess")), "{unknown}");
+    assert_eq!(["nginx", "web", "stock", "db"].map(|name| services[name].workers), [None, Some(4), Some(16), None]);
+}
+
+#[test]
+fn overlapping_spans_raise_a_guessed_number_of_workers() {
+    let base = SHOP.replace("workers: None", "workers: 4").replace("\"shop\"", "\"front\"");
+    let recording = traces(20, 30, |trace, start| {
+        let end = start + trace.about(500.0);
+        trace.root(start, end);
+    });
+    near(calibrate(&base, &[&recording]).run(20).clients("mean"), 502.0, 0.05);
+}
+
+#[test]
+fn a_single_thread_saturates_with_or_without_cpu_metrics() {
+    let mut event_loop = Servers(vec![0.0]);
+    let recording = traces(10, 60, |trace, start| {
+        let (begin, end) = event_loop.serve(start, trace.about(15.0));
+        trace.delayed_call("a", start, begin - start, end - begin);
+        trace.root(start, end);
+    });
+    let cpu = reply(&[counter("process_cpu_seconds_total", "job=a", 0.15)]);
+    let base = node_services(&["a"]);
+    for (base, files) in [(&*base, &[&*recording, &cpu][..]), (&base, &[&recording]), (EMPTY, &[&recording])] {
+        let calibrated = calibrate(base, files);
+        near(calibrated.run(60).goodput(), 60.0, 0.05);
+        let goodput = calibrated.run(100).goodput();
+        assert!(goodput < 70.0, "15 ms per request allow 67 per second, not {goodput}");
+    }
+}
+
+#[test]
+fn cpu_usage_separates_work_from_waiting_whatever_its_labels() {
+    let recording = traces(10, 60, |trace, start| {
+        let end = trace.call("a", start, 70.0);
+        trace.root(start, end);
+    });
+    let container = |labels: &str| counter("container_cpu_usage_seconds_total", labels, 0.15);
+    let pod = "job=kubelet namespace=default pod=a-5d8c7b9f64-h2x4q";
+    for usage in [
+        counter("process_cpu_seconds_total", "job=a", 0.15),
+        // The series without a container is the sum of the pod's containers.
+        [container(&format!("{pod} container=a")), container(pod)].concat(),
+        container("job=cadvisor container_label_com_docker_compose_service=a name=shop-a-1"),
+    ] {
+        let metrics = reply(&[usage, counter("process_cpu_seconds_total", "job=stranger", 0.5)]);
+        let calibrated = calibrate(&node_services(&["a"]), &[&recording, &metrics]);
+        assert!(calibrated.reports("stranger"));
+        let run = calibrated.run(10);
+        near(run.metric("service", "a", "cpu"), 0.15, 0.1);
+        near(run.clients("mean"), 72.0, 0.05);
+    }
+}
+
+#[test]
+fn a_log_gives_the_requests_that_share_the_cpu_usage() {
+    let requests = log(10, 120, |_, time| combined(time, "GET /", 200, "0.070"));
+    let cpu = reply(&[counter("process_cpu_seconds_total", "job=front", 0.15)]);
+    near(calibrate(&node_services(&[]), &[&requests, &cpu]).run(10).metric("service", "front", "cpu"), 0.15, 0.1);
+}
+
+/// Queries of 100 ms on three connections. `connect` is the wait for one.
+fn pooled(rate: u32) -> String {
+    let mut pool = Servers(vec![0.0; 3]);
+    traces(rate, 60, |trace, start| {
+        let (begin, end) = pool.serve(start + 0.1, trace.about(100.0));
+        trace.add(database("connect", "postgresql", start, begin));
+        trace.add(database("SELECT", "postgresql", begin, end));
+        trace.root(start, end);
+    })
+}
+
+#[test]
+fn a_pool_limits_throughput_and_its_checkout_is_not_a_query() {
+    let compose = r#"services:
+  front:
+    build: .
+    command: uvicorn app:app --port 8000
+    ports: ["80:8000"]
+    environment: {DATABASE_URL: "postgresql://app@postgresql/app", DATABASE_POOL_SIZE: "3", DATABASE_MAX_OVERFLOW: "0"}
+  postgresql: {image: "postgres:16"}
+"#;
+    for base in [&configured(&[("compose.yaml", compose)]), EMPTY] {
+        let calibrated = calibrate(base, &[&pooled(10)]);
+        let run = calibrated.run(10);
+        near(run.clients("p50"), 103.0, 0.05);
+        near(run.calls("postgresql"), 1.0, 0.01);
+        near(calibrated.run(40).goodput(), 30.0, 0.1);
+    }
+}
+
+#[test]
+fn a_mutex_inside_a_span_limits_throughput() {
+    let mut mutex = Servers(vec![0.0]);
+    let recording = traces(6, 100, |trace, start| {
+        let (_, end) = mutex.serve(start, trace.about(50.0));
+        trace.add(database("SELECT", "db", start, end));
+        trace.root(start, end);
+    });
+    near(calibrate(EMPTY, &[&recording]).run(30).goodput(), 20.0, 0.1);
+}
+
+#[test]
+fn a_consumer_at_its_limit_falls_behind_at_a_higher_rate() {
+    let mut consumers = Servers(vec![0.0; 2]);
+    let recording = traces(10, 60, |trace, start| {
+        let period = consumers.serve(start + 4.0, trace.about(125.0));
+        publish(trace, start, period);
+    });
+    let run = calibrate(EMPTY, &[&recording]).run(30);
+    near(run.goodput(), 30.0, 0.05);
+    near(run.per_second(run.metric("service", "a", "ok")), 16.0, 0.1);
+    assert!(!run.results.troubles.is_empty(), "the backlog is an incident");
+}

@@ -1,0 +1,87 @@
+//! Calibrates in process, and runs the result.
+
+use std::path::Path;
+
+pub(crate) use gameday_test_support::fixtures::calibration::{CalibratedRun, SHOP, load, mean_rate, near};
+pub(crate) use gameday_test_support::{fixtures, simulate};
+use import::File;
+use language::schema::Scenario;
+use language::text::Source;
+use measured::{Calibration, Options, Recordings};
+
+use crate::support::fixtures::telemetry::compose;
+
+/// The scenario that telemetry alone is fitted to.
+pub(super) const EMPTY: &str =
+    "Scenario(\n    name: \"empty\",\n    duration: \"10min\",\n    services: {},\n    workloads: {},\n)\n";
+
+/// The scenario of configuration files, given by name and text.
+pub(super) fn configured(files: &[(&str, &str)]) -> String {
+    let files: Vec<File> = files.iter().map(|&(name, text)| File { name: name.into(), text: text.into() }).collect();
+    import::read(&files).unwrap_or_else(|error| panic!("{error}")).draft("imported", &["files"]).text()
+}
+
+/// The scenario of [`compose`].
+pub(super) fn node_services(callees: &[&str]) -> String {
+    configured(&[("compose.yaml", &compose(callees))])
+}
+
+pub(super) struct Calibrated {
+    pub(super) result: Calibration,
+    pub(super) scenario: Scenario,
+}
+
+#[track_caller]
+pub(super) fn calibrate(base: &str, files: &[&str]) -> Calibrated {
+    calibrate_with(Options::default(), base, files)
+}
+
+#[track_caller]
+pub(super) fn calibrate_with(options: Options, base: &str, files: &[&str]) -> Calibrated {
+    let mut recordings = Recordings::new(options);
+    for (index, text) in files.iter().enumerate() {
+        recordings.read(&format!("recording-{index}"), text.as_bytes()).unwrap();
+    }
+    Calibrated::new(&recordings, base)
+}
+
+impl Calibrated {
+    pub(super) fn new(recordings: &Recordings, base: &str) -> Calibrated {
+        let result = recordings.calibrate(&Source::new("base.ron", base), Path::new(""), &|_| {});
+        let result = result.unwrap_or_else(|errors| panic!("{}", errors.render(false)));
+        // The test harness shows this if the test fails.
+        #[expect(clippy::print_stdout)]
+        {
+            println!("{}{:#?}", result.source.text(), result.notes);
+        }
+        Calibrated { scenario: load(&result.source, &[]).scenario, result }
+    }
+
+    pub(super) fn text(&self) -> &str {
+        self.result.source.text()
+    }
+
+    pub(super) fn services(&self) -> Vec<&str> {
+        let names: std::collections::BTreeSet<&str> = self.scenario.services.keys().map(String::as_str).collect();
+        names.into_iter().collect()
+    }
+
+    pub(super) fn rate(&self) -> f64 {
+        mean_rate(&self.scenario)
+    }
+
+    /// Whether a note or an unknown limit contains `part`.
+    pub(super) fn reports(&self, part: &str) -> bool {
+        let limits = self.result.unknowns.iter().map(|unknown| &unknown.limit);
+        self.result.notes.iter().chain(limits).any(|text| text.contains(part))
+    }
+
+    /// Simulates about 4,000 requests at `rate` per second.
+    pub(super) fn run(&self, rate: u32) -> CalibratedRun {
+        self.run_with(rate, &[])
+    }
+
+    pub(super) fn run_with(&self, rate: u32, overrides: &[&str]) -> CalibratedRun {
+        CalibratedRun::new(&self.result.source, rate.into(), (4_000 / rate).into(), overrides)
+    }
+}

@@ -1,0 +1,30 @@
+//! Every library scenario runs, accounts for all requests and shows the effect that it describes. Also small cluster
+//! scenarios.
+//!
+//! A test uses the whole scenario, or a shortened one if that would take minutes in an unoptimised build. The snapshots
+//! in snapshots/ are of the short runs in tests/support. After an intended change, update them with
+//! `INSTA_UPDATE=always cargo test --release -p scenarios library`.
+
+mod alerts;
+mod black_friday;
+mod candidate_changes;
+mod chaos;
+mod clients;
+mod cluster;
+mod consensus;
+mod data;
+mod every_file;
+mod incidents;
+mod infrastructure_failures;
+mod mechanisms;
+mod metrics;
+mod model_comparisons;
+mod operators;
+mod pools;
+mod public_outages;
+mod queues;
+mod releases;
+mod requests;
+mod resilience;
+mod scaling;
+mod serving;

@@ -1,0 +1,82 @@
+//! Generated systems, each with one harmful change and one harmless decoy. A healthy twin has only the decoy.
+
+mod changes;
+mod system;
+
+use std::path::Path;
+
+use changes::{DECOYS, Edit};
+use language::Loaded;
+use language::text::Source;
+use sim_core::results::DegradedPeriod;
+use sim_core::{Draw, Seed};
+use system::{Link, System, pick};
+
+/// A generated system and the truth about it.
+pub struct Case {
+    pub seed: u64,
+    /// The kind of harmful change, such as "slow release".
+    pub change: &'static str,
+    /// The services, components or workloads that count as a correct location of the root cause.
+    pub places: Vec<String>,
+    /// The service that the decoy changes. The harmful change is elsewhere.
+    pub decoy: &'static str,
+    /// The scenario with both changes.
+    pub harmed: String,
+    /// The scenario with only the decoy.
+    pub healthy: String,
+}
+
+impl Case {
+    pub fn generate(seed: u64) -> Case {
+        let rng = &mut Seed::new(seed).stream("diagnosis");
+        let mut healthy = System::generate(seed, rng);
+        let (change, index) = changes::draw(&healthy, rng);
+        let at_s = 90 + rng.below(61);
+        let mut harmed = healthy.clone();
+        let places = (change.apply)(&mut Edit { system: &mut harmed, rng, index, at_s });
+        let is_bystander = |at: &usize| {
+            let service = &healthy.services[*at];
+            service.link == Link::Direct && *at != index && !places.iter().any(|place| place == service.name)
+        };
+        let all: Vec<usize> = (0..healthy.services.len()).filter(is_bystander).collect();
+        // A decoy on a service that shows the symptoms, just before they start, is the most tempting to blame.
+        let victims: Vec<usize> = healthy.path(index).into_iter().filter(is_bystander).collect();
+        let candidates = if !victims.is_empty() && rng.chance(0.5) { victims } else { all };
+        let index = if candidates.is_empty() { 0 } else { pick(rng, &candidates) };
+        let decoy = pick(rng, DECOYS);
+        let at_s = at_s + 5 - rng.below(25);
+        for system in [&mut harmed, &mut healthy] {
+            decoy(&mut Edit { system, rng: &mut rng.clone(), index, at_s });
+        }
+        let decoy = healthy.services[index].name;
+        Case { seed, change: change.name, places, decoy, harmed: harmed.text(), healthy: healthy.text() }
+    }
+
+    /// Parses one of the case's scenarios.
+    pub fn load(&self, text: &str) -> Loaded {
+        let source = Source::new(format!("generated seed {}", self.seed), text.to_owned());
+        gameday_analysis::parse(&source, Path::new(".")).unwrap_or_else(|errors| panic!("{}", errors.render(false)))
+    }
+
+    pub fn is_right(&self, incident: &DegradedPeriod) -> bool {
+        incident.why.chain.last().is_some_and(|root| self.places.contains(&root.at))
+    }
+
+    /// Whether the summary states a wrong root cause without calling it likely.
+    pub fn blames_victim(&self, incident: &DegradedPeriod) -> bool {
+        let chain = &incident.why.chain;
+        !chain.is_empty() && chain.iter().all(|cause| cause.is_certain) && !self.is_right(incident)
+    }
+}
+
+/// The seeds in `GAMEDAY_SEEDS`, or else the sample of `default`.
+pub fn seeds(default: std::ops::Range<u64>) -> Vec<u64> {
+    let Ok(list) = std::env::var("GAMEDAY_SEEDS") else { return crate::sampled("swarm", default) };
+    let number = |text: &str| text.parse::<u64>().expect("GAMEDAY_SEEDS is a list such as 3,7,100..200");
+    let range = |item: &str| match item.split_once("..") {
+        Some((from, to)) => number(from)..number(to),
+        None => number(item)..number(item) + 1,
+    };
+    list.split(',').flat_map(range).collect()
+}

@@ -1,0 +1,112 @@
+//! Helpers that the tests of several crates share.
+#![expect(missing_docs, reason = "only tests use this library")]
+
+pub mod browser;
+pub mod fixtures;
+pub mod generated;
+pub mod incidents;
+pub mod large;
+pub mod sample;
+mod short_scenarios;
+pub mod skip;
+mod temp_folder;
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::path::{Path, PathBuf};
+use std::sync::Mutex;
+
+use language::Loaded;
+pub use short_scenarios::SHORT_SCENARIOS;
+use sim_core::results::Results;
+pub use temp_folder::TempFolder;
+
+/// Reports that the current test, or the rest of it, does not run. Panics under `CI` unless the reason is allowed.
+pub fn skip(reason: &str) {
+    skip::report(&test_name(), reason).unwrap();
+}
+
+/// Whether the current test, which simulates long scenarios, is outside the sample. If so, that is reported.
+pub fn skip_long() -> bool {
+    let is_skipped = !sample::includes("scenarios", &test_name());
+    if is_skipped {
+        skip(sample::REASON);
+    }
+    is_skipped
+}
+
+/// The `cases` of the current test that are in the sample of `suite`. The others are reported.
+pub fn sampled<T>(suite: &str, cases: impl IntoIterator<Item = T>) -> Vec<T> {
+    let cases = cases.into_iter().enumerate();
+    let (run, rest): (Vec<_>, Vec<_>) = cases.partition(|(index, _)| sample::includes(suite, &index.to_string()));
+    if !rest.is_empty() {
+        skip::report(&format!("{}, {} of {} cases", test_name(), rest.len(), run.len() + rest.len()), sample::REASON)
+            .unwrap();
+    }
+    run.into_iter().map(|(_, case)| case).collect()
+}
+
+/// Asserts a rate over generated cases. `check` runs some seeds, and returns an error if they miss the rate.
+///
+/// A small sample can miss it by chance, so `all` seeds then decide. Seeds from `GAMEDAY_SEEDS` are final.
+pub fn assert_rate(seeds: &[u64], all: Range<u64>, check: impl Fn(&[u64]) -> Result<(), String>) {
+    if seeds.is_empty() {
+        return;
+    }
+    let all: Vec<u64> = all.collect();
+    let is_sample = seeds != all && std::env::var_os("GAMEDAY_SEEDS").is_none();
+    match check(seeds) {
+        Err(_) if is_sample => check(&all).unwrap(),
+        outcome => outcome.unwrap(),
+    }
+}
+
+/// The short versions of the library's scenarios that are in the sample.
+pub fn sampled_library() -> Vec<&'static (&'static str, &'static [&'static str])> {
+    sampled("scenarios", SHORT_SCENARIOS)
+}
+
+fn test_name() -> String {
+    std::thread::current().name().expect("the test harness names its threads").to_owned()
+}
+
+/// The root of the repository.
+pub fn repository() -> &'static Path {
+    Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().nth(2).expect("this package is in tests/support")
+}
+
+/// The folder of the library.
+pub fn folder() -> PathBuf {
+    repository().join("scenarios")
+}
+
+/// Loads a scenario of the library with overrides; panics with the diagnostics if that fails.
+pub fn load(name: &str, overrides: &[&str]) -> Loaded {
+    let path = folder().join(format!("{name}.ron"));
+    let overrides: Vec<String> = overrides.iter().map(|text| (*text).to_owned()).collect();
+    let loaded = gameday_analysis::load(path.to_str().expect("a path in text"), &overrides);
+    loaded.unwrap_or_else(|diagnostics| panic!("{}", diagnostics.render(false)))
+}
+
+/// The results of a scenario of the library with overrides. Tests that need the same run share it.
+pub fn run(name: &str, overrides: &[&str]) -> Results {
+    run_shared(&load(name, overrides))
+}
+
+/// The results of a scenario whose data files are those of the library, simulated only if no test has done so yet.
+pub fn run_shared(loaded: &Loaded) -> Results {
+    static RUNS: Mutex<BTreeMap<String, Results>> = Mutex::new(BTreeMap::new());
+    let key = loaded.scenario.written();
+    if let Some(results) = RUNS.lock().unwrap().get(&key) {
+        return results.clone();
+    }
+    // The lock is not held here: a rayon thread that waited for another's run could deadlock.
+    let results = simulate(loaded);
+    RUNS.lock().unwrap().insert(key, results.clone());
+    results
+}
+
+/// Simulates a scenario on the current threads.
+pub fn simulate(loaded: &Loaded) -> Results {
+    gameday_analysis::run::run(&loaded.scenario, &loaded.inputs, &(), &Default::default()).results
+}

@@ -1,0 +1,34 @@
+//! A debug build gives the results of the release build.
+
+use std::process::Command;
+
+use rayon::prelude::*;
+
+use crate::support::scratch::Scratch;
+use crate::support::{self, SHORT_SCENARIOS};
+
+/// Overflow checks and debug assertions must not fail. .ci/run passes the binary of tests/plugin, which has both.
+#[test]
+#[ignore = "needs the path of a debug build in GAMEDAY_DEBUG_BUILD"]
+fn a_debug_build_gives_the_same_results() {
+    let binary = std::env::var("GAMEDAY_DEBUG_BUILD").expect("GAMEDAY_DEBUG_BUILD is the path of a binary");
+    let scratch = Scratch::new("debug-build", "notes.txt", "");
+    SHORT_SCENARIOS.par_iter().with_max_len(1).for_each(|&(name, overrides)| {
+        let run = |mut command: Command| {
+            command.arg("run").arg(support::folder().join(format!("{name}.ron")));
+            command.args(overrides.iter().chain(&["replications=1"]).flat_map(|set| ["--set", set]));
+            // The scorecard runs the same model many more times.
+            command.args(["--set", "scorecard=false", "--set", "min_resilience_score=None"]);
+            let output =
+                command.args(["--no-report", "--format", "json", "--out", name]).current_dir(&scratch.0).output();
+            let output = output.expect("the binary starts");
+            assert!(
+                matches!(output.status.code(), Some(0 | 99)),
+                "{name}: {}",
+                String::from_utf8_lossy(&output.stderr)
+            );
+            output.stdout
+        };
+        assert!(run(Command::new(&binary)) == run(scratch.command(&[])), "{name}");
+    });
+}

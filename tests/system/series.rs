@@ -1,0 +1,107 @@
+//! Scraped series in the output of a run, and promtool's verdict on their export.
+
+use std::collections::BTreeMap;
+use std::process::Command;
+
+use serde_json::{Value, json};
+
+use crate::support::fixtures::series::{CLUSTER, FROZEN, OUTAGE, RULES, cases, rules};
+use crate::support::scratch::Scratch;
+
+const SCRAPE_S: usize = 15;
+
+const DURATION_S: usize = 34 * 60;
+
+/// The scraped series of an export in promtool's notation, with a staleness marker in each gap.
+///
+/// Samples are a second early, so that the closed windows of Prometheus 2 hold the same samples as those of version 3.
+fn input_series(export: &str) -> Vec<Value> {
+    let mut all: BTreeMap<&str, BTreeMap<usize, f64>> = BTreeMap::new();
+    for line in export.lines().filter(|line| !line.starts_with('#') && !line.starts_with("gameday_")) {
+        let [time, value, series] = line.rsplitn(3, ' ').collect::<Vec<_>>()[..] else { panic!("{line}") };
+        let time = time.parse::<f64>().unwrap() - reports::openmetrics::EPOCH;
+        all.entry(series).or_default().insert(time as usize, value.parse().unwrap());
+    }
+    let input = |(series, samples): (&str, BTreeMap<usize, f64>)| {
+        let at =
+            |time| format!("_x{} {} ", SCRAPE_S - 1, samples.get(&time).map_or("stale".to_owned(), f64::to_string));
+        let values: String = (SCRAPE_S..=DURATION_S).step_by(SCRAPE_S).map(at).collect();
+        json!({ "series": series, "values": values.trim() })
+    };
+    all.into_iter().map(input).collect()
+}
+
+/// A promtool check that the alerts of `alerts.csv` are those that fire at `time`.
+fn firing_at(alerts: &str, time: usize) -> Value {
+    let mut counts: BTreeMap<&str, u32> = BTreeMap::new();
+    for row in alerts.lines().skip(1) {
+        let [_, since, until, name, ..] = row.split(',').collect::<Vec<_>>()[..] else { panic!("{row}") };
+        let [since, until] = [since, until].map(|cell| cell.parse().unwrap_or(usize::MAX));
+        if (since..until).contains(&time) {
+            *counts.entry(name).or_default() += 1;
+        }
+    }
+    let sample = |(name, count)| json!({ "labels": format!(r#"{{alertname="{name}"}}"#), "value": count });
+    let samples: Vec<Value> = counts.into_iter().map(sample).collect();
+    let expr = r#"count by (alertname) (ALERTS{alertstate="firing"})"#;
+    json!({ "expr": expr, "eval_time": format!("{time}s"), "exp_samples": samples })
+}
+
+#[test]
+fn promtool_fires_the_same_alerts_on_the_export() {
+    if Command::new("promtool").arg("--version").output().is_err() {
+        return crate::support::skip("promtool is not installed (Debian: prometheus)");
+    }
+    let scratch = Scratch::new("series-promtool", "cluster.ron", CLUSTER);
+    scratch.write("rules.yaml", RULES);
+    // One run has all incidents but the crash loop, which would hide those of the same service.
+    let cases = cases();
+    let runs: [&[&str]; 2] = [&["crash loop"], &["lost node", "stuck rollout", "CPU throttling", "HPA at its maximum"]];
+    for names in runs {
+        let mut arguments =
+            vec!["run", "cluster.ron", "--rules", "rules.yaml", "--export", "openmetrics", "--out", "r"];
+        let overrides = cases.iter().filter(|(name, ..)| names.contains(&&**name)).flat_map(|(_, set, _)| set);
+        overrides.for_each(|setting| arguments.extend(["--set", setting]));
+        assert_eq!(scratch.code(&arguments), 0);
+        let alerts = scratch.read("r/alerts.csv");
+        let checks: Vec<Value> = (SCRAPE_S..=DURATION_S).step_by(SCRAPE_S).map(|at| firing_at(&alerts, at)).collect();
+        assert!(checks.iter().any(|check| check["exp_samples"].as_array().unwrap().len() >= 4), "{alerts}");
+        let series = input_series(&scratch.read("r/openmetrics.txt"));
+        let test = json!({ "interval": "1s", "input_series": series, "promql_expr_test": checks });
+        let suite = json!({ "rule_files": ["rules.yaml"], "evaluation_interval": "15s", "tests": [test] });
+        scratch.write("test.yaml", &suite.to_string());
+        let promtool = Command::new("promtool").current_dir(&scratch.0).args(["test", "rules", "test.yaml"]).output();
+        let promtool = promtool.unwrap();
+        assert!(promtool.status.success(), "{}", String::from_utf8_lossy(&[promtool.stdout, promtool.stderr].concat()));
+    }
+}
+
+#[test]
+fn the_report_says_when_an_alert_depends_on_the_proxy() {
+    let ratio = r#"sum(rate(http_requests_total{job="shop",code=~"5.."}[1m])) / sum(rate(http_requests_total[1m]))"#;
+    let scratch = Scratch::new("series-proxy", "outage.ron", OUTAGE);
+    scratch.write("rules.yaml", &rules(&[("Errors", &format!("{ratio} > 0.05")), ("Down", "up == 0")]));
+    let run = |overrides: [&str; 2]| {
+        let output = scratch.code_and_output(&[
+            "run",
+            "outage.ron",
+            "--rules",
+            "rules.yaml",
+            "--set",
+            overrides[0],
+            "--set",
+            overrides[1],
+        ]);
+        output.1.split_whitespace().collect::<Vec<_>>().join(" ")
+    };
+    let output = run(FROZEN);
+    assert_eq!(output.matches("only because a proxy counts").count(), 1, "{output}");
+    assert!(output.contains("Errors: fired only because a proxy counts"), "{output}");
+    // A few calls time out here too, but the processes count enough errors themselves.
+    let faults = r#"faults=[
+        (what: Errors("50%"), target: (service: "shop"), when: At("2min"), lasts: "4min"),
+        (what: Pause, target: (service: "shop", count: 1), when: At("4min"), lasts: "10s"),
+    ]"#;
+    let output = run([faults, FROZEN[1]]);
+    assert!(output.contains("Errors fired") && !output.contains("only because"), "{output}");
+}
