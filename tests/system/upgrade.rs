@@ -12,10 +12,19 @@ fn fixtures() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures")
 }
 
+/// The format and the folder of each set of fixtures, from format `first` on.
+fn formats(first: u32) -> impl Iterator<Item = (u32, String)> {
+    (first..=CURRENT).map(|format| (format, format!("format-{format}"))).chain([(3, "format-3-c506e471".to_owned())])
+}
+
 /// A copy of the fixtures of `format`, with the files that they were made from.
 fn stored(test: &str, format: u32) -> Scratch {
-    let scratch = Scratch::new(&format!("upgrade-{test}-{format}"), "shop.ron", "");
-    for folder in ["inputs", &format!("format-{format}")] {
+    copy_of(test, &format!("format-{format}"))
+}
+
+fn copy_of(test: &str, name: &str) -> Scratch {
+    let scratch = Scratch::new(&format!("upgrade-{test}-{name}"), "shop.ron", "");
+    for folder in ["inputs", name] {
         for (file, bytes) in scratch.files(fixtures().join(folder).to_str().unwrap()) {
             scratch.write(file.to_str().unwrap(), std::str::from_utf8(&bytes).unwrap());
         }
@@ -29,8 +38,8 @@ fn json(scratch: &Scratch, file: &str) -> Value {
 
 #[test]
 fn runs_are_compared_by_their_recorded_values() {
-    for format in 1..=CURRENT {
-        let scratch = stored("compare", format);
+    for (format, name) in formats(1) {
+        let scratch = copy_of("compare", &name);
         // Simulating again would now find no difference.
         scratch.write("slow-run/scenario.ron", &scratch.read("run/scenario.ron"));
         let output =
@@ -60,8 +69,8 @@ fn runs_are_compared_by_their_recorded_values() {
 
 #[test]
 fn shards_merge_to_the_results_that_their_release_computed() {
-    for format in 1..=CURRENT {
-        let scratch = stored("merge", format);
+    for (_, name) in formats(1) {
+        let scratch = copy_of("merge", &name);
         let recorded = json(&scratch, "sweep/study.json");
         let output = scratch.expect(1, "merge shard-1 --out half");
         assert!(output.contains("2 runs are missing") && output.contains("gameday sweep study.ron"), "{output}");
@@ -79,8 +88,8 @@ fn shards_merge_to_the_results_that_their_release_computed() {
 
 #[test]
 fn a_half_finished_sweep_resumes_and_compares_with_a_finished_one() {
-    for format in 1..=CURRENT {
-        let scratch = stored("resume", format);
+    for (_, name) in formats(1) {
+        let scratch = copy_of("resume", &name);
         scratch.expect(0, "sweep study.ron --out fresh");
         let output = scratch.expect(0, "sweep study.ron --out shard-1");
         assert_eq!(scratch.read("shard-1/study.json"), scratch.read("fresh/study.json"));
@@ -93,8 +102,8 @@ fn a_half_finished_sweep_resumes_and_compares_with_a_finished_one() {
 
 #[test]
 fn a_search_finds_its_stored_finding_again() {
-    for format in 2..=CURRENT {
-        let scratch = stored("search", format);
+    for (_, name) in formats(2) {
+        let scratch = copy_of("search", &name);
         let finding = scratch.read("search/finding-1.ron");
         let recorded = json(&scratch, "search/search.json");
         scratch.expect(99, "run search/finding-1.ron");
@@ -111,8 +120,8 @@ fn a_search_finds_its_stored_finding_again() {
 
 #[test]
 fn a_new_metric_is_a_note_and_a_new_failure_is_not() {
-    for format in 1..=CURRENT {
-        let scratch = stored("snapshot", format);
+    for (format, name) in formats(1) {
+        let scratch = copy_of("snapshot", &name);
         let output = scratch.expect(0, "snapshot shop.ron");
         assert_eq!(output.contains("note: new metrics"), format == 1, "{output}");
         scratch.replace("shop.ron", "Timeout(\"2s\")", "Timeout(\"100ms\")");
@@ -131,8 +140,8 @@ fn a_new_metric_is_a_note_and_a_new_failure_is_not() {
 
 #[test]
 fn new_results_replace_old_ones_and_have_all_their_files() {
-    for format in 1..=CURRENT {
-        let scratch = stored("files", format);
+    for (format, name) in formats(1) {
+        let scratch = copy_of("files", &name);
         scratch.write("stored.ron", &scratch.read("run/scenario.ron"));
         scratch.expect(0, "run stored.ron --out run");
         scratch.expect(0, "sweep study.ron --out sweep");
