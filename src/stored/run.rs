@@ -74,7 +74,7 @@ impl RecordedRun {
     /// It is enough to list the metrics, but it cannot be simulated.
     pub(crate) fn scenario_without_data(&self) -> Result<Option<Loaded>, Diagnostics> {
         let source = Source::read(&self.folder.join("scenario.ron").to_string_lossy())?;
-        let scenario = Scenario::from_source(&source)?;
+        let scenario = Scenario::without_extensions(&source)?;
         let lacks_data = Inputs::files(&scenario).iter().any(|file| !self.folder.join(file).exists());
         let text = source.text().to_owned();
         Ok(lacks_data.then(|| Loaded { scenario, inputs: Inputs::default(), text, guesses: Vec::new() }))

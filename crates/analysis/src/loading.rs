@@ -78,7 +78,8 @@ pub fn parse(source: &Source, folder: &Path) -> Result<Loaded, Diagnostics> {
 /// As [`load`].
 pub fn explain(path: &str, overrides: &[String]) -> Result<String, Diagnostics> {
     let template = Template::read(path, overrides)?;
-    Ok(template.load(&[])?.scenario.explained(template.source()))
+    let Loaded { scenario, inputs, .. } = template.load(&[])?;
+    Ok(inputs.extensions.add_to(scenario.explained(template.source())))
 }
 
 /// Every metric that a run of `scenario` can report, including those that are omitted when zero or not observed.

@@ -186,7 +186,7 @@ mod tests {
 
     #[test]
     fn the_stored_schema_is_current() {
-        let derived = schemars::schema_for!(Scenario).to_value();
+        let derived = crate::extensions::scenario_schema();
         if std::env::var_os("GAMEDAY_UPDATE_SCHEMA").is_some() {
             let path = concat!(env!("CARGO_MANIFEST_DIR"), "/src/catalog/schema.json");
             return std::fs::write(path, format!("{derived:#}\n")).unwrap();

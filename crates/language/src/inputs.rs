@@ -17,6 +17,7 @@ use sim_core::dist::{Distribution, Recordings};
 use sim_core::{SimDuration, Time};
 
 pub use self::rules::{rule_files, rules_only};
+use crate::extensions::Extensions;
 use crate::files::DataFiles;
 use crate::schema::{Monitoring, SLO_PERIODS, Scenario, Step, Workload, walk};
 use crate::series::{Demand, Exports};
@@ -42,6 +43,8 @@ pub struct Inputs {
     pub watch: Option<Watch>,
     /// The paths of all data files, as written in the scenario.
     pub files: BTreeSet<String>,
+    /// The settings for which the types of the schema have no field.
+    pub extensions: Extensions,
     // The text of each script file, which is part of what identifies a stored run.
     scripts: BTreeMap<String, String>,
     // Read errors, keyed by file and column.
@@ -56,11 +59,11 @@ impl Inputs {
     /// Reads the files that `scenario` names, relative to `folder`. A file that cannot be read is
     /// remembered and reported by [`validate`](crate::validate::validate).
     pub fn read(scenario: &Scenario, folder: &Path) -> Inputs {
-        Inputs::read_from(scenario, DataFiles::in_folder(folder))
+        Inputs::read_from(scenario, Extensions::default(), DataFiles::in_folder(folder))
     }
 
-    pub(crate) fn read_from(scenario: &Scenario, folder: DataFiles<'_>) -> Inputs {
-        Inputs::gather(Inputs::default(), scenario, folder)
+    pub(crate) fn read_from(scenario: &Scenario, extensions: Extensions, folder: DataFiles<'_>) -> Inputs {
+        Inputs::gather(Inputs { extensions, ..Inputs::default() }, scenario, folder)
     }
 
     /// Lists the paths of the data files that `scenario` refers to, without opening them.

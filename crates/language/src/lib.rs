@@ -10,7 +10,7 @@
 //! - [`text`] reads RON, applies `--set` overrides and renders diagnostics.
 //! - [`layout`] maps names to the IDs that the simulation uses.
 //!
-//! The `scenarios` crate runs the result. This is a separate crate because the schema's deserializers are slow to
+//! `gameday-analysis` runs the result. This is a separate crate because the schema's deserializers are slow to
 //! compile. The file format is documented in `docs/reference/`.
 //!
 //! # Example
@@ -35,6 +35,7 @@ use std::path::Path;
 
 pub mod bundles;
 pub mod catalog;
+pub mod extensions;
 mod files;
 pub mod inputs;
 pub mod layout;
@@ -45,6 +46,7 @@ pub mod text;
 mod trace;
 pub mod validate;
 
+use extensions::Extensions;
 pub use files::DataFiles;
 pub use gameday_syntax::outages;
 use inputs::Inputs;
@@ -71,16 +73,21 @@ impl Loaded {
         scenario.fill_in();
         Loaded { scenario, inputs, text: source.text().to_owned(), guesses: source.guesses() }
     }
+
+    /// Serialises the scenario to RON, including all defaults and its [`extensions`].
+    pub fn written(&self) -> String {
+        self.inputs.extensions.add_to(self.scenario.written())
+    }
 }
 
 /// Parses and validates a scenario. Paths of data files are relative to `folder`. The metric names in `expect` are not
-/// checked here, because the `scenarios` crate defines them.
+/// checked here, because `gameday-analysis` defines them.
 ///
 /// # Errors
 ///
 /// The first syntax or type error, or else every validation error, each with its location.
 pub fn parse(source: &Source, folder: &Path) -> Result<Loaded, Diagnostics> {
-    check(Scenario::from_source(source)?, source, DataFiles::in_folder(folder))
+    check(Scenario::without_extensions(source)?, source, DataFiles::in_folder(folder))
 }
 
 /// Reads the data files of a scenario that was parsed from `source`, and validates it.
@@ -89,7 +96,7 @@ pub fn parse(source: &Source, folder: &Path) -> Result<Loaded, Diagnostics> {
 ///
 /// Every validation error, each with its location.
 pub fn check(scenario: Scenario, source: &Source, files: DataFiles<'_>) -> Result<Loaded, Diagnostics> {
-    let inputs = Inputs::read_from(&scenario, files);
+    let inputs = Inputs::read_from(&scenario, Extensions::read(source)?, files);
     let problems = validate::validate(&scenario, &inputs);
     if !problems.is_empty() {
         return Err(Diagnostics::locate(&problems, source));
@@ -103,7 +110,7 @@ pub fn check(scenario: Scenario, source: &Source, files: DataFiles<'_>) -> Resul
 ///
 /// The first syntax or type error.
 pub fn description(source: &Source) -> Result<String, Diagnostic> {
-    Scenario::from_source(source).map(|scenario| scenario.description)
+    Scenario::without_extensions(source).map(|scenario| scenario.description)
 }
 
 impl Fault {
@@ -131,7 +138,14 @@ impl Scenario {
         text::deserialize(source)
     }
 
-    /// Serialises the scenario to RON, including all defaults.
+    /// As [`from_source`](Self::from_source), but skips the [`extensions`] instead of rejecting them. [`check`] reads
+    /// those.
+    #[doc(hidden)]
+    pub fn without_extensions(source: &Source) -> Result<Scenario, Diagnostic> {
+        Scenario::from_source(&extensions::remove_from(source))
+    }
+
+    /// Serialises the scenario to RON, including all defaults. [`Loaded::written`] also has its [`extensions`].
     pub fn written(&self) -> String {
         text::write("Scenario", self)
     }

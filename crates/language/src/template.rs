@@ -11,6 +11,7 @@ use indexmap::IndexMap;
 use sim_core::rng::{hash_name, mix};
 
 use crate::Loaded;
+use crate::extensions::Extensions;
 use crate::files::{CachedFiles, DataFiles};
 use crate::inputs::Inputs;
 use crate::schema::{Scenario, Sections, Service};
@@ -35,7 +36,7 @@ impl Template {
     ///
     /// The first syntax or type error.
     pub fn new(source: Source, files: DataFiles<'_>) -> Result<Template, Diagnostic> {
-        let scenario = Scenario::from_source(&source)?;
+        let scenario = Scenario::without_extensions(&source)?;
         let files = CachedFiles::new(files);
         Ok(Template { source, document: OnceLock::new(), scenario, files, hashed: OnceLock::new() })
     }
@@ -71,7 +72,8 @@ impl Template {
     /// Unless [`load`](Template::load) has accepted these `overrides`.
     pub fn reload(&self, overrides: &[String]) -> Loaded {
         let (scenario, source) = self.apply(overrides).expect("the overrides have been accepted before");
-        let inputs = Inputs::read_from(&scenario, self.files.get());
+        let extensions = Extensions::read(&source).expect("the overrides have been accepted before");
+        let inputs = Inputs::read_from(&scenario, extensions, self.files.get());
         Loaded::new(scenario, inputs, &source)
     }
 
@@ -82,7 +84,7 @@ impl Template {
         let mut document = self.document.get_or_init(|| Document::scanned(self.source.clone())).clone();
         overrides.iter().try_for_each(|argument| document.set(argument))?;
         let sections = Sections::from_overrides(overrides);
-        let excerpt = Scenario::from_source(&document.excerpt(&|field, key| sections.needs(field, key)))?;
+        let excerpt = Scenario::without_extensions(&document.excerpt(&|field, key| sections.needs(field, key)))?;
         let mut scenario = self.scenario.clone();
         scenario.replace_sections(excerpt, &sections);
         Ok((scenario, document.source))

@@ -137,7 +137,8 @@ impl Source {
     }
 
     /// This source without the bytes `removed`, which are in order. The rest keeps its locations.
-    pub(crate) fn without(&self, removed: &[Range<usize>]) -> Source {
+    #[doc(hidden)]
+    pub fn without(&self, removed: &[Range<usize>]) -> Source {
         let starts = [0].into_iter().chain(removed.iter().map(|span| span.end));
         let ends = removed.iter().map(|span| span.start).chain([self.text.len()]);
         let mut text = String::new();

@@ -53,7 +53,7 @@ pub(super) fn write(
     stop: &'static AtomicBool,
 ) -> anyhow::Result<Written> {
     let results = &run.results;
-    let scenario = loaded.scenario.written();
+    let scenario = loaded.written();
     let mut folder = if run.interrupted { folder.for_unfinished()? } else { folder };
     let is_large = loaded.scenario.services.len() + loaded.scenario.components.len() > QUICK_PARTS_MAX;
     let has_report = !(args.no_report || is_large && interrupt::is_requested());

@@ -91,7 +91,7 @@ fn load(overrides: &[String]) -> Loaded {
     let loaded = parse(
         &Source::new("contract.ron", SYSTEM).set_all(overrides).unwrap_or_else(|error| panic!("{}", error.message)),
     );
-    let again = parse(&Source::new("the written scenario", loaded.scenario.written()));
+    let again = parse(&Source::new("the written scenario", loaded.written()));
     assert!(again.scenario == loaded.scenario, "the settings must be the same after they are written and read again");
     loaded
 }

@@ -78,6 +78,7 @@ impl FailureSite<'_> {
                 let message = format!("unexpected field `{found}`{}", of_type(outer.as_deref()));
                 let mut mistake = self.mistake(Code::UnknownField, message);
                 mistake.span = key.or(mistake.span);
+                let expected = [*expected, &crate::extensions::names(outer.as_deref())].concat();
                 match outer {
                     Some(name) if expected.is_empty() => {
                         mistake.help(format!("`{name}` has no settings: write {name}()"))

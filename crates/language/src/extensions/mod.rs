@@ -1,0 +1,237 @@
+//! The home of every setting that would otherwise be a new field of a released exhaustive type.
+//!
+//! For example, `Service` cannot gain a field `zone_limit`, because that would break struct literals. This declares the
+//! setting instead, once it is also listed in `SETTINGS`:
+//!
+//! ```
+//! use language::extensions::Setting;
+//!
+//! const ZONE_LIMIT: Setting<u32> = Setting::new("Service", "services.*.zone_limit", "The most replicas per zone.");
+//!
+//! # let inputs = language::inputs::Inputs::default();
+//! let limit: Option<&u32> = inputs.extensions.get(&ZONE_LIMIT, &["shop"]);
+//! ```
+//!
+//! A file then has `services: { "shop": (replicas: 4, zone_limit: 2) }`, as for any other field. The setting works
+//! with `--set`, is stored with results, is part of a run's identity, and appears in the schema and the reference.
+//!
+//! A `Set` action cannot change such a setting, and reports that. A value below a list belongs to its position, so
+//! remove elements of that list from the text, not from a parsed scenario.
+
+#[cfg(test)]
+mod tests;
+
+use std::any::Any;
+use std::collections::BTreeMap;
+use std::fmt;
+use std::marker::PhantomData;
+use std::ops::Range;
+use std::panic::RefUnwindSafe;
+use std::sync::Arc;
+
+use gameday_syntax::outline::{Body, Kind, Node};
+use schemars::JsonSchema;
+use serde::de::DeserializeOwned;
+
+use crate::text::{self, Code, Diagnostic, Outline, Path, Problem, Segment, Source};
+
+/// Every setting that is declared here instead of in a type of the schema.
+const SETTINGS: &[&dyn Declaration] = &[];
+
+fn settings() -> &'static [&'static dyn Declaration] {
+    #[cfg(test)]
+    if let Some(examples) = tests::EXAMPLES.get() {
+        return examples;
+    }
+    SETTINGS
+}
+
+/// The declaration of a setting whose values have the type `T`.
+#[derive(Debug)]
+pub struct Setting<T> {
+    field: Field,
+    value: PhantomData<T>,
+}
+
+#[derive(Debug)]
+struct Field {
+    owner: &'static str,
+    path: &'static str,
+    #[cfg_attr(not(test), expect(dead_code, reason = "a test generates the stored schema"))]
+    description: &'static str,
+}
+
+impl Field {
+    fn name(&self) -> &'static str {
+        self.path.rsplit_once('.').map_or(self.path, |(_, name)| name)
+    }
+}
+
+impl<T> Setting<T> {
+    /// Declares a field of the schema's type `owner`. In `path`, a `*` stands for every map key or list index.
+    pub const fn new(owner: &'static str, path: &'static str, description: &'static str) -> Setting<T> {
+        Setting { field: Field { owner, path, description }, value: PhantomData }
+    }
+}
+
+/// The parsed value of any setting. The bounds are the auto traits of the released types that contain one.
+trait Value: Any + fmt::Debug + Send + Sync + RefUnwindSafe {}
+
+impl<T: Any + fmt::Debug + Send + Sync + RefUnwindSafe> Value for T {}
+
+/// A [`Setting`] of any type.
+trait Declaration {
+    fn field(&self) -> &Field;
+
+    fn parse(&self, value: &Source) -> Result<Arc<dyn Value>, Diagnostic>;
+
+    #[cfg(test)]
+    fn schema(&self, generator: &mut schemars::SchemaGenerator) -> schemars::Schema;
+}
+
+impl<T: Value + DeserializeOwned + JsonSchema> Declaration for Setting<T> {
+    fn field(&self) -> &Field {
+        &self.field
+    }
+
+    fn parse(&self, value: &Source) -> Result<Arc<dyn Value>, Diagnostic> {
+        Ok(Arc::new(text::deserialize::<T>(value)?))
+    }
+
+    #[cfg(test)]
+    fn schema(&self, generator: &mut schemars::SchemaGenerator) -> schemars::Schema {
+        generator.subschema_for::<T>()
+    }
+}
+
+/// The values that a scenario gives to the declared settings.
+#[derive(Clone, Default)]
+pub struct Extensions {
+    /// The values by the path of their setting, and by the keys that replace each `*` in it.
+    values: BTreeMap<(&'static str, Vec<String>), Arc<dyn Value>>,
+    /// The same values as `path=text`.
+    overrides: Vec<String>,
+}
+
+/// This text is part of a run's identity, so it omits how the values were written.
+impl fmt::Debug for Extensions {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.values.fmt(f)
+    }
+}
+
+impl Extensions {
+    /// The value of `setting`, if the scenario has one. `keys` has a map key or list index for each `*` in its path.
+    pub fn get<T: Any>(&self, setting: &Setting<T>, keys: &[&str]) -> Option<&T> {
+        let path = setting.field.path;
+        assert_eq!(keys.len(), path.matches('*').count(), "{path} needs one key for each `*`");
+        let value: &dyn Any = &**self.values.get(&(path, keys.iter().map(|key| (*key).to_owned()).collect()))?;
+        Some(value.downcast_ref().expect("a path is declared with one type"))
+    }
+
+    /// Parses the declared settings in the scenario `source`.
+    pub(crate) fn read(source: &Source) -> Result<Extensions, Diagnostic> {
+        let mut extensions = Extensions::default();
+        for Occurrence { setting, path, keys, value, .. } in occurrences(source) {
+            let parsed = setting.parse(&source.without(&[0..value.start, value.end..source.text().len()]))?;
+            if extensions.values.insert((setting.field().path, keys), parsed).is_some() {
+                let message = format!("duplicate field `{}`", setting.field().name());
+                let problem = Problem::new(Code::Duplicate, path.to_string(), message);
+                return Err(Diagnostic::locate(&problem, source, Outline::parse(source.text()).ok().as_ref()));
+            }
+            extensions.overrides.push(format!("{path}={}", &source.text()[value]));
+        }
+        Ok(extensions)
+    }
+
+    /// Adds the values to `text`, which is their scenario as [`Scenario::written`](crate::schema::Scenario) prints it.
+    pub fn add_to(&self, text: String) -> String {
+        let source = Source::new("", text).set_all(&self.overrides);
+        source.expect("the values were read from this scenario").text().to_owned()
+    }
+}
+
+/// The scenario `source` without the declared settings. Diagnostics keep their locations.
+pub(crate) fn remove_from(source: &Source) -> Source {
+    let mut fields: Vec<_> = occurrences(source).into_iter().map(|found| found.field).collect();
+    fields.sort_by_key(|field| field.start);
+    if fields.is_empty() { source.clone() } else { source.without(&fields) }
+}
+
+/// The names of the settings that are declared for the type `owner`.
+pub(crate) fn names(owner: Option<&str>) -> Vec<&'static str> {
+    let fields = settings().iter().map(|setting| setting.field());
+    fields.filter(|field| Some(field.owner) == owner).map(Field::name).collect()
+}
+
+/// The JSON schema of a scenario, including the declared settings.
+#[cfg(test)]
+pub(crate) fn scenario_schema() -> serde_json::Value {
+    let mut generator = schemars::SchemaGenerator::default();
+    let properties: Vec<_> = settings().iter().map(|setting| (setting.field(), setting.schema(&mut generator))).collect();
+    let mut schema = generator.into_root_schema_for::<crate::schema::Scenario>().to_value();
+    for (field, mut property) in properties {
+        property.insert("description".to_owned(), field.description.into());
+        let owner = if field.owner == "Scenario" { &mut schema } else { &mut schema["$defs"][field.owner] };
+        let known = owner["properties"].as_object_mut().expect("the owner is a struct of the schema");
+        assert!(known.insert(field.name().to_owned(), property.to_value()).is_none(), "{} exists", field.path);
+    }
+    schema
+}
+
+/// A place where a text has a declared setting.
+#[derive(Clone)]
+struct Occurrence {
+    setting: &'static dyn Declaration,
+    path: Path,
+    keys: Vec<String>,
+    /// The bytes from the field's name to the next field.
+    field: Range<usize>,
+    value: Range<usize>,
+}
+
+fn occurrences(source: &Source) -> Vec<Occurrence> {
+    let mut found = Vec::new();
+    // Scanning the text of every variant would slow down sweeps. The typed parser reports syntax errors.
+    if settings().iter().any(|setting| source.text().contains(setting.field().name()))
+        && let Ok(outline) = Outline::parse(source.text())
+    {
+        for &setting in settings() {
+            let root = Occurrence { setting, path: Path::default(), keys: Vec::new(), field: 0..0, value: 0..0 };
+            root.follow(&outline.root, &setting.field().path.split('.').collect::<Vec<_>>(), &mut found);
+        }
+    }
+    found
+}
+
+impl Occurrence {
+    /// Collects the matches of the remaining `steps` of the setting's path, starting at `node`.
+    fn follow(self, node: &Node, steps: &[&str], found: &mut Vec<Occurrence>) {
+        let Some((&step, rest)) = steps.split_first() else {
+            return found.push(Occurrence { value: node.span.clone(), ..self });
+        };
+        let Kind::Group(group) = &node.kind else { return };
+        let child = |segment: Segment, key: String| {
+            let mut child = self.clone();
+            child.path.0.push(segment);
+            child.keys.extend((step == "*").then_some(key));
+            child
+        };
+        match &group.body {
+            Body::Struct(_) | Body::Map(_) => {
+                for (entry, field) in node.extents().filter(|(entry, _)| step == "*" || step == entry.name) {
+                    let child = child(Segment::Key(entry.name.clone()), entry.name.clone());
+                    Occurrence { field, ..child }.follow(&entry.value, rest, found);
+                }
+            }
+            Body::List(items) if step == "*" => {
+                for (index, item) in items.iter().enumerate() {
+                    child(Segment::Index(index), index.to_string()).follow(item, rest, found);
+                }
+            }
+            // Paths omit wrappers such as `Some(…)`.
+            Body::Tuple(items) if items.len() == 1 => self.follow(&items[0], steps, found),
+            Body::List(_) | Body::Tuple(_) => {}
+        }
+    }
+}
