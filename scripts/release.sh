@@ -1,22 +1,19 @@
 #!/usr/bin/env bash
 # Builds the release archive for this machine and prints its path.
 #
-#   scripts/release.sh [FOLDER]      default: target/dist
+#   scripts/release.sh [FOLDER]      default: target/archive
 set -euo pipefail
 
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
-mkdir -p "${1:-$root/target/dist}"
-out=$(cd "${1:-$root/target/dist}" && pwd)
+mkdir -p "${1:-$root/target/archive}"
+out=$(cd "${1:-$root/target/archive}" && pwd)
 cd "$root"
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
 host=$(rustc --print host-tuple)
-# The unoptimised crates have many identical functions. LLD, which is Rust's linker on this target, can merge them.
-link=()
-[ "$host" != x86_64-unknown-linux-gnu ] || link=(-C "link-arg=-Wl,--icf=all")
-cargo rustc --locked --release --features full --bin gameday -- "${link[@]}"
-gameday=${CARGO_TARGET_DIR:-target}/release/gameday
+cargo build --locked --profile dist --features full --bin gameday
+gameday=${CARGO_TARGET_DIR:-target}/dist/gameday
 name=$("$gameday" --version | tr ' ' -)-$host
 stage=$work/$name
 

@@ -23,7 +23,7 @@ pub(crate) fn calibrate(
     evidence: Evidence<'_>,
     progress: &dyn Fn(f64),
 ) -> Result<Calibration, Diagnostics> {
-    let scenario = Scenario::from_source(source)?;
+    let scenario = Scenario::without_extensions(source)?;
     if !scenario.services.is_empty() && !scenario.workloads.is_empty() {
         gameday_analysis::parse(source, folder)?;
     }
@@ -72,6 +72,7 @@ fn no_requests(evidence: Evidence<'_>, model: &Model) -> Problem {
 
 /// Fits the first part of the recording and compares it with the last; `None` if either has too few requests.
 fn hold_out(base: &Base<'_>, folder: &Path, evidence: Evidence<'_>, on_run: &dyn Fn()) -> Option<Comparison> {
+    let _span = tracing::debug_span!("hold_out").entered();
     let held_out = infer(base, evidence, Part::HeldOut);
     let is_enough = |workload: &crate::model::Workload| {
         workload
