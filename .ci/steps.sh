@@ -1,8 +1,29 @@
 # shellcheck shell=bash
-# Functions that .ci/run and .ci/checks share.
+# Functions that the scripts in this folder share.
 
 log=$(mktemp -d)
 trap 'rm -rf "$log"' EXIT
+
+export PATH=$PATH:/usr/sbin:$PWD/target/tools/conda/bin
+# The file that lists the skipped steps and tests of a whole run.
+export GAMEDAY_SKIPS=${GAMEDAY_SKIPS:-$log/skips}
+if [ "$(id -u)" = 0 ] && [ -d ../shared/cases ]; then
+    unset GAMEDAY_ALLOW_SKIPS
+else
+    export GAMEDAY_ALLOW_SKIPS=1
+fi
+
+# Records a step that cannot run. On a machine that can run everything, this ends the script instead.
+skip() {
+    [ "${GAMEDAY_ALLOW_SKIPS:-}" ] || { echo "cannot skip $1" >&2; exit 1; }
+    echo "skipped $1"
+    echo "$1" >> "$GAMEDAY_SKIPS"
+}
+
+# Succeeds if the program $1 is installed, and otherwise skips the step $2.
+has() {
+    command -v "$1" > /dev/null || { skip "$2: $1 is not installed"; return 1; }
+}
 
 step() {
     printf '\n== %s (at %d s)\n' "$*" "$SECONDS"
@@ -22,5 +43,8 @@ tested() {
               sum["passed;"], sum["failed;"], sum["ignored;"], binaries
               if (cases_ok + cases_not) printf "; %d recorded cases passed, %d failed", cases_ok, cases_not
               printf "; %d skipped\n", skipped }' "$log/tests"
+    if [ "${GAMEDAY_ALLOW_SKIPS:-}" ]; then
+        sed -nE '/not in the sample/d; s/.*SKIPPED \([0-9]+ so far\) //p' "$log/tests" >> "$GAMEDAY_SKIPS"
+    fi
     return "$status"
 }

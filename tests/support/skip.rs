@@ -1,4 +1,5 @@
 //! Skipped tests. Each skip is counted and printed. Under `CI`, it fails unless `tests/allowed-skips.txt` lists it.
+//! `.ci/run` sets `GAMEDAY_ALLOW_SKIPS` on a machine that cannot run everything.
 
 use std::io::Write;
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -13,7 +14,7 @@ const ALLOWED: &str = include_str!("../allowed-skips.txt");
 pub fn report(test: &str, reason: &str) -> Result<(), String> {
     static SKIPPED: AtomicU32 = AtomicU32::new(0);
     let is_ci = std::env::var("CI").is_ok_and(|value| !["", "0", "false"].contains(&value.as_str()));
-    if is_ci && !ALLOWED.lines().any(|line| line == reason) {
+    if is_ci && std::env::var_os("GAMEDAY_ALLOW_SKIPS").is_none() && !ALLOWED.lines().any(|line| line == reason) {
         return Err(format!("not run, and CI does not allow this skip: {reason}"));
     }
     let count = SKIPPED.fetch_add(1, Ordering::Relaxed) + 1;
