@@ -168,7 +168,8 @@ pub(crate) fn names(owner: Option<&str>) -> Vec<&'static str> {
 #[cfg(test)]
 pub(crate) fn scenario_schema() -> serde_json::Value {
     let mut generator = schemars::SchemaGenerator::default();
-    let properties: Vec<_> = settings().iter().map(|setting| (setting.field(), setting.schema(&mut generator))).collect();
+    let properties: Vec<_> =
+        settings().iter().map(|setting| (setting.field(), setting.schema(&mut generator))).collect();
     let mut schema = generator.into_root_schema_for::<crate::schema::Scenario>().to_value();
     for (field, mut property) in properties {
         property.insert("description".to_owned(), field.description.into());

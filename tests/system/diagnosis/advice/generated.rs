@@ -1,7 +1,7 @@
 //! On generated systems, the first recommendation is safe, and restores the SLO if a candidate can.
 //!
 //! Each recommendation is applied and simulated independently. To choose the seeds, run
-//! `GAMEDAY_SEEDS=0..30 cargo test --release --features full --test system advice::generated -- --nocapture`.
+//! `GAMEDAY_SEEDS=0..30 cargo test --release --test system advice::generated -- --nocapture`.
 
 use std::path::Path;
 

@@ -7,7 +7,7 @@
 //! A run that happens to lack a long busy period has both a low latency and a low variance, so it looks precise when it
 //! is wrong. Two rules guard against that: there is no interval with too few independent observations, and near that
 //! limit the upper end is extended. Their constants are empirical. They were chosen on M/M/c and M/G/c queues, and
-//! tests/system/diagnosis/intervals.rs measures the coverage.
+//! crates/analysis/tests/integration/diagnosis/intervals.rs measures the coverage.
 
 use gameday_engine::measure::Tally;
 use gameday_engine::measure::subject::Subject;
