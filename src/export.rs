@@ -114,6 +114,6 @@ fn files(
             Err(error) => return Some(Err(error.into())),
         },
         #[cfg(not(feature = "parquet"))]
-        Export::Parquet => unreachable!("the arguments are refused without the feature"),
+        Export::Parquet => unreachable!("the arguments are rejected without the feature"),
     }))
 }

@@ -3,7 +3,7 @@
 //! The cache is full and holds a million keys. Key popularity follows a Zipf distribution, which gives a hit ratio of
 //! about 90%. A missed key is inserted immediately.
 
-#![expect(clippy::print_stdout, reason = "a benchmark shows its result")]
+#![expect(clippy::print_stdout, reason = "a benchmark prints its result")]
 
 use models::component::cache::{Cache, Eviction, Found, Store};
 use sim_core::{Keys, Seed, Time};
@@ -16,7 +16,12 @@ const RUNS: usize = 5;
 /// The CPU time that this thread has used, in seconds.
 fn cpu() -> f64 {
     let counted = std::fs::read_to_string("/proc/thread-self/schedstat").expect("the kernel counts CPU time");
-    counted.split(' ').next().and_then(|ns| ns.parse::<f64>().ok()).expect("nanoseconds come first") / 1e9
+    counted
+        .split(' ')
+        .next()
+        .and_then(|ns| ns.parse::<f64>().ok())
+        .expect("the first field is the CPU time in nanoseconds")
+        / 1e9
 }
 
 fn hits(store: &mut Store, keys: &[u64]) -> usize {
@@ -37,7 +42,7 @@ fn main() {
     for listing in Eviction::LIST {
         let text =
             format!("#![enable(unwrap_variant_newtypes)] (entries: Some({ENTRIES}), eviction: {}())", listing.name);
-        let settings: Cache = ron::from_str(&text).expect("these are a cache's settings");
+        let settings: Cache = ron::from_str(&text).expect("the cache settings parse");
         let mut store = Store::new(&settings);
         hits(&mut store, &keys);
         let mut share = 0.0;

@@ -107,11 +107,11 @@ impl World {
             let fits = replica.wait_queue.len() <= replica.room() || self.is_called_by_component(id);
             assert!(fits, "the queue of {id:?} exceeds its capacity");
         }
-        assert!(replica.held() <= replica.held_max, "{id:?} holds more than fits into its memory");
+        assert!(replica.held() <= replica.held_max, "{id:?} exceeds its memory limit");
         let served = replica.busy > 0 || replica.is_paused();
         assert!(served || replica.wait_queue.is_empty(), "{id:?} is idle but has queued requests");
         if let Some(cores) = replica.cores().filter(|_| !was_resized) {
-            assert!(replica.working.value() <= u64::from(cores), "{id:?} works on more cores than it has");
+            assert!(replica.working.value() <= u64::from(cores), "{id:?} uses more cores than it has");
         }
         // A start-up can use cores before the process listens.
         if replica.reachability == Reachability::Listening {
@@ -223,7 +223,7 @@ impl World {
         }
         let room = node.allocatable;
         let fits = cpu <= room.cpu.as_milli() && memory <= room.memory.count();
-        assert!(fits || node.pool.is_none(), "{id:?} has {room:?}; its pods ask for {cpu}m and {memory} B");
+        assert!(fits || node.pool.is_none(), "{id:?} has {room:?}; its pods request {cpu}m and {memory} B");
     }
 
     /// Checks that each replica's count of held requests matches the tasks that it holds.
@@ -288,14 +288,14 @@ impl World {
             let Some(active) = &deployment.active else {
                 assert_eq!(versions.traffic.canary, 0, "without a release all traffic goes to the stable version");
                 let asked: u32 = deployment.requested_sizes.iter().sum();
-                assert_eq!(asked, deployment.wanted, "one version has all the pods that are wanted");
+                assert_eq!(asked, deployment.wanted, "requested sizes must sum to the desired replica count");
                 continue;
             };
             let release = &self.cluster[active.release];
             let others = deployment.sets.iter().filter(|id| **id != deployment.stable && **id != release.replica_set);
             for other in others {
                 let serves = set(other).selected && set(other).subset != versions.stable;
-                assert!(!serves, "{other:?} was overtaken and is to have no traffic");
+                assert!(!serves, "superseded {other:?} must receive no traffic");
             }
             // Scaling down, and what an earlier release has left, may exceed the bounds for a while.
             let asked: u32 = deployment.requested_sizes.iter().sum();
@@ -303,7 +303,7 @@ impl World {
             {
                 assert!(
                     asked <= deployment.wanted_max + surge,
-                    "{asked} pods are too many for {}",
+                    "{asked} pods exceed the surge limit for {}",
                     deployment.wanted_max
                 );
             }

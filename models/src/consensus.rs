@@ -513,7 +513,7 @@ impl World {
         };
         let mut cuts: Vec<Vec<Members>> = self.consensus_groups().map(cuts).collect();
         cuts.reverse();
-        self.change_consensus_groups(cx, |_, group| group.cut(cuts.pop().expect("one for each council")));
+        self.change_consensus_groups(cx, |_, group| group.cut(cuts.pop().expect("one entry per group")));
         self.disturb_components(cx);
     }
 
@@ -531,7 +531,7 @@ impl World {
         let mut delays: Vec<Vec<_>> = self.consensus_groups().map(delays).collect();
         if self.consensus_groups().zip(&delays).any(|((_, group), delays)| group.delays != *delays) {
             delays.reverse();
-            self.change_consensus_groups(cx, |_, group| group.delay(delays.pop().expect("one for each group")));
+            self.change_consensus_groups(cx, |_, group| group.delay(delays.pop().expect("one entry per group")));
         }
     }
 

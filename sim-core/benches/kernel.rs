@@ -3,7 +3,7 @@
 //! Results are medians of interleaved runs, so background load affects all workloads equally. docs/performance.md
 //! explains the results, and tests/peers compares them with other engines.
 
-#![expect(clippy::print_stdout, reason = "a benchmark shows its result")]
+#![expect(clippy::print_stdout, reason = "a benchmark prints its result")]
 
 use sim_core::SimDuration;
 

@@ -31,7 +31,7 @@ impl World for Shop {
     }
 }
 
-#[expect(clippy::print_stdout, reason = "an example shows its result")]
+#[expect(clippy::print_stdout, reason = "an example prints its result")]
 fn main() {
     let mut sim = Sim::new(Shop(Seed::new(1).stream("shop"), Default::default(), Vec::new()), ());
     sim.prime(|_, cx| cx.after(SimDuration::ZERO, Event::Arrival));

@@ -19,7 +19,7 @@ impl World for Objects {
     }
 }
 
-#[expect(clippy::print_stdout, reason = "an example shows its result")]
+#[expect(clippy::print_stdout, reason = "an example prints its result")]
 fn main() {
     let world = Objects { rng: Seed::new(1).stream("phold"), visits: vec![0; OBJECTS as usize] };
     let mut sim = Sim::new(world, ());

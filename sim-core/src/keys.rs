@@ -218,8 +218,8 @@ mod tests {
         assert_eq!([(); 3].map(|()| signs_up.draw(&mut rng, &mut new)), [11, 12, 13]);
         let mut counts = [0_u32; 14];
         (0..SAMPLES).for_each(|_| counts[reads.draw(&mut rng, &mut new) as usize] += 1);
-        assert_eq!(new, 3, "who reads adds nothing");
-        assert_eq!(counts[..4], [0; 4], "the ten newest are asked for");
-        assert!(counts[4..].is_sorted(), "the newer the more popular: {counts:?}");
+        assert_eq!(new, 3, "reads create no keys");
+        assert_eq!(counts[..4], [0; 4], "only the ten newest keys are read");
+        assert!(counts[4..].is_sorted(), "newer keys are more popular: {counts:?}");
     }
 }

@@ -112,7 +112,7 @@ fn usage_error(message: &str) -> ! {
 
 /// Formats a number with two significant digits: 42, 150 thousand, 1.2 million.
 fn rounded(value: f64) -> String {
-    let value: f64 = format!("{value:.1e}").parse().expect("what was written as a number is one");
+    let value: f64 = format!("{value:.1e}").parse().expect("a formatted number parses");
     if value >= 1e15 {
         return format!("{value:e}");
     }

@@ -6,7 +6,7 @@
 //! - an idle group that only sends heartbeats;
 //! - elections after a crash.
 
-#![expect(clippy::print_stdout, reason = "a benchmark shows its result")]
+#![expect(clippy::print_stdout, reason = "a benchmark prints its result")]
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -24,7 +24,12 @@ const ELECTIONS: u32 = 30_000;
 /// The CPU time that this thread has used, in seconds.
 fn cpu_secs() -> f64 {
     let counted = std::fs::read_to_string("/proc/thread-self/schedstat").expect("the kernel counts CPU time");
-    counted.split(' ').next().and_then(|ns| ns.parse::<f64>().ok()).expect("nanoseconds come first") / 1e9
+    counted
+        .split(' ')
+        .next()
+        .and_then(|ns| ns.parse::<f64>().ok())
+        .expect("the first field is the CPU time in nanoseconds")
+        / 1e9
 }
 
 fn five_member_group<W: Watch>(seed: u64, rests: bool, watch: W) -> Group<W> {
@@ -35,7 +40,7 @@ fn five_member_group<W: Watch>(seed: u64, rests: bool, watch: W) -> Group<W> {
 fn commit<W: Watch>(pause: SimDuration, watch: W) -> (f64, W) {
     let mut group = five_member_group(1, true, watch);
     group.run_until(Time::ZERO + SimDuration::from_secs(5));
-    let leader = group.leader().expect("one is elected within five seconds");
+    let leader = group.leader().expect("a leader is elected within five seconds");
     let mut rng = RequestRng::new(1);
     let mut thinking: BinaryHeap<Reverse<(Time, u64)>> = (0..CLIENTS).map(|id| Reverse((group.now(), id))).collect();
     let mut commands = Vec::new();
@@ -65,7 +70,7 @@ fn commit<W: Watch>(pause: SimDuration, watch: W) -> (f64, W) {
             }
         }
     }
-    assert_eq!(group.leader(), Some(leader), "nothing has happened to the leader");
+    assert_eq!(group.leader(), Some(leader), "the leader has not changed");
     (ENTRIES as f64 / (cpu_secs() - start), group.into_watch())
 }
 
@@ -84,7 +89,7 @@ fn elections() -> f64 {
     let start = cpu_secs();
     for _ in 0..ELECTIONS {
         group.run_while(|group| group.leader().is_none());
-        let leader: MemberId = group.leader().expect("one was just elected");
+        let leader: MemberId = group.leader().expect("a leader was just elected");
         group.crash(leader, Loss::Power);
         group.run_while(|group| group.leader().is_none());
         group.start(leader);

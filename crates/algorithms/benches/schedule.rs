@@ -3,7 +3,7 @@
 //! Twenty services use the default spread over hosts and three zones. All pods are scheduled, then 10% of the nodes
 //! fail and their pods are rescheduled, then 25% of all pods are removed and added again.
 
-#![expect(clippy::print_stdout, reason = "a benchmark shows its result")]
+#![expect(clippy::print_stdout, reason = "a benchmark prints its result")]
 
 use gameday_algorithms::place::NodeId;
 use gameday_algorithms::pod::Resources;
@@ -21,7 +21,12 @@ const ZONES: [&str; 3] = ["a", "b", "c"];
 /// The CPU time that this thread has used, in milliseconds.
 fn cpu_ms() -> f64 {
     let counted = std::fs::read_to_string("/proc/thread-self/schedstat").expect("the kernel counts CPU time");
-    counted.split(' ').next().and_then(|ns| ns.parse::<f64>().ok()).expect("nanoseconds come first") / 1e6
+    counted
+        .split(' ')
+        .next()
+        .and_then(|ns| ns.parse::<f64>().ok())
+        .expect("the first field is the CPU time in nanoseconds")
+        / 1e6
 }
 
 fn scheduler() -> (Scheduler, Vec<ClassId>) {

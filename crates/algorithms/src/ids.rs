@@ -134,7 +134,7 @@ macro_rules! ids {
             #[inline]
             fn of(index: usize) -> $id {
                 let number = <$number>::try_from(index);
-                $id(number.unwrap_or_else(|_| panic!("more than {} of what {} names", <$number>::MAX, stringify!($id))))
+                $id(number.unwrap_or_else(|_| panic!("more than {} ids of type {}", <$number>::MAX, stringify!($id))))
             }
 
             #[inline]

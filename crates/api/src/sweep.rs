@@ -56,11 +56,11 @@ impl Sweep {
         self.parameters.iter().try_for_each(|parameter| self.request.vary(parameter))?;
         let stop = &AtomicBool::new(false);
         Failure::catch(|| {
-            let study = self.request.study(stop)?.expect("nothing stops it");
+            let study = self.request.study(stop)?.expect("the stop flag is never set");
             let work = Work { plan: &study.plan, scenarios: &[], store: &(), progress: &(), stop, share: Share::ALL };
             match work.run_on(&study.configurations) {
                 Ok(Finished::Whole(samples)) => Ok(analyse(&study.plan, &samples)),
-                _ => unreachable!("nothing stops it, and it has no store that could fail or lack runs"),
+                _ => unreachable!("a sweep without a stop request or a store always completes"),
             }
         })?
     }

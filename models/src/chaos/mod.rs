@@ -343,7 +343,7 @@ impl BuildContext {
 }
 
 fn index(list: &[String], name: &str) -> u16 {
-    list.iter().position(|other| other == name).expect("what is named has been checked") as u16
+    list.iter().position(|other| other == name).expect("the name has been validated") as u16
 }
 
 strategies! {

@@ -57,7 +57,10 @@ impl World {
     ///
     /// Call this before the world starts. Panics if the window has length zero.
     pub fn add_check(&mut self, check: SteadyState) -> CheckId {
-        assert!(!matches!(check, SteadyState::Requests { window: SimDuration::ZERO, .. }), "a window has a length");
+        assert!(
+            !matches!(check, SteadyState::Requests { window: SimDuration::ZERO, .. }),
+            "the window must be longer than zero"
+        );
         self.chaos.steady.push(Watch { check, buckets: Default::default(), bucket: 0, holds: true })
     }
 
@@ -80,7 +83,7 @@ impl World {
         let all = all + late.count() as u32;
         watch.bucket = (watch.bucket + 1) % BUCKETS;
         watch.buckets[watch.bucket] = (0, 0);
-        let bucket = watch.bucket_length().expect("it has a window");
+        let bucket = watch.bucket_length().expect("the check has a window");
         cx.after(bucket, Event::Judge(id));
         self.chaos.record_check_result(cx, id, f64::from(good_count) >= good * f64::from(all));
     }

@@ -102,7 +102,7 @@ impl World {
     pub(crate) fn defective_outcome(&mut self, cx: &mut Cx<'_, World>, id: TaskId) -> Option<Outcome> {
         let task = &mut self.requests[id];
         let replica = &self.servers[task.replica];
-        let defects = replica.settings.defects.expect("only peculiar replicas behave so");
+        let defects = replica.settings.defects.expect("the replica has defects");
         let defects = &self.cluster.defects[defects];
         let load = defects.under_load.filter(|load| replica.held() > load.above);
         let error_rate = defects.error_rate.max(load.map_or(0.0, |load| load.error_rate.fraction()));

@@ -81,7 +81,7 @@ impl World {
     }
 
     fn mark_pressure(&mut self, cx: &mut Cx<'_, World>, id: NodeId, has_pressure: bool) {
-        let pool = self.cluster.node(id).pool.expect("with a scheduler, nodes are of pools");
+        let pool = self.cluster.node(id).pool.expect("scheduled nodes belong to a pool");
         let mut taints = self.cluster.pools[pool].node.taints.clone();
         taints.extend(has_pressure.then(|| Taint::new(PRESSURE_TAINT, Effect::NoSchedule)));
         if let Some(scheduler) = &mut self.cluster.scheduler {

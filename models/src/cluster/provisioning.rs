@@ -74,7 +74,7 @@ impl World {
     ///
     /// To be called when all pools have been added.
     pub fn set_cluster_autoscaler(&mut self, settings: &ClusterAutoscalerSettings, ties: Rng) {
-        let scheduler = self.cluster.scheduler.as_ref().expect("nodes are scaled for a scheduler");
+        let scheduler = self.cluster.scheduler.as_ref().expect("node autoscaling needs a scheduler");
         let pools = self.cluster.pools.entries().map(|(id, pool)| {
             let count = self.cluster.nodes.iter().filter(|node| node.pool == Some(id)).count() as u32;
             let (min, max) = pool.provision.bounds.unwrap_or((count, count));
@@ -90,9 +90,9 @@ impl World {
 
     /// Handles the reclaim notice of a spot node.
     pub(crate) fn reclaim_spot(&mut self, cx: &mut Cx<'_, World>, id: NodeId) {
-        let pool = self.cluster.node(id).pool.expect("spot nodes are of a pool");
+        let pool = self.cluster.node(id).pool.expect("a spot node belongs to a pool");
         let spot = self.cluster.pools[pool].provision.spot.as_ref();
-        let notice = spot.expect("only spot nodes are wanted back").1;
+        let notice = spot.expect("only spot nodes are reclaimed").1;
         if !self.cluster.node(id).removed {
             self.reclaim(cx, id, notice);
         }
@@ -106,7 +106,7 @@ impl World {
         let nodes: Vec<NodeView> = nodes
             .map(|(id, node)| NodeView {
                 node: id,
-                pool: cluster_autoscaler::PoolId(node.pool.expect("with a scheduler, nodes are of pools").0.into()),
+                pool: cluster_autoscaler::PoolId(node.pool.expect("scheduled nodes belong to a pool").0.into()),
                 ready: node.ready,
                 scale_down_disabled: node.drain.is_some() && node.leaving.is_none(),
                 deleting: node.leaving,
@@ -149,7 +149,7 @@ impl World {
 
     /// Adds a provisioned node, unless the autoscaler has given up on it or its zone or pool is unavailable.
     pub(crate) fn deliver_node(&mut self, cx: &mut Cx<'_, World>, pool: PoolId, order: u32) {
-        let scaling = self.cluster.node_scaling.as_mut().expect("only the autoscaler asks for nodes");
+        let scaling = self.cluster.node_scaling.as_mut().expect("the cluster autoscaler is enabled");
         let Some(index) = scaling.starting.iter().position(|other| other.number == order) else { return };
         let place = scaling.starting[index].place;
         let places = &self.cluster.pools[pool].places;
@@ -212,7 +212,7 @@ impl Cluster {
 
     /// Cancels the `count` oldest undelivered node orders of a pool.
     fn cancel_orders(&mut self, pool: cluster_autoscaler::PoolId, count: u32) {
-        let scaling = self.node_scaling.as_mut().expect("it has looked");
+        let scaling = self.node_scaling.as_mut().expect("the cluster autoscaler is enabled");
         let mut left = count;
         scaling.starting.retain(|order| {
             let is_cancelled = order.node.pool == pool && left > 0;
@@ -223,7 +223,7 @@ impl Cluster {
 
     /// Requests nodes of a pool from the provider. Returns false if it has none left.
     pub(crate) fn order_nodes(&mut self, cx: &mut Cx<'_, World>, pool: PoolId, count: u32) -> bool {
-        let scaling = self.node_scaling.as_mut().expect("only the autoscaler asks for nodes");
+        let scaling = self.node_scaling.as_mut().expect("the cluster autoscaler is enabled");
         let id = cluster_autoscaler::PoolId(u32::from(pool.0));
         let starting = scaling.starting.iter().filter(|order| order.node.pool == id).count();
         let zonal = scaling.zonal.iter().position(|&(pool_id, nodes, _)| (pool_id, nodes) == (pool, count));

@@ -142,7 +142,7 @@ impl World {
 
     /// Evaluates the autoscaler of a replica set.
     pub(crate) fn autoscale(&mut self, cx: &mut Cx<'_, World>, id: ReplicaSetId) {
-        let mut scaling = self.cluster.replica_sets[id].scaling.take().expect("only scaled deployments ask");
+        let mut scaling = self.cluster.replica_sets[id].scaling.take().expect("the replica set has an autoscaler");
         let signals = self.read(cx.now, id, &mut scaling);
         // The autoscaler's selector matches the pods of all versions.
         let sets = || self.cluster.versions(id).map(|set| &self.cluster.replica_sets[set]);

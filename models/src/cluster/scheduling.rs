@@ -39,7 +39,7 @@ pub struct Pool {
 impl Pool {
     /// Creates an empty pool whose nodes are spread over `places` in round-robin order.
     pub fn new(name: &str, node: NodeSpec, places: Vec<(Place, Vec<(String, String)>)>, provision: Provision) -> Pool {
-        assert!(!places.is_empty(), "nodes are somewhere");
+        assert!(!places.is_empty(), "a node pool needs a location");
         let name = name.to_owned();
         let resized = Time::ZERO;
         Pool { node, name, places, provision, made: 0, size: 0, resized, on_demand: 0.0, turn: 0 }
@@ -66,7 +66,7 @@ impl World {
 
     /// Registers the pods of a replica set with the scheduler. Their labels must be unique to that set.
     pub fn set_class(&mut self, id: ReplicaSetId, class: ClassSpec) {
-        let scheduler = self.cluster.scheduler.as_mut().expect("classes are for a scheduler");
+        let scheduler = self.cluster.scheduler.as_mut().expect("pod classes need a scheduler");
         let replica_set = &mut self.cluster.replica_sets[id];
         if replica_set.template.budget.is_some() {
             let labels = class.labels.iter().map(|(key, value)| (key.as_str(), value.as_str()));
@@ -192,7 +192,7 @@ impl Cluster {
         (node.pool, node.identity, node.allocatable) = (Some(id), hash_name(&name), spec.allocatable);
         let scheduler = self.scheduler.as_mut().expect("a world with pools has a scheduler");
         let node_id = scheduler.add_node(now, &spec);
-        assert_eq!(self.nodes.push(node), node_id, "scheduler and cluster count nodes alike");
+        assert_eq!(self.nodes.push(node), node_id, "scheduler and cluster must agree on node ids");
         node_id
     }
 

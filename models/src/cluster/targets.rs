@@ -109,7 +109,7 @@ impl Cluster {
     pub(crate) fn reopen(&mut self, zones: &[ZoneId], pools: &[PoolId]) {
         fn take<T: PartialEq + std::fmt::Debug>(lost: &mut Vec<T>, item: &T) {
             let index = lost.iter().position(|other| other == item);
-            lost.remove(index.expect("what is closed stays so until it is opened"));
+            lost.remove(index.expect("the item was marked as lost"));
         }
         zones.iter().for_each(|zone| take(&mut self.lost_zones, zone));
         pools.iter().for_each(|pool| take(&mut self.lost_pools, pool));

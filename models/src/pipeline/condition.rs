@@ -194,7 +194,7 @@ impl Operator {
             Operator::LessOrEqual => order.is_some_and(|order| order.is_le()),
             Operator::Greater => order.is_some_and(|order| order.is_gt()),
             Operator::GreaterOrEqual => order.is_some_and(|order| order.is_ge()),
-            Operator::Or | Operator::And => unreachable!("these choose one of the two"),
+            Operator::Or | Operator::And => unreachable!("logical operators are handled separately"),
         }
     }
 }
@@ -350,7 +350,7 @@ fn named(word: &str) -> Result<Expression, String> {
         _ => match word.split('.').collect::<Vec<_>>()[..] {
             ["needs", "*", "result"] => return Ok(Expression::Result(None)),
             ["needs", job, "result"] => return Ok(Expression::Result(Some(job.to_owned()))),
-            _ if word.parse::<f64>().is_ok() => Value::Number(word.parse().expect("it was just read")),
+            _ if word.parse::<f64>().is_ok() => Value::Number(word.parse().expect("the guard parsed the number")),
             _ => return Err(format!("unknown name {word:?}; use `needs.<job>.result` or `needs.*.result`")),
         },
     };

@@ -169,7 +169,7 @@ impl Pipeline {
         runners: Option<u32>,
         teams: Vec<Team>,
     ) -> Pipeline {
-        let graph = Graph::new(jobs.clone()).expect("its jobs have been checked");
+        let graph = Graph::new(jobs.clone()).expect("the jobs have been validated");
         let step = |(name, job): (&String, &Job)| Step {
             settings: job.clone(),
             takes: sampler(&job.takes),
@@ -370,7 +370,7 @@ impl World {
     fn request_runner(&mut self, cx: &mut Cx<'_, World>, id: PipelineId, number: u32, job: JobId) {
         let pipeline = &mut self.pipelines.all[id];
         if pipeline.runners == Some(0) {
-            let run = pipeline.runs.get_mut(&number).expect("a job that waits has a run");
+            let run = pipeline.runs.get_mut(&number).expect("a waiting job has a run");
             run.jobs[usize::from(job.0)] = Stage::Queued;
             return pipeline.runner_queue.push_back((number, job));
         }
@@ -381,7 +381,7 @@ impl World {
     /// Handles a job's timer: its approval, completion or timeout.
     pub(crate) fn advance_job(&mut self, cx: &mut Cx<'_, World>, id: PipelineId, number: u32, job: JobId) {
         let pipeline = &mut self.pipelines.all[id];
-        let run = pipeline.runs.get_mut(&number).expect("the events of a run end with it");
+        let run = pipeline.runs.get_mut(&number).expect("a finished run has no events");
         match std::mem::take(&mut run.jobs[usize::from(job.0)]) {
             Stage::Approval(_, true) => self.request_runner(cx, id, number, job),
             Stage::Approval(_, false) => self.end_job(cx, id, number, job, Conclusion::Failure),
@@ -398,7 +398,7 @@ impl World {
                 run.jobs[usize::from(job.0)] = stage;
                 self.end_job(cx, id, number, job, Conclusion::Cancelled);
             }
-            Stage::Idle | Stage::Queued => unreachable!("who waits for others has no event"),
+            Stage::Idle | Stage::Queued => unreachable!("an idle or queued job has no event"),
         }
     }
 
@@ -410,7 +410,7 @@ impl World {
         }
         let timer = cx.at(timeout, Event::Job { pipeline: id, run: number, job });
         let pipeline = &mut self.pipelines.all[id];
-        let run = pipeline.runs.get_mut(&number).expect("a job that works has a run");
+        let run = pipeline.runs.get_mut(&number).expect("a running job has a run");
         run.jobs[usize::from(job.0)] = Stage::Deploying(timer);
         let ActiveRun { release, faulty, .. } = *run;
         let same = before.filter(|before| faulty && !before.failed && before.release == release);
@@ -510,7 +510,7 @@ impl World {
 impl Pipeline {
     /// Starts a job that has been given a runner.
     fn work(&mut self, cx: &mut Cx<'_, World>, id: PipelineId, number: u32, job: JobId) {
-        let run = self.runs.get_mut(&number).expect("a job that waits has a run");
+        let run = self.runs.get_mut(&number).expect("a waiting job has a run");
         let step = &self.jobs[usize::from(job.0)];
         let done = cx.now + step.takes.draw(&mut run.rng.branch(step.identity));
         let timeout = cx.now + step.settings.timeout;

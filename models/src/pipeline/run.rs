@@ -127,7 +127,7 @@ impl Run {
     /// Evaluates a job's condition in the current state of the run.
     fn holds(&self, graph: &Graph, job: usize) -> bool {
         let Node { condition, needs, ancestors, .. } = &graph.0[job];
-        let ended = |job: &usize| self.results[*job].expect("a job is looked at when all that it needs is through");
+        let ended = |job: &usize| self.results[*job].expect("a job's dependencies have finished");
         let ancestors: Vec<Conclusion> = ancestors.iter().map(ended).collect();
         let needs: Vec<(&str, Conclusion)> =
             needs.iter().map(|need| (graph.0[*need].name.as_str(), ended(need))).collect();

@@ -248,7 +248,7 @@ impl World {
         let service_id = self.requests.plan.sites[call.site].service;
         let service = &mut self.servers[service_id];
         service.attempts += 1;
-        let backend = call.picked.expect("only who was sent is sent back").backend;
+        let backend = call.picked.expect("a sent call has a backend").backend;
         call.same_backend = false;
         let Some(picked) = service.upstreams[usize::from(call.upstream)].pool.repeat(cx.now, backend) else {
             return self.queue_attempt(cx, id, Some(backend));

@@ -91,7 +91,10 @@ impl Wanted {
             Wanted::Successes(needed) => *needed,
             Wanted::Majority { enough, weights, .. } => {
                 let all: u32 = weights.iter().map(|weight| u32::from(*weight)).sum();
-                assert!(weights.len() == calls && all <= i16::MAX as u32, "each has a vote, and all can be counted");
+                assert!(
+                    weights.len() == calls && all <= i16::MAX as u32,
+                    "each call needs a weight, and the sum must fit an i16"
+                );
                 *enough
             }
             Wanted::Fallback { .. } | Wanted::Cascade { .. } => 1,
@@ -410,7 +413,7 @@ impl Plan {
         let total: f64 = ways.iter().map(|(weight, _)| weight).sum();
         assert!(
             matches!(by, By::Length) || total > 0.0 && total.is_finite(),
-            "a branch has weights, and their sum is a number"
+            "branch weights must have a positive, finite sum"
         );
         let branch = self.ops.len();
         let number = self.judgements;

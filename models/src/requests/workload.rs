@@ -378,7 +378,7 @@ impl Requests {
     /// The recorded service time of a client's request.
     pub(crate) fn recorded_work(&self, client: RequestClient) -> SimDuration {
         let work = client.recorded().and_then(|number| self.workloads[client.workload].works.get(number));
-        work.expect("recorded work is asked for only where a recording brings it")
+        work.expect("the request has a recorded service time")
     }
 
     /// The prompt and output token counts of a client's request. A call without a client, such as a probe, has one of
@@ -440,7 +440,9 @@ impl Requests {
 
     fn think(&mut self, cx: &mut Cx<'_, World>, id: WorkloadId, user: u32, least: SimDuration) {
         let workload = &mut self.workloads[id];
-        let Source::Closed { think, .. } = &workload.source else { unreachable!("only closed workloads think") };
+        let Source::Closed { think, .. } = &workload.source else {
+            unreachable!("only closed workloads have think time")
+        };
         let span = think.draw(&mut workload.requests).max(least);
         cx.after(span, Event::Think { workload: id, user });
     }

@@ -254,8 +254,8 @@ impl World {
 
     /// Resumes a paused process and its work in progress.
     fn thaw(&mut self, cx: &mut Cx<'_, World>, id: ReplicaId) {
-        let condition = self.servers[id].condition.as_mut().expect("it stood still");
-        let (since, at_work) = condition.stopped.take().expect("it stood still");
+        let condition = self.servers[id].condition.as_mut().expect("the replica is paused");
+        let (since, at_work) = condition.stopped.take().expect("the replica is paused");
         let held = std::mem::take(&mut condition.held);
         let deferred = std::mem::take(&mut condition.deferred);
         let longer = cx.now.since(since);
@@ -263,7 +263,7 @@ impl World {
         let under_way =
             self.requests.tasks().ids().filter(|task| self.requests[*task].is_at_work(id) && !is_held(task));
         let under_way: Vec<TaskId> = under_way.collect();
-        let owed = &mut self.servers[id].condition.as_mut().expect("it stood still").owed;
+        let owed = &mut self.servers[id].condition.as_mut().expect("the replica is paused").owed;
         for task in under_way {
             match owed.iter_mut().find(|(other, _)| *other == task) {
                 Some((_, owed)) => *owed += longer,
@@ -308,7 +308,7 @@ impl Servers {
     fn freeze(&mut self, now: Time, id: ReplicaId) {
         let replica = &mut self.replicas[id];
         let at_work = if replica.cgroup.is_none() { replica.working.value() } else { 0 };
-        let condition = replica.condition.as_mut().expect("what stands still has a condition");
+        let condition = replica.condition.as_mut().expect("a paused replica has a condition");
         condition.stopped = Some((now, at_work));
         self.change_busy_cores(now, id, 0, at_work);
     }

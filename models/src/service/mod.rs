@@ -388,7 +388,7 @@ impl Replica {
 
     /// Resets the replica for a new pod. It must hold no requests.
     pub(crate) fn renew(&mut self, now: Time, common: &ServiceSettings, settings: ReplicaSettings) {
-        assert!(self.held() == 0, "a replica with requests is in use");
+        assert!(self.held() == 0, "the replica still has requests");
         self.settings = settings;
         self.resize(common.workers, common.queue);
         self.leaked = 0;

@@ -156,7 +156,7 @@ mod tests {
 
     #[test]
     fn shedding_bounds_the_queueing_delay_of_served_requests() {
-        let longest = |shedding| waits(shedding).into_iter().max().expect("a thousand");
+        let longest = |shedding| waits(shedding).into_iter().max().expect("some requests were served");
         assert!(longest(None) > SimDuration::from_secs(5));
         assert!(longest(Some(Shedding::Waited(SimDuration::from_millis(50)))) <= SimDuration::from_millis(50));
     }

@@ -15,7 +15,7 @@ use crate::cluster::{IssuedId, PodEvent};
 
 /// An event that is scheduled for a point in simulated time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[expect(missing_docs, reason = "ids, and what their variant speaks of")]
+#[expect(missing_docs, reason = "the variants document their fields")]
 pub enum Event {
     /// An open workload's next request arrives.
     Arrive(WorkloadId),
@@ -147,4 +147,4 @@ impl Hash for Event {
     }
 }
 
-const _: () = assert!(size_of::<Event>() <= 16, "events are moved around by the million");
+const _: () = assert!(size_of::<Event>() <= 16, "events must stay small, because they are copied often");

@@ -282,7 +282,7 @@ fn paused_process_resumes_its_requests() {
         // The requests in flight were 300, 200 and 100 ms old, and take 5 s longer. Another 50 have queued.
         let late = log.responses.iter().filter(|(.., latency)| *latency > ms(301)).count();
         assert!((50..=56).contains(&late), "{discipline:?}: {late} were late");
-        let most = log.responses.iter().map(|(.., latency)| *latency).max().expect("some were answered");
+        let most = log.responses.iter().map(|(.., latency)| *latency).max().expect("some requests completed");
         assert!(most >= ms(5_299) && most < ms(7_500), "{discipline:?}: {most}");
         assert_near(mean(&log, 25, 30), 300.0);
         assert_near(log.share(Outcome::Ok, 0, 30), 1.0);
@@ -398,14 +398,14 @@ fn lost_nodes_are_not_replaced_until_capacity_loss_ends() {
     let pods = Fixture { pods: 8, ..Fixture::default() };
     let loss = |disruption| Fault { target: target.clone(), ..on_all(disruption, 10, 990) };
     let (_, log) = run(pods.world(), vec![loss(Disruption::CapacityLoss(Default::default()))], 1_020);
-    let ready = |at: f64| log.ready.iter().rfind(|(time, _)| *time <= at).expect("counted").1;
+    let ready = |at: f64| log.ready.iter().rfind(|(time, _)| *time <= at).expect("readiness was recorded").1;
     // The other zone has room for all pods.
     assert_eq!([5.0, 60.0, 500.0, 1_019.0].map(ready), [8, 6, 8, 8]);
     let everywhere = Target { share: Some(0.5), ..Target::default() };
     let pods = Fixture { pods: 8, ..Fixture::default() };
     let loss = Fault { target: everywhere, ..loss(Disruption::CapacityLoss(Default::default())) };
     let (_, log) = run(pods.world(), vec![loss], 1_020);
-    let ready = |at: f64| log.ready.iter().rfind(|(time, _)| *time <= at).expect("counted").1;
+    let ready = |at: f64| log.ready.iter().rfind(|(time, _)| *time <= at).expect("readiness was recorded").1;
     assert_eq!([5.0, 60.0, 500.0, 999.0, 1_019.0].map(ready), [8, 4, 4, 4, 8]);
 }
 
@@ -497,7 +497,7 @@ fn partitioned_requests_wait_for_the_next_retransmission() {
     };
     let (_, log) = run(Fixture::default().world(), vec![fault], 60);
     assert!(log.between(11, 20).0.is_empty());
-    assert_eq!(log.started, log.sent, "the requests got through, the answers did not");
+    assert_eq!(log.started, log.sent, "requests arrive, but responses are lost");
 }
 
 #[test]
@@ -553,7 +553,7 @@ fn faults_are_injected_at_their_scheduled_times() {
     assert!((25..=60).contains(&random.len()) && random[0] > 20.0, "{random:?}");
     let monkey = times(Schedule::Monkey(Monkey { level: 0.1, every: SECOND, from: None, until: None }));
     let victims: u32 = monkey.iter().map(|injection| injection.2).sum();
-    assert!((150..=250).contains(&victims), "{victims} of 2,000, each with a chance of 10 %");
+    assert!((150..=250).contains(&victims), "{victims} of 2,000, each with probability 10%");
     assert!(monkey.iter().all(|injection| injection.2 > 0));
 }
 

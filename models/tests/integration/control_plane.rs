@@ -125,13 +125,13 @@ fn run(mut sim: Sim<World, FactLog>) -> FactLog {
     }
     let log = sim.into_parts().1;
     let applied: Vec<Command> = log.applied.iter().map(|(_, command, _)| *command).collect();
-    assert!(applied.len() >= 70, "a size and a pod each second, not {}", applied.len());
-    assert_eq!(applied, log.decided, "each once, in the order of decisions");
+    assert!(applied.len() >= 70, "expected a resize and a new pod per second, found {}", applied.len());
+    assert_eq!(applied, log.decided, "commands apply once, in decision order");
     log
 }
 
 fn longest_wait(log: &FactLog) -> SimDuration {
-    log.applied.iter().map(|(.., after)| *after).max().expect("something took effect")
+    log.applied.iter().map(|(.., after)| *after).max().expect("a command was applied")
 }
 
 #[test]

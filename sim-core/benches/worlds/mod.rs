@@ -63,7 +63,7 @@ impl World for Shop {
                 self.present.len() == 1
             }
             Visit::Departure => {
-                let arrival = self.present.pop_front().expect("someone was served");
+                let arrival = self.present.pop_front().expect("a request is in service");
                 self.response_total += cx.now.since(arrival);
                 !self.present.is_empty()
             }

@@ -192,7 +192,7 @@ mod tests {
             let chance = Interval::share(times, n, 0.95).unwrap();
             assert!((chance.low - low).abs() < 5e-5 && (chance.high - high).abs() < 5e-5, "{chance:?}");
             let other = Interval::share(n - times, n, 0.95).unwrap();
-            assert!((other.low + chance.high - 1.0).abs() < 1e-12, "what fails is the rest of what does not");
+            assert!((other.low + chance.high - 1.0).abs() < 1e-12, "success and failure intervals are complementary");
         }
         let all = Interval::share(30, 30, 0.95).unwrap();
         assert!((all.low - 0.8865).abs() < 5e-5 && all.high == 1.0 && all.value == 1.0, "{all:?}");

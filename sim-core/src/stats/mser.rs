@@ -78,6 +78,6 @@ mod tests {
         let growing: Vec<f64> = (0..100).map(f64::from).collect();
         assert_eq!(mser(&growing), None);
         assert_eq!(mser(&[1.0, 2.0, 3.0]), None);
-        assert_eq!(mser(&[5.0; 50]), Some(0), "what never varies needs no cut");
+        assert_eq!(mser(&[5.0; 50]), Some(0), "a constant series needs no truncation");
     }
 }

@@ -71,7 +71,7 @@ impl Selection {
     /// The alternative with the highest mean so far. It is the winner once it is the only survivor.
     pub fn leader(&self) -> usize {
         let better = |a: usize, b: usize| if self.sums[b] > self.sums[a] { b } else { a };
-        self.survivors.iter().copied().reduce(better).expect("never empty")
+        self.survivors.iter().copied().reduce(better).expect("there is always a survivor")
     }
 
     /// Records one more replication of every survivor, in the order of [`survivors`](Self::survivors).

@@ -286,13 +286,13 @@ struct MemoryCells(Mutex<BTreeMap<CellName, String>>);
 
 impl MemoryCells {
     fn insert(&self, name: CellName, record: &dyn Record) {
-        self.0.lock().expect("no holder of the lock panics").insert(name, record.text());
+        self.0.lock().expect("the lock is not poisoned").insert(name, record.text());
     }
 }
 
 impl Store for MemoryCells {
     fn load(&self, name: CellName) -> Option<String> {
-        self.0.lock().expect("no holder of the lock panics").get(&name).cloned()
+        self.0.lock().expect("the lock is not poisoned").get(&name).cloned()
     }
 
     fn claim(&self, name: CellName) -> io::Result<Option<Claim>> {

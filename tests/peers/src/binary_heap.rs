@@ -55,7 +55,7 @@ pub(crate) fn mm1(horizon_s: f64) -> Tally {
                 present.len() == 1
             }
             Visit::Departure => {
-                tally.check += now - present.pop_front().expect("someone was served");
+                tally.check += now - present.pop_front().expect("a request is in service");
                 !present.is_empty()
             }
         };

@@ -92,7 +92,7 @@ fn assert_same_work(workload: &Workload, tallies: &[Tally]) {
     for (entry, tally) in workload.entries.iter().zip(tallies) {
         let apart = |of: fn(&Tally) -> u64| (of(tally) as f64 / of(&tallies[0]) as f64 - 1.0).abs();
         let same = apart(|tally| tally.units) < 0.01 && apart(|tally| tally.check) < 0.05;
-        assert!(same, "{} did other work on {}: {tally:?}, not {:?}", entry.engine, workload.name, tallies[0]);
+        assert!(same, "{} did different work on {}: {tally:?}, not {:?}", entry.engine, workload.name, tallies[0]);
     }
 }
 

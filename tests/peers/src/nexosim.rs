@@ -23,7 +23,7 @@ macro_rules! run {
         let tally = QuerySource::new().connect($model::tally, &mailbox).register(&mut bench);
         let mut sim = bench.add_model($state, mailbox, "all").init(MonotonicTime::EPOCH).expect("the model starts");
         sim.step_until(Duration::from_secs_f64($horizon_s)).expect("the model runs");
-        sim.process_query(&tally, ()).expect("the model answers")
+        sim.process_query(&tally, ()).expect("the query succeeds")
     }};
 }
 
@@ -51,7 +51,7 @@ impl Shop {
     fn arrive(&mut self, _: (), cx: &Context<Self>) {
         self.events += 1;
         let next = delay(self.chance.exponential() / ARRIVAL_RATE);
-        cx.schedule_event(next, schedulable!(Self::arrive), ()).expect("in the future");
+        cx.schedule_event(next, schedulable!(Self::arrive), ()).expect("the delay is positive");
         self.present.push_back(cx.time());
         if self.present.len() == 1 {
             self.serve(cx);
@@ -61,7 +61,7 @@ impl Shop {
     #[nexosim(schedulable)]
     fn depart(&mut self, _: (), cx: &Context<Self>) {
         self.events += 1;
-        let arrival = self.present.pop_front().expect("someone was served");
+        let arrival = self.present.pop_front().expect("a request is in service");
         self.response_total += cx.time().duration_since(arrival);
         if !self.present.is_empty() {
             self.serve(cx);
@@ -70,7 +70,7 @@ impl Shop {
 
     fn serve(&mut self, cx: &Context<Self>) {
         let service = delay(self.chance.exponential());
-        cx.schedule_event(service, schedulable!(Self::depart), ()).expect("in the future");
+        cx.schedule_event(service, schedulable!(Self::depart), ()).expect("the delay is positive");
     }
 
     async fn tally(&mut self) -> Tally {
@@ -104,7 +104,7 @@ impl Objects {
         self.visits[object as usize] += 1;
         let next = self.chance.below(self.visits.len()) as u32;
         let delay = delay(self.chance.exponential());
-        cx.schedule_event(delay, schedulable!(Self::visit), next).expect("in the future");
+        cx.schedule_event(delay, schedulable!(Self::visit), next).expect("the delay is positive");
     }
 
     async fn tally(&mut self) -> Tally {
@@ -153,9 +153,11 @@ impl Clients {
 
     fn request(&mut self, client: u32, cx: &Context<Self>) {
         let after = delay(self.chance.exponential());
-        let response = cx.schedule_keyed_event(after, schedulable!(Self::respond), client).expect("in the future");
-        let timeout =
-            cx.schedule_keyed_event(delay(TIMEOUT), schedulable!(Self::time_out), client).expect("in the future");
+        let response =
+            cx.schedule_keyed_event(after, schedulable!(Self::respond), client).expect("the delay is positive");
+        let timeout = cx
+            .schedule_keyed_event(delay(TIMEOUT), schedulable!(Self::time_out), client)
+            .expect("the delay is positive");
         self.pending[client as usize] = Some((response, timeout));
     }
 

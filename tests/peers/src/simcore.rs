@@ -55,7 +55,7 @@ impl EventHandler for Shop {
                 }
             }
             Departure {} => {
-                self.response_total_s += event.time - self.present.pop_front().expect("someone was served");
+                self.response_total_s += event.time - self.present.pop_front().expect("a request is in service");
                 if !self.present.is_empty() {
                     self.serve();
                 }

@@ -47,7 +47,7 @@ fn main() -> Outcome<()> {
 
 /// Spawns a thread with a small stack, because there are many threads.
 fn spawn(run: impl FnOnce() + Send + 'static) {
-    Builder::new().stack_size(64 << 10).spawn(run).expect("the machine has room for another thread");
+    Builder::new().stack_size(64 << 10).spawn(run).expect("the OS can spawn another thread");
 }
 
 /// A request's service time, and the channel that signals its completion.

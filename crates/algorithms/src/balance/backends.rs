@@ -257,7 +257,7 @@ impl Backends {
     #[inline(always)]
     pub(crate) fn disconnect(&mut self, id: BackendId) {
         let connections = &mut self.connections[id.index()];
-        assert!(*connections > 0, "backend {} has no call that could end", id.0);
+        assert!(*connections > 0, "backend {} has no call in flight", id.0);
         *connections -= 1;
         self.in_flight -= 1;
     }

@@ -24,7 +24,7 @@ impl Deadlines {
     pub(crate) fn pick(&mut self, tried: &[BackendId], weight: impl FnOnce(BackendId) -> f64) -> Option<BackendId> {
         let index = self.tree.first_except(tried.iter().map(|id| id.index()))?;
         let id = BackendId(index as u32);
-        let (deadline, _) = self.tree.get(index).expect("the first key is there");
+        let (deadline, _) = self.tree.get(index).expect("the earliest backend has a deadline");
         // A backend that a retry skipped may be overdue. The schedule's clock must not go backwards.
         self.now = self.now.max(f64::from_bits(deadline));
         self.enter(id, weight(id));

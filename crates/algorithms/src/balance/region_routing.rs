@@ -108,7 +108,7 @@ mod tests {
             for _ in 0..20_000 {
                 let key = rng.next_u64();
                 let picked = pool.pick(now, &mut Choice::new(key, RegionId(0), &[], &mut rng));
-                there += u32::from(picked.expect("someone is told of").backend == BackendId(0));
+                there += u32::from(picked.expect("routing always picks a region").backend == BackendId(0));
             }
             f64::from(there) / 20_000.0
         };

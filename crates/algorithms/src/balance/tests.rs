@@ -81,9 +81,11 @@ impl Balance for Checked {
     fn pick(&mut self, now: Time, choice: &mut Choice<'_>, backends: &Backends) -> Option<BackendId> {
         let picked = self.0.pick(now, choice, backends);
         match picked {
-            Some(id) => assert!(backends.is_candidate(id, choice.tried), "{id:?} is no candidate"),
+            Some(id) => assert!(backends.is_candidate(id, choice.tried), "{id:?} is not a candidate"),
             None if self.1 => {}
-            None => assert_eq!(backends.candidates(choice.tried).next(), None, "passed over"),
+            None => {
+                assert_eq!(backends.candidates(choice.tried).next(), None, "no backend was picked despite a candidate")
+            }
         }
         picked
     }
@@ -233,7 +235,7 @@ impl Bench {
     }
 
     fn call(&mut self, settled: Settled) -> usize {
-        let picked = self.hold(0, &[]).expect("somebody is open");
+        let picked = self.hold(0, &[]).expect("a backend is available");
         self.pool.settle(self.now, picked, settled);
         picked.backend.index()
     }
@@ -247,7 +249,7 @@ impl Bench {
     fn shares(&mut self, count: usize, settle: impl Fn(usize) -> Settled) -> Vec<usize> {
         let mut counts = vec![0; self.pool.backends().len()];
         for _ in 0..count {
-            let picked = self.hold(0, &[]).expect("somebody is open");
+            let picked = self.hold(0, &[]).expect("a backend is available");
             self.now = self.now + SimDuration::from_millis(1);
             self.pool.settle(self.now, picked, settle(picked.backend.index()));
             counts[picked.backend.index()] += 1;
@@ -289,7 +291,7 @@ fn passive_health_check_ejects_and_later_retries_a_backend() {
         bench.now = Time::ZERO + SimDuration::from_secs(at);
         let calls: String = (0..6)
             .map(|_| {
-                let picked = bench.hold(0, &[]).expect("somebody is open");
+                let picked = bench.hold(0, &[]).expect("a backend is available");
                 let refused = picked.backend == BackendId(1) && !up;
                 bench.pool.settle(bench.now, picked, ended(if refused { Outcome::Refused } else { Outcome::Ok }));
                 char::from(b'A' + picked.backend.0 as u8)

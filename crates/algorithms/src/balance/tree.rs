@@ -155,7 +155,7 @@ impl Tree {
             let Node { parts, contents, .. } = &self.nodes[node];
             let mut ids = (0..parts.len() as u32).map(BackendId);
             let dead = ids.find(|id| parts.reached(*id) == Reachability::Unreachable);
-            match contents[dead.expect("a node is dead by one of its parts").index()] {
+            match contents[dead.expect("an unreachable node has an unreachable child").index()] {
                 Content::Backend(id) => return (id, node),
                 Content::Node(child) => node = child,
             }

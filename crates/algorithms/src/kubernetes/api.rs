@@ -415,7 +415,7 @@ mod tests {
         let at = Time::ZERO + SECOND * 40;
         let answers: Vec<Answer> = (0..1_000).map(|_| servers.ask(at, Level::System, 0.1, &mut rng)).collect();
         let done = answers.iter().filter(|answer| matches!(answer, Answer::Done(_))).count();
-        assert!((450..550).contains(&done), "{done} of 1,000 are heard");
+        assert!((450..550).contains(&done), "{done} of 1,000 requests succeeded");
         assert!(answers.contains(&Answer::Refused(SECOND * 15)));
         // After the overload ends, the queue drains.
         servers.clear(at);

@@ -173,7 +173,7 @@ impl City {
         let by_distance = |first: &usize, second: &usize| {
             kilometres(self, City(*first as u8)).total_cmp(&kilometres(self, City(*second as u8)))
         };
-        self.row().or_else(|| (0..MEASURED).min_by(by_distance)).expect("some are measured")
+        self.row().or_else(|| (0..MEASURED).min_by(by_distance)).expect("some cities have measured latencies")
     }
 }
 
@@ -270,10 +270,11 @@ mod tests {
         let mut ratios = Vec::new();
         for from in 0..MEASURED - 1 {
             let others = (0..MEASURED - 1).filter(|&other| other != from);
-            let latency = |other: &usize| measured(Some(from), Some(*other)).expect("both are measured") as f64;
+            let latency =
+                |other: &usize| measured(Some(from), Some(*other)).expect("both cities have measured latencies") as f64;
             let distance = |other: &usize| kilometres(City(from as u8), City(*other as u8));
             let near = others.clone().min_by(|first, second| distance(first).total_cmp(&distance(second)));
-            let near = near.expect("there are others");
+            let near = near.expect("there are other measured cities");
             for to in others {
                 ratios.push(estimated(City(from as u8), City(to as u8), near, to) / latency(&to));
             }

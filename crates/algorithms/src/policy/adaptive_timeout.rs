@@ -128,7 +128,9 @@ mod tests {
         let mut limit = SimDuration::ZERO;
         for number in 0..=batches * settings.calls {
             let mut call = TestCall::new(number.into());
-            let Admit::PassThenWake(after) = policy.admit(now, &mut call.context()) else { panic!("it is not woken") };
+            let Admit::PassThenWake(after) = policy.admit(now, &mut call.context()) else {
+                panic!("the policy set no timer")
+            };
             limit = after;
             let takes = SimDuration::from_millis(millis);
             now = now + takes.min(limit);

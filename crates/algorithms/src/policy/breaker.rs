@@ -206,7 +206,7 @@ impl CallWindow {
             Window::InARow(_) => true,
         };
         while let Some(&(from, tally)) = self.entries.front().filter(|first| is_over(first, self.entries.len())) {
-            debug_assert!(from <= second, "time goes on");
+            debug_assert!(from <= second, "time must not go backwards");
             self.sum.subtract(tally);
             self.entries.pop_front();
         }

@@ -20,6 +20,6 @@ impl Settings for Bundle {
 
     /// Panics, because a bundle must be expanded into its policies before they are built.
     fn build(&self) -> Box<dyn Policy> {
-        unreachable!("{:?} stands for other policies", self.0)
+        unreachable!("bundle {:?} must be expanded before it is built", self.0)
     }
 }

@@ -40,7 +40,7 @@ impl PerCaller {
         if !matches!(self.instances.get(caller), Some(Some(_))) {
             self.add_caller(caller);
         }
-        self.instances[caller].as_deref_mut().expect("everybody has one now")
+        self.instances[caller].as_deref_mut().expect("the caller has a policy instance")
     }
 }
 

@@ -111,7 +111,7 @@ proptest! {
                     queued.push(call);
                 } else if least.is_some_and(|least| least < priority) {
                     prop_assert_eq!(admitted, Admit::Hold(None));
-                    let last = queued.iter().rposition(|waiting| Some(waiting.priority) == least).expect("it is there");
+                    let last = queued.iter().rposition(|waiting| Some(waiting.priority) == least).expect("a queued call has this priority");
                     let mut gone = queued.remove(last);
                     expected.push(Effect::Frees(gone.id, Some(Outcome::Throttled)));
                     queued.push(call);
@@ -124,7 +124,7 @@ proptest! {
                 bulkhead.settle(Time::ZERO, &mut done.context(), Outcome::Ok);
                 freed.append(&mut done.effects);
                 if let Some(most) = queued.iter().map(|waiting| waiting.priority).max() {
-                    let next = queued.iter().position(|waiting| waiting.priority == most).expect("it is there");
+                    let next = queued.iter().position(|waiting| waiting.priority == most).expect("a queued call has this priority");
                     expected.push(Effect::Frees(queued[next].id, None));
                     inside.push(queued.remove(next));
                 }

@@ -164,7 +164,7 @@ impl Checks {
         }
         let mut previous = log.term(from).unwrap_or(0);
         for index in from + 1..=log.last_index() {
-            let entry = *log.get(index).expect("what was written last is there");
+            let entry = *log.get(index).expect("the log holds the written entries");
             let Some(offset) = index.checked_sub(self.first) else {
                 previous = entry.term;
                 continue;

@@ -52,7 +52,7 @@ impl Members {
     /// Returns the set with `id` added.
     #[must_use]
     pub fn with(self, id: MemberId) -> Members {
-        assert!(id.index() < MemberId::LIMIT, "member {id} is one too many");
+        assert!(id.index() < MemberId::LIMIT, "member {id} exceeds the member limit");
         Members(self.0 | 1 << id.0)
     }
 
@@ -211,7 +211,7 @@ impl Configurations {
 
     /// The configuration in force at `index`.
     pub(super) fn at(&self, index: Index) -> Configuration {
-        self.0.iter().rfind(|(since, _)| *since <= index).expect("what is older is in the snapshot").1
+        self.0.iter().rfind(|(since, _)| *since <= index).expect("the index is not before the snapshot").1
     }
 
     /// Whether `id` is a voter in the configuration at `commit` or in any later one.
@@ -245,6 +245,6 @@ mod tests {
         let reached = [7, 3, 5, 9, 1u64];
         // A majority of the new voters (7, 9, 1) has reached 7, and a majority of the old ones (7, 3, 5) has reached 5.
         assert_eq!(joint.reached_by_quorum(|id| reached[id.index()]), 5);
-        assert!(!Configuration::default().is_quorum(members(&[0])), "a member that knows no group elects nobody");
+        assert!(!Configuration::default().is_quorum(members(&[0])), "an empty configuration has no quorum");
     }
 }

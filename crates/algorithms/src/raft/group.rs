@@ -670,7 +670,7 @@ impl<W: Watch> Group<W> {
     /// # Panics
     /// If `rate` is not positive.
     pub fn set_clock(&mut self, id: MemberId, shows: Time, rate: f64) {
-        assert!(rate > 0.0, "a clock that stands still never wakes anybody");
+        assert!(rate > 0.0, "the clock rate must be positive");
         self.leave_idle();
         let host = &mut self.hosts[id.index()];
         host.clock = Clock { since: self.now, showed: shows, rate };

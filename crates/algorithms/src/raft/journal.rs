@@ -99,7 +99,7 @@ impl Journal {
         };
         let end = self.last();
         while self.last() > survives {
-            let undo = self.undos.pop_back().expect("what is not synced can be undone");
+            let undo = self.undos.pop_back().expect("an unsynced write has an undo record");
             let torn = match loss {
                 // A partly written snapshot is discarded, and a write without entries is atomic.
                 Loss::Torn(entries) if self.last() == survives && undo.replaced.is_none() => {

@@ -35,7 +35,7 @@ pub fn is_linearizable<S: Clone + Ord, T>(
     history: &[Operation<T>],
     apply: impl Fn(&S, &T) -> Option<S>,
 ) -> Option<bool> {
-    assert!(history.is_sorted_by_key(|operation| operation.called), "operations come in the order of their calls");
+    assert!(history.is_sorted_by_key(|operation| operation.called), "operations must be sorted by call time");
     let answered = history.iter().filter(|operation| operation.answered < u64::MAX).count();
     let mut seen = BTreeSet::new();
     let mut open = vec![Order { done: vec![0u64; history.len().div_ceil(64)], answered: 0, state: start.clone() }];

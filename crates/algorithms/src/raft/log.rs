@@ -178,7 +178,7 @@ impl Log {
 
     /// Removes the entries after `index` and returns them.
     pub(super) fn truncate(&mut self, index: Index) -> Vec<Entry> {
-        assert!(index >= self.snapshot.last.index, "what a snapshot covers is committed and stays");
+        assert!(index >= self.snapshot.last.index, "entries in a snapshot must not be truncated");
         self.configurations.truncate(index);
         self.entries.drain(self.entries.len().min((index - self.start.index) as usize)..).collect()
     }
@@ -186,12 +186,12 @@ impl Log {
     /// Replaces the snapshot with one of the state at `index`, and discards all but the last `trailing` entries that it
     /// covers.
     pub(super) fn compact(&mut self, index: Index, state: u64, bytes: u64, trailing: u64) {
-        let term = self.term(index).expect("only what is there can be compacted");
+        let term = self.term(index).expect("the compacted index is in the log");
         let configuration = self.configurations.at(index);
         self.snapshot = Snapshot { last: Position { term, index }, configuration, state, bytes };
         let gone = index.saturating_sub(trailing);
         if gone > self.start.index {
-            let term = self.term(gone).expect("it was there until now");
+            let term = self.term(gone).expect("the new start index is in the log");
             self.entries.drain(..(gone - self.start.index) as usize);
             self.start = Position { term, index: gone };
             self.configurations.compact(gone);

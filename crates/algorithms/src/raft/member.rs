@@ -607,7 +607,7 @@ impl Member {
 
     /// Handles contact from the current term's leader: becomes its follower and restarts the election timer.
     fn follow(&mut self, cx: &Cx<'_>, leader: MemberId) {
-        assert!(self.role != Role::Leader, "{leader} and {} lead in term {}", self.id, self.ballot.term);
+        assert!(self.role != Role::Leader, "{leader} and {} are both leaders in term {}", self.id, self.ballot.term);
         (self.role, self.leader) = (Role::Follower, Some(leader));
         self.ignore_votes_until = cx.now + self.settings.election_timeout.0;
         self.reset_election_timer(cx);
@@ -776,9 +776,9 @@ impl Member {
 
     /// Removes the uncommitted entries after `index`.
     fn truncate(&mut self, index: Index) {
-        assert!(index >= self.commit, "member {} would take back committed entries", self.id);
+        assert!(index >= self.commit, "member {} would truncate committed entries", self.id);
         let removed = self.log.truncate(index);
-        let undo = self.undo.as_mut().expect("a change has begun");
+        let undo = self.undo.as_mut().expect("an undo record is open");
         (undo.kept, undo.removed) = (index, removed);
     }
 

@@ -28,7 +28,7 @@ impl Transcript {
 
     fn line(&mut self, now: Time, id: MemberId, what: std::fmt::Arguments<'_>) {
         let ms = now.as_nanos() as f64 / 1e6;
-        writeln!(self.lines, "{ms:>10.3} {id} {what}").expect("a string takes all that is written");
+        writeln!(self.lines, "{ms:>10.3} {id} {what}").expect("writing to a String cannot fail");
     }
 }
 

@@ -115,7 +115,7 @@ impl<T, Tag> Slots<T, Tag> {
 
     #[cold]
     fn insert_in_new_slot(&mut self, value: T) -> (SlotId<Tag>, &mut T) {
-        let index = u32::try_from(self.slots.len()).expect("more than 2^32 things are alive at once");
+        let index = u32::try_from(self.slots.len()).expect("more than 2^32 slots are in use");
         self.slots.push(Slot { generation: 1, next_free: u32::MAX, value });
         (SlotId { index, generation: 1, marker: PhantomData }, &mut self.slots[index as usize].value)
     }
@@ -149,7 +149,7 @@ impl<T, Tag> Slots<T, Tag> {
     #[inline(always)]
     pub fn remove(&mut self, id: SlotId<Tag>) {
         let slot = &mut self.slots[id.index()];
-        assert!(slot.generation == id.generation, "a thing is removed once");
+        assert!(slot.generation == id.generation, "the slot was already freed");
         (slot.generation, slot.next_free) = (id.generation.wrapping_add(1), self.free);
         self.free = id.index;
     }
@@ -176,14 +176,14 @@ impl<T, Tag> std::ops::Index<SlotId<Tag>> for Slots<T, Tag> {
     type Output = T;
     #[inline(always)]
     fn index(&self, id: SlotId<Tag>) -> &T {
-        self.get(id).expect("the id's owner keeps it alive")
+        self.get(id).expect("the id refers to a live slot")
     }
 }
 
 impl<T, Tag> std::ops::IndexMut<SlotId<Tag>> for Slots<T, Tag> {
     #[inline(always)]
     fn index_mut(&mut self, id: SlotId<Tag>) -> &mut T {
-        self.get_mut(id).expect("the id's owner keeps it alive")
+        self.get_mut(id).expect("the id refers to a live slot")
     }
 }
 

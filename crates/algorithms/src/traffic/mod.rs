@@ -204,7 +204,7 @@ impl Visit {
 
 /// The clock of a process that follows the workload's rate; panics if there is none, see [`Arrivals::validate`].
 fn clock(context: &BuildContext) -> curve::Clock {
-    let profile = context.profile.as_ref().expect("arrivals at a rate were built without one");
+    let profile = context.profile.as_ref().expect("this arrival process needs a rate");
     curve::Clock::new(profile.curve(), context.end.unwrap_or(Time::MAX))
 }
 

@@ -16,7 +16,7 @@ const DAY: u64 = 24 * HOUR;
 /// A day of the week. Monday to Friday are working days.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-#[expect(missing_docs, reason = "the days of the week explain themselves")]
+#[expect(missing_docs, reason = "weekdays are self-explanatory")]
 pub enum Day {
     #[default]
     Monday,
@@ -132,17 +132,17 @@ mod tests {
         let mut count = 0;
         let weeks = 52;
         loop {
-            let next = hours.next(last, &mut rng).expect("it goes on for ever");
+            let next = hours.next(last, &mut rng).expect("the schedule never ends");
             if next.as_nanos() > weeks * 7 * DAY {
                 break;
             }
             let clock = next.as_nanos() + 4 * DAY + 14 * HOUR;
-            assert!(clock / DAY % 7 < 5, "on a working day");
-            assert!((9..15).contains(&(clock % DAY / HOUR)), "at work");
+            assert!(clock / DAY % 7 < 5, "injections fall on working days");
+            assert!((9..15).contains(&(clock % DAY / HOUR)), "injections fall in business hours");
             assert!(last.is_none_or(|last| last < next));
             (last, count) = (Some(next), count + 1);
         }
         // Thirty hours a week, one injection an hour; within four standard deviations.
-        assert!((1_560_i32 - count).abs() < 160, "{count} strikes in 1,560 hours of work");
+        assert!((1_560_i32 - count).abs() < 160, "{count} injections in 1,560 business hours");
     }
 }

@@ -293,7 +293,7 @@ impl World {
         set.desired = 0;
         let pods = set.pods.clone();
         let version = usize::from(set.version);
-        let deployment = set.deployment.expect("what is released has versions");
+        let deployment = set.deployment.expect("a released replica set has a deployment");
         self.cluster.deployments[deployment].requested_sizes[version] = 0;
         pods.into_iter().for_each(|pod| _ = self.delete_pod(cx, pod, None));
     }
@@ -351,7 +351,8 @@ impl World {
                 self.chaos.occurred(cx, Occurrence::Scaled(service));
             }
         } else {
-            record.requested_sizes[record.sets.iter().position(|set| *set == stable).expect("one of its sets")] =
+            record.requested_sizes
+                [record.sets.iter().position(|set| *set == stable).expect("the deployment owns the replica set")] =
                 replicas;
             self.set_replicas(cx, stable, replicas);
         }
@@ -423,7 +424,7 @@ impl World {
         self.cluster.deployments[id].active = Some(active);
         let to = self.release_status(release).effective_share();
         if from != to {
-            self.cluster.deployments[id].active.as_mut().expect("it is under way").share = to;
+            self.cluster.deployments[id].active.as_mut().expect("a release is active").share = to;
             self.chaos.occurred(cx, Occurrence::Share { release, from, to });
         }
         // The controller of a StatefulSet sizes its versions itself.
@@ -456,7 +457,8 @@ impl World {
 
     fn resize(&mut self, cx: &mut Cx<'_, World>, id: DeploymentId, replica_set: ReplicaSetId, replicas: u32) {
         let deployment = &mut self.cluster.deployments[id];
-        let version = deployment.sets.iter().position(|set| *set == replica_set).expect("one of its sets");
+        let version =
+            deployment.sets.iter().position(|set| *set == replica_set).expect("the deployment owns the replica set");
         if std::mem::replace(&mut deployment.requested_sizes[version], replicas) != replicas {
             self.command(cx, Command::Resize { replica_set, replicas });
         }

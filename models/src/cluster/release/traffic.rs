@@ -51,7 +51,7 @@ impl World {
         let service = replica.service;
         let version = replica.version;
         let pod = replica.pod;
-        let versions = self.servers[service].versions.as_mut().expect("only what has a router is observed");
+        let versions = self.servers[service].versions.as_mut().expect("an observed service has versions");
         versions.observe(version, is_retry, outcome, latency);
         let late = versions.slow.is_some_and(|slow| latency > slow);
         if versions.watched && (!outcome.is_ok() || late) {
@@ -138,7 +138,7 @@ impl World {
     ) {
         let late = self.servers.versions_of(service).slow.is_some_and(|slow| latency > slow);
         if !outcome.is_ok() || late {
-            let release = self.cluster.last_release(service).0.last.expect("it is blamed");
+            let release = self.cluster.last_release(service).0.last.expect("the service has had a release");
             cx.emit(Fact::Harmed { release, canary: blame == Blame::Canary, key });
         }
     }
@@ -174,8 +174,8 @@ impl Cluster {
     /// Returns a service's deployment, and the replica set of its most recent release.
     fn last_release(&self, service: ServiceId) -> (&Deployment, ReplicaSetId) {
         let deployment = self.deployments.iter().find(|deployment| deployment.service == service);
-        let deployment = deployment.expect("what is watched has versions");
-        let release = deployment.last.expect("what is watched has a release");
+        let deployment = deployment.expect("the service has a deployment");
+        let release = deployment.last.expect("the deployment has had a release");
         (deployment, self.releases[release].replica_set)
     }
 }

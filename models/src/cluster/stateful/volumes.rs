@@ -102,7 +102,7 @@ impl Cluster {
             volume.scope != VolumeScope::Node || self.scheduler.is_none() || claim.home() == Some(place);
         assert!(
             is_on_its_node && self.reaches_volume(pod, (place.region, place.zone)),
-            "{pod:?} is far from its volume"
+            "{pod:?} cannot reach its volume"
         );
         assert!(record.started.is_none() || claim.wait().is_none(), "{pod:?} has started without its volume");
     }

@@ -233,7 +233,7 @@ impl Entries {
     /// Removes an entry without counting it as an eviction.
     pub(super) fn remove(&mut self, id: EntryId) {
         self.take_out(id);
-        let place = self.place(self.key(id)).expect("what is in a list is found");
+        let place = self.place(self.key(id)).expect("a listed entry is in the index");
         self.vacate(place);
         self.slots[id.index()].behind = self.unused;
         self.unused = id;
@@ -346,7 +346,7 @@ impl Entries {
 
     /// Adds a slot, and rebuilds the index if the vectors had to be reallocated.
     fn grow(&mut self) -> EntryId {
-        let id = EntryId(u32::try_from(self.slots.len()).expect("fewer entries than an index has numbers"));
+        let id = EntryId(u32::try_from(self.slots.len()).expect("fewer than 2^32 entries"));
         let has_room = self.slots.len() < self.slots.capacity();
         if !has_room {
             // Double the allocation, but stop at the cache's capacity, because most caches end up full.

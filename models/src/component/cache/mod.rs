@@ -422,7 +422,7 @@ impl Caches {
             self.warm(now, &mut store);
             self.stores.insert(owner, store);
         }
-        self.stores.get_mut(&owner).expect("just made")
+        self.stores.get_mut(&owner).expect("the store exists or was just created")
     }
 
     /// Adds the initial entries that `warm` does not. Their ages differ, so that they do not all expire at once.
@@ -592,7 +592,7 @@ impl ComponentModel for Caches {
         if let Some(write) = self.being_written.remove(&user.task.word()) {
             // Retry the write later, unless a newer write to the key is buffered.
             if !self.unwritten.contains_key(&(write.replica, write.key)) {
-                self.write_later(env, &write, self.settings.write_behind.expect("it was left for later"));
+                self.write_later(env, &write, self.settings.write_behind.expect("write-behind is enabled"));
             }
             return false;
         }

@@ -47,7 +47,7 @@ proptest! {
             for operation in &operations {
                 match *operation {
                     Operation::Ask(key) => match store.ask(Time::ZERO, key, 0) {
-                        HIT => prop_assert!(there.contains(&key), "{}: {key} was never there", listing.name),
+                        HIT => prop_assert!(there.contains(&key), "{}: {key} was never inserted", listing.name),
                         found => {
                             prop_assert_eq!(found, Found::Missing);
                             lost += u64::from(there.remove(&key));
@@ -71,7 +71,7 @@ proptest! {
                 }
                 prop_assert!(store.held() <= capacity, "{}: {} do not fit into {capacity}", listing.name, store.held());
             }
-            prop_assert!(store.take_evicted() >= lost, "{}: more is lost than had to go", listing.name);
+            prop_assert!(store.take_evicted() >= lost, "{}: more entries were lost than evicted", listing.name);
         }
     }
 

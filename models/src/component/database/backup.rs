@@ -335,7 +335,7 @@ mod tests {
             let mut loses = |minute| {
                 let now = at(3) + MINUTE * minute;
                 let loss = backups.loss(now, false);
-                backups.newest(now, &loss).expect("one is whole").loses
+                backups.newest(now, &loss).expect("a complete backup exists").loses
             };
             let lost: Vec<SimDuration> = (0..24 * 60).map(&mut loses).collect();
             let (worst, mean) = redundancy::Backups { every: DAY, takes: HOUR * 3, log_every }.loss();
@@ -349,14 +349,14 @@ mod tests {
         let mut backups = day(Backup { broken: Ratio::ONE, ..Backup::default() });
         let loss = backups.loss(at(20), true);
         for loses in [HOUR * 18, HOUR * 42] {
-            let found = backups.newest(at(20), &loss).expect("there are two");
+            let found = backups.newest(at(20), &loss).expect("two backups exist");
             assert!(found.is_broken && found.loses == loses);
             backups.found_broken(&found);
         }
         assert_eq!(backups.newest(at(20), &loss), None);
         assert!(backups.begin(at(20)) && backups.end(at(21), at(20)));
         let loss = backups.loss(at(22), true);
-        assert!(!backups.newest(at(22), &loss).expect("one was made").is_broken);
+        assert!(!backups.newest(at(22), &loss).expect("a backup exists").is_broken);
     }
 
     #[test]

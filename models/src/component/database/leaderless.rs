@@ -243,7 +243,7 @@ impl LeaderlessState {
             };
             let old = old.filter(|record| live().any(|replica| known.has(replica, record.dot, now)));
             let mut replicas = old.flat_map(|record| live().map(|replica| known.has(replica, record.dot, now)));
-            assert!(replicas.all(|has| has), "a copy misses a write to {key}");
+            assert!(replicas.all(|has| has), "a replica is missing a write to {key}");
         }
     }
 

@@ -304,7 +304,7 @@ impl ShardReplicas {
     ///
     /// Panics if there is no leader.
     pub fn write(&mut self, now: Time, key: u64, writer: u64) -> bool {
-        let leader = self.leader.expect("who writes has found a leader");
+        let leader = self.leader.expect("a write needs a leader");
         let LogReplicationSettings { commit, apply, .. } = self.following;
         let at = match commit {
             Commit::Off => next_flush(now),
@@ -545,7 +545,7 @@ impl ShardReplicas {
     /// Promotes a follower. Writes that it has not received are lost. The caller must notify the writers that are still
     /// [waiting](ShardReplicas::take_waiting) for the old leader.
     pub fn promote(&mut self, now: Time, id: CopyId) -> Promoted {
-        let copy = self.copies[id.index()].as_ref().expect("who is promoted is there");
+        let copy = self.copies[id.index()].as_ref().expect("the promoted replica exists");
         if self.leader == Some(id) {
             return Promoted { at: now, lost: 0 };
         }
@@ -569,7 +569,7 @@ impl ShardReplicas {
         for id in self.ids().filter(|id| self.state(*id) == State::Up) {
             let next = (self.last() - self.missing(now, id)).saturating_sub(self.settled);
             let is_new = |entry: &Entry| entry.at + long > now;
-            assert!(self.log.get(next as usize).is_none_or(is_new), "{id:?} is behind, and {:?}", self.state(id));
+            assert!(self.log.get(next as usize).is_none_or(is_new), "{id:?} still lags: {:?}", self.state(id));
         }
     }
 

@@ -220,7 +220,7 @@ mod tests {
         let of_a = a.clone();
         lost.extend(conflicts.receive(&mut a, &b));
         lost.extend(conflicts.receive(&mut b, &of_a));
-        assert_eq!(a, b, "both know the same");
+        assert_eq!(a, b, "the replicas must converge");
         lost.extend(conflicts.write(&mut b, B, clocks[2], 4));
         lost.extend(conflicts.receive(&mut a, &b));
         lost.sort_unstable();

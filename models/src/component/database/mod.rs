@@ -258,7 +258,7 @@ impl Settings for Database {
     }
 
     fn build(&self, context: BuildContext) -> Box<dyn ComponentModel> {
-        let DataOwner { service, writes, regions } = context.kept_by.expect("somebody keeps the data");
+        let DataOwner { service, writes, regions } = context.kept_by.expect("a service hosts the database");
         let rng = RequestRng::new(context.seed.stream("shards").next_u64());
         let shard = |number| Shard {
             members: Members::default(),
@@ -277,7 +277,7 @@ impl Settings for Database {
         };
         let backups = self.backup.clone().map(|backup| Backups::new(backup, rng.branch(u64::MAX - 1)));
         let is_lost = |reading: &Reading| reading.kind == Kind::Loss("writes");
-        let lost = self.readings().iter().position(is_lost).expect("every replication counts the writes that it loses");
+        let lost = self.readings().iter().position(is_lost).expect("every replication mode reports lost writes");
         Box::new(Data {
             lost: lost as u8,
             archive: backups.map(Archive::new),
@@ -640,7 +640,7 @@ impl Data {
     fn stop(&mut self, env: &mut Env<'_, '_>, number: u16, replica: ReplicaId) {
         let Shard { members, replication, .. } = &mut self.shards[usize::from(number)];
         let Some(copy) = members.on(replica) else { return };
-        let member = members.get_mut(copy).expect("just found");
+        let member = members.get_mut(copy).expect("the entry was just looked up");
         member.is_up = false;
         if !env.is_gone(replica, member.identity) {
             return;
@@ -654,7 +654,8 @@ impl Data {
         if let Some((id, successor)) = successor {
             members.remove(id);
             replication.leave(env, members, id);
-            *members.get_mut(copy).expect("it has a disk") = Member { is_early: false, ..successor };
+            *members.get_mut(copy).expect("the member with the volume exists") =
+                Member { is_early: false, ..successor };
         }
     }
 
@@ -676,7 +677,7 @@ impl Data {
         let is_here = |id: &&CopyId| members.get(**id).is_some_and(|member| member.replica == replica);
         let successor = left.iter().find(is_here).or(left.first()).filter(|_| volumes);
         if let Some(id) = own.or(successor.copied()) {
-            let before = members.get_mut(id).expect("just found");
+            let before = members.get_mut(id).expect("the entry was just looked up");
             *before = Member { is_early: before.is_early && own.is_some(), ..member };
             return;
         }
@@ -759,7 +760,7 @@ impl ComponentModel for Data {
             self.shards[number as usize].timer.mark_fired();
             return self.poll_shard(env, number as u16);
         };
-        match self.due.remove(&(number + 1)).expect("what is due was scheduled") {
+        match self.due.remove(&(number + 1)).expect("a due event was scheduled") {
             Due::Begin(writer) => {
                 let Some(Waiting { user, .. }) = self.waiting.get(&writer).copied() else { return };
                 if let Some(outcome) = self.begin(env, &user) {
@@ -887,7 +888,7 @@ impl ComponentModel for Data {
                 || self.gone.contains_key(&self.coordinators[id])
                 || self.inside.values().any(|(open, _)| open == id)
         };
-        assert!(self.coordinators.keys().all(will_end), "nobody ends a transaction");
+        assert!(self.coordinators.keys().all(will_end), "a transaction will never end");
     }
 
     fn check_recovered(&self, now: Time, long: SimDuration) {

@@ -162,7 +162,7 @@ impl Data {
                 }
             }
             Step::Drill => {
-                let every = settings.drill_every.expect("only then one is planned");
+                let every = settings.drill_every.expect("restore drills are enabled");
                 let loss = archive.backups.loss(env.now, false);
                 let found = archive.backups.newest(env.now, &loss).filter(|_| archive.unavailable_since().is_none());
                 if let Some(found) = found {
@@ -290,7 +290,7 @@ impl Data {
 
     fn restored(&mut self, env: &mut Env<'_, '_>) {
         let Some(archive) = &mut self.archive else { return };
-        let (loss, found) = archive.restoring.take().expect("it was being restored");
+        let (loss, found) = archive.restoring.take().expect("a restore is in progress");
         if found.is_broken {
             archive.backups.found_broken(&found);
             self.emit_backup_metric(env, BROKEN, 1);

@@ -112,14 +112,14 @@ impl Rows {
         if let Some(id) = owner.transaction() {
             let before: Vec<Owner> = std::iter::once(row.owner).chain(row.waiting.iter().copied()).collect();
             let waiting = self.waiting_for(id);
-            let transaction = self.transactions.get_mut(&id).expect("it is not over");
+            let transaction = self.transactions.get_mut(&id).expect("the transaction is open");
             if before.into_iter().filter_map(Owner::transaction).any(|other| other != id && waiting.contains(&other)) {
                 transaction.is_broken = true;
                 return Lock::Fails;
             }
             transaction.wants.push(place);
         }
-        self.rows.get_mut(&place).expect("just found").waiting.push_back(owner);
+        self.rows.get_mut(&place).expect("the entry was just looked up").waiting.push_back(owner);
         Lock::Waits
     }
 
@@ -170,7 +170,7 @@ impl Rows {
         self.remove_wait(next, place);
         // A transaction that has ended would never release the lock, so the write holds it by itself.
         let id = next.transaction().filter(|id| !self.is_over(*id));
-        let row = self.rows.get_mut(&place).expect("just found");
+        let row = self.rows.get_mut(&place).expect("the entry was just looked up");
         row.owner = if id.is_some() { next } else { Owner::Write(next.writer()) };
         let mut writers = vec![next.writer()];
         if let Some(transaction) = id.and_then(|id| self.transactions.get_mut(&id)) {
@@ -199,7 +199,7 @@ impl Rows {
         let place = (shard, key);
         let Some(row) = self.rows.get_mut(&place) else { return false };
         let Some(index) = row.waiting.iter().position(|owner| owner.writer() == writer) else { return false };
-        let owner = row.waiting.remove(index).expect("just found");
+        let owner = row.waiting.remove(index).expect("the entry was just looked up");
         self.remove_wait(owner, place);
         true
     }
@@ -293,8 +293,11 @@ impl Rows {
                     part.is_some_and(|part| part.keys.contains(&place.1))
                 }
             };
-            assert!(has_it, "{place:?} is kept by {owner:?}, who is gone");
-            assert!(waiting.iter().all(|owner| is_under_way(owner.writer())), "nobody waits for {place:?} in vain");
+            assert!(has_it, "{place:?} is locked by {owner:?}, which has ended");
+            assert!(
+                waiting.iter().all(|owner| is_under_way(owner.writer())),
+                "an ended writer still waits for {place:?}"
+            );
         }
     }
 }

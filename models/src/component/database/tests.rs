@@ -33,7 +33,7 @@ fn count_lost_writes(rng: &mut Rng, choose: impl Fn(Vec<(u64, CopyId)>) -> Optio
     let mut lost = 0;
     for writer in 0..300 {
         now = now + MS * rng.below(20) as u64;
-        let leader = replicas.leader().expect("somebody always leads");
+        let leader = replicas.leader().expect("there is always a leader");
         while replicas.committed(now).is_some() {}
         let other = CopyId(rng.below(count) as u16);
         match rng.below(20) {
@@ -63,7 +63,7 @@ fn count_lost_writes(rng: &mut Rng, choose: impl Fn(Vec<(u64, CopyId)>) -> Optio
             _ => {}
         }
     }
-    let leader = replicas.leader().expect("somebody always leads");
+    let leader = replicas.leader().expect("there is always a leader");
     replicas.set_state(now, leader, State::Up);
     (0..count as u16).for_each(|id| _ = replicas.set_state(now, CopyId(id), State::Up));
     replicas.check_recovered(now + MS * 100, MS * 100);
@@ -109,7 +109,7 @@ fn leaderless_replicas_eventually_converge() {
             if rng.chance(0.5) {
                 lost += state.write((now, now.as_nanos() as i64), key, at, &links, |_| true, 2).lost;
             } else if let Some((_, missed)) = state.read(now, key, &links, |_| true, 2) {
-                assert_eq!(missed, 0, "two of three have each acknowledged write");
+                assert_eq!(missed, 0, "a quorum read sees every acknowledged write");
             }
         }
         (0..3).for_each(|replica| lost += state.rejoin(now, replica, MS).1);
@@ -136,7 +136,7 @@ fn row_locks_never_deadlock() {
             let mut next = next;
             while let Some(number) = next.pop() {
                 let index =
-                    waiting.iter().position(|writer| writer.number == number).expect("who gets a row waits for it");
+                    waiting.iter().position(|writer| writer.number == number).expect("the new lock owner was waiting");
                 let Writer { place: (shard, key), .. } = waiting.swap_remove(index);
                 next.extend(rows.release(number, shard, key));
             }
@@ -148,7 +148,7 @@ fn row_locks_never_deadlock() {
                     open.insert(number);
                 }
                 2 if !open.is_empty() => {
-                    let id = *open.iter().nth(rng.below(open.len())).expect("just counted");
+                    let id = *open.iter().nth(rng.below(open.len())).expect("the index is in range");
                     open.remove(&id);
                     if !rng.chance(0.5) || !rows.commit(id) {
                         rows.abort(id);
@@ -165,7 +165,7 @@ fn row_locks_never_deadlock() {
                 }
                 4 if !waiting.is_empty() => {
                     let Writer { number, place: (shard, key), .. } = waiting.swap_remove(rng.below(waiting.len()));
-                    assert!(rows.give_up(number, shard, key), "who waits is in line");
+                    assert!(rows.give_up(number, shard, key), "a waiting writer is queued");
                 }
                 _ => {
                     let transaction = open.iter().nth(rng.below(open.len() + 1)).copied();
@@ -193,6 +193,6 @@ fn row_locks_never_deadlock() {
             }
             rows.notify(id, 0);
         }
-        assert!(open.is_empty() && waiting.is_empty() && rows.are_free(), "{} wait for each other", open.len());
+        assert!(open.is_empty() && waiting.is_empty() && rows.are_free(), "{} are deadlocked", open.len());
     });
 }

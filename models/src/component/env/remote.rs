@@ -132,7 +132,8 @@ impl Env<'_, '_> {
 
     /// Handles the timer of a request in transit. Returns what its task does next.
     pub(crate) fn continue_transit(&mut self, model: &mut dyn ComponentModel, token: u64) -> Admission {
-        let Transit { user, sent, next, .. } = self.transits.pending.remove(&token).expect("its timer was pending");
+        let Transit { user, sent, next, .. } =
+            self.transits.pending.remove(&token).expect("the timer's transit is pending");
         let admission = match next {
             Next::Arrive if self.is_reachable(user.replica) => self.deliver(sent, |env| model.enter(env, &user)),
             Next::Arrive | Next::Retransmit => self.transmit(model, &user, sent),
@@ -156,7 +157,7 @@ impl Env<'_, '_> {
         }
         recovered.order_by(Ord::cmp);
         for (_, index) in recovered {
-            let transit = self.transits.pending.get_mut(&tokens[index]).expect("it is blocked");
+            let transit = self.transits.pending.get_mut(&tokens[index]).expect("a blocked transit is pending");
             transit.next = Next::Retransmit;
             self.cx.cancel(transit.timer);
             self.continue_transit(model, tokens[index]);

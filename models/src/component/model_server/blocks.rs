@@ -95,7 +95,7 @@ impl Blocks {
     /// Allocates the first block of the free list, evicting its cached contents.
     pub(super) fn take(&mut self) -> BlockId {
         let id = self.at(NULL).next;
-        assert!(id != NULL, "who takes a block has seen to it that one is free");
+        assert!(id != NULL, "a block must be free");
         if id as usize + 1 == self.all.len() && self.all.len() < self.count {
             self.all.push(Block::default());
             self.link_free(id + 1, id);

@@ -225,7 +225,7 @@ impl ComponentModel for SharedGpus {
     fn abandon(&mut self, env: &mut Env<'_, '_>, user: &AccessContext, waited: bool) {
         // The entry is missing if the process has exited, which unloaded all its models.
         if let Some(server) = self.servers.get_mut(&user.replica) {
-            assert!(!waited, "who waits for a model ends only with the program");
+            assert!(!waited, "a request waiting for a model ends only with its process");
             server.runners.leave(env.now, usize::from(user.does));
             self.advance(env, user.replica);
         }
@@ -233,7 +233,7 @@ impl ComponentModel for SharedGpus {
 
     fn wake(&mut self, env: &mut Env<'_, '_>, number: u64) {
         let replica = ReplicaId(number as u32);
-        self.servers.get_mut(&replica).expect("a server that is gone wakes nobody").timer.mark_fired();
+        self.servers.get_mut(&replica).expect("a removed server has no timer").timer.mark_fired();
         self.advance(env, replica);
     }
 

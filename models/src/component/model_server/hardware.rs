@@ -399,7 +399,7 @@ mod tests {
             ("mistralai/Mistral-Nemo-Instruct-2407", 2, 48_009.0),
             ("01-ai/Yi-34B", 2, 20_793.0),
         ] {
-            let hardware = Hardware::new(Gpu::H100, gpus, ModelConfig::of(model).expect("it is known"), None);
+            let hardware = Hardware::new(Gpu::H100, gpus, ModelConfig::of(model).expect("the model is built in"), None);
             let found = f64::from(hardware.blocks(0.9, 16));
             assert!((found / reported - 1.0).abs() < 0.1, "{model}: {found} instead of {reported}");
         }

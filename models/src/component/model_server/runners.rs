@@ -174,7 +174,7 @@ impl Runners {
     fn make_room(&mut self, emit: &mut impl FnMut(LoadEvent)) {
         let least = |(_, runner): &(usize, &mut Runner)| (runner.users > 0, runner.keep_alive, runner.model);
         let found = self.loaded.iter_mut().enumerate().min_by_key(least);
-        let (index, runner) = found.expect("each model has room where there is no other");
+        let (index, runner) = found.expect("every model fits on an empty server");
         runner.keep_alive = SimDuration::ZERO;
         if runner.users == 0 {
             self.unload(index, emit);

@@ -307,13 +307,13 @@ impl Scheduler {
             if room.div_ceil(block_size) as usize - cached.len() + revived > self.blocks.free() {
                 break;
             }
-            let mut sequence = self.waiting.pop_front().expect("somebody waits");
+            let mut sequence = self.waiting.pop_front().expect("the queue is not empty");
             cached.iter().for_each(|(id, _)| self.blocks.share(*id));
             sequence.blocks = cached.into_iter().map(|(id, _)| id).collect();
             sequence.cached_blocks = sequence.blocks.len() as u32;
             (sequence.computed, sequence.found) = (found, found);
             let has_room = extend(&mut self.blocks, &self.limits, &mut sequence, wanted);
-            assert!(has_room, "there was room a moment ago");
+            assert!(has_room, "free blocks were just checked");
             budget -= wanted;
             self.running.push(sequence);
         }
@@ -347,7 +347,7 @@ impl Scheduler {
                 sequence.computed += 1;
                 sequence.made += 1;
                 let has_room = extend(&mut self.blocks, &self.limits, sequence, 1);
-                assert!(has_room, "steps are alike only while blocks are free");
+                assert!(has_room, "batched steps need free blocks");
             }
         }
         let mut has_ended = false;
@@ -430,11 +430,11 @@ mod tests {
                 let ended = batched.finish(steps, |_| ());
                 for _ in 1..steps {
                     stepwise.schedule();
-                    assert!(stepwise.finish(1, |_| ()).is_empty(), "somebody ends with the last step only");
+                    assert!(stepwise.finish(1, |_| ()).is_empty(), "sequences finish only in the last step");
                 }
                 stepwise.schedule();
                 assert_eq!(format!("{:?}", stepwise.finish(1, |_| ())), format!("{ended:?}"));
-                assert!(format!("{stepwise:?}") == format!("{batched:?}"), "after {steps} steps at once");
+                assert!(format!("{stepwise:?}") == format!("{batched:?}"), "states differ after {steps} batched steps");
                 at_once = at_once.max(steps);
             }
         }

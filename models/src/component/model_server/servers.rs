@@ -145,7 +145,7 @@ impl<M: InferenceServer> ComponentModel for Servers<M> {
 
     fn wake(&mut self, env: &mut Env<'_, '_>, number: u64) {
         let replica = ReplicaId(number as u32);
-        let server = self.all.get_mut(&replica).expect("a machine that is gone wakes nobody");
+        let server = self.all.get_mut(&replica).expect("a removed server has no timer");
         server.timer.mark_fired();
         // A caller that has given up has closed its connection, which cancels the request.
         for id in server.inference.cancellable_requests() {

@@ -58,7 +58,7 @@ impl PoolConfig {
         is_shared: bool,
     ) -> PoolConfig {
         PoolConfig {
-            to: context.connects_to.expect("a pool leads somewhere"),
+            to: context.connects_to.expect("a pool has a target service"),
             login: context.sites.first().copied(),
             round_trips,
             connect_timeout,
@@ -163,7 +163,7 @@ impl<R: Rules> Pool<R> {
                     }
                 }
                 Act::Close(connection) => {
-                    let (id, _) = self.connections.remove(&connection).expect("a pool knows its connections");
+                    let (id, _) = self.connections.remove(&connection).expect("the connection is in the pool");
                     env.close_connection(id);
                 }
                 Act::Lend { client, connection } => {
@@ -277,7 +277,7 @@ impl<R: Rules> Pool<R> {
     }
 
     fn end_opening(&mut self, env: &mut Env<'_, '_>, common: &mut Common, is_open: bool) {
-        let (to, _) = self.opening.take().expect("one is being opened");
+        let (to, _) = self.opening.take().expect("a connection is being opened");
         let opened = match is_open {
             true => self.open(env, common, to).map_err(Some),
             false if env.has_vanished(to) => Err(Some(Kind::LostNode)),
@@ -371,7 +371,7 @@ impl<R: Rules> Pools<R> {
 impl<R: Rules + 'static> ComponentModel for Pools<R> {
     fn enter(&mut self, env: &mut Env<'_, '_>, user: &AccessContext) -> Admission {
         let Pools { pools, common, .. } = self;
-        let pool = pools.get_mut(&common.key(user.replica)).expect("a pool begins before its program takes requests");
+        let pool = pools.get_mut(&common.key(user.replica)).expect("a serving process has a pool");
         let known = pool.client_of(common, user.task).map(|(id, _)| id);
         let session = known.and_then(|id| Some((id, common.clients.get_mut(&id).filter(|entry| entry.sessions > 0)?)));
         let id = match session {
@@ -418,7 +418,7 @@ impl<R: Rules + 'static> ComponentModel for Pools<R> {
             // The pool was closed when its process exited, and the process's tasks are now being ended.
             return (0..=common.depth).for_each(|depth| _ = common.clients.remove(&client(user.task, depth)));
         };
-        let (id, lent) = pool.client_of(common, user.task).expect("who leaves has come");
+        let (id, lent) = pool.client_of(common, user.task).expect("the task is a client of the pool");
         let mut stays = false;
         if let Some(client) = common.clients.get_mut(&id).filter(|client| client.sessions > 0) {
             let nesting = if user.does == SESSION { &mut client.sessions } else { &mut client.uses };
@@ -456,7 +456,7 @@ impl<R: Rules + 'static> ComponentModel for Pools<R> {
             let opening = (number >> 1) as u32;
             // A pool that has ended opens nothing.
             let Some(pool) = common.openings.get(&opening).and_then(|owner| pools.get_mut(owner)) else { return };
-            let (to, is_reachable) = pool.opening.expect("one is being opened");
+            let (to, is_reachable) = pool.opening.expect("a connection is being opened");
             if let Some(login) = common.config.login.filter(|_| is_reachable) {
                 return pool.log_in(env, login, to, opening);
             }
@@ -464,7 +464,7 @@ impl<R: Rules + 'static> ComponentModel for Pools<R> {
             return pool.end_opening(env, common, is_reachable);
         }
         let owner = (number > 0).then(|| ReplicaId((number >> 1) as u32 - 1));
-        let pool = pools.get_mut(&owner).expect("who has ended is not woken");
+        let pool = pools.get_mut(&owner).expect("a removed pool has no timer");
         pool.wake = None;
         if std::mem::replace(&mut pool.has_begun, true) {
             return pool.handle(env, common, Event::Passes);

@@ -65,24 +65,24 @@ impl<R: Rules> Harness<R> {
         self.rules.happen(now, event);
         while let Some(act) = self.rules.shelf().next_act() {
             match act {
-                Act::Open => assert!(!std::mem::replace(&mut self.is_opening, true), "one is opened at a time"),
-                Act::Close(connection) => assert!(self.idle.remove(&connection), "nobody has what is closed"),
+                Act::Open => assert!(!std::mem::replace(&mut self.is_opening, true), "connections open one at a time"),
+                Act::Close(connection) => assert!(self.idle.remove(&connection), "only idle connections are closed"),
                 Act::Lend { client, connection } => {
-                    assert!(self.idle.remove(&connection), "nobody has what is lent");
-                    assert_eq!(self.queue.pop_front(), Some(client), "each in turn");
+                    assert!(self.idle.remove(&connection), "only idle connections are lent");
+                    assert_eq!(self.queue.pop_front(), Some(client), "clients are served in FIFO order");
                     self.lent.insert(client, connection);
                 }
                 Act::TurnAway(client) => {
                     // While logins are failing, the newest client may be rejected out of order.
                     let is_new = self.queue.back() == Some(&client);
                     let rejected = if is_new { self.queue.pop_back() } else { self.queue.pop_front() };
-                    assert_eq!(rejected, Some(client), "who came first waits longest");
+                    assert_eq!(rejected, Some(client), "the wrong client was rejected");
                 }
             }
             self.acts.push((now.since(Time::ZERO).as_nanos() / 1_000_000, act));
         }
         let open = self.idle.len() + self.lent.len() + usize::from(self.is_opening);
-        assert!(open <= self.max, "{open} connections are too many");
+        assert!(open <= self.max, "{open} connections exceed the maximum");
     }
 }
 
@@ -135,7 +135,7 @@ fn failed_connection_is_retried_while_a_client_waits() {
     }
     pool.send(now + 1, Event::Leaves { client: 1, is_sound: true });
     pool.send(now + 2, Event::Failed);
-    assert_eq!(pool.send(60_000, Event::Passes), [], "nobody wants it any more");
+    assert_eq!(pool.send(60_000, Event::Passes), [], "no client needs a new connection");
 
     let mut pool = bouncer("");
     assert_eq!(pool.send(1_000, ask(1)), [(1_000, Act::Open)]);
@@ -159,7 +159,7 @@ fn lost_connection_is_detected_on_borrow_or_use() {
 
     let mut pool = bouncer("");
     pool.send(1, OPENED);
-    assert_eq!(pool.send(2_000, Event::Lost(1)), [(2_000, Act::Close(1))], "it hears of it at once");
+    assert_eq!(pool.send(2_000, Event::Lost(1)), [(2_000, Act::Close(1))], "the loss is detected immediately");
 }
 
 #[test]
@@ -172,7 +172,11 @@ fn expired_connections_are_closed_one_at_a_time() {
     pool.send(1, Event::Opened { luck: 0.0 });
     pool.send(100, Event::Opened { luck: 1.0 });
     let first = pool.send(100_000, Event::Passes);
-    assert_eq!(first[..2], [(39_100, Act::Close(2)), (39_100, Act::Open)], "up to 2.5 % earlier");
+    assert_eq!(
+        first[..2],
+        [(39_100, Act::Close(2)), (39_100, Act::Open)],
+        "jitter shortens the lifetime by up to 2.5%"
+    );
 }
 
 /// Sends random events. The harness's invariants must hold throughout, and every client must eventually be served or
@@ -191,7 +195,7 @@ fn run_random_events(mut pool: Harness<impl Rules>, seed: u64) {
             2 if rng.chance(0.1) && !idle.is_empty() => Event::Lost(*idle[rng.below(idle.len())]),
             3 if rng.chance(0.1) && !lent.is_empty() => Event::Lost(*lent[rng.below(lent.len())]),
             2..=4 if !pool.lent.is_empty() => {
-                let client = *pool.lent.keys().nth(rng.below(pool.lent.len())).expect("some are lent");
+                let client = *pool.lent.keys().nth(rng.below(pool.lent.len())).expect("a connection is lent");
                 Event::Leaves { client, is_sound: rng.chance(0.9) }
             }
             _ => {
@@ -203,7 +207,7 @@ fn run_random_events(mut pool: Harness<impl Rules>, seed: u64) {
         pool.send(time, event);
     }
     pool.advance(time + 200_000);
-    assert!(pool.queue.is_empty(), "nobody waits for ever");
+    assert!(pool.queue.is_empty(), "no client waits forever");
 }
 
 #[test]

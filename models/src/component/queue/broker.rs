@@ -265,7 +265,7 @@ impl Broker {
             && until <= now
         {
             self.hidden.pop_first();
-            let message = self.messages.get_mut(&number).expect("what is hidden is there");
+            let message = self.messages.get_mut(&number).expect("a hidden message exists");
             (message.held, message.hidden_until) = (None, None);
             self.enqueue(number);
         }
@@ -321,7 +321,7 @@ impl Broker {
     }
 
     fn hide(&mut self, number: u32, until: Time) {
-        let message = self.messages.get_mut(&number).expect("what is hidden is there");
+        let message = self.messages.get_mut(&number).expect("a hidden message exists");
         if let Some(before) = message.hidden_until.replace(until) {
             self.hidden.remove(&(before, number));
         }
@@ -342,7 +342,7 @@ impl Broker {
 
     /// Ends a delivery and frees its consumer's prefetch slot. Returns the message's number.
     fn settle_delivery(&mut self, tag: u32) -> u32 {
-        let (message, id) = self.deliveries.remove(&tag).expect("what is answered was delivered");
+        let (message, id) = self.deliveries.remove(&tag).expect("the delivery is outstanding");
         if let Some(consumer) = self.consumers.get_mut(&id) {
             consumer.unacknowledged -= 1;
             self.mark_available(id);
@@ -356,7 +356,7 @@ impl Broker {
         let priority = if comes_first { Reverse(0) } else { self.messages[&number].position.1 };
         let position =
             (self.settings.queue_type == QueueType::Quorum).then(|| (!comes_first, priority, self.next_sequence()));
-        let message = self.messages.get_mut(&number).expect("what comes back is there");
+        let message = self.messages.get_mut(&number).expect("a requeued message exists");
         message.position = position.unwrap_or(message.position);
         let back = message.position;
         if self.settings.redelivery_delay > SimDuration::ZERO {
@@ -429,7 +429,7 @@ impl Broker {
                 self.cycle = (self.cycle + 1) % (HIGH_PRIORITY_WEIGHT + 1);
             }
             self.delivered += 1;
-            let message = self.messages.get_mut(&number).expect("what waits is there");
+            let message = self.messages.get_mut(&number).expect("a queued message exists");
             message.deliveries += 1;
             message.held = Some(self.delivered);
             if let Some(timeout) = self.settings.visibility_timeout {
@@ -453,9 +453,9 @@ impl Broker {
         while let Some(id) = self.next_consumer()
             && let Some(message) = self.take(now)
         {
-            let consumer = self.consumers.get_mut(&id).expect("who is free listens");
+            let consumer = self.consumers.get_mut(&id).expect("an available consumer is subscribed");
             consumer.unacknowledged += 1;
-            let turn = consumer.turn.take().expect("who is free has a turn");
+            let turn = consumer.turn.take().expect("an available consumer is in the rotation");
             self.free.remove(&(Reverse(consumer.priority), turn));
             self.mark_available(id);
             let tag = self.delivered;

@@ -261,7 +261,7 @@ impl ComponentModel for Messages {
         let is_there = self.messages.keys().all(|message| self.broker.has(*message));
         assert!(
             is_there && self.messages.len() == self.broker.len(),
-            "what the broker has was published and is not done"
+            "the broker must hold exactly the unfinished messages"
         );
     }
 }

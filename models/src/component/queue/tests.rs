@@ -7,7 +7,7 @@ use sim_core::{Draw, Seed, SimDuration, Time};
 use super::{Act, Broker, Overflow, Queue, QueueType, Settings};
 
 fn queue(change: impl FnOnce(&mut Queue)) -> Queue {
-    let mut queue: Queue = crate::test_settings::read(r#"(to: "")"#).expect("all else has a default");
+    let mut queue: Queue = crate::test_settings::read(r#"(to: "")"#).expect("other fields have defaults");
     change(&mut queue);
     queue
 }
@@ -58,14 +58,14 @@ fn run_random_consumers(settings: &Queue, seed: u64) -> (u32, u32, BTreeMap<u32,
         while let Some(act) = broker.next_act() {
             match act {
                 Act::Deliver { tag, message, .. } => {
-                    assert!((1..=published + 1).contains(&message), "nothing is consumed that was not published");
+                    assert!((1..=published + 1).contains(&message), "only published messages are delivered");
                     held.push((tag, message));
                 }
                 Act::GiveUp { .. } => dead_lettered += 1,
             }
         }
     }
-    assert!(broker.is_empty(), "{} are left", broker.len());
+    assert!(broker.is_empty(), "{} messages remain", broker.len());
     (published, dead_lettered, done)
 }
 
@@ -114,7 +114,7 @@ fn invalid_queue_settings_are_rejected() {
         ("max_priority", "max_priority: Some(0)"),
         ("max_priority", "max_priority: Some(3), queue_type: Quorum"),
     ] {
-        let queue: Queue = crate::test_settings::read(&format!(r#"(to: "", {settings})"#)).expect("it can be read");
+        let queue: Queue = crate::test_settings::read(&format!(r#"(to: "", {settings})"#)).expect("the settings parse");
         let error = queue.check().expect_err(settings);
         assert!(error.starts_with(&format!("{field}: ")), "{settings}: {error}");
     }

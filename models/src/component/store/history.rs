@@ -58,7 +58,7 @@ impl Histories {
     /// Records a response. Returns false if it is inconsistent with a write that was observed before the operation
     /// started.
     pub(super) fn answered(&mut self, id: u64, key: u64, result: OperationResult) -> bool {
-        let known = self.open.remove(&id).expect("who is answered has asked");
+        let known = self.open.remove(&id).expect("the operation is pending");
         let (OperationResult::Write(state) | OperationResult::Read(state)) = result;
         let history = self.keys.entry(key).or_default();
         let observed = history.unobserved.partition_point(|entry| *entry <= state);
@@ -85,9 +85,9 @@ mod tests {
         }
         for id in 5_001..5_004 {
             histories.called(id, 7);
-            assert!(!histories.answered(id, 7, OperationResult::Read(4_999)), "each is counted");
+            assert!(!histories.answered(id, 7, OperationResult::Read(4_999)), "every stale read is reported");
         }
-        assert!(histories.answered(0, 7, OperationResult::Read(0)), "who asked before all writes may have seen none");
+        assert!(histories.answered(0, 7, OperationResult::Read(0)), "a read that began before all writes may see none");
     }
 
     #[test]
@@ -97,7 +97,7 @@ mod tests {
         histories.written(7, 10);
         assert!(histories.answered(1, 7, OperationResult::Read(12)));
         histories.called(3, 7);
-        assert!(histories.answered(2, 7, OperationResult::Read(9)), "it was asked for before");
+        assert!(histories.answered(2, 7, OperationResult::Read(9)), "a concurrent read may see the older state");
         assert!(!histories.answered(3, 7, OperationResult::Read(9)));
         histories.called(4, 7);
         assert!(histories.answered(4, 7, OperationResult::Read(10)), "the same value in an older state");

@@ -103,7 +103,7 @@ impl StoreState {
             self.locks.queues.remove(&key);
             return;
         };
-        let claim = self.locks.claims.get_mut(&id).expect("who is in a line has a claim");
+        let claim = self.locks.claims.get_mut(&id).expect("a queued id has a claim");
         if claim.until < Time::MAX {
             return;
         }
@@ -143,7 +143,7 @@ impl StoreState {
         }
         env.emit(EXPIRED, u64::from(claim.holder != Holder::Left));
         let Claim { client, holder, has_declined, .. } = claim;
-        self.locks.queues.get_mut(&client.key).expect("a claim has a line").retain(|other| *other != id);
+        self.locks.queues.get_mut(&client.key).expect("a claimed key has a queue").retain(|other| *other != id);
         if client.does == CAMPAIGN {
             env.depose(client.replica);
             if holder == Holder::Alive {
@@ -161,7 +161,7 @@ impl StoreState {
         let is_awake = holder == Holder::Alive && !env.is_paused(client.replica);
         let is_renewed = is_awake && self.reaches_leader(env, client.replica);
         let lease = self.settings.lease;
-        let claim = self.locks.claims.get_mut(&id).expect("a claim that is over is not looked at");
+        let claim = self.locks.claims.get_mut(&id).expect("the claim is active");
         if is_renewed || self.group.leader().is_none() {
             claim.until = env.now + lease;
         }
@@ -194,7 +194,7 @@ impl StoreState {
 
     /// Releases the lock of a task that has finished or abandoned the nested steps.
     pub(super) fn unlock(&mut self, env: &mut Env<'_, '_>, user: &AccessContext) {
-        let id = self.locks.inside.remove(&user.task).expect("who leaves has been inside");
+        let id = self.locks.inside.remove(&user.task).expect("the task has entered the lock");
         match self.locks.claims.contains_key(&id) {
             true => self.send_release(env, id),
             false => env.emit(OVERRUN, 1),

@@ -357,7 +357,7 @@ impl StoreState {
 
     /// Sends an operation to `member` after a delay.
     fn send_to(&mut self, env: &mut Env<'_, '_>, id: u64, member: Option<MemberId>, after: SimDuration) {
-        let operation = self.operations.get_mut(&id).expect("who asks is there");
+        let operation = self.operations.get_mut(&id).expect("the operation is pending");
         if let Some(timer) = operation.message.take() {
             env.cancel(timer);
         }
@@ -370,8 +370,8 @@ impl StoreState {
 
     /// Handles the arrival of a request at its member.
     fn arrive(&mut self, env: &mut Env<'_, '_>, id: u64) {
-        let operation = self.operations.get_mut(&id).expect("what is over sends nothing");
-        let member = operation.member.expect("a member was asked");
+        let operation = self.operations.get_mut(&id).expect("the operation is pending");
+        let member = operation.member.expect("the operation was sent to a member");
         if !self.group.is_up(member) {
             return self.send_to_nearest(env, id, PAUSE);
         }
@@ -383,7 +383,7 @@ impl StoreState {
     fn start_operation(&mut self, env: &mut Env<'_, '_>, id: u64) {
         let operation = &self.operations[&id];
         let Operation { entry, member, client, accepted_by, .. } = *operation;
-        let member = member.expect("a member was asked");
+        let member = member.expect("the operation was sent to a member");
         let leader = self.group.member(member).leader();
         match client.does {
             PEEK => self.respond(env, id),
@@ -401,7 +401,7 @@ impl StoreState {
     fn propose(&mut self, leader: MemberId, id: u64) {
         self.group.step(leader, Input::Propose(&[2 * id]));
         let last = self.group.member(leader).log().last_index();
-        let operation = self.operations.get_mut(&id).expect("who asks is there");
+        let operation = self.operations.get_mut(&id).expect("the operation is pending");
         operation.log_index = last.max(operation.log_index);
         operation.accepted_by = Some(leader);
     }
@@ -414,7 +414,7 @@ impl StoreState {
     fn forward_or_redirect(&mut self, env: &mut Env<'_, '_>, id: u64, member: MemberId, leader: MemberId) {
         let here = self.group.place(member);
         let there = self.group.place(leader);
-        let operation = self.operations.get_mut(&id).expect("who asks is there");
+        let operation = self.operations.get_mut(&id).expect("the operation is pending");
         let home = env.place(operation.client.replica);
         let is_reached = env.reaches(operation.client.replica, leader, there);
         match self.settings.at_follower {
@@ -436,7 +436,7 @@ impl StoreState {
 
     /// Handles the arrival of a forwarded write at the member that the follower believes to be the leader.
     fn forwarded(&mut self, id: u64) {
-        let member = self.operations[&id].member.expect("a member was asked");
+        let member = self.operations[&id].member.expect("the operation was sent to a member");
         let leader = self.group.member(member).leader();
         if let Some(leader) = leader.filter(|leader| self.leads(*leader) && self.group.reaches(member, *leader)) {
             self.propose(leader, id);
@@ -452,7 +452,7 @@ impl StoreState {
         if matches!(operation.client.does, LOCK | CAMPAIGN) && !self.locks.is_first(id) {
             return;
         }
-        let member = operation.member.expect("a member was asked");
+        let member = operation.member.expect("the operation was sent to a member");
         let state = self.reached[member.index()];
         operation.stage = Stage::Answered;
         if let GET | PEEK = operation.client.does {
@@ -468,7 +468,7 @@ impl StoreState {
     /// Delivers a response to its client, which retries if it can no longer reach the member.
     fn deliver_response(&mut self, env: &mut Env<'_, '_>, id: u64) {
         let Operation { client, since, timeout_timer, member, entry, seen, .. } = self.operations[&id];
-        let member = member.expect("a member has answered");
+        let member = member.expect("a member has responded");
         if !env.reaches(client.replica, member, self.group.place(member)) {
             return self.send_to_nearest(env, id, PAUSE);
         }
@@ -489,7 +489,7 @@ impl StoreState {
         if let Some(histories) = &mut self.histories {
             let result = entry.map_or(OperationResult::Read(seen), OperationResult::Write);
             let is_consistent = client.does == PEEK || histories.answered(id, client.key, result);
-            let checks = self.group.checks().expect("a store with histories is watched");
+            let checks = self.group.checks().expect("a store with histories has Raft checks");
             if let Some(entry) = entry {
                 checks.acknowledged(now, entry, 2 * id);
             }
@@ -503,7 +503,7 @@ impl StoreState {
 
     /// Abandons an operation. An abandoned write may still take effect.
     fn give_up(&mut self, env: &mut Env<'_, '_>, id: u64) {
-        let operation = self.operations.get_mut(&id).expect("who gives up has asked");
+        let operation = self.operations.get_mut(&id).expect("the operation is pending");
         env.cancel(operation.timeout_timer);
         if let Some(timer) = operation.message.take() {
             env.cancel(timer);
@@ -622,7 +622,7 @@ impl StoreState {
     fn check_liveness(&mut self, now: Time) {
         let is_due = self.liveness_deadline.is_some_and(|due| due <= now);
         if is_due && self.group.leader().is_none() {
-            let checks = self.group.checks().expect("only who is watched is asked");
+            let checks = self.group.checks().expect("Raft checks are enabled");
             checks.report(now, Rule::Liveness, || "no leader although no fault is active".to_owned());
         }
     }
@@ -683,7 +683,7 @@ impl ComponentModel for StoreState {
         if self.is_inside(user) {
             return self.unlock(env, user);
         }
-        let id = *self.waiting.get(&user.task).expect("who waits has asked");
+        let id = *self.waiting.get(&user.task).expect("a waiting task has an operation");
         self.give_up(env, id);
     }
 
@@ -693,7 +693,7 @@ impl ComponentModel for StoreState {
         if number == MEMBERS {
             self.group.woken();
         } else if (ARRIVES..=RETURNS).contains(&kind) {
-            self.operations.get_mut(&id).expect("what is over sends nothing").message = None;
+            self.operations.get_mut(&id).expect("the operation is pending").message = None;
         }
         self.catch_up(env);
         match kind {

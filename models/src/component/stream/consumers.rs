@@ -125,7 +125,7 @@ impl Consumers {
     fn fetch(&mut self, env: &mut Env<'_, '_>, member: u32) -> bool {
         let consumer = self.consumers.get_mut(&member).expect("only running consumers fetch");
         let first = consumer.batch.partitions().next().and_then(|partition| consumer.batch.next(partition));
-        let by = first.expect("it has a batch").by;
+        let by = first.expect("the batch is not empty").by;
         let request = AccessContext { replica: consumer.replica, seed: by.seed.branch(env.now.as_nanos()), ..by };
         let (delay, wake) = env.round_trip(&request).map_or((REQUEST_TIMEOUT, REFETCH), |time| (time, FETCHED));
         consumer.is_fetching = delay > SimDuration::ZERO;
@@ -140,7 +140,7 @@ impl Consumers {
         if !self.consumers.contains_key(&member) || (repeats && !self.fetch(env, member)) {
             return;
         }
-        let consumer = self.consumers.get_mut(&member).expect("it was found");
+        let consumer = self.consumers.get_mut(&member).expect("the member has a consumer");
         consumer.is_fetching = false;
         for partition in consumer.batch.partitions().collect::<Vec<usize>>() {
             self.process(env, member, partition);
@@ -212,7 +212,7 @@ impl Consumers {
         let has_changed = |(_, consumer): &(&u32, &Consumer)| env.is_silent(consumer.replica) != consumer.is_silent;
         let changed: Vec<u32> = self.consumers.iter().filter(has_changed).map(|(member, _)| *member).collect();
         for member in changed {
-            let consumer = self.consumers.get_mut(&member).expect("it was found");
+            let consumer = self.consumers.get_mut(&member).expect("the member has a consumer");
             consumer.is_silent = !consumer.is_silent;
             if consumer.is_silent {
                 self.group.fall_silent(env.now, member);
@@ -327,12 +327,12 @@ impl ComponentModel for Consumers {
                 }
             }
             (ProcessEvent::Leaves, Some(member)) => {
-                self.consumers.get_mut(&member).expect("it was found").is_leaving = true;
+                self.consumers.get_mut(&member).expect("the member has a consumer").is_leaving = true;
                 self.end_batch(env.now, member);
             }
             (ProcessEvent::Ended, Some(member)) => {
                 self.group.fall_silent(env.now, member);
-                let consumer = self.consumers.remove(&member).expect("it was found");
+                let consumer = self.consumers.remove(&member).expect("the member has a consumer");
                 if self.settings.commit == Commit::Before {
                     env.emit(SKIPPED, consumer.batch.records());
                 }

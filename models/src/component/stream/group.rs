@@ -263,7 +263,7 @@ impl Group {
             self.owners.iter().zip(before).filter_map(|(owner, before)| before.filter(|_| owner.is_none())).collect();
         if !taken.is_empty() {
             for id in &taken {
-                self.members.get_mut(id).expect("who had it is there").state = State::Finishing;
+                self.members.get_mut(id).expect("the previous owner is a member").state = State::Finishing;
             }
             self.rebalance(now, now);
             self.proceed(now);

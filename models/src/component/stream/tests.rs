@@ -80,7 +80,7 @@ impl Harness {
     fn stalled(&self) -> (usize, u64) {
         (
             self.stalled.iter().filter(|stalled| **stalled > 0).count(),
-            self.stalled.into_iter().max().expect("there are some"),
+            self.stalled.into_iter().max().expect("the topic has partitions"),
         )
     }
 }
@@ -94,11 +94,14 @@ fn joining_member_pauses_the_group_unless_rebalancing_is_cooperative() {
         harness.advance(30_000);
         let (partitions, longest) = harness.stalled();
         if assignor == Assignor::CooperativeSticky {
-            assert_eq!(partitions, 3, "only what moves stands still");
-            assert!((900..=1_100).contains(&longest), "until the newcomer hears of the second rebalance: {longest}");
+            assert_eq!(partitions, 3, "only reassigned partitions stall");
+            assert!(
+                (900..=1_100).contains(&longest),
+                "the stall lasts until the new member sees the second rebalance: {longest}"
+            );
         } else {
-            assert_eq!(partitions, 8, "all but those of the slowest");
-            assert!(longest <= 100, "all hear of it at once, and wait for the slowest poll: {longest}");
+            assert_eq!(partitions, 8, "all partitions stall except the slowest member's");
+            assert!(longest <= 100, "the stall lasts until the slowest member polls: {longest}");
         }
     }
 }
@@ -111,7 +114,11 @@ fn dead_member_blocks_rebalancing_until_its_session_times_out() {
         harness.advance(90_000);
         let (partitions, longest) = harness.stalled();
         assert!((45_000..=48_200).contains(&longest), "{assignor:?}: {longest}");
-        assert_eq!(partitions == 3, assignor == Assignor::CooperativeSticky, "only its own, if they cooperate");
+        assert_eq!(
+            partitions == 3,
+            assignor == Assignor::CooperativeSticky,
+            "cooperative rebalancing stalls only that member's partitions"
+        );
 
         // The process restarts at once and joins as a new member. With an eager assignor, all consumption stops until
         // the old session times out.
@@ -131,13 +138,17 @@ fn member_exceeding_max_poll_interval_is_expelled_and_rejoins() {
         harness.group.begin(at(harness.now), 3);
         harness.polled.insert(3, harness.now + 70_000);
         assert!(harness.advance(69_999).is_empty());
-        assert_eq!(harness.advance(70_001), [3], "a minute after it polled");
+        assert_eq!(harness.advance(70_001), [3], "the member is removed a minute after its last poll");
         harness.advance(79_000);
         let owners =
             |harness: &Harness| -> BTreeSet<_> { (0..12).map(|partition| harness.group.owner(partition)).collect() };
-        assert_eq!(owners(&harness), [Some(1), Some(2)].into(), "{assignor:?}: the others have its partitions");
+        assert_eq!(owners(&harness), [Some(1), Some(2)].into(), "{assignor:?}: its partitions are reassigned");
         harness.advance(95_000);
-        assert_eq!(owners(&harness), [Some(1), Some(2), Some(3)].into(), "{assignor:?}: it has polled, and is back");
+        assert_eq!(
+            owners(&harness),
+            [Some(1), Some(2), Some(3)].into(),
+            "{assignor:?}: the member rejoins after polling"
+        );
     }
 }
 
@@ -149,12 +160,12 @@ fn paused_member_times_out_and_rejoins_when_it_polls() {
         harness.group.fall_silent(at(harness.now), 3);
         assert!(harness.advance(54_999).is_empty());
         harness.group.go_on(3);
-        assert!(harness.advance(60_000).is_empty() && has_partitions(&harness), "nobody has noticed");
+        assert!(harness.advance(60_000).is_empty() && has_partitions(&harness), "a short pause causes no rebalance");
         harness.group.fall_silent(at(harness.now), 3);
         assert_eq!(harness.advance(110_000), [3]);
         harness.group.go_on(3);
         harness.advance(120_000);
-        assert!(!has_partitions(&harness), "{assignor:?}: it has not polled yet");
+        assert!(!has_partitions(&harness), "{assignor:?}: the member has not polled yet");
         harness.group.poll(at(harness.now), 3);
         harness.advance(130_000);
         assert!(has_partitions(&harness), "{assignor:?}");
@@ -221,7 +232,8 @@ fn invalid_stream_settings_are_rejected() {
         ("session_timeout", r#"partitions: 1, session_timeout: "3s""#),
         ("retry_delay", r#"partitions: 1, retry_delay: "0s""#),
     ] {
-        let stream: Stream = crate::test_settings::read(&format!(r#"(to: "", {settings})"#)).expect("it can be read");
+        let stream: Stream =
+            crate::test_settings::read(&format!(r#"(to: "", {settings})"#)).expect("the settings parse");
         let error = stream.check().expect_err(settings);
         assert!(error.starts_with(&format!("{field}: ")), "{settings}: {error}");
     }

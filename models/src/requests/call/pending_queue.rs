@@ -31,7 +31,7 @@ impl World {
         call.attempts += 1;
         (call.sent, call.in_flight, call.is_queued, call.picked) = (cx.now, true, true, None);
         let attempt = call.attempts;
-        let timeout = service.settings.proxy.expect("only proxies have a line").queue_timeout;
+        let timeout = service.settings.proxy.expect("only proxies queue calls").queue_timeout;
         let timer = cx.after(timeout, Event::Reply { call: id, attempt, outcome: Outcome::QueueFull });
         let until = cx.now + timeout;
         upstream.pending_queue.push_back(Queued { call: id, attempt, waits_for, until, timer });
@@ -132,7 +132,7 @@ impl World {
         };
         let Some(position) = upstream.pending_queue.iter().position(may_use) else { return };
         let Some(picked) = upstream.pool.take(cx.now, backend) else { return };
-        let queued = upstream.pending_queue.remove(position).expect("it was found there");
+        let queued = upstream.pending_queue.remove(position).expect("the position is in the queue");
         service.levels.waiting.fall(cx.now);
         cx.cancel(queued.timer);
         let call = &mut calls[queued.call];

@@ -28,7 +28,9 @@ impl World {
         let before = u64::from(*before);
         task.join = JoinState::new(calls, needed);
         for arm in 0..calls {
-            let Op::Call { sites, .. } = &self.requests.plan.ops[at] else { unreachable!("as above") };
+            let Op::Call { sites, .. } = &self.requests.plan.ops[at] else {
+                unreachable!("only call steps make calls")
+            };
             self.call(cx, id, sites[usize::from(arm)], before + u64::from(arm));
         }
     }

@@ -66,7 +66,10 @@ impl TaskRecord {
                 }
             }
             Wanted::Majority { enough, weights, average } => {
-                let voter = sites.iter().position(|other| *other == site).expect("who answers was asked");
+                let voter = sites
+                    .iter()
+                    .position(|other| *other == site)
+                    .expect("the response is from one of the step's calls");
                 let weight = i32::from(weights[voter]) * if *average { i32::from(confidence) } else { 1 };
                 self.count_vote(before, *enough, weight, outcome)
             }

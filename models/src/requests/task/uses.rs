@@ -24,7 +24,7 @@ const NO_CALL: u64 = 0;
 
 impl TaskRecord {
     fn user(&self, id: TaskId, enter: Position, op: &Op) -> (ComponentId, AccessContext) {
-        let &Op::Enter { component, does, before } = op else { unreachable!("a use begins where one enters") };
+        let &Op::Enter { component, does, before } = op else { unreachable!("a use starts with Op::Enter") };
         let seed = self.seed.branch(USES | u64::from(before));
         let user = AccessContext {
             task: id,
@@ -95,7 +95,7 @@ impl Requests {
     pub(crate) fn apply_admission(&mut self, id: TaskId, admission: Admission) {
         let task = &mut self.tasks[id];
         let Op::AwaitAdmission { behind } = self.plan.ops[task.at as usize] else {
-            unreachable!("who is told to go on waits at a door")
+            unreachable!("a resumed task is at Op::AwaitAdmission")
         };
         match admission {
             Admission::GoIn => task.at += 1,
@@ -115,7 +115,7 @@ impl Requests {
 
     fn component_at(&self, enter: Position) -> ComponentId {
         let Op::Enter { component, .. } = self.plan.ops[enter as usize] else {
-            unreachable!("a use begins where one enters")
+            unreachable!("a use starts with Op::Enter")
         };
         component
     }
@@ -186,7 +186,7 @@ impl World {
     #[inline(never)]
     pub(super) fn leave_component(&mut self, cx: &mut Cx<'_, World>, id: TaskId) -> bool {
         let task = &mut self.requests.tasks[id];
-        let enter = self.requests.plan.entered(task.at).expect("who leaves has entered");
+        let enter = self.requests.plan.entered(task.at).expect("the task is inside a component");
         let (component, user) = task.user(id, enter, &self.requests.plan.ops[enter as usize]);
         let goes_on = task.use_start != enter;
         task.at += 1;
@@ -204,7 +204,7 @@ impl World {
             let task = &mut self.requests.tasks[id];
             let (component, user) = task.user(id, enter, &self.requests.plan.ops[enter as usize]);
             let Op::AwaitAdmission { behind } = self.requests.plan.ops[enter as usize + 1] else {
-                unreachable!("behind an entrance is a door")
+                unreachable!("Op::AwaitAdmission follows Op::Enter")
             };
             task.at = behind;
             // Discard the state of the failed step's calls.

@@ -104,6 +104,6 @@ mod tests {
             assert!((found.low - low).abs() < 5e-5 && (found.high - high).abs() < 5e-5, "{found:?}");
         }
         assert_eq!(newcombe([0, 0], [1, 2], 0.95), None);
-        assert_eq!(pooled_z([0, 20], [0, 30]), 0.0, "where nothing happens, nothing differs");
+        assert_eq!(pooled_z([0, 20], [0, 30]), 0.0, "two samples without successes do not differ");
     }
 }

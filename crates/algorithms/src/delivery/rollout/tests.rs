@@ -81,7 +81,7 @@ impl FakeCluster {
             self.now = self.now + SimDuration::from_secs(5);
             self.plans.push(plan);
         }
-        self.plans.last().expect("it has looked")
+        self.plans.last().expect("the rollout has produced a plan")
     }
 
     /// Returns the phases of the rollout so far, without repetitions.
@@ -135,7 +135,7 @@ fn a_version_that_never_starts_stalls_a_rolling_update_or_is_undone() {
     cluster.starts = false;
     let plan = cluster.run(60).clone();
     assert_eq!((plan.phase, plan.reason), (Phase::Stalled, Some(Reason::ProgressDeadline)));
-    assert!(plan.stable >= 6, "a quarter may be missing: {plan:?}");
+    assert!(plan.stable >= 6, "at most 25% may be unavailable: {plan:?}");
     let mut cluster = FakeCluster::new(&Rolling { undo: true, ..settings }, 8);
     cluster.starts = false;
     let plan = cluster.run(120).clone();
@@ -227,7 +227,7 @@ fn mann_whitney_detects_only_a_real_shift() {
     let up = mann_whitney::shift(&sample(2_000, 300), &sample(0, 300), 0.98);
     assert!((up.estimate - 2_000.0).abs() < 100.0 && up.is_high(0.25), "{up:?}");
     let few = mann_whitney::shift(&sample(300, 5), &sample(0, 5), 0.98);
-    assert!(!few.is_high(0.25), "five requests say nothing: {few:?}");
+    assert!(!few.is_high(0.25), "five samples are not significant: {few:?}");
 }
 
 /// Runs an A/B test in which `good` of every 1,000 responses of each version are good, and `lost` of every 1,000
@@ -262,8 +262,8 @@ fn run_ab_test(rollout: &dyn RollOut, good: [u64; 2], lost: u64, seed: u64) -> (
         if let Phase::Promoted | Phase::RolledBack = plan.phase {
             return (plan.phase, plan.reason, plan.judged);
         }
-        traffic = plan.traffic.expect("a router divides the traffic");
-        now = plan.again.expect("it is not over");
+        traffic = plan.traffic.expect("the plan has a traffic split");
+        now = plan.again.expect("an unfinished rollout has a next step");
     }
 }
 
@@ -282,11 +282,11 @@ fn ab_test_meets_its_false_positive_rate_and_power() {
     };
     // The ranges allow for four standard errors.
     let false_positives = found(&five_points(), [900, 900]);
-    assert!((3..=37).contains(&false_positives), "5 % of the tests without a difference: {false_positives}");
+    assert!((3..=37).contains(&false_positives), "expected 5% false positives: {false_positives}");
     let worse = found(&five_points(), [900, 850]);
-    assert!((288..=352).contains(&worse), "80 % of those with one of five points: {worse}");
+    assert!((288..=352).contains(&worse), "expected 80% power for a five-point difference: {worse}");
     let false_positives = found(&AbTest { looks: None, ..five_points() }, [900, 900]);
-    assert!(false_positives <= 20, "at most 5 %, though it looked 60 times: {false_positives}");
+    assert!(false_positives <= 20, "expected at most 5% false positives over 60 looks: {false_positives}");
 }
 
 #[test]
@@ -295,9 +295,13 @@ fn an_ab_test_picks_the_winner() {
     let test = five_points();
     assert_eq!(end(&test, [850, 950], 0).0, Phase::Promoted);
     assert_eq!(end(&test, [950, 850], 0).1, Some(Reason::ErrorRate));
-    assert_eq!(end(&test, [850, 950], 300).1, Some(Reason::SampleRatio), "good are those that have ended");
+    assert_eq!(
+        end(&test, [850, 950], 300).1,
+        Some(Reason::SampleRatio),
+        "unfinished requests cause a sample ratio mismatch"
+    );
     let guarded = AbTest { checks: errors(0.01), ..test.clone() };
-    assert_eq!(end(&guarded, [850, 950], 0).1, Some(Reason::ErrorRate), "better, and not good enough");
+    assert_eq!(end(&guarded, [850, 950], 0).1, Some(Reason::ErrorRate), "a better variant must still pass its checks");
     // A bandit sends fewer requests to the worse version than a fixed split does.
     let (phase, reason, fewer) =
         end(&AbTest { bandit: Some(Bandit::Thompson(Thompson {})), ..test.clone() }, [950, 850], 0);

@@ -48,7 +48,7 @@ impl Fixture {
         };
         let nodes = (0..nodes).map(join).collect();
         let settings = ClusterAutoscalerSettings::default();
-        settings.check().expect("the defaults make sense");
+        settings.check().expect("the defaults are valid");
         let filters = SchedulerSettings::default().filters;
         let autoscaler = ClusterAutoscaler::new(&settings, pools, &filters, Seed::new(3).stream("autoscaler"));
         Fixture { cluster, autoscaler, nodes, starting: Vec::new(), pending: Vec::new(), seconds: 0 }
@@ -94,7 +94,7 @@ fn scale_up_for_pending_pods_counts_starting_nodes() {
     fixture.starting = vec![Starting { pool: POOL, since: at(0) }; 3];
     assert_eq!(fixture.scan(), []);
     fixture.add_pending(class, 5..100);
-    assert_eq!(fixture.scan(), [Action::Add { pool: POOL, count: 7 }], "ten is the most");
+    assert_eq!(fixture.scan(), [Action::Add { pool: POOL, count: 7 }], "the pool's maximum is ten nodes");
 }
 
 #[test]
@@ -144,9 +144,9 @@ fn a_node_is_drained_only_if_its_pods_fit_elsewhere_and_budgets_allow() {
     let class = fixture.class(300);
     let budget = fixture.cluster.add_budget("default", Selector::labels([("app", "web")]));
     (0..2).for_each(|pod| fixture.cluster.bind(PodKey(pod), class, NodeId(pod as u32), at(0)));
-    assert_eq!(fixture.scan_until(1_000), None, "the budget allows nothing");
+    assert_eq!(fixture.scan_until(1_000), None, "the budget allows no eviction");
     fixture.cluster.set_allowed(budget, 1);
-    let (when, actions) = fixture.scan_until(3_000).expect("a node goes");
+    let (when, actions) = fixture.scan_until(3_000).expect("a node is removed");
     // The last failed removal check was at 910 s, and the next comes five minutes later.
     assert_eq!((when, actions), (1_820, vec![Action::Remove { node: NodeId(0) }]));
 
@@ -183,7 +183,7 @@ fn scale_down_is_delayed_after_a_scale_up() {
 #[test]
 fn empty_nodes_are_removed_together_down_to_the_pool_minimum() {
     let mut fixture = Fixture::new(&[1_000], 5);
-    let (_, actions) = fixture.scan_until(2_000).expect("nodes go");
+    let (_, actions) = fixture.scan_until(2_000).expect("idle nodes are removed");
     assert_eq!(actions.len(), 4);
 }
 
@@ -194,7 +194,7 @@ fn autoscaling_pauses_while_half_of_the_nodes_are_unready() {
     assert_eq!(fixture.scan_until(4_000), None);
     fixture.nodes[0].ready = true;
     let seconds = fixture.seconds;
-    let (when, actions) = fixture.scan_until(8_000).expect("what is well and idle goes first");
+    let (when, actions) = fixture.scan_until(8_000).expect("the healthy idle node is removed first");
     assert_eq!((when - seconds, actions.len()), (620, 5));
     assert!(!actions.contains(&Action::Remove { node: NodeId(1) }));
 }

@@ -99,7 +99,7 @@ impl Pool {
 
 /// What the autoscaler wants done.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[expect(missing_docs, reason = "so many nodes of a pool, or a node")]
+#[expect(missing_docs, reason = "the fields are ids and node counts")]
 pub enum Action {
     /// Provision more nodes.
     Add { pool: PoolId, count: u32 },

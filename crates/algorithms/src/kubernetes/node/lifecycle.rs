@@ -120,7 +120,7 @@ pub struct NodeView {
 
 /// An action of the node lifecycle controller.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[expect(missing_docs, reason = "whom it does it to")]
+#[expect(missing_docs, reason = "the fields identify the action's target")]
 pub enum Effect {
     /// The node has stopped sending heartbeats. Its pods count as unready, and no pods are scheduled on it.
     Unreachable { node: NodeId },
@@ -291,7 +291,7 @@ impl Lifecycle {
     fn taint_and_evict(&mut self, now: Time, effects: &mut Vec<Effect>) {
         for zone in self.zones.values_mut() {
             while let Some(id) = zone.next(now) {
-                let node = self.nodes.get_mut(&id).expect("nodes that are gone have left the line");
+                let node = self.nodes.get_mut(&id).expect("removed nodes are not queued");
                 node.taint = Taint::Since(now);
                 effects.push(Effect::Taint { node: id });
             }

@@ -102,8 +102,8 @@ mod tests {
     #[test]
     fn evictions_use_the_budget_up() {
         let mut status = status("MaxUnavailable(1)", 3, 3, &[3]);
-        assert!(status.evict(Phase::Pending, false), "what never ran is nobody's loss");
-        assert!(status.evict(Phase::Running, false), "nor what does not work while enough others do");
+        assert!(status.evict(Phase::Pending, false), "a pending pod can always be evicted");
+        assert!(status.evict(Phase::Running, false), "an unready pod can be evicted while the budget is met");
         assert!(status.evict(Phase::Running, true));
         assert!(!status.evict(Phase::Running, true));
     }

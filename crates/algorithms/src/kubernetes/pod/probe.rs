@@ -349,7 +349,7 @@ impl Prober {
     ///
     /// Panics if no probe is under way.
     pub fn outcome(&mut self, outcome: ProbeOutcome) -> Option<ResultChange> {
-        assert!(self.in_flight, "an outcome belongs to a probe");
+        assert!(self.in_flight, "a probe must be in flight");
         self.in_flight = false;
         let (verdict, threshold) = match outcome {
             ProbeOutcome::Success => (Verdict::Success, self.settings.success_threshold),

@@ -169,7 +169,7 @@ fn the_forecast_anticipates_a_recorded_daily_pattern() {
         let signals = [Some(load as i64 * 1_000)];
         let reading = Reading { desired: replicas, current: replicas, pods: &[], signals: &signals };
         let decision = scaler.decide(Time::ZERO + hour * now, &reading);
-        let forecast = decision.forecast.expect("there is a history");
+        let forecast = decision.forecast.expect("a history gives a forecast");
         let coming = day(now + 2) as f64 * 1.5;
         // Skip the first day: the initial jump in load distorts the seasonal indices of its first hours.
         if now > 24 {

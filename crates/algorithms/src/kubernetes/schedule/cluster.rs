@@ -334,7 +334,7 @@ impl Cluster {
     }
 
     fn index(&self, id: NodeId) -> usize {
-        assert!(self.has_node(id), "node {} is not here", id.0);
+        assert!(self.has_node(id), "node {} is not in the cluster", id.0);
         id.0 as usize
     }
 

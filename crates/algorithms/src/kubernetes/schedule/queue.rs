@@ -102,14 +102,14 @@ impl Queue {
         let waiting =
             Waiting { class, priority, attempts: 0, arrival, since: now, ready_at: now, state: State::Active };
         let before = self.waiting.insert(pod, waiting);
-        assert!(before.is_none(), "pod {} already waits for a node", pod.0);
+        assert!(before.is_none(), "pod {} is already queued", pod.0);
         self.active.push(pod, (priority, Reverse(arrival)));
     }
 
     /// The pod to try next; `done` or `park` must follow.
     pub(super) fn pop(&mut self) -> Option<(PodKey, ClassId)> {
         let (pod, _) = self.active.pop()?;
-        let waiting = self.waiting.get_mut(&pod).expect("an active pod waits");
+        let waiting = self.waiting.get_mut(&pod).expect("an active pod is queued");
         waiting.attempts += 1;
         Some((pod, waiting.class))
     }
@@ -131,7 +131,7 @@ impl Queue {
     pub(super) fn park(&mut self, pod: PodKey, now: Time, refused_by: u32) {
         let arrival = self.arrive();
         let flush_at = now + self.flush;
-        let waiting = self.waiting.get_mut(&pod).expect("a pod that was tried waits");
+        let waiting = self.waiting.get_mut(&pod).expect("an attempted pod is still queued");
         waiting.arrival = arrival;
         waiting.ready_at = now + backoff(self.initial_backoff, self.max_backoff, waiting.attempts);
         waiting.state = State::Parked { flush_at };
@@ -182,8 +182,8 @@ impl Queue {
         while let Some((_, &Reverse((ready_at, _)))) = self.backoff.peek()
             && ready_at <= now
         {
-            let (pod, _) = self.backoff.pop().expect("the queue was looked at");
-            let waiting = self.waiting.get_mut(&pod).expect("a pod in back-off waits");
+            let (pod, _) = self.backoff.pop().expect("the back-off queue is not empty");
+            let waiting = self.waiting.get_mut(&pod).expect("a pod in back-off is queued");
             waiting.state = State::Active;
             self.active.push(pod, (waiting.priority, Reverse(waiting.arrival)));
         }

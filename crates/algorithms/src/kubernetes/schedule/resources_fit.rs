@@ -175,7 +175,7 @@ fn shortage(cluster: &Cluster, requests: &[(usize, i64)], node: usize) -> Reject
             unresolvable |= amount > amounts.allocatable[node];
         }
     }
-    assert!(!short.is_empty(), "a node that was refused is short of something");
+    assert!(!short.is_empty(), "a rejected node lacks a resource");
     Rejection { reason: Reason::Insufficient(short), unresolvable }
 }
 

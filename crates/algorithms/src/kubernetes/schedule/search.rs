@@ -67,7 +67,7 @@ impl Scheduler {
             let order = self.cluster.nodes();
             let last = chunk[missing - 1];
             let ends = |offset: &usize| order[(from + offset) % order.len()] == last;
-            seen = (0..size).find(ends).expect("the last node was one of those") + 1;
+            seen = (0..size).find(ends).expect("the last node is in the search order") + 1;
         }
         self.feasible.extend_from_slice(&chunk);
         self.chunk = chunk;
@@ -111,7 +111,7 @@ impl Scheduler {
             return self.feasible.first().copied();
         }
         let totals = self.ranking.rank(&self.cluster, class, &self.feasible);
-        let most = *totals.iter().max().expect("there are two nodes");
+        let most = *totals.iter().max().expect("there are feasible nodes");
         let best = || self.feasible.iter().zip(totals).filter(|(_, total)| **total == most).map(|(node, _)| *node);
         match self.settings.ties {
             Ties::Name => best().min(),

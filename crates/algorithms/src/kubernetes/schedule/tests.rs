@@ -70,10 +70,14 @@ fn an_unschedulable_pod_reports_reasons_and_binds_when_room_is_freed() {
     let waits: Vec<Unplaced> = scheduler.unplaced().collect();
     assert_eq!(waits, [Unplaced { pod: PodKey(2), class: web, since: Time::ZERO }]);
     assert!(scheduler.release(Time::ZERO, PodKey(1), NodeId(0)));
-    assert_eq!((scheduler.has_active(), scheduler.wake_at()), (false, Some(at(1))), "its back-off is not over");
+    assert_eq!((scheduler.has_active(), scheduler.wake_at()), (false, Some(at(1))), "the pod is still in back-off");
     let misfits: Vec<String> =
         scheduler.unschedulable_reasons().iter().map(|(_, _, unfit)| unfit.to_string()).collect();
-    assert_eq!(misfits, ["0/2 nodes are available: 1 node(s) were unschedulable."], "the other has room by now");
+    assert_eq!(
+        misfits,
+        ["0/2 nodes are available: 1 node(s) were unschedulable."],
+        "only the cordoned node is still unfit"
+    );
     assert_eq!(run(&mut scheduler, at(1)), ["2 on 0"]);
     assert_eq!((scheduler.pending(), scheduler.wake_at()), (0, None));
 }
@@ -165,8 +169,8 @@ fn scheduler_settings_are_parsed_from_ron() {
         default_spread: List([]),
         pod_max_backoff: "30s",
     )"#;
-    let settings: SchedulerSettings = crate::test_settings::read(text).expect("it is a profile");
-    settings.check().expect("it makes sense");
+    let settings: SchedulerSettings = crate::test_settings::read(text).expect("the profile parses");
+    settings.check().expect("the profile is valid");
     assert_eq!((settings.scores.len(), settings.ties), (2, Ties::Name));
 }
 

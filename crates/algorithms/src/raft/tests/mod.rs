@@ -53,7 +53,7 @@ fn random_trials_violate_no_raft_guarantee() {
             Err(violation) => panic!("seed {seed}: {violation}"),
         }
     }
-    assert!(answered > 50 * trials, "only {answered} operations were answered");
+    assert!(answered > 50 * trials, "only {answered} operations completed");
 }
 
 #[test]
@@ -65,7 +65,7 @@ fn the_same_seed_gives_the_same_transcript() {
 /// Prints the transcript of the trial `SEED`, with the bug `MUTANT` if that variable is set.
 #[test]
 #[ignore = "for people to read"]
-#[expect(clippy::print_stdout, reason = "its result is a transcript")]
+#[expect(clippy::print_stdout, reason = "the test prints a transcript")]
 fn show_a_trial() {
     let mutant = std::env::var("MUTANT").ok().and_then(|_| selected().next());
     let (mut transcript, result) = trial::run(&random_plan(number("SEED", 0)), mutant, Transcript::default());
@@ -86,7 +86,7 @@ fn number(name: &str, default: u64) -> u64 {
 /// Every test run searches for one seeded bug, to prove that the checks can fail.
 #[test]
 fn a_seeded_bug_is_found_and_shrunk() {
-    let found = explore::find(Mutant::LocalRead, 0, true, 200).expect("one trial in a few shows it");
+    let found = explore::find(Mutant::LocalRead, 0, true, 200).expect("200 trials find the bug");
     let plan = explore::shrunk(&found, Mutant::LocalRead);
     assert_eq!(found.rule, "linearizability");
     assert!(plan.injections.len() <= 5, "{plan:?}");
@@ -96,7 +96,7 @@ fn a_seeded_bug_is_found_and_shrunk() {
 /// Prints the table in docs/raft.md: `HUNTS` searches per bug, starting at `SEED`, of at most `TRIALS` trials each.
 #[test]
 #[ignore = "takes minutes"]
-#[expect(clippy::print_stdout, reason = "its result is a table")]
+#[expect(clippy::print_stdout, reason = "the test prints a table")]
 fn every_mutant_is_found() {
     let first = number("SEED", 0);
     let searches = number("HUNTS", 5);
@@ -133,7 +133,7 @@ fn failover_ms(rests: bool, seed: u64) -> f64 {
     let mut group =
         Group::new(&GroupSettings { rests, ..GroupSettings::default() }, Seed::new(seed), Checks::default());
     group.run_until(Time::ZERO + SimDuration::from_secs(10) + SimDuration::from_micros(137 * seed));
-    let leader = group.leader().expect("ten seconds are enough to elect one");
+    let leader = group.leader().expect("a leader is elected within ten seconds");
     group.crash(leader, Loss::Power);
     let crash = group.now();
     group.run_while(|group| group.leader().is_none());
@@ -146,7 +146,7 @@ fn skipping_idle_heartbeats_does_not_change_failover_time() {
     let mean_and_error = |rests| {
         let mut failovers = Welford::default();
         (0..1_000).for_each(|seed| failovers.record(failover_ms(rests, seed)));
-        (failovers.mean(), failovers.standard_error().expect("a thousand have one"))
+        (failovers.mean(), failovers.standard_error().expect("there are enough samples"))
     };
     let (with, error_with) = mean_and_error(true);
     let (without, error_without) = mean_and_error(false);

@@ -61,7 +61,7 @@ fn group(words: &str) -> Group<Transcript> {
             "in_flight" => settings.raft.in_flight = number(),
             "seed" => seed = number(),
             "heartbeats" => heartbeats = true,
-            _ => panic!("no group has `{name}`"),
+            _ => panic!("unknown group option `{name}`"),
         }
     }
     let mut group = Group::new(&settings, Seed::new(u64::from(seed)), Transcript::default());
@@ -111,7 +111,7 @@ impl Script {
                 self.group.step(id, Input::Compact { index, state: index, bytes: 250 });
             }
             "show" => self.show(),
-            _ => panic!("nobody understands `{line}`"),
+            _ => panic!("unknown command `{line}`"),
         }
     }
 
@@ -135,10 +135,10 @@ impl Script {
         let leader = self.group.leader();
         let mut others = Members::first(self.group.hosts().len()).iter().filter(|id| Some(*id) != leader);
         match word {
-            "leader" => leader.expect("somebody leads"),
-            "follower" => others.next().expect("somebody follows"),
-            "other" => others.nth(1).expect("two follow"),
-            "dead" => self.group.hosts().iter().find(|host| !host.is_up()).expect("somebody is down").member().id(),
+            "leader" => leader.expect("there is a leader"),
+            "follower" => others.next().expect("there is a follower"),
+            "other" => others.nth(1).expect("there are two followers"),
+            "dead" => self.group.hosts().iter().find(|host| !host.is_up()).expect("a member is down").member().id(),
             number => MemberId(number.parse().expect("a member")),
         }
     }

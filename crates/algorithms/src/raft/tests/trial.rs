@@ -86,7 +86,7 @@ struct RaftTrial<W> {
 /// violation.
 pub(super) fn run<W: Watch>(plan: &Plan, mutant: Option<Mutant>, watch: W) -> (W, Result<usize, Violation>) {
     let settings = settings(plan, mutant);
-    settings.raft.check().expect("the settings make sense");
+    settings.raft.check().expect("the settings are valid");
     let seed = plan.seed;
     let members = plan.members;
     let rng = RequestRng::new(plan.seed).branch(0);
@@ -200,10 +200,10 @@ impl<W: Watch> RaftTrial<W> {
             }
             self.poll();
             if next == event {
-                let (_, event) = self.agenda.pop_first().expect("it was there");
+                let (_, event) = self.agenda.pop_first().expect("the queue is not empty");
                 self.handle(event);
             } else if next == injection {
-                let injection = self.injections.pop_front().expect("it was there");
+                let injection = self.injections.pop_front().expect("the queue is not empty");
                 let mut rng = RequestRng::new(injection.seed);
                 self.inject(injection, self.fault_target(&mut rng), &mut rng);
             }
@@ -302,8 +302,7 @@ impl<W: Watch> RaftTrial<W> {
     }
 
     fn complete(&mut self, number: u64, what: RegisterOp) {
-        let PendingOperation { client, key, called, .. } =
-            self.open.remove(&number).expect("who is answered has asked");
+        let PendingOperation { client, key, called, .. } = self.open.remove(&number).expect("the operation is pending");
         self.stamp += 1;
         self.history[key].push(Operation { called, answered: self.stamp, what });
         self.answered += 1;

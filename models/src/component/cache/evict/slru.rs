@@ -94,7 +94,7 @@ impl Segments {
 impl Evict for Segments {
     fn found(&mut self, entries: &mut Entries, id: EntryId) {
         let is_in = |segment: &usize| entries.list(id) == self.list(*segment);
-        let segment = (0..self.room.len()).find(is_in).expect("what is found is in a segment");
+        let segment = (0..self.room.len()).find(is_in).expect("a cached entry is in a segment");
         let next = (segment + 1).min(self.room.len() - 1);
         entries.put(id, self.list(next));
         self.push_down(entries, next);

@@ -84,7 +84,7 @@ pub(super) fn until_failed(
     let mut ticks: BTreeSet<(u64, usize, u64)> =
         (0..count).map(|id| (timeout + until(TICK), id, until(TICKS_PER_PING))).collect();
     loop {
-        let (now, id, tick) = ticks.pop_first().expect("after each tick there is another");
+        let (now, id, tick) = ticks.pop_first().expect("each tick schedules the next");
         ticks.insert((now + TICK, id, tick + 1));
         if bus.tick(now, id, tick % TICKS_PER_PING == 0, rng) {
             return SimDuration::from_micros(now - death);

@@ -187,7 +187,7 @@ mod tests {
             let (_, masters_reached, missing) = *states
                 .iter()
                 .rfind(|(from, ..)| now >= LOST + SimDuration::from_secs_f64(*from))
-                .expect("the first is from 0 on");
+                .expect("the first state starts at 0");
             let copies = missing.iter().zip(0..);
             let copies = copies.map(|(missing_writes, id)| Candidate {
                 id: CopyId(id),
@@ -210,7 +210,7 @@ mod tests {
     }
 
     fn redis() -> RedisCluster {
-        crate::test_settings::read("(node_timeout: \"5s\")").expect("the rest has defaults")
+        crate::test_settings::read("(node_timeout: \"5s\")").expect("other fields have defaults")
     }
 
     #[test]

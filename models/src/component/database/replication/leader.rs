@@ -312,14 +312,14 @@ impl SingleLeader {
         self.failover = self.settings.failover.build();
         self.race = None;
         self.update_states(env, members);
-        env.point_to(members.get(copy).expect("who is promoted is there").replica);
+        env.point_to(members.get(copy).expect("the promoted replica exists").replica);
     }
 }
 
 impl Replicate for SingleLeader {
     fn join(&mut self, env: &mut Env<'_, '_>, members: &Members, copy: CopyId, whole_at: Time) {
         let id = self.copies.add(whole_at);
-        assert_eq!(id, copy, "copies and members are numbered alike");
+        assert_eq!(id, copy, "replica and member ids must match");
         if let Some(leader) = members.get(id).filter(|_| self.copies.leader() == Some(id)) {
             env.point_to(leader.replica);
         }
@@ -412,7 +412,7 @@ impl Replicate for SingleLeader {
         if let Some(successor) = successor {
             self.copies.deliver(env.now);
             self.promote(env, members, successor);
-            env.emit_elected(members.get(successor).expect("who is promoted is there").replica);
+            env.emit_elected(members.get(successor).expect("the promoted replica exists").replica);
         }
     }
 
@@ -483,7 +483,7 @@ impl Replicate for SingleLeader {
                 Verdict::Never => None,
                 Verdict::Promote(copy) => {
                     self.promote(env, members, copy);
-                    env.emit_elected(members.get(copy).expect("who is promoted is there").replica);
+                    env.emit_elected(members.get(copy).expect("the promoted replica exists").replica);
                     None
                 }
             };
@@ -504,7 +504,7 @@ impl Replicate for SingleLeader {
         if self.copies.leader().is_none() {
             return;
         }
-        assert!(self.lost_since.is_none() && self.serves_from <= now, "nobody leads");
+        assert!(self.lost_since.is_none() && self.serves_from <= now, "the failover has not completed");
         self.copies.check_recovered(now, long);
     }
 

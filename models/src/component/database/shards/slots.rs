@@ -132,7 +132,7 @@ impl Divide for Rebalance {
         let differs = |by: fn(&u64, &u64) -> bool| slots.iter().zip(&self.goals).position(|(has, goal)| by(has, goal));
         let from = differs(u64::gt)? as u16;
         let to = differs(u64::lt)? as u16;
-        let first = table.ranges().find(|range| range.shard == from).expect("who has too many slots has one").start;
+        let first = table.ranges().find(|range| range.shard == from).expect("the source shard has a slot").start;
         table.cut(first + 1);
         Some(Due::Move(table.begin_move(first, to)))
     }

@@ -185,7 +185,7 @@ impl Table {
     }
 
     pub(super) fn moved(&mut self, finished: Move) {
-        let index = self.moves.iter().position(|migration| *migration == finished).expect("what has moved was moving");
+        let index = self.moves.iter().position(|migration| *migration == finished).expect("the move was in progress");
         self.moves.remove(index);
         let index = self.index(finished.start);
         self.segments[index].shard = finished.to;
@@ -204,18 +204,18 @@ impl Table {
     /// Panics unless every position belongs to exactly one shard, and every moving segment is still on its source
     /// shard.
     pub(super) fn check(&self) {
-        assert_eq!(self.segments.first().map(|segment| segment.start), Some(0), "the line begins at 0");
-        assert!(self.segments.is_sorted_by(|previous, next| previous.start < next.start), "pieces follow each other");
+        assert_eq!(self.segments.first().map(|segment| segment.start), Some(0), "the first segment must start at 0");
+        assert!(self.segments.is_sorted_by(|previous, next| previous.start < next.start), "segments must be sorted");
         assert!(
             self.segments.iter().all(|segment| usize::from(segment.shard) < self.draining.len()),
-            "all shards are there"
+            "each segment's shard must exist"
         );
         for Move { start, from, to, .. } in &self.moves {
             assert!(
                 self.segments.contains(&Segment { start: *start, shard: *from }),
-                "what moves lives where it lived"
+                "a moving segment must stay on its source shard"
             );
-            assert!(from != to, "nothing moves to where it is");
+            assert!(from != to, "a move's source and target must differ");
         }
     }
 }

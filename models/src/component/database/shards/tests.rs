@@ -50,7 +50,7 @@ fn new_shard_gets_equal_share_and_draining_shard_is_emptied() {
     ];
     for (settings, moves) in strategies {
         let mut shards = settings.build(&data(KEYS));
-        assert_eq!(settle(&mut shards, KEYS), 0, "nothing moves before somebody comes");
+        assert_eq!(settle(&mut shards, KEYS), 0, "nothing moves until a shard is added");
         assert_eq!(shards.held()[3], Held::default());
         shards.set_draining(3, false);
         let copied = settle(&mut shards, KEYS);
@@ -105,7 +105,7 @@ fn moving_range_is_not_split_and_blocks_other_moves() {
     while let Some(due) = shards.due(Time::ZERO) {
         assert_eq!(due, Due::Split { shard: 0 });
     }
-    assert_eq!(shards.of(1, 0), 0, "until the copy is whole");
+    assert_eq!(shards.of(1, 0), 0, "the source owns the key until the move completes");
     shards.moved(first);
     assert_eq!(shards.of(1, 0), 1);
     assert!(matches!(shards.due(Time::ZERO), Some(Due::Move(_))));
@@ -131,12 +131,15 @@ fn under_load(rate: u64, mut key: impl FnMut(&mut RequestRng) -> u64) -> Vec<u64
 #[test]
 fn hot_range_splits_only_if_the_split_divides_its_load() {
     let anywhere = |rng: &mut RequestRng| 1 + rng.below(1_000) as u64;
-    assert_eq!(under_load(900, anywhere), [0], "less than the threshold");
+    assert_eq!(under_load(900, anywhere), [0], "load below the threshold causes no split");
     let halves = under_load(1_500, anywhere);
-    assert!(halves.len() == 2 && (380..620).contains(&halves[1]), "each half has less than the threshold: {halves:?}");
-    assert_eq!(under_load(5_000, |_| 17), [0], "one key cannot be divided");
+    assert!(
+        halves.len() == 2 && (380..620).contains(&halves[1]),
+        "one split brings the load below the threshold: {halves:?}"
+    );
+    assert_eq!(under_load(5_000, |_| 17), [0], "a single hot key cannot be split");
     let two = under_load(1_500, |rng| if rng.chance(0.5) { 17 } else { 18 });
-    assert_eq!(two, [0, 17], "two neighbours are parted: the second key has 17 before it");
+    assert_eq!(two, [0, 17], "adjacent hot keys are split at offset 17");
 }
 
 #[test]

@@ -32,7 +32,7 @@ impl Shift {
 
 /// Estimates how much larger the values of `first` are than those of `second`. Panics if either is empty.
 pub fn shift(first: &Histogram, second: &Histogram, confidence: f64) -> Shift {
-    assert!(!first.is_empty() && !second.is_empty(), "nothing can be compared with nothing");
+    assert!(!first.is_empty() && !second.is_empty(), "both samples must be non-empty");
     let midpoints = |sample: &Histogram| -> Vec<(f64, u64)> {
         sample.buckets().map(|bucket| ((bucket.lower as f64 + bucket.upper as f64) / 2.0, bucket.count)).collect()
     };
@@ -55,7 +55,7 @@ pub fn shift(first: &Histogram, second: &Histogram, confidence: f64) -> Shift {
             below += weight;
             below >= rank
         });
-        found.or(differences.last()).expect("there are differences").0
+        found.or(differences.last()).expect("non-empty samples have a difference").0
     };
     Shift { estimate: at(half), low: at((half - reach).max(1.0)), high: at((half + reach).min(m * n)) }
 }

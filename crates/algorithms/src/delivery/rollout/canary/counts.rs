@@ -248,7 +248,7 @@ mod tests {
         let retreat = |replicas, steps, stable, canary| Retreat { replicas, steps, weight_max: 100, stable, canary };
         assert_eq!(retreat(5, &[50], 3, 4).routed(100), 50);
         assert_eq!(retreat(5, &[], 1, 4).routed(100), 80);
-        assert_eq!(retreat(5, &[50], 4, 0).routed(0), 0, "a stable pod that is away brings no traffic back");
+        assert_eq!(retreat(5, &[50], 4, 0).routed(0), 0, "traffic does not return to unavailable stable pods");
         assert_eq!(retreat(0, &[50], 0, 0).routed(50), 0);
         assert_eq!(retreat(10, &[10, 50], 9, 5).weight(), 10);
         assert_eq!(retreat(10, &[10, 50], 9, 0).weight(), 0);

@@ -32,7 +32,7 @@ pub fn utilization(pods: &[(i64, Option<i64>)], target: i32) -> Result<Usage, Fa
 
 /// Compares the mean of the pods' values with a target. Panics if `pods` is empty.
 pub fn average(pods: &[(i64, Option<i64>)], target: i64) -> Usage {
-    assert!(!pods.is_empty(), "a mean of no pods");
+    assert!(!pods.is_empty(), "the mean needs at least one pod");
     let used: i128 = pods.iter().map(|&(used, _)| i128::from(used)).sum();
     let average = narrow(used / pods.len() as i128);
     Usage { ratio: average as f64 / target as f64, utilization: None, average }

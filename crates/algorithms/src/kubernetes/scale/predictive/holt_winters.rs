@@ -56,7 +56,7 @@ const INDEX_MIN: f64 = 1e-3;
 impl HoltWinters {
     /// Creates a forecaster without observations. `season` must be at least one step.
     pub(super) fn new(smoothing: Smoothing, season: usize) -> HoltWinters {
-        assert!(season > 0, "a season of no steps");
+        assert!(season > 0, "a season must have at least one step");
         HoltWinters { smoothing, season, indices: Vec::with_capacity(season), observed: 0, line: Line::default() }
     }
 

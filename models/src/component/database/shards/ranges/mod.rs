@@ -248,7 +248,7 @@ impl Rules {
         };
         let loads: Vec<Load> = held.iter().zip(0..).map(load).collect();
         let (from, to) = migration(&loads, least)?;
-        let first = table.ranges().find(|range| range.shard == from).expect("who gives has something");
+        let first = table.ranges().find(|range| range.shard == from).expect("the source shard has a range");
         if first.records > chunk {
             table.cut_after(first.start, chunk);
             self.deciders.remove(&first.start);
