@@ -28,7 +28,7 @@ pub(crate) struct Cli {
     #[command(flatten)]
     pub(crate) global: Global,
     #[command(subcommand)]
-    pub(crate) verb: Verb,
+    pub(crate) subcommand: CliCommand,
 }
 
 // Help headings that several subcommands share.
@@ -67,7 +67,7 @@ pub(crate) enum When {
 }
 
 #[derive(Debug, Subcommand)]
-pub(crate) enum Verb {
+pub(crate) enum CliCommand {
     /// Simulate a scenario, print a summary and write a results folder
     #[command(after_help = examples::RUN)]
     Run(RunArgs),

@@ -8,7 +8,7 @@ use std::process::ExitCode;
 use clap::Parser;
 use scripting::Failure;
 
-use crate::args::{Cli, Verb};
+use crate::args::{Cli, CliCommand};
 use crate::console::Console;
 use crate::exit::Exit;
 use crate::{Registry, commands, interrupt, logging};
@@ -27,7 +27,7 @@ pub fn main(registry: Registry) -> ExitCode {
     if let Err(error) = logging::start() {
         console.warning(&format!("{error:#}"));
     }
-    let work = || registry.install().map_err(anyhow::Error::from).and_then(|()| dispatch(&cli.verb, &console));
+    let work = || registry.install().map_err(anyhow::Error::from).and_then(|()| dispatch(&cli.subcommand, &console));
     let (error, exit) = match Failure::catch(work) {
         Ok(Ok(exit)) => return exit.into(),
         Ok(Err(error)) => (error, Exit::Failure),
@@ -37,29 +37,29 @@ pub fn main(registry: Registry) -> ExitCode {
     exit.into()
 }
 
-fn dispatch(subcommand: &Verb, console: &Console) -> anyhow::Result<Exit> {
+fn dispatch(subcommand: &CliCommand, console: &Console) -> anyhow::Result<Exit> {
     match subcommand {
-        Verb::Run(args) => commands::run::run(args, console),
-        Verb::Play(args) => commands::play::play(args, console),
-        Verb::Sweep(args) => commands::sweep::sweep(args, console),
-        Verb::Merge(args) => commands::merge::merge(args, console),
-        Verb::Compare(args) => commands::compare::compare(args, console),
-        Verb::Advise(args) => commands::advise::advise(args, console),
-        Verb::Capacity(args) => commands::capacity::capacity(args, console),
-        Verb::Review(args) => commands::review::review(args, console),
-        Verb::Search(args) => commands::search::search(args, console),
-        Verb::Tune(args) => commands::tune::tune(args, console),
-        Verb::Check(args) => interrupt::exit_at_once().and_then(|()| commands::check::check(args, console)),
-        Verb::Explain(args) => commands::explain::explain(args, console),
-        Verb::List(args) => commands::list::list(args, console),
-        Verb::Snapshot(args) => commands::snapshot::snapshot(args, console),
-        Verb::Durability(args) => commands::durability::durability(args, console),
-        Verb::New(args) => commands::new::new(args, console),
-        Verb::Import(args) => interrupt::exit_at_once().and_then(|()| commands::import::import(args, console)),
+        CliCommand::Run(args) => commands::run::run(args, console),
+        CliCommand::Play(args) => commands::play::play(args, console),
+        CliCommand::Sweep(args) => commands::sweep::sweep(args, console),
+        CliCommand::Merge(args) => commands::merge::merge(args, console),
+        CliCommand::Compare(args) => commands::compare::compare(args, console),
+        CliCommand::Advise(args) => commands::advise::advise(args, console),
+        CliCommand::Capacity(args) => commands::capacity::capacity(args, console),
+        CliCommand::Review(args) => commands::review::review(args, console),
+        CliCommand::Search(args) => commands::search::search(args, console),
+        CliCommand::Tune(args) => commands::tune::tune(args, console),
+        CliCommand::Check(args) => interrupt::exit_at_once().and_then(|()| commands::check::check(args, console)),
+        CliCommand::Explain(args) => commands::explain::explain(args, console),
+        CliCommand::List(args) => commands::list::list(args, console),
+        CliCommand::Snapshot(args) => commands::snapshot::snapshot(args, console),
+        CliCommand::Durability(args) => commands::durability::durability(args, console),
+        CliCommand::New(args) => commands::new::new(args, console),
+        CliCommand::Import(args) => interrupt::exit_at_once().and_then(|()| commands::import::import(args, console)),
         #[cfg(feature = "mcp")]
-        Verb::Mcp(args) => commands::mcp::mcp(args, console),
-        Verb::Completions(args) => commands::completions::completions(args, console),
-        Verb::Man(args) => commands::man::man(args, console),
-        Verb::Reference(args) => commands::reference::reference(args, console),
+        CliCommand::Mcp(args) => commands::mcp::mcp(args, console),
+        CliCommand::Completions(args) => commands::completions::completions(args, console),
+        CliCommand::Man(args) => commands::man::man(args, console),
+        CliCommand::Reference(args) => commands::reference::reference(args, console),
     }
 }

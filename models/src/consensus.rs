@@ -1,8 +1,8 @@
 //! Consensus groups: the Raft members of a control plane or a store, placed in the simulated topology.
 //!
-//! A Raft [group](gameday_algorithms::raft::group) on its own is isolated. This module gives its members locations, so that a zone
-//! outage stops the members in that zone and a partition between regions separates them. Disk and clock faults also
-//! apply. The group's owner defines what the log entries mean.
+//! A Raft [group](gameday_algorithms::raft::group) on its own is isolated. This module gives its members locations, so
+//! that a zone outage stops the members in that zone and a partition between regions separates them. Disk and clock
+//! faults also apply. The group's owner defines what the log entries mean.
 //!
 //! The members have their own clock and event queue, and never run ahead of the simulation. The owner advances them
 //! (`next`) before using them, and is woken for their next event (`schedule_next_step`). An idle group has no events,

@@ -40,7 +40,7 @@
 //!
 //! # Example
 //!
-//! This sends 10 req/s to one replica that takes 20 ms per request. Usually the `scenarios` crate builds the world from
+//! This sends 10 req/s to one replica that takes 20 ms per request. Usually `gameday-engine` builds the world from
 //! a scenario file.
 //!
 //! ```

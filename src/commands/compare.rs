@@ -218,7 +218,7 @@ fn variants(args: &CompareArgs) -> anyhow::Result<Vec<Variant>> {
         *known.entry(label.clone()).or_insert(0) += 1;
         variants.push(Variant { label, file: scenario, set: Vec::new() });
     }
-    // Files of one name in several folders are told apart by their paths.
+    // Files with the same name are distinguished by their paths.
     for (variant, name) in variants.iter_mut().zip(shell_command::names(&args.files)) {
         if known[&variant.label] > 1 {
             variant.label = name;

@@ -192,6 +192,6 @@ fn exchange(first: &Path, second: &Path) -> io::Result<()> {
 }
 
 #[cfg(not(any(target_os = "linux", target_vendor = "apple")))]
-fn exchange(_one: &Path, _other: &Path) -> io::Result<()> {
+fn exchange(_first: &Path, _second: &Path) -> io::Result<()> {
     Err(ErrorKind::Unsupported.into())
 }

@@ -1,4 +1,4 @@
-//! Benchmarks a Raft group, with and without invariant checks: `cargo bench -p models --bench raft`.
+//! Benchmarks a Raft group, with and without invariant checks: `cargo bench -p gameday-algorithms --bench raft`.
 //!
 //! The group has five members in one data centre. The cases are:
 //! - 64 clients that each propose a command shortly after their previous one is applied, so batches are small;

@@ -1,4 +1,5 @@
-//! Benchmarks the CPU time to schedule, reschedule and scale 20,000 pods on 1,000 nodes: `cargo bench -p models`.
+//! Benchmarks the CPU time to schedule, reschedule and scale 20,000 pods on 1,000 nodes:
+//! `cargo bench -p gameday-algorithms`.
 //!
 //! Twenty services use the default spread over hosts and three zones. All pods are scheduled, then 10% of the nodes
 //! fail and their pods are rescheduled, then 25% of all pods are removed and added again.

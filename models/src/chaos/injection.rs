@@ -166,14 +166,14 @@ impl World {
         let mut injection = self.new_injection(cx, id);
         let fault = &self.chaos.faults[id];
         let Fault { hits, at_once, lasts, .. } = *fault;
-        let by_chance = fault.schedule.chance().is_some();
+        let is_probabilistic = fault.schedule.chance().is_some();
         let victims = match hits {
             Hits::Named => 1,
             _ if injection.target.component.is_some_and(|id| self.chaos.hosts.get(id).is_some()) => 1,
             _ if injection.targets_members(hits) => injection.members.len() as u32,
             _ => injection.pods.len().max(injection.nodes.len()) as u32,
         };
-        if by_chance && victims == 0 {
+        if is_probabilistic && victims == 0 {
             return false;
         }
         self.chaos.injections += 1;

@@ -104,7 +104,7 @@ impl Rule {
             (Disturbance::Unresolved(share), _) => {
                 seed.branch(self.fault).chance(*share) && self.applies_to_call(ends, servers, cluster)
             }
-            // Workloads use name servers outside the cluster. Cache entries expire at different times on each node, and a
+            // Workloads use DNS servers outside the cluster. Cache entries expire at different times on each node, and a
             // new node has none.
             (&Disturbance::DnsOutage { since, cache }, (Side::Replica(client), service)) => {
                 let node = servers[client].settings.place.node;

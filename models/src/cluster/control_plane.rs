@@ -1,10 +1,10 @@
 //! The control plane: applies commands immediately, after a delay, or once its members have committed them.
 //!
-//! With members, each command is an entry in their [`raft`](gameday_algorithms::raft) log. It takes effect when the first member
-//! applies it, which is after a majority has written it to disk. Without a leader, nothing is scheduled, scaled or
-//! rolled back, no lost node is detected and no endpoint is updated, but requests are still served.
-//! Commands wait for the next leader, because controllers retry until they succeed. A command that appears twice in the
-//! log takes effect once. [`consensus`](crate::consensus) handles the placement and faults of the members.
+//! With members, each command is an entry in their [`raft`](gameday_algorithms::raft) log. It takes effect when the
+//! first member applies it, which is after a majority has written it to disk. Without a leader, nothing is scheduled,
+//! scaled or rolled back, no lost node is detected and no endpoint is updated, but requests are still served. Commands
+//! wait for the next leader, because controllers retry until they succeed. A command that appears twice in the log
+//! takes effect once. [`consensus`](crate::consensus) handles the placement and faults of the members.
 //!
 //! Not modelled: reads (controllers read from caches), the latency of other writes, and log snapshots.
 

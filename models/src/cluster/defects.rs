@@ -106,9 +106,9 @@ impl World {
         let defects = &self.cluster.defects[defects];
         let load = defects.under_load.filter(|load| replica.held() > load.above);
         let error_rate = defects.error_rate.max(load.map_or(0.0, |load| load.error_rate.fraction()));
-        let by_chance = task.rng.chance(error_rate.max(replica.settings.error_rate));
+        let fails_randomly = task.rng.chance(error_rate.max(replica.settings.error_rate));
         let by_key = hash_words(&[task.key, KEYS]) as f64 / u64::MAX as f64;
-        let fails = by_chance || by_key < defects.bad_keys;
+        let fails = fails_randomly || by_key < defects.bad_keys;
         let leaks = defects.leak.is_some();
         let replica_id = task.replica;
         if leaks && self.leak(cx, replica_id) {

@@ -2,8 +2,8 @@
 //!
 //! As in kube-proxy, a service without ready endpoints falls back to terminating pods that are still serving.
 //!
-//! A proxy that [holds requests](gameday_algorithms::balance::Proxy::hold) stops using a pod as soon as it is terminating. This stands
-//! for Knative's queue-proxy, which keeps a pod serving until its deregistration has spread.
+//! A proxy that [holds requests](gameday_algorithms::balance::Proxy::hold) stops using a pod as soon as it is
+//! terminating. This stands for Knative's queue-proxy, which keeps a pod serving until its deregistration has spread.
 
 use gameday_algorithms::ids::{PodId, ReplicaId, ServiceId, TaskId};
 use gameday_algorithms::place::Reachability;

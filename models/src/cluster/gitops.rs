@@ -1,4 +1,5 @@
-//! Runs [GitOps controllers](gameday_algorithms::gitops): tracks what Git and the cluster hold, and reverts the differences.
+//! Runs [GitOps controllers](gameday_algorithms::gitops): tracks what Git and the cluster hold, and reverts the
+//! differences.
 //!
 //! Releases of a schedule, a pipeline or a fault are commits. So are operator actions that say so. Other actions,
 //! autoscalers, and rollouts that undo themselves as `kubectl rollout undo` does change only the cluster.

@@ -1,18 +1,18 @@
 //! The benchmark workloads: M/M/1, PHOLD, and requests whose timeouts are almost all cancelled.
 //!
-//! `cargo bench` times them on this kernel. tests/peers runs the same work on other engines, which share [`Chance`] so
+//! `cargo bench` times them on this kernel. tests/peers runs the same work on other engines, which share [`BenchRng`] so
 //! that all draw the same random numbers at the same cost.
 
 use std::collections::VecDeque;
 
 use sim_core::{Cx, Draw, EventHandle, Rng, Seed, Sim, SimDuration, Time, World, ziggurat};
 
-/// All chance of a run: one ChaCha8 stream.
-pub(crate) struct Chance(Rng);
+/// The randomness of a run: one ChaCha8 stream.
+pub(crate) struct BenchRng(Rng);
 
-impl Chance {
-    pub(crate) fn new() -> Chance {
-        Chance(Seed::new(1).stream("engines"))
+impl BenchRng {
+    pub(crate) fn new() -> BenchRng {
+        BenchRng(Seed::new(1).stream("engines"))
     }
 
     /// Exponential with mean 1.
@@ -35,7 +35,7 @@ pub(crate) struct Tally {
     pub(crate) check: u64,
 }
 
-/// Customers a second, at one server that serves one a second.
+/// Arrivals per second, at one server with a mean service time of 1 s.
 pub(crate) const ARRIVAL_RATE: f64 = 0.9;
 
 #[derive(Clone, Copy, Hash)]
@@ -45,7 +45,7 @@ enum Visit {
 }
 
 struct Shop {
-    chance: Chance,
+    rng: BenchRng,
     /// When those present arrived, in order.
     present: VecDeque<Time>,
     response_total: SimDuration,
@@ -58,7 +58,7 @@ impl World for Shop {
     fn handle(&mut self, cx: &mut Cx<'_, Self>, event: Visit) {
         let begins_service = match event {
             Visit::Arrival => {
-                cx.after(SimDuration::from_secs_f64(self.chance.exponential() / ARRIVAL_RATE), Visit::Arrival);
+                cx.after(SimDuration::from_secs_f64(self.rng.exponential() / ARRIVAL_RATE), Visit::Arrival);
                 self.present.push_back(cx.now);
                 self.present.len() == 1
             }
@@ -69,14 +69,14 @@ impl World for Shop {
             }
         };
         if begins_service {
-            cx.after(SimDuration::from_secs_f64(self.chance.exponential()), Visit::Departure);
+            cx.after(SimDuration::from_secs_f64(self.rng.exponential()), Visit::Departure);
         }
     }
 }
 
 /// M/M/1 for `horizon` of virtual time.
 pub(crate) fn mm1(horizon: SimDuration) -> Tally {
-    let shop = Shop { chance: Chance::new(), present: VecDeque::new(), response_total: SimDuration::ZERO };
+    let shop = Shop { rng: BenchRng::new(), present: VecDeque::new(), response_total: SimDuration::ZERO };
     let mut sim = Sim::new(shop, ());
     sim.prime(|_, cx| cx.after(SimDuration::ZERO, Visit::Arrival));
     sim.run_until(Time::ZERO + horizon);
@@ -84,7 +84,7 @@ pub(crate) fn mm1(horizon: SimDuration) -> Tally {
 }
 
 struct Objects {
-    chance: Chance,
+    rng: BenchRng,
     visits: Vec<u32>,
 }
 
@@ -95,15 +95,15 @@ impl World for Objects {
 
     fn handle(&mut self, cx: &mut Cx<'_, Self>, object: u32) {
         self.visits[object as usize] += 1;
-        let next = self.chance.below(self.visits.len()) as u32;
-        cx.after(SimDuration::from_secs_f64(self.chance.exponential()), next);
+        let next = self.rng.below(self.visits.len()) as u32;
+        cx.after(SimDuration::from_secs_f64(self.rng.exponential()), next);
     }
 }
 
 /// PHOLD (Fujimoto 1990): `objects` events in flight, each moving on to a random object after an
 /// exponential delay of 1 s.
 pub(crate) fn phold(objects: u32, horizon: SimDuration) -> Tally {
-    let mut sim = Sim::new(Objects { chance: Chance::new(), visits: vec![0; objects as usize] }, ());
+    let mut sim = Sim::new(Objects { rng: BenchRng::new(), visits: vec![0; objects as usize] }, ());
     sim.prime(|_, cx| (0..objects).for_each(|object| _ = cx.after(SimDuration::ZERO, object)));
     sim.run_until(Time::ZERO + horizon);
     Tally { units: sim.events(), check: visits_check(&sim.world().visits) }
@@ -127,7 +127,7 @@ enum Ending {
 }
 
 struct Clients {
-    chance: Chance,
+    rng: BenchRng,
     timeout: SimDuration,
     /// Of each client's request: what ends it if nothing else does before.
     pending: Vec<Option<(EventHandle, EventHandle)>>,
@@ -137,7 +137,7 @@ struct Clients {
 
 impl Clients {
     fn request(&mut self, cx: &mut Cx<'_, Clients>, client: u32) {
-        let response = cx.after(SimDuration::from_secs_f64(self.chance.exponential()), Ending::Response(client));
+        let response = cx.after(SimDuration::from_secs_f64(self.rng.exponential()), Ending::Response(client));
         let timeout = cx.after(self.timeout, Ending::Timeout(client));
         self.pending[client as usize] = Some((response, timeout));
     }
@@ -165,13 +165,8 @@ impl World for Clients {
 /// exponential second, or its timeout, and cancels the other: 99 % of the timeouts.
 pub(crate) fn cancel(horizon: SimDuration) -> Tally {
     let pending = vec![None; CLIENTS as usize];
-    let clients = Clients {
-        chance: Chance::new(),
-        timeout: SimDuration::from_secs_f64(TIMEOUT),
-        pending,
-        ended: 0,
-        timed_out: 0,
-    };
+    let clients =
+        Clients { rng: BenchRng::new(), timeout: SimDuration::from_secs_f64(TIMEOUT), pending, ended: 0, timed_out: 0 };
     let mut sim = Sim::new(clients, ());
     sim.prime(|clients, cx| (0..CLIENTS).for_each(|client| clients.request(cx, client)));
     sim.run_until(Time::ZERO + horizon);

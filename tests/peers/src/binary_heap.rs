@@ -4,7 +4,7 @@
 use std::cmp::Reverse;
 use std::collections::{BinaryHeap, VecDeque};
 
-use crate::worlds::{ARRIVAL_RATE, CLIENTS, Chance, TIMEOUT, Tally, visits_check};
+use crate::worlds::{ARRIVAL_RATE, BenchRng, CLIENTS, TIMEOUT, Tally, visits_check};
 
 struct Pending<E> {
     heap: BinaryHeap<Reverse<(u64, u64, E)>>,
@@ -41,7 +41,7 @@ enum Visit {
 }
 
 pub(crate) fn mm1(horizon_s: f64) -> Tally {
-    let mut chance = Chance::new();
+    let mut rng = BenchRng::new();
     let mut pending = Pending::new();
     let mut present = VecDeque::new();
     let mut tally = Tally::default();
@@ -50,7 +50,7 @@ pub(crate) fn mm1(horizon_s: f64) -> Tally {
         tally.units += 1;
         let begins_service = match event {
             Visit::Arrival => {
-                pending.push(now + nanos(chance.exponential() / ARRIVAL_RATE), Visit::Arrival);
+                pending.push(now + nanos(rng.exponential() / ARRIVAL_RATE), Visit::Arrival);
                 present.push_back(now);
                 present.len() == 1
             }
@@ -60,14 +60,14 @@ pub(crate) fn mm1(horizon_s: f64) -> Tally {
             }
         };
         if begins_service {
-            pending.push(now + nanos(chance.exponential()), Visit::Departure);
+            pending.push(now + nanos(rng.exponential()), Visit::Departure);
         }
     }
     tally
 }
 
 pub(crate) fn phold(objects: u32, horizon_s: f64) -> Tally {
-    let mut chance = Chance::new();
+    let mut rng = BenchRng::new();
     let mut pending = Pending::new();
     let mut visits = vec![0; objects as usize];
     let mut units = 0;
@@ -75,8 +75,8 @@ pub(crate) fn phold(objects: u32, horizon_s: f64) -> Tally {
     while let Some((now, object)) = pending.pop_until(nanos(horizon_s)) {
         units += 1;
         visits[object as usize] += 1;
-        let next = chance.below(visits.len()) as u32;
-        pending.push(now + nanos(chance.exponential()), next);
+        let next = rng.below(visits.len()) as u32;
+        pending.push(now + nanos(rng.exponential()), next);
     }
     Tally { units, check: visits_check(&visits) }
 }
@@ -90,12 +90,12 @@ struct Ending {
 }
 
 pub(crate) fn cancel(horizon_s: f64) -> Tally {
-    let mut chance = Chance::new();
+    let mut rng = BenchRng::new();
     let mut pending = Pending::new();
     let mut current = vec![0; CLIENTS as usize];
     let mut tally = Tally::default();
     let mut request = |pending: &mut Pending<Ending>, now, client, request| {
-        pending.push(now + nanos(chance.exponential()), Ending { client, request, timeout: false });
+        pending.push(now + nanos(rng.exponential()), Ending { client, request, timeout: false });
         pending.push(now + nanos(TIMEOUT), Ending { client, request, timeout: true });
     };
     (0..CLIENTS).for_each(|client| request(&mut pending, 0, client, 0));

@@ -90,40 +90,40 @@ fn time_ns(entry: &Entry) -> (f64, Tally) {
 /// ties if they use floating-point time.
 fn assert_same_work(workload: &Workload, tallies: &[Tally]) {
     for (entry, tally) in workload.entries.iter().zip(tallies) {
-        let apart = |of: fn(&Tally) -> u64| (of(tally) as f64 / of(&tallies[0]) as f64 - 1.0).abs();
-        let same = apart(|tally| tally.units) < 0.01 && apart(|tally| tally.check) < 0.05;
+        let relative_difference = |of: fn(&Tally) -> u64| (of(tally) as f64 / of(&tallies[0]) as f64 - 1.0).abs();
+        let same = relative_difference(|tally| tally.units) < 0.01 && relative_difference(|tally| tally.check) < 0.05;
         assert!(same, "{} did different work on {}: {tally:?}, not {:?}", entry.engine, workload.name, tallies[0]);
     }
 }
 
-fn median(mut figures: Vec<f64>) -> f64 {
-    figures.sort_by(f64::total_cmp);
-    figures[figures.len() / 2]
+fn median(mut timings: Vec<f64>) -> f64 {
+    timings.sort_by(f64::total_cmp);
+    timings[timings.len() / 2]
 }
 
 fn main() {
     let workloads = workloads();
     // By workload, then engine, then round.
-    let mut figures: Vec<Vec<Vec<f64>>> =
+    let mut timings: Vec<Vec<Vec<f64>>> =
         workloads.iter().map(|workload| vec![Vec::new(); workload.entries.len()]).collect();
     for _ in 0..ROUNDS {
-        for (workload, figures) in workloads.iter().zip(&mut figures) {
+        for (workload, timings) in workloads.iter().zip(&mut timings) {
             let runs: Vec<(f64, Tally)> = workload.entries.iter().map(time_ns).collect();
-            figures.iter_mut().zip(&runs).for_each(|(figures, (ns, _))| figures.push(*ns));
+            timings.iter_mut().zip(&runs).for_each(|(timings, (ns, _))| timings.push(*ns));
             assert_same_work(workload, &runs.iter().map(|(_, tally)| *tally).collect::<Vec<_>>());
         }
     }
-    report(&workloads, figures);
+    report(&workloads, timings);
 }
 
 /// A table for docs/performance.md, then the line of JSON.
-fn report(workloads: &[Workload], figures: Vec<Vec<Vec<f64>>>) {
+fn report(workloads: &[Workload], timings: Vec<Vec<Vec<f64>>>) {
     println!("{}\n", machine());
     let engines: Vec<&str> = workloads[0].entries.iter().map(|entry| entry.engine).collect();
     println!("| ns (times gameday's) | {} |\n|---|{}", engines.join(" | "), "---|".repeat(engines.len()));
     let mut summary = Map::new();
-    for (workload, figures) in workloads.iter().zip(figures) {
-        let medians: Vec<f64> = figures.into_iter().map(median).collect();
+    for (workload, timings) in workloads.iter().zip(timings) {
+        let medians: Vec<f64> = timings.into_iter().map(median).collect();
         let cells: Vec<String> = medians.iter().map(|ns| format!("{ns:.1} ({:.2})", ns / medians[0])).collect();
 
         println!("| {}, {} | {} |", workload.name, workload.unit, cells.join(" | "));

@@ -13,9 +13,9 @@ use nexosim::simulation::{EventKey, Mailbox, SimInit};
 use nexosim::time::MonotonicTime;
 use serde::{Deserialize, Serialize};
 
-use crate::worlds::{ARRIVAL_RATE, CLIENTS, Chance, TIMEOUT, Tally, visits_check};
+use crate::worlds::{ARRIVAL_RATE, BenchRng, CLIENTS, TIMEOUT, Tally, visits_check};
 
-/// Runs a model that answers `$model::tally`.
+/// Runs a model and returns the result of `$model::tally`.
 macro_rules! run {
     ($model:ident, $state:expr, $horizon_s:expr) => {{
         let mailbox = Mailbox::new();
@@ -33,8 +33,8 @@ fn delay(seconds: f64) -> Duration {
 
 #[derive(Serialize, Deserialize)]
 struct Shop {
-    #[serde(skip, default = "Chance::new")]
-    chance: Chance,
+    #[serde(skip, default = "BenchRng::new")]
+    rng: BenchRng,
     present: VecDeque<MonotonicTime>,
     response_total: Duration,
     events: u64,
@@ -50,7 +50,7 @@ impl Shop {
     #[nexosim(schedulable)]
     fn arrive(&mut self, _: (), cx: &Context<Self>) {
         self.events += 1;
-        let next = delay(self.chance.exponential() / ARRIVAL_RATE);
+        let next = delay(self.rng.exponential() / ARRIVAL_RATE);
         cx.schedule_event(next, schedulable!(Self::arrive), ()).expect("the delay is positive");
         self.present.push_back(cx.time());
         if self.present.len() == 1 {
@@ -69,7 +69,7 @@ impl Shop {
     }
 
     fn serve(&mut self, cx: &Context<Self>) {
-        let service = delay(self.chance.exponential());
+        let service = delay(self.rng.exponential());
         cx.schedule_event(service, schedulable!(Self::depart), ()).expect("the delay is positive");
     }
 
@@ -79,14 +79,14 @@ impl Shop {
 }
 
 pub(crate) fn mm1(horizon_s: f64) -> Tally {
-    let shop = Shop { chance: Chance::new(), present: VecDeque::new(), response_total: Duration::ZERO, events: 0 };
+    let shop = Shop { rng: BenchRng::new(), present: VecDeque::new(), response_total: Duration::ZERO, events: 0 };
     run!(Shop, shop, horizon_s)
 }
 
 #[derive(Serialize, Deserialize)]
 struct Objects {
-    #[serde(skip, default = "Chance::new")]
-    chance: Chance,
+    #[serde(skip, default = "BenchRng::new")]
+    rng: BenchRng,
     visits: Vec<u32>,
     events: u64,
 }
@@ -102,8 +102,8 @@ impl Objects {
     fn visit(&mut self, object: u32, cx: &Context<Self>) {
         self.events += 1;
         self.visits[object as usize] += 1;
-        let next = self.chance.below(self.visits.len()) as u32;
-        let delay = delay(self.chance.exponential());
+        let next = self.rng.below(self.visits.len()) as u32;
+        let delay = delay(self.rng.exponential());
         cx.schedule_event(delay, schedulable!(Self::visit), next).expect("the delay is positive");
     }
 
@@ -113,14 +113,14 @@ impl Objects {
 }
 
 pub(crate) fn phold(objects: u32, horizon_s: f64) -> Tally {
-    let objects = Objects { chance: Chance::new(), visits: vec![0; objects as usize], events: 0 };
+    let objects = Objects { rng: BenchRng::new(), visits: vec![0; objects as usize], events: 0 };
     run!(Objects, objects, horizon_s)
 }
 
 #[derive(Serialize, Deserialize)]
 struct Clients {
-    #[serde(skip, default = "Chance::new")]
-    chance: Chance,
+    #[serde(skip, default = "BenchRng::new")]
+    rng: BenchRng,
     /// The response and timeout events of each client's current request.
     pending: Vec<Option<(EventKey, EventKey)>>,
     ended: u64,
@@ -152,7 +152,7 @@ impl Clients {
     }
 
     fn request(&mut self, client: u32, cx: &Context<Self>) {
-        let after = delay(self.chance.exponential());
+        let after = delay(self.rng.exponential());
         let response =
             cx.schedule_keyed_event(after, schedulable!(Self::respond), client).expect("the delay is positive");
         let timeout = cx
@@ -168,6 +168,6 @@ impl Clients {
 
 pub(crate) fn cancel(horizon_s: f64) -> Tally {
     let pending = (0..CLIENTS).map(|_| None).collect();
-    let clients = Clients { chance: Chance::new(), pending, ended: 0, timed_out: 0 };
+    let clients = Clients { rng: BenchRng::new(), pending, ended: 0, timed_out: 0 };
     run!(Clients, clients, horizon_s)
 }

@@ -12,7 +12,7 @@ use serde::Serialize;
 use simcore::event::EventId;
 use simcore::{Event, EventHandler, Simulation, SimulationContext, cast};
 
-use crate::worlds::{ARRIVAL_RATE, CLIENTS, Chance, TIMEOUT, Tally, visits_check};
+use crate::worlds::{ARRIVAL_RATE, BenchRng, CLIENTS, TIMEOUT, Tally, visits_check};
 
 /// Runs the component that `build` makes and primes; the last event lies beyond the horizon.
 fn run<C: EventHandler + 'static>(horizon_s: f64, build: impl FnOnce(SimulationContext) -> C) -> Rc<RefCell<C>> {
@@ -31,7 +31,7 @@ struct Departure {}
 
 struct Shop {
     cx: SimulationContext,
-    chance: Chance,
+    rng: BenchRng,
     present: VecDeque<f64>,
     response_total_s: f64,
     events: u64,
@@ -39,7 +39,7 @@ struct Shop {
 
 impl Shop {
     fn serve(&mut self) {
-        self.cx.emit_self(Departure {}, self.chance.exponential());
+        self.cx.emit_self(Departure {}, self.rng.exponential());
     }
 }
 
@@ -48,7 +48,7 @@ impl EventHandler for Shop {
         self.events += 1;
         cast!(match event.data {
             Arrival {} => {
-                self.cx.emit_self(Arrival {}, self.chance.exponential() / ARRIVAL_RATE);
+                self.cx.emit_self(Arrival {}, self.rng.exponential() / ARRIVAL_RATE);
                 self.present.push_back(event.time);
                 if self.present.len() == 1 {
                     self.serve();
@@ -67,7 +67,7 @@ impl EventHandler for Shop {
 pub(crate) fn mm1(horizon_s: f64) -> Tally {
     let shop = run(horizon_s, |cx| {
         cx.emit_self(Arrival {}, 0.0);
-        Shop { cx, chance: Chance::new(), present: VecDeque::new(), response_total_s: 0.0, events: 0 }
+        Shop { cx, rng: BenchRng::new(), present: VecDeque::new(), response_total_s: 0.0, events: 0 }
     });
     let shop = shop.borrow();
     Tally { units: shop.events, check: (shop.response_total_s * 1e9) as u64 }
@@ -80,7 +80,7 @@ struct Visit {
 
 struct Objects {
     cx: SimulationContext,
-    chance: Chance,
+    rng: BenchRng,
     visits: Vec<u32>,
     events: u64,
 }
@@ -91,8 +91,8 @@ impl EventHandler for Objects {
         cast!(match event.data {
             Visit { object } => {
                 self.visits[object as usize] += 1;
-                let object = self.chance.below(self.visits.len()) as u32;
-                self.cx.emit_self(Visit { object }, self.chance.exponential());
+                let object = self.rng.below(self.visits.len()) as u32;
+                self.cx.emit_self(Visit { object }, self.rng.exponential());
             }
         });
     }
@@ -101,7 +101,7 @@ impl EventHandler for Objects {
 pub(crate) fn phold(objects: u32, horizon_s: f64) -> Tally {
     let component = run(horizon_s, |cx| {
         (0..objects).for_each(|object| _ = cx.emit_self(Visit { object }, 0.0));
-        Objects { cx, chance: Chance::new(), visits: vec![0; objects as usize], events: 0 }
+        Objects { cx, rng: BenchRng::new(), visits: vec![0; objects as usize], events: 0 }
     });
     let component = component.borrow();
     Tally { units: component.events, check: visits_check(&component.visits) }
@@ -119,7 +119,7 @@ struct Timeout {
 
 struct Clients {
     cx: SimulationContext,
-    chance: Chance,
+    rng: BenchRng,
     /// The response and timeout events of each client's current request.
     pending: Vec<(EventId, EventId)>,
     tally: Tally,
@@ -127,7 +127,7 @@ struct Clients {
 
 impl Clients {
     fn request(&mut self, client: u32) {
-        let response = self.cx.emit_self(Response { client }, self.chance.exponential());
+        let response = self.cx.emit_self(Response { client }, self.rng.exponential());
         let timeout = self.cx.emit_ordered_self(Timeout { client }, TIMEOUT);
         self.pending[client as usize] = (response, timeout);
     }
@@ -153,7 +153,7 @@ impl EventHandler for Clients {
 pub(crate) fn cancel(horizon_s: f64) -> Tally {
     let component = run(horizon_s, |cx| {
         let pending = vec![(0, 0); CLIENTS as usize];
-        let mut clients = Clients { cx, chance: Chance::new(), pending, tally: Tally::default() };
+        let mut clients = Clients { cx, rng: BenchRng::new(), pending, tally: Tally::default() };
         (0..CLIENTS).for_each(|client| clients.request(client));
         clients
     });

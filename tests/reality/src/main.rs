@@ -34,12 +34,12 @@ fn main() -> Outcome<()> {
             serve(port.parse()?, servers.parse()?, workers.parse()?, queue.parse()?, slow)
         }
         ["load", system, repetition, plan, address, timeout, attempts, ref backoff @ ..] => {
-            let patience = Patience {
+            let policy = RetryPolicy {
                 timeout: Duration::from_millis(timeout.parse()?),
                 attempts: attempts.parse()?,
                 backoff: Duration::from_millis(backoff.first().unwrap_or(&"0").parse()?),
             };
-            load(system, repetition.parse()?, Path::new(plan), address.parse()?, patience)
+            load(system, repetition.parse()?, Path::new(plan), address.parse()?, policy)
         }
         _ => Err("serve PORT SERVERS WORKERS QUEUE, or load SYSTEM REPETITION PLAN ADDRESS TIMEOUT_MS ATTEMPTS".into()),
     }
@@ -62,7 +62,7 @@ fn serve(port: u16, servers: u16, workers: u32, queue: usize, slow: &[&str]) -> 
     for number in 0..servers {
         let factor = factors.get(&number).copied().unwrap_or(1.0);
         let listener = TcpListener::bind(("127.0.0.1", port + number))?;
-        let (line, jobs) = sync_channel(queue);
+        let (sender, jobs) = sync_channel(queue);
         let jobs = Arc::new(Mutex::new(jobs));
         for _ in 0..workers {
             let jobs = Arc::clone(&jobs);
@@ -70,9 +70,9 @@ fn serve(port: u16, servers: u16, workers: u32, queue: usize, slow: &[&str]) -> 
         }
         spawn(move || {
             for stream in listener.incoming().flatten() {
-                let line = line.clone();
+                let sender = sender.clone();
                 // Ignore connection errors, which the client reports.
-                spawn(move || _ = answer(stream, &line));
+                spawn(move || _ = handle_connection(stream, &sender));
             }
         });
     }
@@ -91,8 +91,8 @@ fn work(jobs: &Mutex<Receiver<Job>>, factor: f64) {
     }
 }
 
-/// Answers the requests of one connection, `GET /w/MICROSECONDS`.
-fn answer(mut stream: TcpStream, line: &SyncSender<Job>) -> Outcome<()> {
+/// Serves the requests of one connection, `GET /w/MICROSECONDS`.
+fn handle_connection(mut stream: TcpStream, sender: &SyncSender<Job>) -> Outcome<()> {
     stream.set_nodelay(true)?;
     let mut request = Vec::new();
     let mut part = [0; 1024];
@@ -107,7 +107,7 @@ fn answer(mut stream: TcpStream, line: &SyncSender<Job>) -> Outcome<()> {
         let path = text.split(' ').nth(1).and_then(|path| path.strip_prefix("/w/"));
         let work = Duration::from_micros(path.map_or(Ok(0), str::parse)?);
         let (done, end) = channel();
-        let status = match line.try_send(Job(work, done)) {
+        let status = match sender.try_send(Job(work, done)) {
             Ok(()) => end.recv().map(|()| "200 OK")?,
             Err(TrySendError::Full(_)) => "503 Service Unavailable",
             Err(TrySendError::Disconnected(_)) => return Ok(()),
@@ -119,7 +119,7 @@ fn answer(mut stream: TcpStream, line: &SyncSender<Job>) -> Outcome<()> {
 
 /// The timeout and retry settings of the clients.
 #[derive(Clone, Copy)]
-struct Patience {
+struct RetryPolicy {
     timeout: Duration,
     attempts: u32,
     /// The maximum delay before the second attempt. It doubles for each further attempt.
@@ -127,7 +127,7 @@ struct Patience {
 }
 
 /// How a request ended.
-struct Answer {
+struct Response {
     /// When it was due, in microseconds from the beginning.
     at: u64,
     latency: Duration,
@@ -135,10 +135,10 @@ struct Answer {
     attempts: u32,
 }
 
-fn load(system: &str, repetition: u32, plan: &Path, to: SocketAddr, patience: Patience) -> Outcome<()> {
+fn load(system: &str, repetition: u32, plan: &Path, to: SocketAddr, policy: RetryPolicy) -> Outcome<()> {
     let text = std::fs::read_to_string(plan)?;
     let start = Instant::now() + Duration::from_millis(200);
-    let (ended, answers) = channel();
+    let (ended, responses) = channel();
     for line in text.lines().skip(1) {
         let (at, work) = line.split_once(',').ok_or("a plan has two columns, t_us and work_us")?;
         let at: u64 = at.parse()?;
@@ -147,29 +147,29 @@ fn load(system: &str, repetition: u32, plan: &Path, to: SocketAddr, patience: Pa
         thread::sleep(due.saturating_duration_since(Instant::now()));
         let ended = ended.clone();
         spawn(move || {
-            let (status, attempts) = ask(to, at, work, patience);
-            _ = ended.send(Answer { at, latency: due.elapsed(), status, attempts });
+            let (status, attempts) = send_with_retries(to, at, work, policy);
+            _ = ended.send(Response { at, latency: due.elapsed(), status, attempts });
         });
     }
     drop(ended);
-    let answers: Vec<Answer> = answers.iter().collect();
-    print_row(system, repetition, plan, &answers);
-    add_seconds(system, repetition, &answers)
+    let responses: Vec<Response> = responses.iter().collect();
+    print_row(system, repetition, plan, &responses);
+    add_seconds(system, repetition, &responses)
 }
 
 /// Sends a request until it succeeds or runs out of attempts. Returns the last status and the number of attempts.
-fn ask(to: SocketAddr, at: u64, work: u64, patience: Patience) -> (String, u32) {
+fn send_with_retries(to: SocketAddr, at: u64, work: u64, policy: RetryPolicy) -> (String, u32) {
     let mut attempt = 1;
     loop {
-        let status = attempt_once(to, work, patience.timeout).unwrap_or_else(|error| match error.kind() {
+        let status = attempt_once(to, work, policy.timeout).unwrap_or_else(|error| match error.kind() {
             ErrorKind::TimedOut | ErrorKind::WouldBlock => "timeout".to_owned(),
             ErrorKind::ConnectionRefused => "refused".to_owned(),
             _ => "reset".to_owned(),
         });
-        if status == "200" || attempt == patience.attempts {
+        if status == "200" || attempt == policy.attempts {
             return (status, attempt);
         }
-        thread::sleep((patience.backoff * (1 << (attempt - 1))).mul_f64(unit(at, attempt)));
+        thread::sleep((policy.backoff * (1 << (attempt - 1))).mul_f64(jitter(at, attempt)));
         attempt += 1;
     }
 }
@@ -187,29 +187,30 @@ fn attempt_once(to: SocketAddr, work: u64, timeout: Duration) -> std::io::Result
 }
 
 /// A number from 0 to 1 that looks random (splitmix64), the same for the same request and attempt.
-fn unit(at: u64, attempt: u32) -> f64 {
+fn jitter(at: u64, attempt: u32) -> f64 {
     let mut z = (at * 31 + u64::from(attempt)).wrapping_mul(0x9E37_79B9_7F4A_7C15);
     z = (z ^ (z >> 30)).wrapping_mul(0xBF58_476D_1CE4_E5B9);
     z = (z ^ (z >> 27)).wrapping_mul(0x94D0_49BB_1331_11EB);
     ((z ^ (z >> 31)) >> 11) as f64 / (1_u64 << 53) as f64
 }
 
-fn print_row(system: &str, repetition: u32, plan: &Path, answers: &[Answer]) {
+fn print_row(system: &str, repetition: u32, plan: &Path, responses: &[Response]) {
     let mut failed: BTreeMap<&str, u32> = BTreeMap::new();
-    let mut answered = Vec::new();
-    for Answer { status, latency, .. } in answers {
+    let mut latencies_ms = Vec::new();
+    for Response { status, latency, .. } in responses {
         if status == "200" {
-            answered.push(latency.as_secs_f64() * 1e3);
+            latencies_ms.push(latency.as_secs_f64() * 1e3);
         } else {
             *failed.entry(status).or_default() += 1;
         }
     }
-    answered.sort_by(f64::total_cmp);
-    let mean = answered.iter().sum::<f64>() / answered.len().max(1) as f64;
-    let quantile = |share: f64| answered.get((share * answered.len() as f64) as usize).copied().unwrap_or_default();
+    latencies_ms.sort_by(f64::total_cmp);
+    let mean = latencies_ms.iter().sum::<f64>() / latencies_ms.len().max(1) as f64;
+    let quantile =
+        |fraction: f64| latencies_ms.get((fraction * latencies_ms.len() as f64) as usize).copied().unwrap_or_default();
     let [p50, p95, p99] = [0.5, 0.95, 0.99].map(quantile);
-    let requests = answers.len();
-    let attempts = answers.iter().map(|answer| answer.attempts).sum::<u32>();
+    let requests = responses.len();
+    let attempts = responses.iter().map(|response| response.attempts).sum::<u32>();
     let plan = plan.file_name().unwrap_or_default().to_string_lossy();
     println!(
         "{{ \"system\": {system:?}, \"rep\": {repetition}, \"plan\": {plan:?}, \"requests\": {requests}, \
@@ -218,7 +219,7 @@ fn print_row(system: &str, repetition: u32, plan: &Path, answers: &[Answer]) {
     );
 }
 
-fn add_seconds(system: &str, repetition: u32, answers: &[Answer]) -> Outcome<()> {
+fn add_seconds(system: &str, repetition: u32, responses: &[Response]) -> Outcome<()> {
     let path = Path::new("seconds.csv");
     let is_new = !path.exists();
     let mut file: File = OpenOptions::new().create(true).append(true).open(path)?;
@@ -226,8 +227,8 @@ fn add_seconds(system: &str, repetition: u32, answers: &[Answer]) -> Outcome<()>
         writeln!(file, "system,rep,second,ok,failed")?;
     }
     let mut seconds: BTreeMap<u64, [u32; 2]> = BTreeMap::new();
-    for answer in answers {
-        seconds.entry(answer.at / 1_000_000).or_default()[usize::from(answer.status != "200")] += 1;
+    for response in responses {
+        seconds.entry(response.at / 1_000_000).or_default()[usize::from(response.status != "200")] += 1;
     }
     for (second, [ok, failed]) in seconds {
         writeln!(file, "{system},{repetition},{second},{ok},{failed}")?;

@@ -11,8 +11,8 @@
 //! As its real samples decay, its score returns to that prior and it is tried again. Latency and errors are tracked per
 //! caller region. Only successes and timeouts count towards latency, so fast rejections do not improve a score.
 //!
-//! Across regions, the network's round trip d is kept apart from the latency l, and adds 2d / (d + L) to that signal. So
-//! it matters little for slow calls, and outweighs any load for quick ones. Errors then count ten times, so that a
+//! Across regions, the network's round trip d is kept apart from the latency l, and adds 2d / (d + L) to that signal.
+//! So it matters little for slow calls, and outweighs any load for quick ones. Errors then count ten times, so that a
 //! distant backend is better than a near one that fails a tenth of its calls. The backends are sampled in the nearest
 //! region and in one other, drawn at random.
 //!

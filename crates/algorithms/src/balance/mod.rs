@@ -97,7 +97,7 @@ impl BackendId {
 /// A load-balancing algorithm, which chooses a backend for each call.
 ///
 /// Only [`pick`](Self::pick) is required, but most balancers should also implement [`duplicate`](Self::duplicate).
-/// Install one with [`World::set_balancer`](crate::world::World::set_balancer). Take all randomness from
+/// Install one with `models::world::World::set_balancer`. Take all randomness from
 /// [`Choice::draws`], so that runs stay deterministic.
 ///
 /// [`Pool`] calls [`changed`](Self::changed) before the first pick and before the first pick after any change. With

@@ -7,7 +7,8 @@
 //! Sources: Argo CD 3.5, `autoSync` and `selfHealRemainingBackoff` in controller/appcontroller.go; the Flux
 //! documentation of `Kustomization.spec.interval`.
 //!
-//! Not modelled: the time that a sync takes, sync waves, hooks and windows, pruning, and outages of Git or the controller.
+//! Not modelled: the time that a sync takes, sync waves, hooks and windows, pruning, and outages of Git or the
+//! controller.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};

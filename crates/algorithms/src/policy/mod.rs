@@ -53,7 +53,7 @@ use crate::script::ScriptedRetry;
 /// A resilience policy: a layer around calls. See the [module documentation](self) for the contract.
 ///
 /// Only [`admit`](Self::admit) and [`settle`](Self::settle) are required. Install policies with
-/// [`Plan::site`](crate::requests::plan::Plan::site). Take all randomness from [`CallContext::draws`].
+/// `models::requests::plan::Plan::site`. Take all randomness from [`CallContext::draws`].
 pub trait Policy: DynClone {
     /// Declares that the policy treats all successful calls alike, so that the simulator can skip `admit` and their
     /// `settle`. It is read once, when the policy is installed. The default skips nothing.

@@ -232,10 +232,11 @@ impl Checks {
     ) {
         let Some(term) = member.log().term(index) else { return };
         let entry = Position { term, index };
-        let has_it = |member: &Member| {
+        let has_entry = |member: &Member| {
             (member.log().contains(entry) && member.safe() >= index) || member.log().snapshot().last.index >= index
         };
-        let having: Members = hosts.iter().map(Host::member).filter(|member| has_it(member)).map(Member::id).collect();
+        let having: Members =
+            hosts.iter().map(Host::member).filter(|member| has_entry(member)).map(Member::id).collect();
         let is_majority = |voters: Members| 2 * voters.and(having).len() > voters.len();
         if !is_majority(configuration.voters) || (configuration.is_joint() && !is_majority(configuration.outgoing)) {
             let id = member.id();

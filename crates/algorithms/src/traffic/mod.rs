@@ -5,8 +5,8 @@
 //! ([`Users`]) slow down with the system, which hides overload. An arrival process draws only from its workload's
 //! random stream, in arrival order, so compared strategies see identical arrivals.
 //!
-//! A request's target and origin are set by its [workload](crate::requests::workload). Only recordings can also supply
-//! each request's service time ([`Works`]).
+//! A request's target and origin are set by its workload (`models::requests::workload`). Only recordings can also
+//! supply each request's service time ([`Works`]).
 
 mod bursty;
 mod clients;
@@ -38,7 +38,7 @@ use crate::support::refuse::refuse;
 
 /// An arrival process, which generates the arrival times of an open workload.
 ///
-/// Wrap it in an [`ArrivalStream`](crate::requests::workload::ArrivalStream) to use it in a workload. Times are
+/// Wrap it in a `models::requests::workload::ArrivalStream` to use it in a workload. Times are
 /// generated in batches ahead of the simulation, so they cannot depend on its state.
 pub trait Arrive: DynClone {
     /// Returns the absolute time of the next arrival, or `None` if there are no more. Times must not decrease. Take all

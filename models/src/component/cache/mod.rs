@@ -3,10 +3,10 @@
 //! A cache shields its origin until it is empty or many requests miss at once (a cache stampede). The model covers
 //! these cases with request coalescing, stale responses, negative caching and write-behind.
 //!
-//! Entries are keyed by the request's key alone, so each kind of response needs its own cache. A shared cache is remote:
-//! network faults and outages affect it, and it restarts empty. To model the capacity of its servers too, declare a
-//! service whose endpoint uses this component. To model tiers, nest the steps. [`Store`] is the state machine, and
-//! [`Eviction`] selects the eviction policy.
+//! Entries are keyed by the request's key alone, so each kind of response needs its own cache. A shared cache is
+//! remote: network faults and outages affect it, and it restarts empty. To model the capacity of its servers too,
+//! declare a service whose endpoint uses this component. To model tiers, nest the steps. [`Store`] is the state
+//! machine, and [`Eviction`] selects the eviction policy.
 //!
 //! Not modelled: the process memory that entries use, and the time to store a response in a shared cache.
 

@@ -543,11 +543,11 @@ impl Data {
     fn read(&mut self, env: &mut Env<'_, '_>, user: &AccessContext) -> Option<Outcome> {
         let shard = env.shard(user.replica).1;
         let copy = self.copy(env, user);
-        let Shard { members, replication, written_since_loss: written_anew, .. } = &mut self.shards[usize::from(shard)];
+        let Shard { members, replication, written_since_loss, .. } = &mut self.shards[usize::from(shard)];
         let Some(read) = copy.and_then(|copy| replication.read(env, members, copy, user)) else {
             return Some(Outcome::Error);
         };
-        if read.missed > 0 || written_anew.as_ref().is_some_and(|keys| !keys.contains(&user.key)) {
+        if read.missed > 0 || written_since_loss.as_ref().is_some_and(|keys| !keys.contains(&user.key)) {
             env.report_effect(user, SideEffect::Stale);
             env.emit(STALE, 1);
         }
@@ -567,8 +567,8 @@ impl Data {
     fn write(&mut self, env: &mut Env<'_, '_>, user: &AccessContext) -> Option<Outcome> {
         let shard = env.shard(user.replica).1;
         let Some(copy) = self.copy(env, user) else { return Some(Outcome::Error) };
-        let Shard { members, replication, written_since_loss: written_anew, .. } = &mut self.shards[usize::from(shard)];
-        if let Some(keys) = written_anew {
+        let Shard { members, replication, written_since_loss, .. } = &mut self.shards[usize::from(shard)];
+        if let Some(keys) = written_since_loss {
             keys.insert(user.key);
         }
         let write = replication.write(env, members, copy, user);

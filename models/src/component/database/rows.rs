@@ -156,8 +156,8 @@ impl Rows {
 
     /// Releases the lock of a write outside a transaction. Returns the writers that get the lock next.
     pub fn release(&mut self, writer: u64, shard: u16, key: u64) -> Vec<u64> {
-        let has_it = |row: &Row| row.owner == Owner::Write(writer);
-        if self.rows.get(&(shard, key)).is_some_and(has_it) { self.free((shard, key)) } else { Vec::new() }
+        let holds_lock = |row: &Row| row.owner == Owner::Write(writer);
+        if self.rows.get(&(shard, key)).is_some_and(holds_lock) { self.free((shard, key)) } else { Vec::new() }
     }
 
     /// Passes a row lock to the next waiter. Returns that writer, and any others of its transaction that wait for the
@@ -286,14 +286,14 @@ impl Rows {
     /// Panics unless each row belongs to a write that is under way, or to a transaction that has not ended; for tests.
     pub(super) fn check(&self, is_under_way: impl Fn(u64) -> bool) {
         for (place, Row { owner, waiting }) in &self.rows {
-            let has_it = match *owner {
+            let holds_lock = match *owner {
                 Owner::Write(writer) => is_under_way(writer),
                 Owner::Transaction(id, _) => {
                     let part = self.transactions.get(&id).and_then(|transaction| transaction.parts.get(&place.0));
                     part.is_some_and(|part| part.keys.contains(&place.1))
                 }
             };
-            assert!(has_it, "{place:?} is locked by {owner:?}, which has ended");
+            assert!(holds_lock, "{place:?} is locked by {owner:?}, which has ended");
             assert!(
                 waiting.iter().all(|owner| is_under_way(owner.writer())),
                 "an ended writer still waits for {place:?}"

@@ -1,8 +1,9 @@
 //! Failover by Raft election: the followers elect a new leader when their election timeout expires.
 //!
-//! The election time is sampled by running a [`Group`](gameday_algorithms::raft::group) of the same size, crashing its leader and
-//! measuring the time until it has a new one. The winner has every write that reached a majority, so no acknowledged
-//! write is lost with `synchronous: Majority`. No leader is elected unless a majority of the replicas is reachable.
+//! The election time is sampled by running a [`Group`](gameday_algorithms::raft::group) of the same size, crashing its
+//! leader and measuring the time until it has a new one. The winner has every write that reached a majority, so no
+//! acknowledged write is lost with `synchronous: Majority`. No leader is elected unless a majority of the replicas is
+//! reachable.
 
 use std::ops::RangeInclusive;
 
