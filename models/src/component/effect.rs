@@ -1,7 +1,7 @@
 //! Per-request side effects of components, for following a single request.
 //!
 //! Metrics count duplicated or lost work; these records identify the affected request. They are sent only if a
-//! [listener](crate::world::World::tell_effects) is registered, and never affect the simulation.
+//! [listener](crate::world::World::report_effects) is registered, and never affect the simulation.
 //!
 //! Not recorded: effects in stores, queues and caches, and which write a leaderless database lost.
 
