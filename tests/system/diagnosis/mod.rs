@@ -1,5 +1,5 @@
 //! Advice, gates and fault search on systems whose truth is known. The scenarios are in `tests/incidents/`.
-#![expect(clippy::print_stdout, clippy::print_stderr, reason = "the measurements are read with --nocapture")]
+#![expect(clippy::print_stderr, reason = "the measurements are read with --nocapture")]
 
 mod advice;
 mod gates;

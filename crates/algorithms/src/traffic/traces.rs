@@ -41,6 +41,7 @@ impl Works {
     /// The number of recorded requests, excluding the skipped ones.
     #[inline]
     #[doc(hidden)]
+    #[expect(clippy::len_without_is_empty, reason = "only the count is needed")]
     pub fn len(&self) -> usize {
         self.service_times.len().max(self.tokens.len()) - self.skipped
     }
