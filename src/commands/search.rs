@@ -192,6 +192,10 @@ fn save(cells: Cells, report: &mut SearchReport<'_>, args: &SearchArgs) -> anyho
         let files = data::read(&args.file, &report.subject.given)?;
         let text = data::copy(&files, scenario(report, finding, args), |name, content| match name {
             "manifest.json" | "search.json" => Ok(None),
+            name if data::is_unfiltered_copy(&folder.place().join(name), content, &files) => {
+                folder.write_now(name, content).with_context(|| format!("cannot replace {name}"))?;
+                Ok(Some(name.to_owned()))
+            }
             name => add(&folder, name, content, |there| there == content),
         })?;
         let is_same = |there: &[u8]| body(&String::from_utf8_lossy(there)) == body(&text);

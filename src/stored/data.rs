@@ -14,6 +14,8 @@ pub(crate) struct DataFile {
     /// The path as the scenario writes it.
     name: String,
     content: Vec<u8>,
+    /// Where the file was read.
+    original: PathBuf,
 }
 
 /// Reads the files that `loaded`, the scenario at `path`, names, and the notices that belong to them.
@@ -26,8 +28,12 @@ pub(crate) fn read(path: &str, loaded: &Loaded) -> anyhow::Result<Vec<DataFile>>
         read.with_context(|| format!("cannot read {}", source.path(name).display()))?;
         let content = without_credentials(name, content, loaded).with_context(|| format!("cannot copy {name}"))?;
         let notice = built_in::notice(&content);
-        files.push(DataFile { name: name.clone(), content });
-        files.extend(notice.map(|(name, text)| DataFile { name: name.to_owned(), content: text.into() }));
+        files.push(DataFile { name: name.clone(), content, original: source.path(name) });
+        files.extend(notice.map(|(name, text)| DataFile {
+            name: name.to_owned(),
+            content: text.into(),
+            original: source.path(name),
+        }));
     }
     Ok(files)
 }
@@ -47,6 +53,16 @@ fn without_credentials(name: &str, content: Vec<u8>, loaded: &Loaded) -> anyhow:
         }
         _ => Ok(content),
     }
+}
+
+/// Whether `path` is a whole copy of the configuration file that reduces to `filtered`. Folders of 0.1.1 have such
+/// copies. The original of one of the `files` is not a copy.
+pub(crate) fn is_unfiltered_copy(path: &Path, filtered: &[u8], files: &[DataFile]) -> bool {
+    let Ok(text) = sim_core::text::read(path) else { return false };
+    let mut reductions = alertmanager::extract(&text).into_iter().chain([rules::extract(&text)]);
+    files.iter().all(|file| file.original.canonicalize().ok() != path.canonicalize().ok())
+        && text.as_bytes() != filtered
+        && reductions.any(|reduced| !reduced.is_empty() && reduced.as_bytes() == filtered)
 }
 
 /// Stores `files` with `store`, and returns the scenario `text` with the paths of the copies.

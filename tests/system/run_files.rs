@@ -178,7 +178,11 @@ fn credentials_in_monitoring_files_do_not_reach_the_results() {
          receivers: [{ name: pager, pagerduty_configs: [{ routing_key: hunter2 }] }]",
     );
     scratch.expect(0, "run shop.ron --no-report --out results/run");
-    scratch.expect(99, "search shop.ron --runs 20 --expect run.ok_share>99% --out results/search");
+    let search = "search shop.ron --runs 20 --expect run.ok_share>99% --out results/search";
+    scratch.expect(99, search);
+    // A second search replaces the whole copy that release 0.1.1 would have stored.
+    scratch.write("results/search/am.yaml", &scratch.read("am.yaml"));
+    scratch.expect(99, search);
     let files = scratch.files("results");
     assert_eq!(files.iter().filter(|(path, _)| path.ends_with("am.yaml")).count(), 2);
     for (path, content) in files {
