@@ -71,6 +71,7 @@ def uses(printer: Printer, item: Json, paths: list[str]) -> Iterator[str]:
 def call(printer: Printer, function: Json, path: str, outer: Generics) -> str:
     """Calls a function from one with the same signature."""
     inputs = function["sig"]["inputs"]
+    name = path.rsplit("::", 1)[1]
     try:
         generics = outer.extended(printer, function["generics"])
         types = [printer.type(value) for _, value in inputs]
@@ -86,7 +87,12 @@ def call(printer: Printer, function: Json, path: str, outer: Generics) -> str:
     parameters = ", ".join(f"a{index}: {name}" for index, name in enumerate(types))
     arguments = ", ".join(f"a{index}" for index in range(len(types)))
     head = generics.declare("const " * function["header"]["is_const"] + "fn f", f"({parameters}){output}")
-    return f"{head} {{ {path}{'::' * bool(explicit)}{angled(explicit)}({arguments}) }}"
+    path += "::" * bool(explicit) + angled(explicit)
+    body = f"{path}({arguments})"
+    if inputs and inputs[0][0] == "self":
+        method = path[path.rindex(f">::{name}") + len(">::") :]
+        body = f"if true {{ {body} }} else {{ a0.{method}({arguments[len('a0, ') :]}) }}"
+    return f"{head} {{ {body} }}"
 
 
 def fields(printer: Printer, item: Json, path: str, generics: Generics) -> Iterator[str]:
@@ -186,6 +192,9 @@ def trait(printer: Printer, inner: Json, path: str) -> Iterator[str]:
     members = [printer.crate.item(identifier) for identifier in inner["items"]]
     caller = replace(generics, parameters=[*generics.parameters, f"This: {bound}"])
     yield from associated(replace(printer, self_type="This"), members, f"<This as {bound}>", caller)
+    if inner["bounds"]:
+        supertraits = replace(printer, self_type="This").bounds(inner["bounds"])
+        yield f"fn g<This: {supertraits}>() {{}} {caller.declare('fn f', '()')} {{ g::<This>() }}"
     yield from implementations(printer, inner["implementations"])
     if inner["is_dyn_compatible"] and not any("assoc_type" in member["inner"] for member in members):
         yield generics.declare("fn f", f"(_: &dyn {bound})") + " {}"
@@ -214,7 +223,8 @@ def minimal_implementation(printer: Printer, inner: Json, bound: str, generics: 
             inputs = [f"{'self' if n == 'self' else '_'}: {printer.type(value)}" for n, value in item["sig"]["inputs"]]
             output = f" -> {printer.type(item['sig']['output'])}" if item["sig"]["output"] else ""
             signature = f"({', '.join(inputs)}){output}"
-            body.append(Generics().extended(printer, item["generics"]).declare(f"fn {name}", signature) + " { loop {} }")
+            head = Generics().extended(printer, item["generics"]).declare(f"fn {name}", signature)
+            body.append(head + " { loop {} }")
     block = Generics([*generics.parameters, *own], [*generics.predicates, f"Self: {printer.bounds(inner['bounds'])}"])
     head = block.declare("impl", f" {bound} for Own<(*const {', *const '.join(Generics(own).names())},)>")
     return f"struct Own<T>(T); {head} {{ {' '.join(body)} }}"
