@@ -24,7 +24,7 @@ unpack_crates() {
         folder=$(basename "$crate" .crate)
         [ "${folder%-*}" = gameday ] || echo "${folder%-*} = { path = '$work/$folder' }" >> .cargo/config.toml
     done
-    cd gameday-*
+    cd gameday-[0-9]*
 }
 
 case ${1:-} in
