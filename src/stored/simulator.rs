@@ -64,7 +64,8 @@ fn header<'a>(text: &'a str, key: &str) -> Option<(&'a str, &'a str)> {
 /// A strategy is edited far more often than its version is raised, so a hash of the program follows.
 fn plug_ins() -> String {
     static PROGRAM: OnceLock<u64> = OnceLock::new();
-    let registered = models::plugin::registered();
+    let mut registered = models::plugin::registered();
+    registered.retain(|strategy| strategy.provider != language::extensions::BUILT_IN);
     if registered.is_empty() {
         return String::new();
     }

@@ -63,8 +63,13 @@ impl Attempt {
             return Err(Diagnostic::new(Code::MissingField, file, "this scenario has no task").help(help).into());
         };
         let text = outages::text(&task.of).expect("the name has been checked");
-        let outage = language::parse(&Source::new(&task.of, text), Path::new(""))?.scenario;
-        if let Some(change) = changed.scenario.unfair_change(&outage) {
+        let Loaded { scenario: outage, inputs, .. } = language::parse(&Source::new(&task.of, text), Path::new(""))?;
+        let extension = inputs
+            .extensions
+            .differences(&changed.inputs.extensions)
+            .first()
+            .map(|path| format!("changing {}", path.join(".")));
+        if let Some(change) = changed.scenario.unfair_change(&outage).or(extension) {
             let message = format!("{change} does not count as a fix for {}", task.of);
             let help = "keep the incident; change policies, queues, balancers, limits, scaling, rollouts or components";
             return Err(Diagnostic::new(Code::InvalidValue, file, message).help(help).into());

@@ -6,6 +6,7 @@ use serde_json::{Map, Value, json};
 const DEFINITIONS: &str = "#/$defs/";
 
 pub(super) fn add_to(schema: &mut Value) {
+    crate::extensions::register_strategies();
     plugin::registered().into_iter().for_each(|strategy| add(strategy, &mut schema["$defs"]));
 }
 

@@ -15,14 +15,18 @@
 //! A file then has `services: { "shop": (replicas: 4, zone_limit: 2) }`, as for any other field. The setting works
 //! with `--set`, is stored with results, is part of a run's identity, and appears in the schema and the reference.
 //!
-//! A `Set` action cannot change such a setting, and reports that. A value below a list belongs to its position, so
-//! remove elements of that list from the text, not from a parsed scenario.
+//! A `Set` action cannot change such a setting, and reports that. A value belongs to the name or position of its owner.
+//! Experiments add and remove the faults, actions, releases, checks and workloads of a parsed scenario, so a test
+//! rejects a declaration below those sections until that code moves the values too.
+//!
+//! The enums of strategies cannot gain a variant either. A new built-in strategy is an entry in `strategies`, and
+//! becomes the `Custom` variant of its family, as a plug-in does.
 
 #[cfg(test)]
 mod tests;
 
 use std::any::Any;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::marker::PhantomData;
 use std::ops::Range;
@@ -30,6 +34,7 @@ use std::panic::RefUnwindSafe;
 use std::sync::Arc;
 
 use gameday_syntax::outline::{Body, Kind, Node};
+use models::plugin::Registration;
 use schemars::JsonSchema;
 use serde::de::DeserializeOwned;
 
@@ -37,6 +42,24 @@ use crate::text::{self, Code, Diagnostic, Outline, Path, Problem, Segment, Sourc
 
 /// Every setting that is declared here instead of in a type of the schema.
 const SETTINGS: &[&dyn Declaration] = &[];
+
+/// The provider of the strategies that gameday itself registers.
+#[doc(hidden)]
+pub const BUILT_IN: &str = "gameday";
+
+/// Every built-in strategy that is not a variant of its family's enum. An entry has the form
+/// `Registration::new::<Balancer, Rendezvous>("Rendezvous", BUILT_IN, |settings| settings)`.
+fn strategies() -> Vec<Registration> {
+    Vec::new()
+}
+
+/// Makes the built-in [`strategies`] known to the parser and the catalogue. Repeated calls have no effect.
+pub(crate) fn register_strategies() {
+    for strategy in strategies() {
+        // This fails if a plug-in already has the name. It keeps it, so that its scenarios give the same results.
+        let _ = strategy.register();
+    }
+}
 
 fn settings() -> &'static [&'static dyn Declaration] {
     #[cfg(test)]
@@ -127,6 +150,20 @@ impl Extensions {
         assert_eq!(keys.len(), path.matches('*').count(), "{path} needs one key for each `*`");
         let value: &dyn Any = &**self.values.get(&(path, keys.iter().map(|key| (*key).to_owned()).collect()))?;
         Some(value.downcast_ref().expect("a path is declared with one type"))
+    }
+
+    /// The paths at which `other` has a different value or only one side has a value, each as a list of its steps.
+    pub fn differences<'a>(&'a self, other: &'a Extensions) -> BTreeSet<Vec<&'a str>> {
+        let mut paths = BTreeSet::new();
+        for place @ (path, keys) in self.values.keys().chain(other.values.keys()) {
+            if format!("{:?}", self.values.get(place)) != format!("{:?}", other.values.get(place)) {
+                let mut keys = keys.iter().map(String::as_str);
+                paths.insert(
+                    path.split('.').filter_map(|step| if step == "*" { keys.next() } else { Some(step) }).collect(),
+                );
+            }
+        }
+        paths
     }
 
     /// Parses the declared settings in the scenario `source`.

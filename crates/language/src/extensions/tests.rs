@@ -51,7 +51,10 @@ fn declared_settings_are_written_like_other_fields() {
 fn an_override_changes_the_value_and_the_identity_of_the_run() {
     let changed = load(SHOP, &["services.stock.zone_limit=3"]).unwrap();
     assert_eq!(changed.inputs.extensions.get(&ZONE_LIMIT, &["stock"]), Some(&3));
-    assert_ne!(changed.identity(), load(SHOP, &[]).unwrap().identity());
+    let original = load(SHOP, &[]).unwrap();
+    assert_ne!(changed.identity(), original.identity());
+    let differences = original.inputs.extensions.differences(&changed.inputs.extensions);
+    assert_eq!(Vec::from_iter(differences), [["services", "stock", "zone_limit"]]);
 }
 
 #[test]
@@ -86,4 +89,16 @@ fn the_schema_describes_the_settings() {
     let schema = scenario_schema();
     assert_eq!(schema["properties"]["owners"]["type"], "array");
     assert_eq!(schema["$defs"]["Service"]["properties"]["zone_limit"]["description"], "The most replicas per zone.");
+}
+
+#[test]
+fn no_setting_is_declared_in_a_section_that_experiments_edit_after_parsing() {
+    let is_in_edited_section = |setting: &dyn Declaration| {
+        let sections = ["faults.", "actions.", "releases.", "expect.", "workloads."];
+        sections.iter().any(|section| setting.field().path.starts_with(section))
+    };
+    assert!(is_in_edited_section(&GRACE));
+    for setting in super::SETTINGS {
+        assert!(!is_in_edited_section(*setting), "{}: see the header of this module", setting.field().path);
+    }
 }

@@ -49,6 +49,7 @@ pub fn deserialize<T: DeserializeOwned>(source: &Source) -> Result<T, Diagnostic
 type Reader<'a> = &'a dyn Fn(&mut Deserializer<'_>) -> Result<(), RonError>;
 
 fn parse_with<T>(source: &Source, read: fn(&mut Deserializer<'_>) -> Result<T, RonError>) -> Result<T, Diagnostic> {
+    crate::extensions::register_strategies();
     let value = Cell::new(None);
     repair_and_read(source, &|reader| read(reader).map(|read| value.set(Some(read))))?;
     Ok(value.into_inner().expect("the last reading succeeded"))

@@ -56,6 +56,12 @@ impl Candidate {
         self.loaded.as_ref().ok().map(|loaded| &loaded.scenario)
     }
 
+    /// The paths of the settings in `language::extensions` that differ in `other`. Empty if either version is invalid.
+    pub(super) fn changed_extensions<'a>(&'a self, other: &'a Candidate) -> Vec<Vec<&'a str>> {
+        let (Ok(own), Ok(other)) = (&self.loaded, &other.loaded) else { return Vec::new() };
+        own.inputs.extensions.differences(&other.inputs.extensions).into_iter().collect()
+    }
+
     /// Whether both simulate the same system. Names in metrics do not count.
     pub(super) fn is_like(&self, other: &Candidate) -> bool {
         let plain = |scenario: &Scenario| {
@@ -68,6 +74,7 @@ impl Candidate {
             (Err(_), Err(_)) => self.template.source().text() == other.template.source().text(),
             _ => false,
         }
+        &&self.changed_extensions(other).is_empty()
     }
 }
 

@@ -87,10 +87,18 @@ impl Scope {
     /// The scope of the differences between two versions. It is empty if either version is invalid.
     pub(super) fn between(base: &Candidate, head: &Candidate) -> Scope {
         let has_real_nodes = base.has_real_nodes || head.has_real_nodes;
+        let extensions = base.changed_extensions(head);
         let Some((base, head)) = base.scenario().zip(head.scenario()) else { return Scope::default() };
         let old = edges(base);
         let new = edges(head);
-        let changed = changed(base, head, [&old, &new], has_real_nodes);
+        let mut changed = changed(base, head, [&old, &new], has_real_nodes);
+        for path in extensions {
+            match path[..] {
+                ["services", name, ..] => changed.extend([name.to_owned()]),
+                // A setting outside the services can affect any of them.
+                _ => changed.extend(head.services.keys().cloned()),
+            }
+        }
         let is_changed = |part: &Part| matches!(part, Part::Service(name) if changed.contains(name));
         let mut scope = Scope::default();
         for (edge @ (caller, callee), policies) in new.iter().filter(|((caller, callee), _)| caller != callee) {
