@@ -117,7 +117,7 @@ fn micros(nanos: u64) -> f64 {
     nanos as f64 / 1e3
 }
 
-/// The track of each call, so that those of one track nest.
+/// Assigns each call to a track (a row in the trace viewer), so that overlapping calls on a track are always nested.
 fn tracks(calls: &[TracedCall]) -> Vec<usize> {
     // The open calls of each track, innermost last.
     let mut stacks: Vec<Vec<usize>> = Vec::new();
@@ -138,7 +138,7 @@ fn tracks(calls: &[TracedCall]) -> Vec<usize> {
             None => true,
             Some(&top) => Some(top) == calls[call].parent && calls[top].to_ns >= calls[call].to_ns,
         };
-        // On its caller's track, or else on a free one.
+        // Place the call on its caller's track if it fits there, or else on a free track.
         let above = stacks.iter().position(|stack| !stack.is_empty() && fits(stack));
         let track = above.or_else(|| stacks.iter().position(fits)).unwrap_or_else(|| {
             stacks.push(Vec::new());
@@ -200,7 +200,7 @@ mod tests {
     }
 
     #[test]
-    fn events_carry_the_ids_of_trace_context() {
+    fn events_carry_w3c_trace_and_span_ids() {
         let text = chrome(&[fan_out()], 42);
         let object: Value = serde_json::from_str(&text).expect("JSON");
         let events = object["traceEvents"].as_array().expect("a list");

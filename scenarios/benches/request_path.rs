@@ -49,7 +49,7 @@ fn time_ns(path: &Path, expected: u64) -> f64 {
 }
 
 fn main() {
-    // Cargo adds --bench.
+    // Ignore flags, because Cargo passes `--bench`.
     let chosen: Vec<String> = std::env::args().skip(1).filter(|argument| !argument.starts_with("--")).collect();
     let world_cup = gameday_analysis::load(WORLD_CUP, &[WORLD_CUP_DURATION.to_owned()]).expect("the scenario is valid");
     let mut all = vec![

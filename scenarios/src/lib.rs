@@ -69,7 +69,7 @@ pub fn built_in_library() -> Vec<(String, String)> {
 }
 
 fn described(scenarios: &[(&str, &str)]) -> Vec<(String, String)> {
-    // The outline is enough, and much faster than deserializing each scenario.
+    // Parse only the file's outline to find the description. That is much faster than deserialising each scenario.
     let description = |text: &str| ron::from_str(&text[text::Outline::parse(text).ok()?.span("description")?]).ok();
     scenarios.iter().map(|&(name, text)| (name.to_owned(), description(text).unwrap_or_default())).collect()
 }

@@ -9,15 +9,15 @@ const COLUMNS: [&str; 7] = ["alert", "group", "severity", "outcome", "fired_s", 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
 pub enum AlertOutcome {
-    /// It fired.
+    /// The alert fired.
     Fired,
-    /// It fired only at times at which it also fires without the faults, so it detected nothing.
+    /// The alert fired only at times at which it also fires without the faults, so it detected nothing.
     FiredWithoutFault,
-    /// It was evaluated and did not fire.
+    /// The rule was evaluated and did not fire.
     Silent,
-    /// It needs series or functions that are not simulated, or its evaluation failed.
+    /// The rule needs series or functions that are not simulated, or its evaluation failed.
     NotEvaluable,
-    /// It tests for the absence of something that is not simulated.
+    /// The rule tests for the absence of something that is not simulated.
     NotApplicable,
 }
 
@@ -47,13 +47,13 @@ impl AlertOutcome {
 #[derive(Clone, Debug, PartialEq)]
 #[non_exhaustive]
 pub struct AlertRule {
-    /// The name of the alert. Several rules can have the same.
+    /// The name of the alert. Several rules can share a name.
     pub alert: String,
     /// The name of the rule's group. Empty for an anomaly detector.
     pub group: String,
     /// The rule's `severity` label, or empty.
     pub severity: String,
-    /// The outcome.
+    /// Whether the rule fired, stayed silent or could not be evaluated.
     pub outcome: AlertOutcome,
     /// The time of the first firing that decided the outcome, in simulated seconds.
     pub fired_s: Option<f64>,
@@ -70,7 +70,7 @@ impl AlertRule {
         AlertRule { alert: alert.to_owned(), group, severity, outcome, fired_s: None, partial: false, reason }
     }
 
-    /// The table from which [`Results::alert_rules`] reads `rules`.
+    /// Converts `rules` to the results table that [`Results::alert_rules`] reads.
     pub fn table(rules: Vec<AlertRule>) -> Table {
         let row = |AlertRule { alert, group, severity, outcome, fired_s, partial, reason }| {
             let fired = fired_s.map_or_else(String::new, |seconds| seconds.to_string());

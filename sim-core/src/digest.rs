@@ -12,7 +12,7 @@ use std::hash::{Hash, Hasher};
 const START: u64 = 0x2d35_8dcc_aa6c_78a5;
 const FACTOR: u64 = 0x8bb8_4b93_962e_acc9;
 
-/// A running fingerprint, the same on every 64- or 32-bit platform of the same byte order.
+/// An incremental hash whose value is the same on every 64- or 32-bit platform with the same byte order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Digest(u64);
 
@@ -23,7 +23,7 @@ impl Default for Digest {
 }
 
 impl Digest {
-    /// The fingerprint of `parts` in their order, such as the digests of replications.
+    /// Hashes `parts`, such as the digests of several replications, into one digest. Their order matters.
     pub fn combine(parts: impl IntoIterator<Item = u64>) -> u64 {
         let mut digest = Digest::default();
         for part in parts {
@@ -45,7 +45,7 @@ impl Hasher for Digest {
 
     #[inline]
     fn write_u64(&mut self, word: u64) {
-        // Without the addition, a zero state would stay zero for any number of zero words.
+        // Add `START` to the result. Otherwise a zero state would stay zero for any number of zero words.
         let product = u128::from(self.0 ^ word) * u128::from(FACTOR);
         self.0 = ((product as u64) ^ (product >> 64) as u64).wrapping_add(START);
     }

@@ -7,7 +7,7 @@ use std::fmt;
 /// The format that this release writes. It reads this one and all earlier ones.
 pub const CURRENT: u32 = 3;
 
-/// Why a format marker is rejected.
+/// Why the format version that a file declares is rejected.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum FormatError {
@@ -17,11 +17,11 @@ pub enum FormatError {
     Invalid(String),
 }
 
-/// Parses the value of a format marker.
+/// Parses the format version number that a stored file declares.
 ///
 /// # Errors
 ///
-/// If it does not name a format that this release reads.
+/// If `marker` is not a format version that this release reads.
 pub fn parse(marker: &str) -> Result<u32, FormatError> {
     match marker.trim().parse() {
         Ok(0) | Err(_) => Err(FormatError::Invalid(marker.to_owned())),

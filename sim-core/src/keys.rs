@@ -55,7 +55,7 @@ pub enum Keys {
     },
 }
 
-/// Ranks are sampled as floats, which represent integers exactly up to this value.
+/// The maximum number of keys. Ranks are sampled as floats, which represent integers exactly up to this value.
 const KEYS_MAX: u64 = 1 << 53;
 const EXPONENT_MAX: f64 = 100.0;
 
@@ -191,7 +191,7 @@ mod tests {
             (Keys::Uniform { keys: 4 }, vec![0.25; 4]),
             (hot, [vec![0.3; 2], vec![0.05; 8]].concat()),
             (Keys::Zipf { keys: 3, exponent: 1.0 }, vec![6.0 / 11.0, 3.0 / 11.0, 2.0 / 11.0]),
-            // Less than one key rounds up to one.
+            // Even with 0% of the keys marked as hot, one key is hot.
             (Keys::Hot { keys: 2, hot: Ratio::ZERO, share: Ratio::new(0.9) }, vec![0.9, 0.1]),
         ] {
             let sampler = keys.sampler();

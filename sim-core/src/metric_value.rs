@@ -8,9 +8,9 @@ use serde::{Deserialize, Serialize};
 /// The identity of a metric, and how to interpret its values.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Metric {
-    /// The kind of the subject, such as "run", "service", "workload" or "region".
+    /// The kind of entity that was measured, such as "run", "service", "workload" or "region".
     pub kind: String,
-    /// The name of the subject. Empty if there is only one of its kind, such as the run.
+    /// The name of the entity that was measured. Empty if there is only one of its kind, such as the run.
     pub subject: String,
     /// The dotted name of the metric, such as "latency.p99" or "failed.timeout". See [`metric`](crate::metric).
     pub name: String,
@@ -49,7 +49,8 @@ pub enum Attention {
 }
 
 impl Metric {
-    /// Whether `other` is the same measurement. Releases may differ in how they rank and display it.
+    /// Whether `other` has the same kind, subject, name and unit. The ranking and display fields are ignored, because
+    /// they may differ between gameday versions.
     pub fn measures_same(&self, other: &Metric) -> bool {
         (&self.kind, &self.subject, &self.name, &self.unit) == (&other.kind, &other.subject, &other.name, &other.unit)
     }

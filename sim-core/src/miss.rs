@@ -1,4 +1,4 @@
-//! Faults and operator actions that hit nothing. A run with one did not test what its scenario describes.
+//! Detects faults and operator actions that affected nothing. Such a run did not test what its scenario describes.
 
 use crate::results::Results;
 
@@ -6,23 +6,24 @@ use crate::results::Results;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Miss {
-    /// Its time or its trigger did not come before the end of the run.
+    /// The run ended before the fault's or action's scheduled time or trigger.
     NeverFired,
-    /// No pod, node or member matched its target.
+    /// No pod, node or member matched the target of the fault or action.
     NoTarget,
-    /// It was over before the end of the warm-up.
+    /// The fault or action ended before the warm-up did.
     WarmUp,
-    /// No request used what it hit.
+    /// No request used the target while the fault or action was in effect.
     Unused,
-    /// It still waited for the control plane or a GitOps controller at the end of the run.
+    /// The change was still waiting for the control plane or a GitOps controller at the end of the run.
     NotApplied,
 }
 
 impl Miss {
-    /// Every reason.
+    /// All the reasons why a fault or an action can have no effect.
     pub const ALL: &[Miss] = &[Miss::NeverFired, Miss::NoTarget, Miss::WarmUp, Miss::Unused, Miss::NotApplied];
 
-    /// The metric of a fault or an action that is 1 in a replication with this miss, and otherwise 0.
+    /// The name of the metric that is 1 in a replication where a fault or an action had no effect for this reason, and
+    /// 0 otherwise.
     pub const fn metric(self) -> &'static str {
         match self {
             Miss::NeverFired => "missed.never_fired",
@@ -55,14 +56,16 @@ impl Miss {
 pub struct Missed {
     /// "fault" or "action".
     pub kind: String,
-    /// Its name in results, such as "Crash web".
+    /// The name of the fault or action in results, such as "Crash web".
     pub name: String,
-    /// The reason. If it differs between replications, the first of [`Miss::ALL`] that occurred.
+    /// Why the fault or action had no effect. If replications differ, this is the first reason in [`Miss::ALL`] that
+    /// occurred.
     pub reason: Miss,
 }
 
 impl Missed {
-    /// Finds the misses among metrics, each given as its kind, subject and name, and its mean over the replications.
+    /// Finds the faults and actions that had no effect in any replication. Each item of `metrics` is a metric's kind,
+    /// subject and name, with its mean over the replications.
     pub fn among(metrics: &mut dyn Iterator<Item = ([&str; 3], f64)>) -> Vec<Missed> {
         let mut found: Vec<(Missed, f64)> = Vec::new();
         for ([kind, name, metric], share) in metrics.filter(|(_, share)| *share > 0.0) {

@@ -51,7 +51,7 @@ mod tests {
 
     proptest::proptest! {
         #[test]
-        fn agrees_with_the_standard_sort(mut values: Vec<u8>) {
+        fn order_by_key_agrees_with_the_standard_sort(mut values: Vec<u8>) {
             let mut expected = values.clone();
             expected.sort_by_key(|value| value % 8);
             values.order_by_key(|value| value % 8);

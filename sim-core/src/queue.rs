@@ -23,22 +23,24 @@ mod tests;
 use calendar::{Calendar, NONE, SHIFT_MAX};
 use near::Near;
 
-/// A key is the time (64 bits), sequence number (40 bits) and slot (24 bits). Its lower half is the stamp.
+/// The width of a slot index. A sort key packs the time (64 bits), sequence number (40 bits) and slot (24 bits). Its
+/// lower 64 bits, called the stamp, identify the event.
 const SLOT_BITS: u32 = 24;
 const SLOTS_MAX: usize = 1 << SLOT_BITS;
-/// The stamp of a slot without an event.
+/// The value of `Slot::stamp` that marks a slot as empty.
 const VACANT: u64 = 0;
-/// With more pending events than this the queue halts. The current event can still schedule its own.
+/// The queue halts if more events than this are pending. The limit leaves room for the running event handler to
+/// schedule more.
 const PENDING_MAX: usize = SLOTS_MAX / 4;
 const BUCKETS_MIN: usize = if cfg!(test) { 8 } else { 1_024 };
-/// Buckets start about a millisecond wide.
+/// The base-2 logarithm of the initial bucket width in nanoseconds, which makes buckets about a millisecond wide.
 const FIRST_SHIFT: u32 = 20;
 
 /// Identifies a pending event, so that it can be cancelled. It has no effect once the event has run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct EventHandle(NonZeroU64);
 
-/// A fixed delay. Scheduling by a lane is the same as scheduling after its delay.
+/// A fixed scheduling delay. Pushing an event to a lane schedules it that long after the current time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Lane(pub(crate) SimDuration);
 
@@ -48,10 +50,11 @@ pub struct Queue<E> {
     slots: Vec<Slot<E>>,
     /// The first vacant slot, or an index beyond the last slot if there is none.
     vacant: u32,
-    /// The next sequence number, shifted to its place in a stamp.
+    /// The next event's sequence number, shifted left by `SLOT_BITS` to leave room for its slot index.
     sequence: NonZeroU64,
     pending: usize,
-    /// The keys before the calendar's horizon. Those of cancelled events stay until they are first.
+    /// The sort keys of the events that are due before `calendar.horizon`. A cancelled event's key stays until it
+    /// reaches the front.
     near: Near,
     calendar: Calendar,
     tuning: Tuning,
@@ -64,14 +67,14 @@ pub struct Queue<E> {
 struct Slot<E> {
     stamp: u64,
     time: u64,
-    /// The neighbours in its bucket. For a vacant slot, `next` is the next vacant one.
+    /// The previous and next slots in the bucket's linked list. For a vacant slot, `next` is the next vacant slot.
     previous: u32,
     next: u32,
     event: E,
 }
 
-/// Measures the rate of events. The calendar is checked after as many pops as it has buckets, or after scanning twice
-/// as many, so rebuilding it takes constant time for each of them.
+/// Counters that measure the event rate, for sizing the calendar. A calendar of N buckets is checked after N pops or 2N
+/// scan steps, so rebuilding it takes amortised constant time.
 #[derive(Clone, Debug)]
 struct Tuning {
     since: u64,
@@ -79,7 +82,8 @@ struct Tuning {
     scanned: usize,
 }
 
-/// Receives the events that are due next while very many are pending.
+/// A callback that receives the events due next, so that it can prefetch their data. It is called only when very many
+/// events are pending.
 pub(crate) type Preload<'a, E> = &'a dyn Fn(&[E], &Queue<E>);
 
 impl<E> Default for Queue<E> {
@@ -115,7 +119,7 @@ impl<E: Copy> Queue<E> {
         self.halted
     }
 
-    /// Tells the queue's owner to take no further event.
+    /// Marks the queue as halted, which tells its owner to stop popping events.
     #[cold]
     pub fn halt(&mut self) {
         self.halted = true;
@@ -183,7 +187,8 @@ impl<E: Copy> Queue<E> {
         self.pop_preloading(end, &|_, _| {})
     }
 
-    /// As [`Queue::pop_until`]. A large queue also passes most events to `preload` shortly before they are due.
+    /// Removes and returns the first event that is due by `end`. A large queue also passes most events to `preload`
+    /// shortly before they are due.
     #[inline(always)]
     pub(crate) fn pop_preloading(&mut self, end: Time, preload: Preload<'_, E>) -> Option<(Time, E)> {
         loop {
@@ -206,7 +211,7 @@ impl<E: Copy> Queue<E> {
         }
     }
 
-    /// Returns the first key. It looks in the calendar only as far as `end`.
+    /// Returns the sort key of the earliest event, searching the calendar only up to the time `end`.
     #[inline(never)]
     fn find_first(&mut self, end: u64, preload: Preload<'_, E>) -> Option<u128> {
         loop {
@@ -237,7 +242,7 @@ impl<E: Copy> Queue<E> {
     fn push_among_many(&mut self, key: u128) {
         self.near.insert_among_many(key);
         if self.near.len() > self.slots.len() + self.calendar.buckets() {
-            // Most of the keys are those of cancelled events.
+            // Most of the keys belong to cancelled events, so rebuild the queue to discard them.
             self.rebuild(self.calendar.shift, self.calendar.horizon);
         }
     }
@@ -247,7 +252,7 @@ impl<E: Copy> Queue<E> {
         self.slots.get(slot_of(stamp)).is_some_and(|slot| slot.stamp == stamp)
     }
 
-    /// Adds a vacant slot. `filler` stands in for its event.
+    /// Adds a vacant slot. `filler` only initialises the slot's `event` field, and is not scheduled.
     #[cold]
     fn add_slot(&mut self, filler: E) {
         let vacant = |next| Slot { stamp: VACANT, time: 0, previous: NONE, next, event: filler };
@@ -273,8 +278,8 @@ impl<E: Copy> Queue<E> {
         Some(held)
     }
 
-    /// Rebuilds the calendar unless it suits the events up to `now`: one or two in a bucket, and at least two buckets
-    /// for each slot. It may skip an idle time as far as `end`.
+    /// Rebuilds the calendar if it no longer suits the event rate measured up to `now`. The aim is one or two events
+    /// per bucket, and at least two buckets per slot. The new calendar may skip idle time up to `end`.
     #[cold]
     fn tune(&mut self, now: u64, end: u64) {
         let popped = self.calendar.buckets() - self.tuning.pops_left;
@@ -289,7 +294,8 @@ impl<E: Copy> Queue<E> {
         self.tuning = Tuning { since: now, pops_left: self.calendar.buckets(), scanned: 0 };
     }
 
-    /// Puts all pending events in a new calendar, which starts at the first of them or at `latest`.
+    /// Moves all pending events to a new calendar, which starts at the earliest event or at `latest`, whichever comes
+    /// first.
     #[cold]
     fn rebuild(&mut self, shift: u32, latest: u64) {
         let times = self.slots.iter().filter(|slot| slot.stamp != VACANT).map(|slot| slot.time);

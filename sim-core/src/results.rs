@@ -47,7 +47,8 @@ pub struct Results {
     pub limit_s: f64,
     /// The number of replications that had an incident.
     pub troubled: u32,
-    /// The incidents of the first replication that had any, worst first. One with permanent harm is preferred.
+    /// The incidents of the first replication that had any, worst first. A replication with permanent harm, such as
+    /// lost writes, is preferred.
     pub troubles: Vec<DegradedPeriod>,
     /// The resilience scorecard, with one entry per principle. Empty unless it was requested.
     pub scorecard: Vec<Score>,
@@ -58,7 +59,7 @@ pub struct Results {
 pub struct Score {
     /// The name of the principle, such as "retry budget".
     pub principle: String,
-    /// The grade.
+    /// Whether the system followed the principle fully, partly or not at all.
     pub mark: Mark,
     /// The experiment and the value that it measured.
     pub finding: String,
@@ -111,7 +112,8 @@ impl Mark {
     }
 }
 
-/// An incident: a period of one replication with one kind of [harm](DegradedPeriod::harm) to one subject.
+/// An incident: a period in one replication during which one workload, service or other entity suffered one kind of
+/// [harm](DegradedPeriod::harm).
 ///
 /// The counts are described here for requests. For other harm, they count its [unit](crate::harm::Harm::unit).
 #[derive(Clone, Debug, PartialEq)]
@@ -169,7 +171,7 @@ pub struct Alarm {
     pub after_s: f64,
     /// The receiver of the first notification of any alert for the incident. Empty if none was sent.
     pub paged: String,
-    /// The time from the start of the incident until that notification, in seconds.
+    /// The time from the start of the incident until the first notification was sent, in seconds.
     pub paged_after_s: Option<f64>,
 }
 
@@ -180,12 +182,12 @@ impl DegradedPeriod {
     }
 }
 
-/// Cumulative request counters of one subject, sampled over time. They include the warm-up.
+/// Cumulative request counters of one measured entity, such as a service, sampled over time. They include the warm-up.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Counters {
-    /// The kind of the subject, as in [`Metric::kind`](crate::metric_value::Metric::kind).
+    /// The kind of entity that was measured, as in [`Metric::kind`](crate::metric_value::Metric::kind).
     pub kind: String,
-    /// The name of the subject.
+    /// The name of the entity, such as a service, whose requests are counted.
     pub subject: String,
     /// The time of each sample, in simulated seconds.
     pub t_s: Vec<f64>,
@@ -193,7 +195,8 @@ pub struct Counters {
     pub ended: Vec<(String, Vec<u64>)>,
     /// The latency bucket boundaries in seconds, in ascending order.
     pub bounds_s: Vec<f64>,
-    /// For each boundary, the number of successful requests within it at each sample.
+    /// For each latency boundary in `bounds_s`, the number of successful requests at or below that latency at each
+    /// sample.
     pub within: Vec<Vec<u64>>,
     /// The total latency of successful requests at each sample, in seconds.
     pub sum_s: Vec<f64>,
@@ -256,9 +259,9 @@ pub struct TracedCall {
 pub struct Attempt {
     /// The time at which the attempt was sent, in simulated nanoseconds.
     pub sent_ns: u64,
-    /// The time at which a worker started it, in simulated nanoseconds. `None` if none did before the call ended.
+    /// The time at which a worker started the attempt, in simulated nanoseconds. `None` if the call ended first.
     pub started_ns: Option<u64>,
-    /// The time that it spent in the queue before it started, in nanoseconds.
+    /// The time that the attempt spent in the queue before it started, in nanoseconds.
     pub waited_ns: u64,
     /// The ID of the replica, which is unique across all services.
     pub replica: Option<u32>,
@@ -299,7 +302,8 @@ pub enum Verdict {
     Inconclusive,
 }
 
-// `Check::figure` is a stable identifier: JUnit test names and JSON output contain it.
+// These helpers build and parse `Check::figure`. Its format must not change, because JUnit test names and JSON output
+// contain it.
 #[doc(hidden)]
 impl Check {
     const SLO: &str = ": good";
@@ -310,7 +314,7 @@ impl Check {
         format!("{workload}{}{within}", Check::SLO)
     }
 
-    /// The arguments of [`Check::slo_id`], if this is an SLO check.
+    /// If this is an SLO check, returns the workload name and the latency suffix that were passed to [`Check::slo_id`].
     pub fn slo(&self) -> Option<(&str, &str)> {
         self.figure.rsplit_once(Check::SLO).filter(|(_, within)| within.is_empty() || within.starts_with(" within "))
     }
@@ -320,7 +324,8 @@ impl Check {
         format!("{}{store}", Check::GUARANTEES)
     }
 
-    /// The argument of [`Check::guarantees_id`], if this is such a check.
+    /// If this check covers a store's consistency guarantees, returns the store name that was passed to
+    /// [`Check::guarantees_id`].
     pub fn guarantees_of(&self) -> Option<&str> {
         self.figure.strip_prefix(Check::GUARANTEES)
     }
@@ -337,16 +342,18 @@ impl Verdict {
     }
 }
 
-/// A set of time series with the same columns, with one group of rows per subject.
+/// A set of time series with the same columns, with one group of rows for each service, region or other measured
+/// entity.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Series {
     /// The name of the series and of its output file, such as "traffic", "latency" or "replicas".
     pub name: String,
-    /// The kind of the subjects, such as "service" or "region". It is also the header of the subject column.
+    /// The kind of entity that each group describes, such as "service" or "region". It is also the header of the column
+    /// with their names.
     pub kind: String,
     /// The value columns.
     pub columns: Vec<Column>,
-    /// One group per subject, in the scenario's order.
+    /// One group of rows per measured entity, in the scenario's order.
     pub groups: Vec<Group>,
 }
 
@@ -359,10 +366,10 @@ pub struct Column {
     pub unit: String,
 }
 
-/// The rows of one subject in a [`Series`].
+/// The rows of one service, region or other measured entity in a [`Series`].
 #[derive(Clone, Debug, PartialEq)]
 pub struct Group {
-    /// The name of the subject.
+    /// The name of the service, region or other entity that these rows describe.
     pub subject: String,
     /// The end time of each sampling interval, in simulated seconds.
     pub t_s: Vec<f64>,
@@ -384,9 +391,9 @@ pub struct Table {
 /// A named histogram of durations, in nanoseconds.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Distribution {
-    /// The kind of the subject, as in [`Metric::kind`](crate::metric_value::Metric::kind).
+    /// The kind of entity that was measured, as in [`Metric::kind`](crate::metric_value::Metric::kind).
     pub kind: String,
-    /// The name of the subject.
+    /// The name of the entity that was measured, such as a workload.
     pub subject: String,
     /// The measured quantity, such as "latency".
     pub name: String,
@@ -430,7 +437,7 @@ impl Results {
         self.figure(kind, subject, name)
     }
 
-    /// Returns the metrics of all subjects of `kind`.
+    /// Returns the metrics of every entity of one `kind`, such as "service".
     pub fn of_kind(&self, kind: &str) -> impl Iterator<Item = &MetricValue> {
         self.figures.iter().filter(move |value| value.metric.kind == kind)
     }

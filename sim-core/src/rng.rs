@@ -92,7 +92,7 @@ pub struct RequestRng(u64);
 const GOLDEN: u64 = 0x9e37_79b9_7f4a_7c15;
 
 impl RequestRng {
-    /// The sequence that starts at `seed`.
+    /// Creates a generator whose initial state is `seed`.
     pub const fn new(seed: u64) -> RequestRng {
         RequestRng(seed)
     }

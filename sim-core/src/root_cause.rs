@@ -12,7 +12,7 @@ pub struct Why {
     pub until_s: Option<f64>,
     /// The fraction of failed or slow requests that are attributed to the root cause, from 0 to 1.
     pub share: f64,
-    /// A description of the root cause of most of the remaining bad requests, and its fraction.
+    /// The secondary root cause, which explains most of the remaining bad requests, and the fraction attributed to it.
     pub besides: Option<(String, f64)>,
     /// Set if the incident sustained itself after its trigger had ended.
     pub metastable: Option<Metastable>,
@@ -23,7 +23,7 @@ pub struct Why {
 pub struct Cause {
     /// The kind of cause, such as "overload", "lost node" or "open breaker".
     pub kind: String,
-    /// The name of the service or component at which it occurred.
+    /// The name of the service or component at which this cause occurred.
     pub at: String,
     /// A human-readable description, such as "stock is saturated".
     pub claim: String,
@@ -85,9 +85,9 @@ pub enum Evidence {
 /// Systems", 2021).
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Metastable {
-    /// The time from which nothing else sustained the incident, in simulated seconds.
+    /// The time from which the incident continued without any external cause, in simulated seconds.
     pub from_s: f64,
-    /// First attempts per second from then on. Set only if that is below the bottleneck's throughput, which confirms
-    /// the diagnosis.
+    /// The rate of first attempts (excluding retries) after `from_s`, per second. Set only if it is below the
+    /// bottleneck's throughput, which confirms the diagnosis.
     pub first_attempts: Option<f64>,
 }

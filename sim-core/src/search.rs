@@ -15,7 +15,8 @@ use crate::{Draw, RequestRng, Seed, Time};
 
 /// The number of random cases that are run before any case is mutated.
 const SWARM: u64 = 16;
-/// The fraction of later cases that are still random, because mutation alone cannot reach every case.
+/// The fraction of cases that are still generated at random after the first `SWARM`, because mutation alone cannot
+/// reach every case.
 const FRESH: f64 = 0.25;
 
 /// A search space: the cases that an [`Explorer`] can try.
@@ -47,9 +48,9 @@ impl Coverage {
 
 /// An abstract state that some run has reached.
 struct State {
-    /// The number of runs that reached it.
+    /// The number of runs that reached this state.
     runs: u32,
-    /// The corpus index of the case that reached it earliest, and that time.
+    /// The corpus index of the case that reached this state earliest in simulated time, and that time.
     soonest: (usize, Time),
 }
 
@@ -117,7 +118,8 @@ impl<C: Clone> Explorer<C> {
 /// reproduces the failure, or `None` to stop, for example when time has run out.
 pub fn shrink<C>(mut case: C, simpler: impl Fn(&C) -> Vec<C>, mut breaks: impl FnMut(&C) -> Option<bool>) -> C {
     let mut candidates = simpler(&case);
-    // A candidate that has just failed is unlikely to succeed now, so it is retried last.
+    // After accepting a simplification, continue from the same index instead of restarting. The earlier candidates have
+    // just failed to reproduce the failure, so they are retried last.
     let mut next = 0;
     let mut misses = 0;
     while misses < candidates.len() {

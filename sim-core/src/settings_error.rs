@@ -18,7 +18,7 @@ use std::fmt;
 #[non_exhaustive]
 pub struct SettingsError(Box<Details>);
 
-/// Boxed so that `Result<(), SettingsError>` fits in a register.
+/// The contents of a `SettingsError`, boxed so that `Result<(), SettingsError>` fits in a register.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Details {
     path: String,
@@ -137,7 +137,7 @@ mod tests {
     }
 
     #[test]
-    fn parents_extend_the_path() {
+    fn within_and_under_prefix_the_error_path() {
         let error = SettingsError::at("[0]", format_args!("must be at 0s")).within("by[1]").within("").within("Sum[2]");
         assert_eq!(error.path(), "Sum[2].by[1][0]");
         assert_eq!(error.to_string(), "Sum[2].by[1][0]: must be at 0s");

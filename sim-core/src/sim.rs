@@ -183,8 +183,8 @@ impl<W: World, O: Observer<W>> Sim<W, O> {
         while self.run_some(end, usize::MAX) {}
     }
 
-    /// Like [`Sim::run_until`], but returns after `work` events and facts in total. Returns true if there may be more
-    /// to do.
+    /// Runs the events that are due by `end`, like [`Sim::run_until`], but pauses once the number of events run plus
+    /// facts emitted reaches `work`. Returns true if there may be more to do.
     pub fn run_some(&mut self, end: Time, work: usize) -> bool {
         let mut done = 0;
         while done < work {
@@ -271,12 +271,12 @@ impl<W: World, O> Sim<W, O> {
         self.digest.finish()
     }
 
-    /// The world.
+    /// Returns the simulated model in its current state.
     pub fn world(&self) -> &W {
         &self.world
     }
 
-    /// The observer.
+    /// Returns the observer that receives this simulation's events and facts.
     pub fn observer(&self) -> &O {
         &self.observer
     }
@@ -355,15 +355,15 @@ mod tests {
     #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
     enum Event {
         Note(u32),
-        /// Schedules a note with zero delay.
+        /// Schedules a `Note` event with zero delay.
         NoteNow(u32),
-        /// Schedules a note with zero delay, and cancels it.
+        /// Schedules a `Note` event with zero delay, and cancels it.
         NoteNowAndCancel(u32),
         /// Ends the run.
         Halt,
     }
 
-    /// A world that records each note and emits it as a fact.
+    /// A test world that records the time and ID of each `Note` event, and emits the ID to observers.
     #[derive(Default)]
     struct Notes(Vec<(u64, u32)>);
 
@@ -411,7 +411,7 @@ mod tests {
     }
 
     #[test]
-    fn run_until_includes_its_end_and_ends_there() {
+    fn run_until_runs_events_due_at_the_end_time_and_advances_the_clock_to_it() {
         let mut sim = sim(&[(10, Event::Note(1)), (10, Event::NoteNow(2)), (11, Event::Note(3))]);
         sim.run_until(at(9));
         assert_eq!((sim.now(), sim.events()), (at(9), 0));
@@ -454,7 +454,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_happens_after_a_halt() {
+    fn no_event_runs_after_a_halt() {
         let mut sim = sim(&[(1, Event::Note(1)), (2, Event::Halt), (2, Event::Note(2))]);
         sim.run_until(at(9));
         assert!(sim.is_halted() && sim.step().is_none());
@@ -462,7 +462,7 @@ mod tests {
     }
 
     #[test]
-    fn an_event_of_this_instant_can_be_cancelled() {
+    fn an_event_that_is_due_now_can_be_cancelled() {
         let mut sim = sim(&[(1, Event::NoteNowAndCancel(1)), (1, Event::Note(2))]);
         sim.run_until(at(9));
         assert_eq!((sim.world().0.as_slice(), sim.pending()), ([(1, 2)].as_slice(), 0));
@@ -490,7 +490,7 @@ mod tests {
     }
 
     #[test]
-    fn observers_see_events_then_their_facts_each_in_turn() {
+    fn all_observers_see_an_event_before_the_facts_that_it_emits() {
         let log = std::cell::RefCell::default();
         let mut second = Log(&log, "b");
         sim_observed(&[(1, Event::Note(7))], (Log(&log, "a"), &mut second)).run_until(at(9));

@@ -87,7 +87,8 @@ macro_rules! strategies {
 
         $crate::strategies!(@items $name: $trait { $($about $variant $($instead)?,)+ });
     };
-    // What every family has. `$custom` is a variant whose value has the methods `name` and `settings`.
+    // This rule generates the items that every strategy enum has. `$custom` is an optional variant whose value has the
+    // methods `name` and `settings`.
     (@items $name:ident: $trait:path { $($about:literal $variant:ident $($instead:literal)?,)+ } $($custom:ident)?) => {
         impl $name {
             /// All built-in strategies of this family, in declaration order.

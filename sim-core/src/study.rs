@@ -17,7 +17,7 @@ pub struct StudyResults {
     pub description: String,
     /// The name of the base scenario.
     pub scenario: String,
-    /// The random seed that all points share.
+    /// The random seed that all configurations share.
     pub seed: u64,
     /// The warm-up at the start of each replication, in simulated seconds.
     pub warm_up_seconds: f64,
@@ -29,11 +29,12 @@ pub struct StudyResults {
     pub metrics: Vec<Metric>,
     /// The configurations that were run.
     pub points: Vec<Point>,
-    /// Pairwise comparisons of points, one per pair and metric.
+    /// Pairwise comparisons of configurations, one per pair and metric.
     pub comparisons: Vec<Comparison>,
-    /// The best point of each group. Empty if the study has no goal.
+    /// The best configuration in each group of competing configurations. Empty if the study has no goal.
     pub winners: Vec<Winner>,
-    /// The constraints as written, if there is no winner because no point satisfies them all. Otherwise empty.
+    /// The text of the study's constraints, if there is no winner because no configuration satisfies them all.
+    /// Otherwise empty.
     #[serde(default)]
     pub unmet: Vec<String>,
     /// The indices of the points on the Pareto frontier of `frontier_metrics`. Empty unless it was requested.
@@ -53,7 +54,7 @@ pub struct Factor {
     pub levels: Vec<Level>,
 }
 
-/// One value of a factor.
+/// One value of a parameter that a study varies.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Level {
     /// The value as written, such as "2000/s" or "RoundRobin".
@@ -66,19 +67,19 @@ pub struct Level {
 /// One configuration of a study, and its measurements.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Point {
-    /// The name of the point in tables: its parameter values, or a file name.
+    /// The name of this configuration in tables: its parameter values, or a file name.
     pub label: String,
-    /// The point's value of each factor, as an index into [`Factor::levels`].
+    /// This configuration's value for each varied parameter, as an index into [`Factor::levels`].
     pub levels: Vec<usize>,
     /// The number of replications.
     pub replications: u32,
-    /// The combined digest of all its replications.
+    /// The combined digest of all replications of this configuration.
     pub digest: u64,
     /// One estimate per metric, in the order of [`StudyResults::metrics`].
     pub estimates: Vec<Estimate>,
 }
 
-/// The estimate of one metric at one point.
+/// The estimate of one metric for one configuration, over its replications.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Estimate {
     /// The mean over the replications in which the metric is defined. NaN if there are none.
@@ -94,7 +95,7 @@ pub struct Estimate {
     pub samples: Vec<f64>,
 }
 
-/// A paired comparison of one metric at two points: `other` minus `baseline`.
+/// A paired comparison of one metric between two configurations: `other` minus `baseline`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Comparison {
     /// The index of the metric.
@@ -123,11 +124,11 @@ pub struct Comparison {
 /// The conclusion of a comparison.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Verdict {
-    /// The point is better than the baseline, with 95% family-wise confidence.
+    /// The configuration is better than the baseline, with 95% family-wise confidence.
     Better,
-    /// The point is worse than the baseline, with 95% family-wise confidence.
+    /// The configuration is worse than the baseline, with 95% family-wise confidence.
     Worse,
-    /// The point differs significantly from the baseline, in a metric that has no preferred direction.
+    /// The configuration differs significantly from the baseline, in a metric that has no preferred direction.
     Different,
     /// Any difference is too small to matter.
     NoDifference,
@@ -153,21 +154,22 @@ impl Verdict {
     }
 }
 
-/// The best point of a group. A group is either all points, or the points that differ in only one factor.
+/// The best configuration of a group. A group is either all configurations, or those that differ in only one parameter.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Winner {
-    /// The index of the metric that ranks the points.
+    /// The index of the metric that ranks the configurations.
     pub metric: usize,
-    /// The level of each factor that the group shares. `None` for a factor in which its points differ.
+    /// For each parameter, the index of the value that all configurations in the group share. `None` if they differ in
+    /// that parameter.
     pub shared: Vec<Option<usize>>,
-    /// The index of the point with the best mean.
+    /// The index of the configuration with the best mean.
     pub best: usize,
-    /// The indices of the points that are not significantly different from the best.
+    /// The indices of the configurations that are not significantly different from the best.
     pub rivals: Vec<usize>,
-    /// The indices of the points that violate a constraint, and so cannot win.
+    /// The indices of the configurations that violate a constraint, and so cannot win.
     #[serde(default)]
     pub excluded: Vec<usize>,
-    /// The comparison of the best point with each other point of the group.
+    /// The comparison of the best configuration with each of the others in its group.
     pub comparisons: Vec<Comparison>,
 }
 

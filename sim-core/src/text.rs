@@ -1,4 +1,4 @@
-//! Decodes text files as editors, shells and spreadsheets save them.
+//! Decodes text files in the encodings that editors, shells and spreadsheets write: UTF-8, UTF-16 and Windows-1252.
 
 use std::io;
 use std::path::Path;

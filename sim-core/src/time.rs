@@ -18,7 +18,7 @@ pub struct Time(u64);
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct SimDuration(u64);
 
-// The fingerprints of stored runs hash this text, so it keeps the type's first name.
+// Prints `Span` instead of `SimDuration`, because the fingerprints of stored runs hash this output and must not change.
 impl fmt::Debug for SimDuration {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_tuple("Span").field(&self.0).finish()
@@ -31,17 +31,17 @@ impl Time {
     /// Later than any event.
     pub const MAX: Time = Time(u64::MAX);
 
-    /// The instant `nanos` nanoseconds after the beginning.
+    /// The instant `nanos` nanoseconds after the start of the run.
     pub const fn from_nanos(nanos: u64) -> Time {
         Time(nanos)
     }
 
-    /// Nanoseconds since the beginning.
+    /// Nanoseconds since the start of the run.
     pub const fn as_nanos(self) -> u64 {
         self.0
     }
 
-    /// Seconds since the beginning, for display and plots.
+    /// Seconds since the start of the run, for display and plots.
     pub fn as_secs_f64(self) -> f64 {
         SimDuration(self.0).as_secs_f64()
     }
@@ -118,7 +118,7 @@ impl SimDuration {
     }
 }
 
-/// Adding saturates: "never" plus anything is still never.
+/// Addition saturates, so `Time::MAX`, which means "never", stays `Time::MAX`.
 impl Add<SimDuration> for Time {
     type Output = Time;
     fn add(self, span: SimDuration) -> Time {

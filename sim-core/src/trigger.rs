@@ -19,10 +19,10 @@ pub struct Attribution {
     pub incident: usize,
     /// The replication in which the incident occurred, from 0.
     pub replication: u32,
-    /// The conclusion.
+    /// Whether the trigger was only inferred, or what the counterfactual runs showed about it.
     pub status: Status,
-    /// The fraction of the incident, from 0 to 1, that disappears without all of its causes. For [`Status::NoEvent`],
-    /// the fraction that disappears without any of the scenario's events.
+    /// The fraction of the incident, from 0 to 1, that disappears when all its causes are removed together. For
+    /// [`Status::NoEvent`], the fraction that disappears when all the scenario's events are removed.
     pub joint_reduction: Option<f64>,
     /// The events that were considered, causes first.
     pub events: Vec<Event>,
@@ -32,15 +32,16 @@ pub struct Attribution {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Status {
-    /// No counterfactual was run. The suspect, if there is one, fits the incident in time, place and mechanism.
+    /// No counterfactual was run. The suspected event, if there is one, matches the incident's time, location and
+    /// mechanism.
     Inferred,
-    /// The incident disappears, or nearly, without one event.
+    /// Removing one event makes the incident disappear, or nearly so.
     Confirmed,
     /// The incident shrinks without some events, but no single event accounts for it.
     Contributes,
     /// The incident needs several events together: removing any one of them prevents it.
     Together,
-    /// The incident remains without any one of several events, and disappears without all of them.
+    /// Each of several events is enough to cause the incident, which disappears only when all of them are removed.
     Either,
     /// The incident also occurs without the scenario's events, so its cause is the configuration or the load.
     NoEvent,
@@ -54,13 +55,13 @@ pub enum Status {
 pub struct Event {
     /// A human-readable description, such as "fault Slow database".
     pub description: String,
-    /// Where the scenario defines it, such as `faults[0]`, `releases[1]` or `workloads.users`.
+    /// Where the scenario defines the event, such as `faults[0]`, `releases[1]` or `workloads.users`.
     pub path: String,
-    /// The name of the release that it deploys, such as "shop v2".
+    /// The name of the release that the event deploys, such as "shop v2".
     pub release: Option<String>,
-    /// When it began, in simulated seconds.
+    /// When the event began, in simulated seconds.
     pub at_s: f64,
-    /// Its relation to the incident.
+    /// The event's relation to the incident.
     pub role: Role,
     /// The fraction of the incident, from 0 to 1, that disappears without this event alone, if that was measured.
     pub reduction: Option<f64>,
@@ -70,17 +71,17 @@ pub struct Event {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
 pub enum Role {
-    /// One of the causes that the [`Status`] refers to.
+    /// The event is a cause of the incident. [`Status`] describes how the causes combine.
     Cause,
-    /// It is the inferred trigger, and was neither confirmed nor refuted.
+    /// The event is the inferred trigger, and was neither confirmed nor refuted.
     Suspect,
-    /// It makes an incident worse that has another cause.
+    /// The event worsens an incident that has another cause.
     Aggravates,
-    /// It was the inferred trigger, but the incident also occurs without it.
+    /// The event was the inferred trigger, but the incident also occurs without it.
     Refuted,
-    /// The incident also occurs without it.
+    /// The incident also occurs without this event.
     Unrelated,
-    /// It was not tested on its own.
+    /// No counterfactual run removed this event on its own.
     Untested,
 }
 
@@ -139,7 +140,7 @@ impl Serialize for Role {
 }
 
 impl Event {
-    /// Creates a [suspect](Role::Suspect).
+    /// Creates an event that is an unconfirmed [suspect](Role::Suspect) for triggering an incident.
     pub fn new(description: String, path: String, release: Option<String>, at_s: f64) -> Event {
         Event { description, path, release, at_s, role: Role::Suspect, reduction: None }
     }
@@ -162,7 +163,7 @@ impl Attribution {
         self.with_role(if self.with_role(Role::Cause).next().is_some() { Role::Cause } else { Role::Suspect })
     }
 
-    /// The rows of this attribution: one per event, or a single one without an event.
+    /// Formats this attribution as table rows: one per event, or a single row if there are no events.
     fn rows(&self) -> Vec<Vec<String>> {
         let number = |value: Option<f64>| value.map_or_else(String::new, |value| format!("{value:.3}"));
         let common = vec![

@@ -9,23 +9,24 @@ use crate::format;
 use crate::metrics::ranking::{Ranking, Subject};
 use crate::metrics::{self, LOADS, PERCENTILES, Row};
 
-/// The most columns that the name of a component or policy takes.
+/// The maximum display width of a component's or policy's name.
 const OWN_NAME_MAX: usize = 44;
-/// The minimum width of a name that is truncated to make room for the root cause mark.
+/// A name is never truncated below this width to make room for its root cause label.
 const NAME_MIN: usize = 8;
 /// The minimum width that names leave for the value columns.
 const VALUES_MIN: usize = 12;
-/// The heading of the column with each subject's most frequent error.
+/// The heading of the column that shows each row's most frequent error.
 const MAIN_ERROR: &str = "main error";
 
-/// The request metrics of the subjects of `kind`. Errors that the table cannot show are listed below their row.
+/// Renders the request metrics of the workloads, regions or services, as selected by `kind`. Errors that the table
+/// cannot show are listed below their row.
 pub(super) fn table(results: &Results, kind: &str, width: usize, pen: Pen) -> Vec<String> {
     let ranking = Ranking::new(results);
     let (rows, omitted) = select(results, &ranking, kind);
     let name_max = width - VALUES_MIN;
     let names: Vec<String> = rows.iter().map(|row| label(&ranking, (kind, row.subject), NAME_MAX, name_max)).collect();
     let names: Vec<&str> = names.iter().map(String::as_str).collect();
-    // Margins are more useful than a second measure of load.
+    // If the table is too wide, drop the second load column first: the margins of error are more useful.
     let choices = [columns(&rows, true, 2), columns(&rows, true, 1), columns(&rows, false, 2)];
     let heading = kind.to_uppercase();
     let Some(table) = Table::fit_names(&heading, &names, name_max, choices, width) else { return Vec::new() };
@@ -49,13 +50,14 @@ pub(super) fn table(results: &Results, kind: &str, width: usize, pen: Pen) -> Ve
     lines
 }
 
-/// The name of a subject in at most `name_max` columns, and in at most `width` with the mark of a root cause.
+/// Truncates a row's name to `name_max` columns and appends its root cause label, if any, aiming to fit both into
+/// `width`.
 fn label(ranking: &Ranking<'_>, subject: Subject<'_>, name_max: usize, width: usize) -> String {
     let mark = ranking.root(subject).map_or_else(String::new, |role| format!(" ({})", role.label()));
     cut(subject.1, name_max.min(width.saturating_sub(display_width(&mark)).max(NAME_MIN))) + &mark
 }
 
-/// The rows to show, in order, and those that are only counted.
+/// Splits the table's rows into those to show, in order, and those that are omitted and only counted.
 ///
 /// Subjects that are in no incident are ranked by error rate. If there are too many rows, those without errors are left
 /// out; if all are healthy, the busiest are kept.
@@ -108,7 +110,8 @@ fn columns(rows: &[Row<'_>], margins: bool, loads: usize) -> Vec<Column> {
     columns
 }
 
-/// The metrics of up to [`ROWS_MAX`] subjects of a kind whose metrics differ too much to share columns.
+/// Lists the metrics of up to [`ROWS_MAX`] components or policies as text, because their metrics differ too much to
+/// share columns.
 pub(super) fn own_metrics(results: &Results, kind: &str, width: usize, pen: Pen) -> Vec<String> {
     let ranking = Ranking::new(results);
     let subjects = ranking.own_metrics(kind);
@@ -154,7 +157,7 @@ mod tests {
     }
 
     #[test]
-    fn no_healthy_service_takes_the_place_of_a_failing_one() {
+    fn failing_services_are_listed_in_preference_to_healthy_ones() {
         let (rows, counts) = services(&sample::forty(30));
         assert_eq!(rows, (16..40).rev().map(|at| format!("s{at}")).collect::<Vec<_>>());
         assert_eq!(counts, ["6 other services also had errors", "10 other services had no errors"]);

@@ -32,7 +32,7 @@ impl Column {
     }
 }
 
-/// Named rows with the columns that fit.
+/// A table of named rows, reduced to the columns that fit the available width.
 pub(super) struct Table<'a> {
     heading: &'a str,
     names: &'a [&'a str],
@@ -41,8 +41,8 @@ pub(super) struct Table<'a> {
 }
 
 impl<'a> Table<'a> {
-    /// The first of `choices` that fits into `width`, or else the most important columns of the last. `None` if no
-    /// column fits.
+    /// Builds a table from the first set of columns in `choices` that fits into `width`, or else from the most
+    /// important columns of the last set. Returns `None` if no column fits.
     pub(super) fn fit<const N: usize>(
         heading: &'a str,
         names: &'a [&'a str],
@@ -96,7 +96,8 @@ impl<'a> Table<'a> {
         self.line(self.names[at], |column| &column.cells[at])
     }
 
-    /// The heading, at most `most` rows, and the number of the others. Empty if the table has no rows.
+    /// Renders the heading, at most `most` rows, and a count of the omitted rows. Returns no lines if the table has no
+    /// rows.
     pub(super) fn lines(&self, most: usize, pen: Pen) -> Vec<String> {
         let rows = self.names.len();
         let mut lines = Vec::from_iter((rows > 0).then(|| pen.paint(BOLD, &self.head())));

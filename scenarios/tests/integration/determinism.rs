@@ -19,7 +19,7 @@ fn on_threads(threads: usize, name: &str, overrides: &[&str]) -> Results {
     pool.install(|| support::simulate(&support::load(name, overrides)))
 }
 
-/// The results as text, for comparison. Undefined metrics are NaN, which never equals itself.
+/// Formats the results as text for comparison. Comparing them directly would fail, because undefined metrics are NaN.
 fn text(results: &Results) -> String {
     format!("{results:?}")
 }
@@ -38,7 +38,7 @@ fn neither_threads_nor_repetition_nor_the_build_change_a_result() {
 }
 
 #[test]
-fn a_clone_of_a_running_world_ends_as_the_original() {
+fn a_clone_of_a_running_simulation_ends_with_the_same_digest() {
     for &(name, overrides) in support::sampled_library() {
         let Loaded { scenario, inputs, .. } = support::load(name, overrides);
         let world = assemble(&scenario, &inputs, Seed::new(scenario.seed));
@@ -46,7 +46,7 @@ fn a_clone_of_a_running_world_ends_as_the_original() {
         original.prime(World::start);
         original.run_until(Time::ZERO + scenario.duration / 2);
         let mut clone = original.clone();
-        // Run them in sequence, so that any shared state would change the second run.
+        // Run the clone and then the original, so that any state they share would change the second run.
         for sim in [&mut clone, &mut original] {
             sim.run_until(Time::ZERO + scenario.duration);
         }
@@ -57,7 +57,7 @@ fn a_clone_of_a_running_world_ends_as_the_original() {
 
 #[test]
 fn another_seed_gives_another_run() {
-    // This scenario replays recorded requests, and has no other randomness.
+    // Skip this scenario: it replays recorded requests and has no other randomness, so the seed has no effect.
     const RECORDED: &str = "llm-day";
     for &(name, overrides) in support::sampled_library().into_iter().filter(|(name, _)| *name != RECORDED) {
         let seed = |seed: &str| support::run(name, &[overrides, &[seed, "replications=1"]].concat());
@@ -66,7 +66,7 @@ fn another_seed_gives_another_run() {
 }
 
 #[test]
-fn a_replication_does_not_depend_on_how_many_there_are() {
+fn the_first_replication_is_independent_of_the_replication_count() {
     // All series come from the first replication, except the one that overlays several replications.
     for &(name, overrides) in support::sampled_library() {
         let alone = support::run(name, &[overrides, &["replications=1"]].concat());

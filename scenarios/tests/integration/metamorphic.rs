@@ -81,7 +81,8 @@ fn an_unused_service_does_not_affect_the_others() {
     for &(name, overrides) in support::sampled_library() {
         let mut before = short_scenario(name, overrides);
         if before.scenario.raft_group().is_some() {
-            // All decisions share one Raft log, so any additional decision shifts the next election.
+            // Use an instant control plane. With Raft, all decisions share one log, so the unused service would shift
+            // the next election.
             before.scenario.cluster.get_or_insert_default().control_plane = ControlPlane::Instant;
         }
         let service = "(memory: (base: \"64MiB\", per_request: \"1MiB\", limit: \"512MiB\"), \
@@ -92,7 +93,7 @@ fn an_unused_service_does_not_affect_the_others() {
              faults: [{faults}], steady_state: {{ \"calm\": (service: \"quiet\", ready: 1) }})"
         ));
         if !before.scenario.nodes.is_empty() {
-            // On shared nodes, the idle pods would take room from the others.
+            // Give the unused services no pods, which would take node capacity from the other services.
             idle.scenario.services.values_mut().for_each(|service| service.replicas = Some(0));
         }
         let mut after = before.clone();
@@ -130,7 +131,7 @@ fn declaration_order_does_not_affect_results() {
         let mut after = before.clone();
         let scenario = &mut after.scenario;
         scenario.services.values_mut().for_each(|service| service.endpoints.reverse());
-        // Pods that share nodes are placed in this order.
+        // Reverse the services only if there are no shared nodes, because their order determines pod placement.
         if scenario.nodes.is_empty() {
             scenario.services.reverse();
         }
@@ -247,7 +248,7 @@ fn a_policy_that_never_acts_changes_nothing() {
 }
 
 #[test]
-fn a_shorter_run_is_the_beginning_of_a_longer_one() {
+fn the_series_of_a_shorter_run_are_a_prefix_of_those_of_a_longer_run() {
     for &(name, overrides) in support::sampled_library() {
         let mut short = short_scenario(name, overrides);
         // Sample both runs at the same times.
@@ -256,11 +257,12 @@ fn a_shorter_run_is_the_beginning_of_a_longer_one() {
         short.scenario.sample_every = Some(step);
         short.scenario.duration = short.scenario.duration / 2;
         let short = run(&short);
-        // The most frequent causes, and the requests that never complete, are known only at the end.
+        // Skip the `causes` series: the most frequent causes, and the requests that never complete, are known only at
+        // the end of a run.
         let [short, long] = [&short, &long].map(|run| run.series.iter().filter(|series| series.name != "causes"));
         for (short, long) in short.zip(long) {
             for (short, long) in short.groups.iter().zip(&long.groups) {
-                // The last reading of a run may come between two steps.
+                // Skip the short run's last sample, which may be taken between two regular sampling times.
                 let rows = short.t_s.len().saturating_sub(1);
                 assert_eq!(short.t_s[..rows], long.t_s[..rows], "{name}");
                 for (short, long) in short.values.iter().zip(&long.values) {

@@ -25,13 +25,13 @@ impl BenchRng {
     }
 }
 
-/// What a run did, to price its work and to check that engines did the same.
+/// A run's work count, for computing the time per unit, and a checksum to verify that all engines did the same work.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Tally {
     /// Events executed (M/M/1, PHOLD) or requests ended (cancellation).
     pub(crate) units: u64,
-    /// Sum of response times in ns (M/M/1), of the numbers of the objects visited (PHOLD), or of
-    /// timeouts (cancellation).
+    /// A checksum: the sum of response times in ns (M/M/1), the sum of the visited objects' indices (PHOLD), or the
+    /// number of timeouts (cancellation).
     pub(crate) check: u64,
 }
 
@@ -46,7 +46,7 @@ enum Visit {
 
 struct Shop {
     rng: BenchRng,
-    /// When those present arrived, in order.
+    /// The arrival times of the requests in the system, oldest first.
     present: VecDeque<Time>,
     response_total: SimDuration,
 }
@@ -74,7 +74,7 @@ impl World for Shop {
     }
 }
 
-/// M/M/1 for `horizon` of virtual time.
+/// Simulates an M/M/1 queue for `horizon` of simulated time.
 pub(crate) fn mm1(horizon: SimDuration) -> Tally {
     let shop = Shop { rng: BenchRng::new(), present: VecDeque::new(), response_total: SimDuration::ZERO };
     let mut sim = Sim::new(shop, ());
@@ -89,7 +89,7 @@ struct Objects {
 }
 
 impl World for Objects {
-    /// The object that it visits.
+    /// The index of the object that receives the event.
     type Event = u32;
     type Fact = ();
 
@@ -109,15 +109,15 @@ pub(crate) fn phold(objects: u32, horizon: SimDuration) -> Tally {
     Tally { units: sim.events(), check: visits_check(&sim.world().visits) }
 }
 
-/// The sum of the numbers of the objects visited.
+/// Computes the PHOLD checksum: the sum of each object's index times its visit count.
 pub(crate) fn visits_check(visits: &[u32]) -> u64 {
     visits.iter().zip(0..).map(|(&visits, object): (_, u64)| u64::from(visits) * object).sum()
 }
 
-/// Clients that each keep one request in flight.
+/// The number of clients in the cancellation benchmark. Each keeps one request in flight.
 pub(crate) const CLIENTS: u32 = 1_024;
 
-/// In seconds, for a mean response of 1 s: one request in a hundred comes later.
+/// The request timeout in seconds. With a mean response time of 1 s, 1% of the requests exceed it.
 pub(crate) const TIMEOUT: f64 = 4.605;
 
 #[derive(Clone, Copy, Hash)]
@@ -129,7 +129,7 @@ enum Ending {
 struct Clients {
     rng: BenchRng,
     timeout: SimDuration,
-    /// Of each client's request: what ends it if nothing else does before.
+    /// The pending response and timeout events of each client's request.
     pending: Vec<Option<(EventHandle, EventHandle)>>,
     ended: u64,
     timed_out: u64,
@@ -161,8 +161,9 @@ impl World for Clients {
     }
 }
 
-/// [`CLIENTS`] send requests one after another; a request ends with its response, after an
-/// exponential second, or its timeout, and cancels the other: 99 % of the timeouts.
+/// Runs the cancellation benchmark, in which [`CLIENTS`] clients send requests back to back. Each request schedules a
+/// response (exponential, mean 1 s) and a timeout. The earlier event cancels the other, so 99% of the timeouts are
+/// cancelled.
 pub(crate) fn cancel(horizon: SimDuration) -> Tally {
     let pending = vec![None; CLIENTS as usize];
     let clients =

@@ -27,7 +27,7 @@ impl Distribution {
     ///
     /// # Panics
     ///
-    /// As [`Distribution::mean`].
+    /// If a recording that the distribution names is not among `recordings`.
     pub fn mean_square(&self, recordings: &Recordings) -> Option<f64> {
         Some(self.moments(recordings).mean_square).filter(|square| square.is_finite())
     }
@@ -107,8 +107,8 @@ fn truncated_normal(mean: f64, sd: f64) -> Moments {
 
 /// The moment of the given `order` of a Pareto distribution with minimum 1, truncated at exp(`reach`).
 ///
-/// The integral of alpha x^(order - alpha - 1), as differences of exponentials, which stay exact
-/// where alpha is close to the order.
+/// The integral of alpha x^(order - alpha - 1) is computed with `expm1`, which stays accurate when alpha is close to
+/// the order.
 fn pareto_moment(alpha: f64, reach: Option<f64>, order: f64) -> f64 {
     let Some(reach) = reach else {
         return if alpha > order { alpha / (alpha - order) } else { f64::INFINITY };

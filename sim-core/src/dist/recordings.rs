@@ -15,7 +15,7 @@ pub struct Recording<'a> {
     pub column: Option<&'a str>,
 }
 
-/// Recorded durations, sorted; a clone shares them.
+/// The sorted durations of each recording. Clones share the data.
 #[derive(Clone, Debug, Default)]
 pub struct Recordings(BTreeMap<(String, Option<String>), Arc<[SimDuration]>>);
 

@@ -63,7 +63,7 @@ enum Kind {
         kept: f64,
     },
     Empirical(Arc<[SimDuration]>),
-    /// The running sum of the weights, scaled to end at 1, and the parts.
+    /// The sampler of each component of the mixture, with its cumulative probability.
     Mixture(Arc<[(f64, Sampler)]>),
 }
 
@@ -127,7 +127,8 @@ impl Sampler {
             Kind::Uniform { low, width } => low + width * rng.unit(),
             Kind::Exponential { mean } => return draw_exponential(*mean, rng),
             Kind::Normal { mean, sd } => loop {
-                // The mean is not negative, so at least every second draw is kept.
+                // Redraw negative samples. The mean is not negative, so on average at least half of the draws are
+                // accepted.
                 let nanos = mean + sd * normal(rng);
                 if nanos >= 0.0 {
                     break nanos;
@@ -165,9 +166,9 @@ fn draw_log_normal(mu: f64, sigma: f64, rng: &mut impl Draw) -> SimDuration {
 /// version, it needs no table lookup.
 #[inline(always)]
 fn exp2(x: f64) -> f64 {
-    /// Adding this rounds to a whole number, which is then in the low bits.
+    /// Adding this constant to a float rounds it to an integer, which ends up in the low bits of the mantissa.
     const ROUND: f64 = 3.0 * (1u64 << 51) as f64;
-    /// ln(2)^n / n!
+    /// The Taylor coefficients of `2^x`: ln(2)^n / n!.
     const C: [f64; 12] = {
         let mut c = [1.0; 12];
         let mut n = 1;

@@ -73,12 +73,12 @@ fn sample_moments_match_the_exact_moments() {
 
 #[test]
 fn sample_quantiles_match_the_exact_quantiles() {
-    // The fraction of samples below a point at which the distribution function has a simple value.
+    // Each case has a distribution, a duration, and the exact fraction of samples below that duration.
     for (text, point, exact) in [
         (r#"Uniform(low:"1ms",high:"5ms")"#, "2ms", 0.25),
         (r#"Exponential(mean:"5ms")"#, "10ms", -libm::expm1(-2.0)),
         (r#"LogNormal(mean:"20ms",cv:1.0)"#, "14142136ns", 0.5),
-        // Two stages of 10 ms: 1 - e^-x (1 + x).
+        // This gamma is the sum of two exponential stages of 10 ms, so its CDF is 1 - e^-x (1 + x).
         (r#"Gamma(mean:"20ms",cv:0.7071067811865476)"#, "10ms", 1.0 - 2.0 * libm::exp(-1.0)),
         // With shape 1/2, this is the square of a normal variate, whose median is 0.4549 times its mean.
         (r#"Gamma(mean:"20ms",cv:1.4142135623730951)"#, "9098728ns", 0.5),
@@ -110,11 +110,12 @@ fn infinite_moments_are_none_and_borderline_ones_are_accurate() {
     assert_eq!(moments(r#"Pareto(low:"1s",alpha:1.0)"#), (None, None));
     assert_eq!(moments(r#"Pareto(low:"1s",alpha:1.5)"#), (Some(3.0), None));
     assert_eq!(moments(r#"Mixture([(1,Constant("1s")),(0,Pareto(low:"1s",alpha:0.5))])"#), (Some(1.0), Some(1.0)));
-    // The bounded Pareto on 1 to e: continuous through the logarithmic case alpha = 1.
+    // The mean of a Pareto distribution on [1, e] must be continuous at alpha = 1, where its formula becomes a
+    // logarithm.
     let at_one = 1.0 / -libm::expm1(-1.0);
     let close = moments(r#"Pareto(low:"1000s",alpha:1.0000000001,high:"2718.281828459s")"#).0.unwrap();
     assert!((close / 1e3 - at_one).abs() < 1e-9, "{close}");
-    // As published with the M/G/1 cases.
+    // The expected moments are those published with the M/G/1 reference cases.
     let (mean, square) = moments(r#"Pareto(low:"100ms",alpha:1.5,high:"100s")"#);
     assert!((mean.unwrap() - 0.290_522_354_143).abs() < 1e-11, "{mean:?}");
     assert!((square.unwrap() - 0.918_712_350_286).abs() < 1e-11, "{square:?}");

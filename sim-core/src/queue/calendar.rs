@@ -11,12 +11,14 @@ use crate::prefetch;
 /// Ends a list. Slot 0 never holds an event, so its links can be overwritten, which saves a branch.
 pub(super) const NONE: u32 = 0;
 
-/// From this number of buckets, the pending events and what they refer to no longer fit the CPU's own caches.
+/// A calendar with at least this many buckets uses prefetching, because its events and their data no longer fit in the
+/// CPU caches.
 const LARGE: usize = if cfg!(test) { 64 } else { 1 << 16 };
-/// The buckets that are emptied at a time. A large calendar takes more, so that their cache misses overlap.
+/// The number of buckets that each call of `advance` empties. A large calendar empties more, so that their cache misses
+/// overlap.
 const WINDOW: u64 = 8;
 const WINDOW_LARGE: u64 = 32;
-/// Wider buckets would overflow the length of a window.
+/// The maximum base-2 logarithm of a bucket's width. With wider buckets, the duration of a window would overflow.
 pub(super) const SHIFT_MAX: u32 = 57;
 
 #[derive(Clone, Debug)]
@@ -34,7 +36,7 @@ impl Calendar {
         Calendar { buckets: vec![NONE; buckets], shift, horizon: 0 }
     }
 
-    /// Empties the calendar and changes its shape, for events that are due at or after `from`.
+    /// Empties the calendar and sets its bucket count and width, ready for events that are due at or after `from`.
     pub(super) fn reset(&mut self, buckets: usize, shift: u32, from: u64) {
         self.buckets.clear();
         self.buckets.resize(buckets, NONE);
@@ -77,8 +79,8 @@ impl Calendar {
         }
     }
 
-    /// Moves the horizon by one window, and the events before it to `near`, which must be empty. Returns the number of
-    /// buckets and of later events that it has looked at.
+    /// Advances `horizon` by one window of buckets, and moves the events due before it to `near`, which must be empty.
+    /// Returns the scanning cost: the number of buckets visited plus the number of later events skipped.
     #[inline]
     pub(super) fn advance<E>(&mut self, slots: &mut [Slot<E>], near: &mut Near) -> usize {
         let first = (self.horizon >> self.shift) as usize;
@@ -90,7 +92,7 @@ impl Calendar {
             self.preload(slots, first);
         }
         let mut scanned = count;
-        // From the last bucket, because `near` keeps its keys in descending order.
+        // Visit the buckets in reverse, because `near` keeps its keys in descending order.
         for offset in (0..count).rev() {
             let bucket = &mut self.buckets[first.wrapping_add(offset) & mask];
             let mut index = std::mem::replace(bucket, NONE);

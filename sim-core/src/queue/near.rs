@@ -6,14 +6,15 @@
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
-/// The most keys that an insertion moves.
+/// The maximum number of keys that an insertion may shift in the sorted vector. Beyond that, the new key goes to the
+/// overflow heap.
 const MOVES_MAX: usize = if cfg!(test) { 4 } else { 32 };
-/// More keys than this from one window are sorted together, not one by one.
+/// If the calendar hands over more keys than this at once, they are sorted in one pass instead of inserted one by one.
 const INSERTED_MAX: usize = 4 * MOVES_MAX;
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Near {
-    /// In descending order, so that the first key is popped from the end.
+    /// The keys in descending order, so that the earliest can be popped from the end.
     sorted: Vec<u128>,
     overflow: BinaryHeap<Reverse<u128>>,
 }
@@ -28,18 +29,18 @@ impl Near {
         self.overflow.clear();
     }
 
-    /// The keys that have just been collected.
+    /// Returns the keys that `collect` has just moved here from the calendar.
     pub(super) fn collected(&self) -> &[u128] {
         &self.sorted
     }
 
-    /// The first key, if it is known without [`Near::find_first`].
+    /// Returns the earliest key if the overflow heap is empty. Otherwise, use [`Near::find_first`].
     #[inline(always)]
     pub(super) fn first(&self) -> Option<u128> {
         self.sorted.last().copied().filter(|_| self.overflow.is_empty())
     }
 
-    /// The first key.
+    /// Returns the earliest key, first moving it from the overflow heap to the sorted vector if necessary.
     #[inline]
     pub(super) fn find_first(&mut self) -> Option<u128> {
         if let Some(&Reverse(key)) = self.overflow.peek()
@@ -63,7 +64,7 @@ impl Near {
         self.sorted.len() < MOVES_MAX
     }
 
-    /// Adds a key to the sorted ones, however many that moves.
+    /// Inserts a key into the sorted vector, regardless of how many keys must shift.
     #[inline(always)]
     pub(super) fn insert(&mut self, key: u128) {
         self.sorted.push(key);

@@ -2,7 +2,7 @@ use proptest::prelude::*;
 
 use super::*;
 
-/// The reference: a list that is searched for the least time and sequence number.
+/// A reference implementation of the queue: a list that is searched for the lowest time and sequence number.
 #[derive(Default)]
 struct Naive {
     pending: Vec<(Time, u64)>,
@@ -55,7 +55,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(400))]
 
     #[test]
-    fn agrees_with_the_naive_queue(ops in prop::collection::vec(op(), 0..400)) {
+    fn the_calendar_queue_agrees_with_a_naive_queue(ops in prop::collection::vec(op(), 0..400)) {
         let (mut queue, mut naive) = (Queue::default(), Naive::default());
         let (mut now, mut handles) = (Time::ZERO, Vec::new());
         for op in ops {
@@ -97,7 +97,7 @@ proptest! {
 }
 
 #[test]
-fn cancelled_events_leave_no_memory_behind() {
+fn the_memory_of_cancelled_events_is_reused() {
     let mut queue = Queue::default();
     let pinned = queue.push(Time::from_nanos(1_000_000), 0);
     assert_eq!(queue.next_at(), Time::from_nanos(1_000_000));
@@ -112,7 +112,7 @@ fn cancelled_events_leave_no_memory_behind() {
 }
 
 #[test]
-fn the_calendar_follows_the_rate_of_events() {
+fn the_bucket_width_adapts_to_the_event_rate() {
     let mut queue = Queue::default();
     let mut now = Time::ZERO;
     for gap in [1_000, 1_000_000_000, 10, 100_000] {
@@ -131,7 +131,7 @@ fn the_calendar_follows_the_rate_of_events() {
 }
 
 #[test]
-fn a_large_queue_announces_events_before_they_are_due() {
+fn a_large_queue_passes_events_to_preload_before_they_are_due() {
     let mut queue = Queue::default();
     (0..1_000).for_each(|id| _ = queue.push(Time::from_nanos(id << 24), id));
     let announced = std::cell::RefCell::new(Vec::new());
@@ -151,7 +151,7 @@ fn the_queue_halts_when_too_many_events_are_pending() {
 
 #[test]
 #[expect(deprecated, reason = "programs written for earlier releases use lanes")]
-fn a_lane_schedules_after_its_delay() {
+fn push_lane_schedules_an_event_after_the_lanes_fixed_delay() {
     let mut queue = Queue::default();
     let second = queue.lane(SimDuration::from_secs(1));
     assert_ne!(queue.lane(SimDuration::from_secs(2)), second);

@@ -7,18 +7,18 @@
 //! Source: the layout of Tene's HdrHistogram. Not supported: values above `u64`, removal, and correction for
 //! coordinated omission, which does not affect open-loop arrivals in simulated time.
 
-/// The base-2 logarithm of the number of buckets per doubling.
+/// Each power-of-two range of values is divided into 2^`PRECISION` buckets.
 const PRECISION: u32 = 7;
 const BUCKETS_PER_DOUBLING: usize = 1 << PRECISION;
 
-/// Counts of values by magnitude, at most 1 % relative error. Empty by default.
+/// A histogram with logarithmically sized buckets and at most 1% relative error. It is empty by default.
 ///
 /// Values are whole numbers, by convention nanoseconds.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Histogram {
-    /// The bucket counts. They cover whole doublings, from that of the minimum to that of the maximum.
+    /// The bucket counts. They cover every power-of-two range from the smallest recorded value to the largest.
     counts: Vec<u64>,
-    /// The index of the first of `counts`; a multiple of [`BUCKETS_PER_DOUBLING`].
+    /// The bucket index that `counts[0]` represents. It is a multiple of [`BUCKETS_PER_DOUBLING`].
     first: usize,
     count: u64,
     sum: u128,
@@ -33,7 +33,7 @@ pub struct Bucket {
     pub lower: u64,
     /// The greatest value that falls in this bucket.
     pub upper: u64,
-    /// How many values fell in it; never zero.
+    /// The number of values in this bucket. It is never zero.
     pub count: u64,
 }
 
@@ -63,7 +63,8 @@ impl Histogram {
         self.sum += u128::from(value) * u128::from(n);
     }
 
-    /// Counts a value outside the current buckets. An empty histogram has none, so its first value comes here.
+    /// Allocates more buckets to record a value outside the current range. The first value of an empty histogram always
+    /// takes this path.
     #[cold]
     fn record_uncovered(&mut self, value: u64, n: u64) {
         let index = index_of(value);
@@ -107,7 +108,7 @@ impl Histogram {
         self.count == 0
     }
 
-    /// The exact sum.
+    /// The exact sum of the recorded values.
     pub fn sum(&self) -> u128 {
         self.sum
     }
@@ -147,7 +148,8 @@ impl Histogram {
             qs.is_sorted() && qs.iter().all(|q| (0.0..=1.0).contains(q)),
             "quantiles must be sorted and between 0 and 1: {qs:?}"
         );
-        // 0.07 * 100 is 7.000000000000001, and value number 8 would be wrong.
+        // Shrink the product slightly before rounding up. Otherwise 0.07 * 100 = 7.000000000000001 would select rank 8
+        // instead of 7.
         self.ranked(qs.map(|q| (q * self.count as f64 * (1.0 - 4.0 * f64::EPSILON)).ceil() as u64))
     }
 
@@ -193,7 +195,7 @@ impl Histogram {
         })
     }
 
-    /// Makes room for the buckets from `low` to `high`, in whole doublings.
+    /// Extends `counts` to include the bucket indices `low` to `high`, rounded outwards to whole power-of-two ranges.
     #[cold]
     fn cover(&mut self, low: usize, high: usize) {
         let low = low & !(BUCKETS_PER_DOUBLING - 1);
@@ -211,7 +213,7 @@ impl Histogram {
     }
 }
 
-/// The bucket index of a value, formed from its doubling and the 7 bits after its leading bit.
+/// Computes a value's bucket index from the position of its leading bit and the 7 bits after it.
 #[inline(always)]
 fn index_of(value: u64) -> usize {
     let shift = ((value >> PRECISION) | 1).ilog2();

@@ -46,7 +46,8 @@ mod tests {
         };
         let corrected = (0..2_000).filter(|_| family(true)).count();
         let naive = (0..2_000).filter(|_| family(false)).count();
-        // 5% of 2,000 is 100, with a tolerance of four standard errors of 10. Without the correction, the rate is 64%.
+        // Expect a false positive in 5% of the 2,000 trials: 100, give or take four standard errors of 10. Without the
+        // correction, the rate is 64%.
         assert!((60..=140).contains(&corrected), "{corrected}");
         assert!(naive > 1_150, "{naive}");
     }

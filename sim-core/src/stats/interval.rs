@@ -179,7 +179,8 @@ mod tests {
             medians += u32::from(Interval::median(&skewed, 0.95).unwrap().contains(1.0));
         }
         assert!((930..=970).contains(&ratios), "{ratios}");
-        // Order statistics 6 and 15 of 20 cover with 95.9 %.
+        // The interval from the 6th to the 15th of 20 sorted values has 95.9% coverage, so expect slightly more than
+        // 950 hits.
         assert!((935..=980).contains(&medians), "{medians}");
     }
 
@@ -201,8 +202,8 @@ mod tests {
 
     #[test]
     fn median_intervals_use_the_tabulated_order_statistics() {
-        // Conover, Practical Nonparametric Statistics: 95 % for n = 10 is the 2nd and 9th, for 20 the
-        // 6th and 15th; five values are too few.
+        // Conover, Practical Nonparametric Statistics: the 95% interval spans the 2nd to 9th of 10 sorted values, and
+        // the 6th to 15th of 20. Five values are too few for an interval.
         let upto = |n: u32| (1..=n).map(f64::from).collect::<Vec<_>>();
         let ends = |n: u32| Interval::median(&upto(n), 0.95).map(|interval| (interval.low, interval.high));
         assert_eq!(ends(10), Some((2.0, 9.0)));

@@ -7,8 +7,10 @@
 //! Runs that never reach a steady state are not supported. An optimum in the second half of a run indicates such a run,
 //! and is not a valid warm-up.
 
-/// How many leading `values` to drop; `None` if the best cut is not in the first half, that is, the
-/// run is too short for its warm-up or never becomes steady, or there are fewer than four values.
+/// Returns the number of leading `values` to discard as warm-up.
+///
+/// Returns `None` if there are fewer than four values, or if the best truncation point is in the second half. The
+/// latter means that the run is too short for its warm-up or never reaches a steady state.
 pub fn mser(values: &[f64]) -> Option<usize> {
     let n = values.len();
     if n < 4 {
@@ -32,7 +34,7 @@ pub fn mser(values: &[f64]) -> Option<usize> {
     (best.1 <= n / 2).then_some(best.1)
 }
 
-/// Cuts that leave no more values than this are not considered.
+/// More than this many values must remain after the warm-up is discarded.
 const LAST: usize = 3;
 
 #[cfg(test)]
@@ -68,7 +70,7 @@ mod tests {
     }
 
     #[test]
-    fn a_steady_run_is_kept_and_a_growing_one_refused() {
+    fn a_steady_series_needs_little_truncation_and_a_growing_one_has_no_valid_warm_up() {
         let kept = (0..200).filter(|run| {
             let mut rng = RequestRng::new(*run);
             let values: Vec<f64> = (0..200).map(|_| normal(&mut rng)).collect();

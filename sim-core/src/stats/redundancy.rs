@@ -104,7 +104,8 @@ fn product(left: &[Vec<f64>], right: &[Vec<f64>]) -> Vec<Vec<f64>> {
     left.iter().map(|row| (0..row.len()).map(|column| cell(row, column)).collect()).collect()
 }
 
-/// Normalises each row to sum to one. Otherwise each doubling would also double the rounding errors.
+/// Normalises each row to sum to one. Otherwise each squaring of the transition matrix would double its rounding
+/// errors.
 fn normalise(chances: &mut [Vec<f64>]) {
     for row in chances {
         let sum: f64 = row.iter().sum();

@@ -15,11 +15,11 @@
 
 use super::Welford;
 
-/// A selection in progress. The alternative with the highest mean wins.
+/// The state of a ranking-and-selection procedure, which looks for the alternative with the highest mean.
 #[derive(Clone, Debug)]
 pub struct Selection {
     indifference: f64,
-    /// `h²` of the procedure.
+    /// The constant `h²` of Kim and Nelson's procedure, which scales the margin for eliminating an alternative.
     spread: f64,
     /// The first-stage variance of the difference between each pair of alternatives.
     variances: Vec<Vec<f64>>,
@@ -29,14 +29,14 @@ pub struct Selection {
 }
 
 impl Selection {
-    /// Begins with a first stage: `samples[i][r]` is what alternative `i` gave in replication `r`. Ten
-    /// replications or more are advised. `probability` is that of a correct selection, such as 0.95;
-    /// differences below `indifference` do not matter.
+    /// Starts a selection from first-stage results, where `samples[i][r]` is the value of alternative `i` in
+    /// replication `r`. Ten or more replications are advised. `probability` is the required probability of a correct
+    /// selection, such as 0.95. Differences below `indifference` are treated as unimportant.
     ///
     /// # Panics
     ///
-    /// If there is no alternative, they have differently many samples or fewer than two, the
-    /// indifference zone is not positive, or `probability` is not between 0 and 1.
+    /// If there are no alternatives, their sample counts differ or are below two, `indifference` is not positive, or
+    /// `probability` is not between 0 and 1.
     pub fn new(samples: &[Vec<f64>], probability: f64, indifference: f64) -> Selection {
         let first = samples.first().map_or(0, Vec::len);
         assert!(first >= 2, "the first stage must have at least two replications");
@@ -63,7 +63,7 @@ impl Selection {
         &self.survivors
     }
 
-    /// Replications that each survivor has had.
+    /// The number of replications recorded for each alternative that has not been eliminated.
     pub fn replications(&self) -> u32 {
         self.replications
     }
@@ -127,7 +127,8 @@ mod tests {
     use crate::rng::{Draw, RequestRng};
     use crate::ziggurat::normal;
 
-    /// Runs a race of `means` and returns the winner and the replications used in all.
+    /// Runs a selection among alternatives with the given true `means`, and returns the winner and the total number of
+    /// replications used.
     fn race(means: &[f64], sigma: f64, common: f64, zone: f64, rng: &mut RequestRng) -> (usize, u64) {
         let mut row = |alternatives: &[usize]| -> Vec<f64> {
             let shared = common * normal(rng);
@@ -160,7 +161,8 @@ mod tests {
 
     #[test]
     fn the_stated_probability_is_met_in_the_least_favourable_case() {
-        // All others are worse by exactly the indifference zone, which is the hardest case that the guarantee covers.
+        // Every other alternative trails the best by exactly the indifference zone, which is the hardest case that the
+        // guarantee covers.
         for (common, seed) in [(0.0, 1), (3.0, 2)] {
             let mut rng = RequestRng::new(seed);
             let means = [0.0, 0.0, 1.0, 0.0, 0.0];

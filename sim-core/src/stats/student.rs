@@ -89,7 +89,8 @@ pub(super) fn chi_square_p_value(df: usize, x: f64) -> f64 {
 /// `-density`.
 fn solve_tail(from: f64, target: f64, tail: impl Fn(f64) -> f64, density: impl Fn(f64) -> f64) -> f64 {
     let mut x = from;
-    // Each step at least adds one to ln(1 / tail): a tail of 1e-300 takes 700.
+    // 1,000 iterations are enough: each step adds at least one to ln(1 / tail), so even a tail of 1e-300 takes only
+    // 700.
     for _ in 0..1_000 {
         let step = (tail(x) - target) / density(x);
         x += step;
@@ -121,7 +122,7 @@ pub(super) fn incomplete_beta(a: f64, b: f64, x: f64, y: f64) -> f64 {
     }
     let log_front = libm::lgamma(a + b) - libm::lgamma(a) - libm::lgamma(b) + a * libm::log(x) + b * libm::log(y);
     let front = libm::exp(log_front);
-    // The fraction converges fast below the mean; above it, the mirror image does.
+    // The continued fraction converges quickly only for x below the mean. Above it, use I_x(a, b) = 1 - I_y(b, a).
     if x < (a + 1.0) / (a + b + 2.0) {
         front * beta_fraction(a, b, x) / a
     } else {
@@ -163,7 +164,7 @@ mod tests {
     }
 
     #[test]
-    fn student_agrees_with_the_published_table() {
+    fn student_t_quantiles_match_the_published_table() {
         // Abramowitz and Stegun, table 26.10, three decimals.
         for (df, table) in [
             (1.0, [6.314, 12.706, 63.657]),
@@ -191,7 +192,7 @@ mod tests {
     }
 
     #[test]
-    fn student_is_exact_where_it_has_a_closed_form() {
+    fn student_t_quantiles_match_their_closed_forms() {
         for level in [0.01, 0.5, 0.9, 0.95, 0.99, 0.9999] {
             // One degree of freedom is Cauchy; two have t = level sqrt(2 / (1 - level^2)).
             assert!(close(student(1.0, level), libm::tan(PI / 2.0 * level), 1e-9), "df 1, {level}");
@@ -218,7 +219,7 @@ mod tests {
     }
 
     #[test]
-    fn binomial_agrees_with_its_sum() {
+    fn binomial_cdf_matches_the_summed_pmf() {
         for (n, p) in [(1_u64, 0.3), (16, 0.5), (200, 0.99), (1_000, 0.02)] {
             let mut sum = 0.0;
             let mut log_term = n as f64 * libm::log(1.0 - p);

@@ -9,8 +9,8 @@ pub fn mean(values: impl IntoIterator<Item = f64>) -> f64 {
     if count == 0 { f64::NAN } else { sum / count as f64 }
 }
 
-/// The quantile of values in ascending order, interpolated linearly between two of them (type 7). NaN if there are no
-/// values. `share` is clamped to between 0 and 1.
+/// Returns the `share` quantile of `sorted`, interpolating linearly between adjacent values (Hyndman and Fan's type 7).
+/// `share` is clamped to between 0 and 1. Returns NaN if there are no values.
 pub fn interpolated_quantile(sorted: &[f64], share: f64) -> f64 {
     let Some(last) = sorted.len().checked_sub(1) else { return f64::NAN };
     let place = share.clamp(0.0, 1.0) * last as f64;
@@ -19,8 +19,9 @@ pub fn interpolated_quantile(sorted: &[f64], share: f64) -> f64 {
     sorted[below] + (place - below as f64) * (sorted[above] - sorted[below])
 }
 
-/// The quantile of values in ascending order, as one of those values: the first that has more than `share` of them at
-/// or below it, or else the last. This is type 1, except that it takes the upper value at an exact boundary.
+/// Returns the `share` quantile of `sorted` without interpolation: the first value whose cumulative fraction exceeds
+/// `share`, or else the last. This is Hyndman and Fan's type 1, except that it takes the upper value at an exact
+/// boundary.
 pub fn observed_quantile(sorted: &[f64], share: f64) -> Option<f64> {
     sorted.get((sorted.len() as f64 * share) as usize).or(sorted.last()).copied()
 }
@@ -55,7 +56,7 @@ mod tests {
     }
 
     #[test]
-    fn no_values_have_no_summary() {
+    fn summaries_of_an_empty_list_are_nan_or_none() {
         assert!(mean([]).is_nan() && interpolated_quantile(&[], 0.5).is_nan());
         assert_eq!([observed_quantile(&[], 0.5), median_low(&mut []), median_high(&mut [])], [None; 3]);
     }

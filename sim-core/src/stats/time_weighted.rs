@@ -6,9 +6,9 @@
 
 use crate::time::Time;
 
-/// A piecewise constant signal and its integral.
+/// An integer gauge and its integral over simulated time.
 ///
-/// By default it is zero from the beginning of the run. Changes come in the order of time.
+/// The default gauge is zero from the start of the run. Changes must be made in chronological order.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct TimeWeighted {
     value: u64,
@@ -18,30 +18,30 @@ pub struct TimeWeighted {
 }
 
 impl TimeWeighted {
-    /// A signal that has `value` from `now` on.
+    /// Creates a gauge that starts at time `now` with `value`.
     pub fn new(now: Time, value: u64) -> TimeWeighted {
         TimeWeighted { value, began: now, shortfall: i128::from(value) * i128::from(now.as_nanos()) }
     }
 
-    /// The signal has `value` from `now` on.
+    /// Sets the gauge to `value` at time `now`.
     pub fn set(&mut self, now: Time, value: u64) {
         let change = i128::from(value) - i128::from(self.value);
         self.shortfall += change * i128::from(now.as_nanos());
         self.value = value;
     }
 
-    /// The signal rises by one at `now`.
+    /// Increments the gauge at time `now`.
     #[inline]
     pub fn rise(&mut self, now: Time) {
         self.value += 1;
         self.shortfall += i128::from(now.as_nanos());
     }
 
-    /// The signal falls by one at `now`.
+    /// Decrements the gauge at time `now`.
     ///
     /// # Panics
     ///
-    /// If it is zero.
+    /// If the gauge is already zero.
     #[inline]
     pub fn fall(&mut self, now: Time) {
         assert!(self.value > 0, "a gauge cannot fall below zero");
@@ -49,19 +49,19 @@ impl TimeWeighted {
         self.shortfall -= i128::from(now.as_nanos());
     }
 
-    /// The value now.
+    /// The gauge's current value.
     pub fn value(&self) -> u64 {
         self.value
     }
 
-    /// The integral from the beginning to `now`, in value times nanoseconds; `now` is not before the
-    /// last change.
+    /// The gauge's integral from its start to `now`, in value times nanoseconds. `now` must not be before the last
+    /// change.
     pub fn integral(&self, now: Time) -> u128 {
         let integral = i128::from(self.value) * i128::from(now.as_nanos()) - self.shortfall;
         u128::try_from(integral).expect("a gauge is never read before its last change")
     }
 
-    /// The mean from the beginning to `now`; the value itself where no time has passed.
+    /// The gauge's time-weighted mean from its start to `now`, or its current value if no time has passed.
     pub fn mean(&self, now: Time) -> f64 {
         let nanos = now.since(self.began).as_nanos();
         if nanos == 0 { self.value as f64 } else { self.integral(now) as f64 / nanos as f64 }

@@ -59,7 +59,8 @@ fn an_overloaded_collector_drops_traces_of_failed_requests() {
         [100.0, 100.0, 0.0]
     );
     assert_eq!(left(&[r#"monitoring.tracing=(head: "1%")"#])[0], 1.0);
-    // With twice as many traces, the collector evicts each before its decision. With more memory, all are incomplete.
+    // With twice as many traces, the collector evicts each trace before its sampling decision. With more memory it
+    // keeps them, but every trace is incomplete.
     assert_eq!(left(&["services.shop.tracing=Drops"])[0], 0.0);
     assert_eq!(left(&["services.shop.tracing=Drops", "monitoring.tracing.tail.num_traces=200000"])[..2], [100.0, 0.0]);
 }
@@ -129,7 +130,7 @@ fn slow_responses_consume_a_latency_error_budget() {
     };
     let (fires, late) = spent(r#"objective: "99%", within: "250ms""#);
     assert!(fires && late > 1.0, "{late} %");
-    // No request fails.
+    // Without a latency threshold no budget is spent, because the requests are slow but none fails.
     assert_eq!(spent(r#"objective: "99%""#), (false, 0.0));
 }
 

@@ -111,7 +111,8 @@ fn cpu_and_threshold_autoscalers_react_too_slowly() {
         let autoscaler = format!("services.shop.autoscaler={autoscaler}(min: 10, max: 100{more})");
         value(&a_tenth(&[&autoscaler]), "crowd", "ok_share")
     };
-    // CPU utilisation never exceeds 100%, and adding 20% per minute is too slow.
+    // The HPA underestimates the surge, because CPU utilisation never exceeds 100%. The threshold autoscaler adds 20%
+    // per minute, which is too slow.
     assert_between(ok_share("Hpa", r#", cpu: "70%""#), 92.0, 97.0);
     assert_between(ok_share("Threshold", ""), 65.0, 75.0);
 }
@@ -127,7 +128,7 @@ fn hundredfold(experiment: &[&str]) -> Results {
     support::run("black-friday-100x", &[&tenth[..], experiment].concat())
 }
 
-/// The requests that succeed in the first two minutes of the sale.
+/// The number of requests that succeed in the first two minutes of the sale.
 fn opening(results: &Results) -> f64 {
     120.0 * mean_between(&points(results, "traffic", "crowd", "ok"), 240.0, 360.0)
 }
@@ -137,7 +138,7 @@ fn only_short_queues_keep_goodput_under_100x_traffic() {
     let results = hundredfold(&[]);
     let [offered, ok] = ["offered", "ok"].map(|column| points(&results, "traffic", "crowd", column));
     assert_between(mean_between(&offered, 300.0, 480.0), 2_450.0, 2_550.0);
-    // At five times the capacity, goodput is still about 90% of it.
+    // With a load of five times the capacity, goodput is still about 90% of capacity.
     assert_between(mean_between(&ok, 380.0, 560.0), 440.0, 490.0);
     assert_eq!(peak(&points(&results, "replicas", "shop", "ready")), 100.0);
     let queued = hundredfold(&["services.shop.queue=1000"]);

@@ -107,7 +107,8 @@ const MODELS_AND_DELIVERY: &[KnownFix] = &[
         "monitoring.tracing.tail.num_traces=100000"),
 ];
 
-/// Explains why the candidate change is missing or too weak, if it is.
+/// Returns a failure message if `advise` lacks the expected candidate change, or if that change improves the metric too
+/// little.
 fn shortfall(&(name, broken, metric, fix, set): &KnownFix) -> Option<String> {
     let candidates = support::load(name, broken).scenario.candidate_changes();
     if !candidates.iter().any(|candidate| format!("{}={}", candidate.path, candidate.value) == set) {
@@ -133,7 +134,7 @@ fn assert_offered(fixes: &[KnownFix]) {
 }
 
 #[test]
-fn fixes_for_control_planes_and_stores_are_offered() {
+fn advise_proposes_the_known_control_plane_and_store_fixes() {
     if support::skip_long() {
         return;
     }
@@ -141,7 +142,7 @@ fn fixes_for_control_planes_and_stores_are_offered() {
 }
 
 #[test]
-fn call_policy_fixes_are_offered() {
+fn advise_proposes_the_known_call_policy_fixes() {
     if support::skip_long() {
         return;
     }
@@ -149,7 +150,7 @@ fn call_policy_fixes_are_offered() {
 }
 
 #[test]
-fn fixes_for_data_problems_are_offered() {
+fn advise_proposes_the_known_fixes_for_data_problems() {
     if support::skip_long() {
         return;
     }
@@ -157,7 +158,7 @@ fn fixes_for_data_problems_are_offered() {
 }
 
 #[test]
-fn fixes_for_models_and_releases_are_offered() {
+fn advise_proposes_the_known_model_serving_and_release_fixes() {
     if support::skip_long() {
         return;
     }

@@ -11,7 +11,7 @@ fn injection(results: &Results) -> &[String] {
     row
 }
 
-/// The number in a column of an injection's row.
+/// Parses the number in `column` of a row of faults.csv.
 fn number(row: &[String], column: usize) -> f64 {
     row[column].parse().unwrap_or_else(|_| panic!("{row:?} has a number at {column}"))
 }
@@ -48,7 +48,7 @@ fn chaos_gorilla_fails_a_zone_and_restores_it() {
     // A check detects the fault, and the system recovers.
     assert!(value(&results, "served", "breaks") >= 1.0);
     assert!(!row[6].is_empty() && !row[7].is_empty(), "{row:?}");
-    // The guard restores the zone as soon as the fault is detected.
+    // With `guard=true`, the fault is aborted and the zone restored as soon as a check detects the fault.
     let guarded = run(&["guard=true"]);
     let row = injection(&guarded);
     assert_between(number(row, ENDED), 300.0, 320.0);
@@ -63,7 +63,7 @@ fn chaos_kong_fails_a_region_and_the_other_takes_its_traffic() {
     assert_eq!([BEGUN, ENDED, VICTIMS].map(|column| number(row, column)), [300.0, 600.0, 12.0]);
     assert!(number(row, BEFORE) > 99.9 && number(row, AFTER) > 99.0);
     assert_eq!(value(&results, "americans", "failed") + value(&results, "europeans", "failed"), 0.0);
-    // Half as many servers carry one region, not two.
+    // With half as many servers, a region can serve its own traffic but not that of both regions.
     let small = run(&["services.shop.groups[0].replicas=7", "services.shop.groups[1].replicas=7"]);
     let failed = |results: &Results| value(results, "americans", "failed") + value(results, "europeans", "failed");
     assert!(failed(&small) > 1_000.0);

@@ -36,7 +36,7 @@ fn a_reconnect_storm_overloads_login_unless_clients_back_off() {
     assert_eq!(connected(&single_crash, 140.0), 100_000.0);
 }
 
-/// However a server ends, clients, servers and balancers agree on the open connections.
+/// Clients, servers and balancers agree on the open connections, regardless of how a server terminates.
 #[test]
 fn clients_and_servers_agree_on_their_connections() {
     let text = r#"Scenario(

@@ -5,7 +5,7 @@ use std::path::Path;
 use language::text::Source;
 use sim_core::results::Results;
 
-/// Runs a scenario with these parts, for ten minutes.
+/// Runs a ten-minute scenario whose other fields are the RON text `parts`.
 fn run(parts: &str) -> Results {
     let text = format!("Scenario(name: \"test\", duration: \"10min\", sample_every: \"5s\",\n{parts})");
     let source = Source::new("test", text.as_str());
@@ -24,7 +24,7 @@ fn value(results: &Results, kind: &str, subject: &str, name: &str) -> f64 {
     results.figure(kind, subject, name).unwrap_or_else(|| panic!("{kind} {subject} {name} is measured")).value
 }
 
-/// A column of a series at a time.
+/// Returns the value of one column of a time series at `t_s` seconds.
 fn at(results: &Results, series: &str, subject: &str, column: &str, t_s: f64) -> f64 {
     let series = results.series(series).expect("a series of this name");
     let index = series.columns.iter().position(|found| found.name == column).expect("a column of this name");
@@ -41,7 +41,7 @@ fn a_crashing_pod_restarts_with_exponential_backoff() {
     let results = run(&format!(
         r#"services: {{ "shop": (endpoints: {{ "buy": [Work(Constant("5ms"))] }}) }}, {CALM} faults: [{crashes}],"#
     ));
-    // At once, then after 10, 20, 40 and 80 s.
+    // The first restart is immediate. The later ones wait 10, 20, 40 and 80 s.
     let healings = log(&results, "healing");
     assert_eq!(
         healings,
@@ -117,7 +117,7 @@ fn high_priority_pods_preempt_low_priority_pods() {
 }
 
 #[test]
-fn a_drain_waits_for_the_budget() {
+fn a_node_drain_respects_the_pod_disruption_budget() {
     let drain = |budget: &str| {
         run(&format!(
             r#"nodes: {{ "pool": (count: 2, cpu: "8", memory: "8GiB") }},
@@ -154,7 +154,7 @@ fn a_lost_node_is_detected_and_evicted_with_the_default_timings() {
 }
 
 #[test]
-fn a_control_plane_that_is_slow_makes_all_decisions_late() {
+fn a_slow_control_plane_delays_scaling() {
     let ready = |control_plane: &str| {
         let results = run(&format!(
             r#"cluster: (control_plane: {control_plane}), services: {{ "shop": (replicas: 1,
@@ -197,7 +197,8 @@ fn a_dead_node_counts_towards_neither_capacity_nor_requests() {
         faults: [(what: LoseNodes, target: (region: "eu", zone: 1), when: At("1min"))],"#
     ));
     let requested = |t_s| at(&results, "cluster", "", "cpu_requested", t_s);
-    // 8 of 16 cores; 4 of the 8 that are left; all 8 once the pods have been replaced there.
+    // Pods request 8 of 16 cores at first, 4 of the remaining 8 after the node loss, and all 8 once the lost pods are
+    // replaced.
     assert_eq!([30.0, 180.0, 590.0].map(requested), [50.0, 50.0, 100.0]);
     // The scenario does not model memory usage.
     assert!(results.figure("cluster", "", "memory.used").is_none());

@@ -153,7 +153,7 @@ fn a_new_primary_is_elected_when_the_lease_expires() {
     assert_eq!(failed(&results, &["readers"]), 0.0);
     let elected = journal_entries(&results, "elected");
     assert_eq!((elected[0].0.as_str(), elected[1].0.as_str()), ("database-0", "database-1"));
-    // Its lease was renewed up to 10 s before.
+    // The exact election time varies, because the old primary last renewed its lease up to 10 s before the fault.
     assert_between(elected[1].1, 140.0, 150.1);
     assert_between(failed(&results, &["writers"]) / 50.0, elected[1].1 - 122.0, elected[1].1 - 118.0);
     assert!(failed(&run(&["components.consensus.lease=10s"]), &["writers"]) < 600.0);

@@ -36,7 +36,7 @@ fn a_failover_loses_unreplicated_writes() {
 }
 
 #[test]
-fn more_shards_do_not_cool_a_hot_key() {
+fn more_shards_do_not_relieve_a_hot_key() {
     if support::skip_long() {
         return;
     }
@@ -91,13 +91,13 @@ fn backups_recover_from_a_deletion_and_replicas_do_not() {
     assert_eq!((lost, rpo), (0.0, 0.0));
     let broken = "components.orders.backup.broken=100%";
     assert_eq!(value(&support::run("restore-drill", &[broken]), "orders", "destroyed"), 50e6);
-    // A 33-minute drill at 06:00 finds the broken backup, and a new one follows.
+    // A 33-minute test restore at 06:00 finds the broken backup, so a new backup is taken.
     assert_between(run(&[broken, "components.orders.backup.drill_every=6h"]).1, 825.0, 829.0);
 }
 
 #[test]
 #[cfg_attr(debug_assertions, ignore = "ten million requests take minutes without optimisation")]
-fn the_newest_shard_is_split_in_time() {
+fn splitting_the_newest_shard_prevents_its_overload() {
     if support::skip_long() {
         return;
     }

@@ -1,8 +1,8 @@
 //! The worst incident of each scenario, and its root cause.
 //!
 //! The expected times and percentages were read from the time series, independently of the detection code. Where
-//! requests hang, they are the detector's, because the series count a request only when it ends. The expected
-//! causes are those that each scenario's comment describes.
+//! requests hang, the values come from the detector instead, because the series count a request only when it ends.
+//! The expected causes are those that each scenario's comment describes.
 
 use rayon::iter::{IndexedParallelIterator, IntoParallelIterator, ParallelIterator};
 use sim_core::harm::Harm;
@@ -119,7 +119,7 @@ fn agrees(incident: Option<&DegradedPeriod>, worst: Option<Worst>) -> bool {
             incident.subject == subject && chain.join(" < ") + suffix == why
                 && incident.from_s.unwrap_or(0.0) == from
                 && incident.to_s.unwrap_or(END) == to
-                // Compare to the precision of the table.
+                // The expected percentages are rounded, so allow 0.1 points below 10% and 1 point otherwise.
                 && (100.0 * incident.share() - share).abs() < if share < 10.0 { 0.1 } else { 1.0 }
         }
         _ => false,

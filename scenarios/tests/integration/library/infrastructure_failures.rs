@@ -108,7 +108,7 @@ fn the_pods_of_a_lost_zone_are_replaced_in_the_other_zones() {
     assert_between(mean_between(&cpu, 720.0, 1_380.0), 48.0, 52.0);
     assert_between(p99(&results, "customers", 0.0, 300.0), 100.0, 135.0);
     assert_between(p99(&results, "customers", 320.0, 640.0), 150.0, 210.0);
-    // One node every ten seconds, after 300 s of toleration.
+    // The lost nodes' pods are evicted after 300 s of toleration, at a rate of one node every ten seconds.
     let (replaced, least, most) = took(&results, "node_lost replace");
     assert!(replaced == 10 && least >= 345.0 && most - least >= 20.0 && most <= 400.0);
     assert_eq!(took(&results, "node_lost rejoin"), (4, 900.0, 900.0));
@@ -192,7 +192,7 @@ fn headroom_and_autoscaling_help_a_failover_but_longer_queues_do_not() {
 }
 
 #[test]
-fn spot_nodes_cost_a_third_without_failed_requests() {
+fn spot_nodes_cost_a_third_of_on_demand_nodes_and_fail_no_requests() {
     let run = |experiment: &[&str]| {
         let results = support::run("spot-reclaim", &[&["duration=40min"], experiment].concat());
         let cost = results.figure("cluster", "", "cost").expect("nodes have a price").value;
@@ -260,7 +260,8 @@ fn stale_dns_hides_an_api_server_overload_for_twenty_minutes() {
     assert!(share(1_860.0, 3_060.0) < 0.01 && share(3_120.0, 3_600.0) > 0.99);
     let load = points(&results, "api", "", "load");
     assert!(at(&load, 600.0) < 1.0 && at(&load, 620.0) > 99.9 && at(&load, 3_200.0) < 1.0);
-    // The request to remove the agents must pass through the same overloaded API.
+    // The fix is delayed, because the request to remove the telemetry agents must pass through the API server that they
+    // overload.
     assert_between(value(&results, "", "decisions.wait.max"), 85.0, 95.0);
     assert_between(super::metrics::rows(&results, "faults")[0][3].parse().unwrap(), 3_085.0, 3_095.0);
     let cause = results.troubles[0].trigger.as_deref().unwrap_or_default();
@@ -283,7 +284,8 @@ fn stale_dns_hides_an_api_server_overload_for_twenty_minutes() {
     assert!(failed(&["cluster.api.dns.serve_stale=0s"]) > 65.0);
     assert_between(failed(&["cluster.api.dns.without_api=15min"]), 9.0, 12.0);
 
-    // Without heartbeats, every node is marked as lost. Because all are, no pod is evicted.
+    // Without heartbeats, every node is marked as lost. The node controller evicts no pods when all nodes are lost at
+    // once.
     let unheard = run(&["cluster.api.priorities=true", "faults[0].what.level=Nodes"]);
     let ready = points(&unheard, "cluster", "", "ready_nodes");
     assert_eq!([630.0, 700.0, 2_990.0, 3_060.0].map(|t| at(&ready, t)), [42.0, 0.0, 0.0, 42.0]);

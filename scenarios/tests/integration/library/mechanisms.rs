@@ -34,24 +34,24 @@ fn each_check_passes_with_its_mechanism_and_fails_without() {
 }
 
 #[test]
-fn adaptive_prefers_the_nearest_region_with_any_number_of_choices() {
+fn the_adaptive_balancer_prefers_the_nearest_region_with_any_number_of_choices() {
     for choices in ["1", "2", "16", "None"] {
         let choices = format!("services.web.balancer.choices={choices}");
         let results = run("nearest-region", &["faults=[]", "expect=[]", "duration=1min", &choices]);
-        // The service time alone has a median of 13.4 ms.
+        // The service time alone has a median of 13.4 ms, so this range excludes a trip to another region.
         assert_between(value(&results, "users", "latency.p50"), 13.0, 16.0);
     }
 }
 
 #[test]
-fn adaptive_spills_over_when_the_nearest_region_is_saturated() {
-    // Tokyo can serve 1,067 req/s.
+fn the_adaptive_balancer_spills_over_when_the_nearest_region_is_saturated() {
+    // Send more than the 1,067 req/s that Tokyo, the nearest region, can serve.
     let results = run("nearest-region", &["faults=[]", "expect=[]", "duration=1min", "workloads.users.rate=1600/s"]);
     assert_between(value(&results, "users", "ok_share"), 99.9, 100.0);
 }
 
 #[test]
-fn adaptive_leaves_a_failing_region_without_retries() {
+fn the_adaptive_balancer_avoids_a_failing_region_without_retries() {
     for (rate, choices) in [("30%", "2"), ("100%", "2"), ("100%", "None")] {
         let fault = format!(r#"faults=[(what: Errors("{rate}"), target: (region: "tokyo"), when: At("1min"))]"#);
         let choices = format!("services.web.balancer.choices={choices}");
@@ -61,17 +61,18 @@ fn adaptive_leaves_a_failing_region_without_retries() {
 }
 
 #[test]
-fn model_selection_leaves_a_model_that_hangs_or_fails_without_waiting_for_feedback() {
+fn model_selection_avoids_a_hung_or_failing_model_without_waiting_for_feedback() {
     for what in ["Pause", r#"Errors("100%")"#] {
         let fault = format!(r#"faults=[(what: {what}, target: (service: "medium"), when: At("1min"))]"#);
         let overrides = [&fault, "releases=[]", "duration=5min", r#"workloads.users.policies=[Timeout("1s")]"#];
-        // A tenth of the window of 100 s outweighs the model's lead, which is 3% of the run. Round robin loses 27%.
+        // The failing model loses its lead after a tenth of the 100 s window, so only about 3% of the run's requests
+        // fail. With round robin, 27% would fail.
         assert_between(value(&run("model-selection", &overrides), "users", "ok_share"), 96.0, 100.0);
     }
 }
 
 #[test]
-fn each_of_two_defects_is_reworked() {
+fn a_pipeline_reworks_the_defective_changes_of_both_teams() {
     let team = |at: &str, change: &str| {
         format!(
             r#"(pushes: At("{at}"), changes: {{ "shop {change}": 1 }}, rework: (takes: "1h", changes: {{ "shop change": 1 }}))"#
@@ -87,7 +88,7 @@ fn each_of_two_defects_is_reworked() {
 }
 
 #[test]
-fn the_size_of_a_shard_is_that_of_its_records() {
+fn shard_sizes_add_up_to_the_size_of_all_records() {
     let results = run("vector-search", &[]);
     let total: f64 = (0..3).map(|shard| value(&results, &format!("vectors[{shard}]"), "size.max")).sum();
     assert_between(total * f64::from(1 << 30) / (12e6 * 3_328.0), 0.999, 1.001);
@@ -100,7 +101,7 @@ fn a_reworked_change_counts_once_and_from_its_first_push() {
     )"#;
     let results = run("pipeline-rework", &["duration=4h", team]);
     assert_eq!(["pushes", "reworks", "undelivered"].map(|name| value(&results, "shop", name)), [2.0, 1.0, 0.0]);
-    // The tests run twice, for ten minutes each.
+    // The lead time is 40 minutes of rework plus two ten-minute test runs.
     assert_between(value(&results, "shop", "lead_time"), 3_600.0, 3_660.0);
 }
 

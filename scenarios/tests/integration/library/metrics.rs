@@ -38,7 +38,7 @@ pub(crate) fn assert_in_interval(result: &MetricValue, exact: f64) {
     assert_between(exact, result.low.expect("an interval"), result.high.expect("an interval"));
 }
 
-/// The reading at `t` seconds, or the last one before.
+/// Returns the series' value at `t` seconds, or its last value before that time.
 pub(crate) fn at(points: &[(f64, f64)], t: f64) -> f64 {
     points.iter().rev().find(|(time, _)| *time <= t).expect("a reading so early").1
 }

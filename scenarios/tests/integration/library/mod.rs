@@ -1,5 +1,5 @@
-//! Every library scenario runs, accounts for all requests and shows the effect that it describes. Also small cluster
-//! scenarios.
+//! Tests that every library scenario runs, accounts for all requests and shows the effect that it describes. This
+//! module also tests small cluster scenarios.
 //!
 //! A test uses the whole scenario, or a shortened one if that would take minutes in an unoptimised build. The snapshots
 //! in snapshots/ are of the short runs in tests/support. After an intended change, update them with

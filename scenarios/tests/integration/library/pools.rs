@@ -61,14 +61,14 @@ fn run_until(sim: &mut PoolSim, until: u64) {
     }
 }
 
-/// How many requests each server of the database has had.
+/// Returns the number of requests that each database server has received.
 fn served(sim: &PoolSim) -> Vec<u64> {
     sim.world().replicas_of(ServiceId(1), sim.now()).map(|(taken, _)| taken).collect()
 }
 
 /// Open connections are not rebalanced, so a new server is idle until they are reopened.
 #[test]
-fn a_new_server_gets_nothing_until_connections_expire() {
+fn a_new_server_gets_no_requests_until_pooled_connections_expire() {
     let grows = r#"actions: [(do: Scale(service: "database", to: 4), when: At("2min"))],"#;
     let mut sim = start(r#"Pool(to: "database", max: 5, lifetime: "5min")"#, "", grows);
     run_until(&mut sim, 280);

@@ -20,7 +20,7 @@ fn run(name: &str, overrides: &[&str]) -> Results {
 }
 
 #[test]
-fn every_file_is_built_in_and_is_its_own_task() {
+fn every_outage_file_is_built_in_and_defines_a_task_with_its_name() {
     assert_eq!(std::fs::read_dir(support::folder().join("outages")).unwrap().count(), outages::names().count());
     for name in outages::names() {
         assert_eq!(gameday_analysis::load(name, &[]).unwrap().scenario.task.unwrap().of, name);
@@ -36,7 +36,8 @@ fn each_outage_follows_its_published_timeline_and_fails_its_task() {
         let attempt = Attempt::new(load(name, &[]), name).unwrap();
         for seed in SEEDS {
             let results = simulate(&attempt.on(seed));
-            // With a fault, a check is inconclusive only if its observed value is within the limits.
+            // Accept an inconclusive check on all seeds but the first: with a fault, that verdict means that the
+            // observed value is within the limits.
             let allowed = if seed == SEEDS[0] { Verdict::Pass } else { Verdict::Inconclusive };
             let is_wrong = |verdict: Verdict| verdict != Verdict::Pass && verdict != allowed;
             let wrong: Vec<_> = results.checks.iter().filter(|check| is_wrong(check.verdict)).collect();
@@ -113,7 +114,8 @@ fn slacks_autoscaler_scales_in_during_the_outage() {
 
 #[test]
 fn shrinking_the_kinesis_fleet_early_spares_some_servers() {
-    // The fleet is too large from 5:11, for half of the hour that the membership change takes to propagate.
+    // Shrink the fleet 30 minutes after it became too large at 5:11. The membership change takes an hour to propagate,
+    // so it reaches only half of the servers.
     let results = run("kinesis-2020", &[r#"actions[2].when=At("5h41min")"#]);
     assert_between(share_ok(&results, "producers", 7.0 * 3_600.0, 9.0 * 3_600.0), 0.3, 0.7);
 }
@@ -143,7 +145,7 @@ fn a_fix_that_changes_the_task_conditions_is_rejected() {
 }
 
 #[test]
-fn neither_more_servers_nor_a_laxer_objective_pass() {
+fn neither_more_servers_nor_a_laxer_objective_solves_an_outage_task() {
     let score = |name, set| {
         let attempt = Attempt::new(load(name, &[set]), name).unwrap();
         let score = attempt.score(&simulate(&attempt.on(1)));

@@ -7,7 +7,7 @@ use crate::support;
 fn lags(more: &[&str]) -> [f64; 2] {
     let results = support::run("consumer-lag", more);
     let lag = points(&results, "lag", "orders", "lag");
-    // The group has formed by the second minute.
+    // Ignore the first minute, during which the consumer group is still forming.
     let (before, after): (Vec<_>, Vec<_>) = lag.into_iter().filter(|(t, _)| *t > 60.0).partition(|(t, _)| *t < 600.0);
     [peak(&before), peak(&after)]
 }
@@ -31,7 +31,8 @@ fn a_paused_consumer_is_expelled_and_some_records_are_processed_twice() {
     let [expelled, again] = pause("30s");
     assert_eq!([expelled, again], [0.0, 0.0], "nobody has missed it");
     let [expelled, again] = pause("3min");
-    // At most five seconds of a sixth of 200 orders per second are repeated, plus the order in progress.
+    // The paused consumer handles a sixth of the 200 orders per second. At most five seconds of its orders are
+    // processed again, plus the order in progress.
     assert!(expelled == 1.0 && (1.0..=170.0).contains(&again), "{expelled} expelled, {again} billed again");
 }
 

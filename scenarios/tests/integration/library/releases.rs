@@ -12,7 +12,7 @@ fn phases(results: &Results, service: &str) -> Vec<(String, String)> {
 }
 
 #[test]
-fn a_rolling_update_with_surge_and_hook_loses_nothing() {
+fn a_rolling_update_with_surge_and_a_pre_stop_hook_fails_no_requests() {
     let results = support::run("rolling-zero-downtime", &[]);
     assert_eq!(value(&results, "customers", "failed"), 0.0);
     assert_eq!((value(&results, "shop v2", "promoted"), value(&results, "shop v2", "harmed")), (1.0, 0.0));
@@ -45,7 +45,7 @@ fn blue_green_switches_and_rolls_back_all_traffic_at_once() {
 }
 
 #[test]
-fn a_bad_canary_never_sees_a_tenth_of_the_traffic() {
+fn a_bad_canary_is_rolled_back_before_it_gets_a_tenth_of_the_traffic() {
     let results = support::run("bad-canary", &[]);
     let phases = phases(&results, "shop");
     assert_eq!(phases.last().map(|(phase, _)| phase.as_str()), Some("rolled_back"));
@@ -55,7 +55,7 @@ fn a_bad_canary_never_sees_a_tenth_of_the_traffic() {
 }
 
 #[test]
-fn a_canary_beside_a_whole_stable_set_drives_the_autoscaler_to_its_maximum() {
+fn a_canary_without_dynamic_stable_scale_drives_the_autoscaler_to_its_maximum() {
     let run = |experiment: &str| support::run("canary-and-hpa", &[experiment, "duration=15min"]);
     assert_eq!(peak(&points(&run("seed=1"), "replicas", "shop", "desired")), 30.0);
     let dynamic = run("services.shop.rollout.dynamic_stable_scale=true");

@@ -6,7 +6,7 @@ use super::metrics::{assert_between, assert_in_interval, mean_between, metric, p
 use crate::support;
 
 #[test]
-fn hello_agrees_with_theory() {
+fn the_hello_scenario_agrees_with_queueing_theory() {
     let results = support::run("hello", &[]);
     assert_in_interval(metric(&results, "server", "latency.mean"), 100.0);
     assert_in_interval(metric(&results, "server", "latency.p99"), 460.5);
@@ -53,7 +53,7 @@ fn balancers_differ_in_what_they_send_to_the_slow_server() {
     assert!(value(&least, "", "latency.mean") < value(&two, "", "latency.mean"));
     assert!(value(&peak, "", "latency.p99") < value(&two, "", "latency.p99"));
     assert!(share_of_slow(&peak) < share_of_slow(&least));
-    // The weights are the capacities: 1 in 25.
+    // The weights are proportional to capacity, so the slow server gets 1 in 25 requests.
     assert_between(share_of_slow(&weighted), 0.039, 0.041);
 }
 
@@ -88,7 +88,7 @@ fn after_the_spike(name: &str, experiment: &str) -> (f64, f64) {
 }
 
 #[test]
-fn a_retry_storm_outlasts_its_cause_unless_clients_wait() {
+fn a_retry_storm_outlasts_its_cause_unless_clients_back_off() {
     let (storm, attempts) = after_the_spike("retry-storm", "seed=7");
     // In the published simulation, 15 of 20 runs collapse. Here, 35 of 50 do.
     assert_between(storm, 0.1, 0.45);
@@ -108,7 +108,7 @@ fn a_retry_storm_outlasts_its_cause_unless_clients_wait() {
 
 #[test]
 fn the_plotted_replication_shows_the_described_retry_storm() {
-    // Series and plots are of the first replication.
+    // Run only one replication, because series and plots show the first.
     let served = |name| {
         let points = points(&support::run(name, &["replications=1"]), "traffic", "clients", "ok");
         (mean_between(&points, 5.0, 20.0), mean_between(&points, 50.0, 80.0))
@@ -143,7 +143,7 @@ fn fan_out_amplifies_tail_latency() {
 }
 
 #[test]
-fn a_request_from_india_survives_any_single_failure_at_a_price() {
+fn requests_from_india_survive_any_single_failure_with_higher_latency() {
     if support::skip_long() {
         return;
     }

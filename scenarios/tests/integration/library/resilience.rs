@@ -24,7 +24,7 @@ fn a_breaker_protects_requests_that_do_not_need_the_failing_dependency() {
 }
 
 #[test]
-fn without_a_budget_a_retry_storm_goes_on_and_with_one_it_ends() {
+fn a_retry_budget_ends_a_retry_storm() {
     let success_rate = |budget: &str| {
         let experiment = format!("workloads.clients.policies[0].budget={budget}");
         let results = support::run("retry-storm", &[&experiment, "replications=10"]);
@@ -110,7 +110,7 @@ fn each_layer_of_a_policy_stack_improves_the_result() {
     };
     let whole = run(&[]);
     let [buyers, visitors] = served(&whole);
-    // The slow period alone, 15% of the run, makes over half of its payments late.
+    // Buyers cannot do much better: over half of the payments are late during the slow period, which is 15% of the run.
     assert!(buyers > 89.0 && visitors > 99.9, "{buyers}, {visitors}");
     assert!(with(&layers[1..])[1] < 99.8, "without a bulkhead those wait who only look");
     assert!(with(&[layers[0], layers[2], layers[3]])[0] < buyers - 1.5, "without a breaker each tries the dead first");

@@ -1,4 +1,4 @@
-//! Autoscalers that are late, early, or misled.
+//! Scenarios in which autoscalers react too late, scale ahead of demand, or act on misleading metrics.
 
 use sim_core::results::Results;
 

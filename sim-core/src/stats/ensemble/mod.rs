@@ -48,7 +48,8 @@ impl Answers {
         self.share(self.first + self.second)
     }
 
-    /// Cohen's kappa: how far they agree beyond chance, from 0 to 1; `None` if both are always right, or always wrong.
+    /// Cohen's kappa: how far the two models agree beyond chance, from 0 to 1. `None` if both are always right, or
+    /// always wrong.
     pub fn kappa(self) -> Option<f64> {
         let [first, second] = self.accuracy();
         // The expected disagreement of independent models with these accuracies.

@@ -11,7 +11,8 @@ use crate::stats::student::incomplete_beta;
 /// The number of difficulty levels.
 const GRADES: usize = 1000;
 
-/// Below this correlation, accuracy varies by about half a percentage point, so difficulty is ignored.
+/// Question difficulty is ignored if the error correlation is below this value, because accuracy would vary by only
+/// about half a percentage point.
 const CORRELATION_MIN: f64 = 1e-4;
 
 /// A model's accuracy as a function of difficulty. Clones share the table.

@@ -51,6 +51,6 @@ pub fn log_odds(accuracy: f64) -> f64 {
 
 /// The probability that the correct side wins when it is ahead by `lead`.
 fn decides(lead: f64) -> f64 {
-    // Sums of weights that are equal may differ by rounding.
+    // Treat a tiny lead as a tie, because equal sums of weights may differ by a rounding error.
     if lead.abs() < 1e-9 { 0.5 } else { f64::from(u8::from(lead > 0.0)) }
 }

@@ -10,9 +10,9 @@ use crate::stats::{Interval, Welford, normal_quantile};
 /// The variant minus the control, with its standard error.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Difference {
-    /// The difference itself.
+    /// The variant's value minus the control's value.
     pub value: f64,
-    /// Its standard error.
+    /// The standard error of the difference.
     pub error: f64,
 }
 
@@ -61,7 +61,7 @@ pub fn pooled_z(control: [u64; 2], variant: [u64; 2]) -> f64 {
 ///
 /// # Panics
 ///
-/// As [`Interval::share`].
+/// If `level` is not strictly between 0 and 1, or an arm has more successes than trials.
 pub fn newcombe(control: [u64; 2], variant: [u64; 2], level: f64) -> Option<Interval> {
     let of = |[times, of]: [u64; 2]| Interval::share(times, of, level);
     let control = of(control)?;

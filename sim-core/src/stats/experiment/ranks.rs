@@ -7,7 +7,7 @@
 
 use crate::stats::normal_p_value;
 
-/// The variant's U, and the p-value by the normal approximation.
+/// Returns the variant's Mann-Whitney U statistic, and its p-value by the normal approximation.
 pub fn mann_whitney(control: &[f64], variant: &[f64]) -> (f64, f64) {
     let mut all: Vec<(f64, bool)> = control.iter().map(|value| (*value, false)).collect();
     all.extend(variant.iter().map(|value| (*value, true)));
@@ -29,7 +29,7 @@ pub fn mann_whitney(control: &[f64], variant: &[f64]) -> (f64, f64) {
     (u, if away == 0.0 { 1.0 } else { normal_p_value(away / variance.sqrt()) })
 }
 
-/// The exact p-value of a `u` between arms of `n` and `m` values, none of them equal.
+/// Computes the exact p-value of the Mann-Whitney statistic `u` for samples of `n` and `m` values without ties.
 pub fn mann_whitney_exact(u: f64, n: usize, m: usize) -> f64 {
     // The probability of each U, by recursion: the largest value either belongs to the variant and beats all controls,
     // or belongs to the control.

@@ -78,7 +78,7 @@ pub fn stops(bounds: &[f64], mean: f64) -> Vec<f64> {
         let edge = bound * ((index + 1) as f64).sqrt();
         let beyond = |(at, chance): &(f64, f64)| chance * (tail(edge - at - drift) + tail(edge + at + drift));
         let stops = places.iter().map(beyond).sum();
-        // Simpson's rule.
+        // Use Simpson's rule to integrate over the sums that stay within the boundary and so reach the next analysis.
         let pairs = (edge / STEP).ceil() as usize;
         let width = edge / pairs as f64;
         let next = |node: usize| {
@@ -131,12 +131,13 @@ mod tests {
         let aim = Aim { alpha: 0.05, power: 0.9 };
         let single = normal_quantile(0.975) + normal_quantile(aim.power);
         let information = inflation(&Rule::Pocock.bounds(4, aim.alpha), aim) * single * single / 0.16;
-        // A finer grid gives 77.6936, so the published value comes from a coarser integration.
+        // Allow a small tolerance: a finer grid gives 77.6936, so the published 77.6984 comes from a coarser
+        // integration.
         assert!((information / 77.6984 - 1.0).abs() < 1e-4, "{information}");
     }
 
     #[test]
-    fn continuous_testing_keeps_the_false_positive_rate() {
+    fn continuous_testing_does_not_inflate_the_false_positive_rate() {
         let mut rng = RequestRng::new(3);
         let is_false_positive = |_: &u32| {
             let mut sum = 0.0;
