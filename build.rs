@@ -1,6 +1,7 @@
 //! Hashes the locked versions of the dependencies that affect simulation results.
 //!
-//! With the source hashes of the libraries, this identifies the simulator that produced a stored run.
+//! Together with the source hashes of the library crates, this hash identifies the gameday version that produced a
+//! stored run.
 
 const DEPENDENCIES: [&str; 7] =
     ["indexmap", "libm", "ppv-lite86", "priority-queue", "rand_chacha", "rand_core", "rhai"];

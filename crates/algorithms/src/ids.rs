@@ -10,11 +10,11 @@ use crate::support::table::Id;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct InjectionId(pub u32);
 
-/// A fault's index, in the order of adding.
+/// A fault's index, in the order in which faults were added to the simulation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct FaultId(pub u16);
 
-/// A check's index, in the order of adding.
+/// A check's index, in the order in which checks were added to the simulation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct CheckId(pub u16);
 
@@ -22,11 +22,11 @@ pub struct CheckId(pub u16);
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct AlertId(pub u16);
 
-/// The index of a version's defects.
+/// Identifies the set of simulated defects that one version of a service has.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DefectsId(pub(crate) u16);
 
-/// A release's index, in the order of adding.
+/// A release's index, in the order in which releases were added to the simulation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ReleaseId(pub u16);
 
@@ -34,11 +34,11 @@ pub struct ReleaseId(pub u16);
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct DeploymentId(#[doc(hidden)] pub u16);
 
-/// A replica set's index, in the order of adding.
+/// A replica set's index, in the order in which replica sets were created.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ReplicaSetId(pub u16);
 
-/// A node pool's index, in the order of adding.
+/// A node pool's index, in the order in which pools were added to the simulation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct PoolId(pub u16);
 
@@ -57,7 +57,7 @@ pub enum ConsensusGroupId {
     RegionalControlPlane(crate::place::RegionId),
 }
 
-/// A pipeline's index, in the order of adding.
+/// A pipeline's index, in the order in which pipelines were added to the simulation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct PipelineId(pub u16);
 
@@ -65,7 +65,7 @@ pub struct PipelineId(pub u16);
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct JobId(pub u16);
 
-/// A call site's index in the world's request plan.
+/// The index of a call site: a place in the scenario from which calls to a service are made.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct SiteId(pub u16);
 
@@ -78,7 +78,7 @@ pub struct PolicyId {
     pub layer: u8,
 }
 
-/// An endpoint's index in the world's request plan.
+/// An endpoint's index among the endpoints of all services.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct EndpointId(pub u16);
 

@@ -101,14 +101,14 @@ struct Scoring {
     settings: Adaptive,
     sample: Option<Sample>,
     own: RegionalStats<Recent>,
-    /// The recent calls to all backends together, by caller region.
+    /// Statistics of the recent calls to all backends combined, indexed by the caller's region.
     all: Vec<Recent>,
     distances: Distances,
-    /// The regions that have open backends, with those backends. Empty unless there are several.
+    /// The available backends, grouped by region. Empty if they are all in one region.
     regions: Vec<(RegionId, Vec<BackendId>)>,
 }
 
-/// The round trips between regions in nanoseconds, beyond the round trip within the caller's region.
+/// The extra round-trip time from each region to each other region, compared with a local call, in nanoseconds.
 #[derive(Clone)]
 struct Distances(Vec<Vec<f64>>);
 
@@ -125,7 +125,7 @@ impl Distances {
     }
 }
 
-/// Sums over recent calls as of `at`, in which each call's weight decays with its age.
+/// Call, failure and latency totals as of the time `at`. Each call's contribution decays exponentially with its age.
 #[derive(Clone, Copy, Default)]
 struct Recent {
     calls: f64,
@@ -164,7 +164,7 @@ fn relative(value: f64, typical: f64) -> f64 {
     if value + typical > 0.0 { value / (value + typical) } else { 0.5 }
 }
 
-/// The score of each backend at one moment.
+/// The inputs needed to score the backends for one call.
 struct Scores<'a> {
     settings: &'a Adaptive,
     own: &'a RegionalStats<Recent>,
@@ -193,7 +193,8 @@ impl Scores<'_> {
             + settings.connections * relative(connections, self.connections_of_all)
     }
 
-    /// The best of `choices` backends of the nearest region and as many of another one.
+    /// Samples `choices` backends in the nearest region and `choices` in a random other region, and returns the one
+    /// with the best score.
     fn best_across(
         &self,
         regions: &[(RegionId, Vec<BackendId>)],
@@ -201,7 +202,7 @@ impl Scores<'_> {
         choice: &mut Choice<'_>,
         backends: &Backends,
     ) -> Option<BackendId> {
-        // Starting at random spreads calls over equally near regions.
+        // Start the search at a random region, so that calls are spread over equally near regions.
         let start = choice.draws.below(regions.len());
         let round_trip = |index: usize| self.distances.round_trip(self.from, regions[index].0);
         let indices = (start..regions.len()).chain(0..start);

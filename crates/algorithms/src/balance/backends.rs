@@ -1,8 +1,8 @@
 //! The backend state that a balancer sees, indexed so that common picks need no search.
 //!
-//! Open backends are kept in a sorted list, so a random or round-robin pick costs one lookup. A retry may have to avoid
-//! backends that it has tried. A draw that hits one is repeated, and after a few misses the draw uses the exact list of
-//! remaining backends, so the choice stays unbiased.
+//! The backends that can take calls ("open" backends) are kept in a sorted list, so a random or round-robin pick costs
+//! one lookup. A retry may have to avoid backends that it has already tried. A random draw that hits such a backend is
+//! repeated, and after a few misses the draw uses the exact list of remaining backends, so the choice stays unbiased.
 
 use sim_core::Draw;
 
@@ -33,7 +33,8 @@ pub struct Backends {
     pub cpu: Vec<f64>,
     /// Each backend's memory utilisation at the last scrape, from 0 to 1.
     pub memory: Vec<f64>,
-    /// For a backend that stands for a group: the numbers of its members that are open and that are in service.
+    /// For each backend that represents a group, such as a region: how many members can take calls, and how many are in
+    /// service (including ejected members).
     pub(super) members: Vec<(u32, u32)>,
     /// The actual reachability of each backend, which the balancer may not know yet.
     reached: Vec<Reachability>,

@@ -78,25 +78,25 @@ impl Settings for BestModel {
 struct Selector {
     settings: BestModel,
     models: Vec<Model>,
-    /// Scores that are not known yet: when they will be, the model, and whether its response was good.
+    /// Scores whose feedback has not arrived yet, as (arrival time, model, whether the response was good).
     delayed: VecDeque<(Time, BackendId, bool)>,
     /// The scores in the window, oldest first.
     scores: VecDeque<(BackendId, bool)>,
-    /// The arms of the current pick. It is kept to reuse its memory.
+    /// The bandit arms of the models that the current call may use. The buffer is reused to avoid allocations.
     candidates: Vec<Arm>,
 }
 
 #[derive(Clone, Default)]
 struct Model {
     arm: Arm,
-    /// When its calls in flight were sent, as long as they are within the latency limit.
+    /// The send times of this model's calls that are in flight and have not yet exceeded the latency limit.
     sent: VecDeque<Time>,
     /// Accumulates `feedback` for each call. A call is scored whenever it reaches 1.
     credit: f64,
 }
 
 impl Selector {
-    /// Whether the next call of a model is one of those that are scored.
+    /// Decides whether to score this call to `model`, so that the fraction `feedback` of its calls is scored.
     fn is_sampled(&mut self, model: BackendId) -> bool {
         let credit = &mut self.models[model.index()].credit;
         *credit += self.settings.feedback.fraction();
@@ -110,7 +110,7 @@ impl Selector {
         self.scores.push_back((model, is_good));
     }
 
-    /// Scores the calls that have exceeded the latency limit, which may never end.
+    /// Scores calls in flight as bad once they exceed the latency limit, because they may never complete.
     fn expire(&mut self, now: Time) {
         let Some(limit) = self.settings.within else { return };
         for model in (0..self.models.len() as u32).map(BackendId) {
@@ -152,13 +152,13 @@ impl Balance for Selector {
     }
 
     fn settled(&mut self, now: Time, Picked { backend: model, .. }: Picked, settled: &Settled, _: &Backends) {
-        // `expire` scores a late call.
+        // Ignore a call that exceeded the latency limit: `expire` is responsible for scoring it.
         if self.settings.within.is_some_and(|limit| settled.latency > limit) {
             return;
         }
         let sent = &mut self.models[model.index()].sent;
         sent.remove(sent.partition_point(|sent| now.since(*sent) > settled.latency));
-        // A cancelled or invalid call says nothing about the model.
+        // Do not score cancelled or invalid calls: they say nothing about the model's quality.
         if matches!(settled.outcome, Outcome::Cancelled | Outcome::Invalid) || !self.is_sampled(model) {
             return;
         }

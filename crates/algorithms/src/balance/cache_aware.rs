@@ -66,7 +66,7 @@ impl Settings for CacheAware {
 /// A segment of a prompt: the ID of a document, and the length of the prefix of that document which is included.
 pub type Part = (u64, u32);
 
-/// The assumed length of a prompt of which only the key is known.
+/// The prompt length to assume when the balancer knows only a request's key and not its prompt.
 const LENGTH: u32 = 1_000;
 
 /// Routes prompts by a record of the prefixes that were sent to each backend.

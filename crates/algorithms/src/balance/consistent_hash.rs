@@ -159,7 +159,7 @@ impl Balance for Hashing {
             }
             first = first.or(Some(id));
         }
-        // Every backend with spare capacity has already been tried.
+        // No untried backend is within its load bound, so ignore the bound and use the first untried backend.
         first.or_else(|| backends.candidates(choice.tried).next())
     }
 

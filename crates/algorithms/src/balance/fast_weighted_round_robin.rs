@@ -25,16 +25,18 @@ impl Settings for FastWeightedRoundRobin {
     }
 }
 
-/// The number of positions per unit of weight. Scaling preserves the remainders of small weights.
+/// Weights are multiplied by this factor, as in HAProxy, so that integer division preserves the remainders of small
+/// weights.
 const SCALE: i64 = 16;
 
 #[derive(Clone, Default)]
 struct Schedule {
     backends: Vec<BackendState>,
-    /// The backends with a position, ordered by position, then by accumulated remainder, then by insertion.
+    /// The backends that are scheduled at a position in the round-robin cycle, ordered by position, then by accumulated
+    /// remainder, then by insertion.
     placed: MinTree<(i64, i64, u64)>,
-    /// The backends without a position, heaviest first, then by insertion. There is one tree for the current cycle and
-    /// one for the next.
+    /// The backends that have no position in the round-robin cycle yet, heaviest first, then by insertion. There is one
+    /// tree for the current cycle and one for the next.
     waiting: [MinTree<(i64, u64)>; 2],
     /// The index in `waiting` of the current cycle.
     present: usize,
@@ -96,7 +98,7 @@ impl Schedule {
         waiting.or(placed).map(|index| BackendId(index as u32))
     }
 
-    /// Uses up a position for the backend and works out when it is due again.
+    /// Gives the current position in the cycle to the backend, and computes the position of its next turn.
     fn advance(&mut self, id: BackendId) {
         self.leave(id);
         let BackendState { weight, due, remainder } = &mut self.backends[id.index()];
@@ -142,7 +144,8 @@ impl Balance for Schedule {
             self.place(id);
         }
         while let Some(id) = self.passed_over.pop() {
-            // Positions in the previous cycle are no longer valid.
+            // Requeue each skipped backend. If a new cycle has begun, its old position is invalid, so it waits for a
+            // new one.
             if is_new_cycle { self.wait(id, self.present) } else { self.place(id) }
         }
         found

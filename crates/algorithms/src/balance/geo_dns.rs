@@ -22,7 +22,7 @@ use super::region_routing::StaleRegionRouter;
 use super::{Balance, Balancer, BuildContext, Regions, RoundRobin, Settings};
 use crate::support::refuse::refuse;
 
-/// The fraction of health checkers above which a region counts as healthy.
+/// A region counts as healthy while more than this fraction of the health checkers report it healthy.
 const HEALTHY_FRACTION: f64 = 0.18;
 
 /// Geographic DNS routing with health checks and TTL caching. A second balancer picks the replica.

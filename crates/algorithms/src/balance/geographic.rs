@@ -91,7 +91,7 @@ pub(super) fn above_regions(root: Box<dyn Balance>, inner: &Balancer, context: &
     }))
 }
 
-/// Chooses among regions, each of which is one backend here.
+/// A balancer that chooses a region. It treats each region as a single backend.
 #[derive(Clone)]
 pub(super) struct ByRegion {
     /// The weight of each region. Empty if the nearest region is used.

@@ -1,4 +1,5 @@
-//! Load balancing across the calls of one step, whose targets can be different services.
+//! Load balancing for a `Balance` step, which chooses one of several alternative calls. The calls can go to different
+//! services.
 //!
 //! Each call is one server of a [`Pool`]. Backup servers are used only when no other is available, and a server at its
 //! connection limit is skipped.
@@ -13,7 +14,8 @@ use super::{BackendId, Balancer, BuildContext, Choice, PassiveHealth, Picked, Po
 use crate::outcome::{ErrorDetail, Outcome};
 use crate::place::{Place, RegionId};
 
-/// The servers among which a step balances its calls, in the order of those calls.
+/// The alternative call targets of a `Balance` step, like an nginx upstream group. They are in the order in which the
+/// step lists them.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ServerGroup {
     balancer: Balancer,

@@ -99,7 +99,8 @@ impl HashTable {
             self.points.extend((0..counts[index]).map(|nth| (hash_words(&[identity, nth]), owner)));
         }
         self.points[kept..].sort_unstable();
-        // Two sorted runs: this sort finds them and merges.
+        // The old and the new points are each sorted. Use the stable sort, which detects the two runs and only merges
+        // them.
         self.points.sort();
         let len = self.points.len().next_power_of_two();
         self.starts.clear();

@@ -151,7 +151,7 @@ impl HealthRecords {
         self.eject_if_due(id)
     }
 
-    /// Records the outcome of a call. Returns whether the backend is ejected, or was until now.
+    /// Records the outcome of a call. Returns true if the backend is now ejected, or if this call ended its ejection.
     pub(crate) fn settled(&mut self, now: Time, id: BackendId, outcome: Outcome, detail: Option<ErrorDetail>) -> bool {
         let now = whole_seconds(now);
         let record = &mut self.records[id.index()];

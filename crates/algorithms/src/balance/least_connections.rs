@@ -58,7 +58,8 @@ fn load(backends: &Backends, id: BackendId) -> (u64, u64) {
     (u64::from(backends.connections[id.index()]), u64::from(backends.weights[id.index()]))
 }
 
-/// The least load among the candidates, and how many have it.
+/// Returns the lowest load (calls in flight, weight) among the untried backends, and the number of backends with that
+/// load.
 fn least(backends: &Backends, tried: &[BackendId]) -> Option<((u64, u64), usize)> {
     let mut found: Option<((u64, u64), usize)> = None;
     for id in backends.candidates(tried) {
@@ -75,7 +76,7 @@ fn least(backends: &Backends, tried: &[BackendId]) -> Option<((u64, u64), usize)
     found
 }
 
-/// The candidates with this load, in ascending order.
+/// Returns the untried backends whose load equals `least`, in order of ID.
 fn tied<'a>(backends: &'a Backends, tried: &'a [BackendId], least: (u64, u64)) -> impl Iterator<Item = BackendId> + 'a {
     backends.candidates(tried).filter(move |&id| {
         let (calls, weight) = load(backends, id);
@@ -97,7 +98,8 @@ struct LeastThenSmooth {
 
 impl LeastThenSmooth {
     fn new(health: Option<PassiveHealth>, scanned_max: usize) -> LeastThenSmooth {
-        // With passive health checks, a failure temporarily lowers a backend's weight.
+        // The rank index needs equal weights, so disable it with passive health checks, where a failure temporarily
+        // lowers a backend's weight.
         let can_be_ranked = health.is_none();
         LeastThenSmooth { credits: Credits::new(health), ranks: None, can_be_ranked, scanned_max }
     }
@@ -111,7 +113,8 @@ impl Balance for LeastThenSmooth {
         }
         let (least, count) = least(backends, choice.tried)?;
         let mut tied = tied(backends, choice.tried, least);
-        // A clear winner leaves the credits as they are.
+        // Use smooth weighted round robin only to break a tie. A single least loaded backend does not change the
+        // round-robin credits.
         if count == 1 { tied.next() } else { self.credits.pick(backends, tied) }
     }
 

@@ -5,12 +5,12 @@ use sim_core::Draw;
 
 use super::{BackendId, Backends, Choice};
 
-/// The open backends by their calls in flight.
+/// The available backends, bucketed by their number of calls in flight.
 #[derive(Clone, Default)]
 pub(crate) struct Levels {
     /// `levels[n]` holds the backends with n calls in flight, unordered.
     levels: Vec<Vec<BackendId>>,
-    /// Each open backend's level, and its position within that level.
+    /// For each available backend, the index of its bucket in `levels` and its position within that bucket.
     places: Vec<Option<(usize, usize)>>,
     /// All levels below this one are empty.
     lowest: usize,

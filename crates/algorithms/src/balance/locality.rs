@@ -46,7 +46,7 @@ enum Scope {
 }
 
 impl Scope {
-    /// The priority levels of a caller, nearest first.
+    /// Returns the sets of backends that a caller in this zone fails over through, nearest first.
     fn levels(region: RegionId, zone: ZoneId) -> [Scope; 3] {
         [Scope::Zone(zone), Scope::RestOfRegion(region, zone), Scope::OtherRegions(region)]
     }
@@ -80,7 +80,7 @@ impl Subset {
     }
 }
 
-/// How many backends are open, and how many are in service.
+/// Backend counts: `in_service` includes ejected backends, and `open` excludes them.
 #[derive(Clone, Copy, Default)]
 struct Count {
     open: u32,
@@ -97,14 +97,16 @@ impl Count {
 #[derive(Clone)]
 pub(super) struct LocalityRouter {
     locality: Locality,
-    /// The balancer over all backends. Subsets are copied from it, so they know the calls that are already in flight.
+    /// The balancer that chooses among all backends. The balancer of each subset starts as a copy of this one, so that
+    /// it knows the calls that are already in flight.
     all: Box<dyn Balance>,
     inner_follows_calls: bool,
     subsets: Vec<Subset>,
     by_zone: Vec<Count>,
     by_region: Vec<Count>,
     total: Count,
-    /// The calls in flight that the subsets know of. A pool does not report calls sent before a change of balancer.
+    /// The number of calls in flight that this router has been told about. It can be below the pool's count, because
+    /// the pool does not report calls sent before the balancer was replaced.
     in_flight: u64,
 }
 
@@ -122,7 +124,8 @@ impl LocalityRouter {
         }
     }
 
-    /// The percentage of a caller's calls for each of its [levels](Scope::levels). All are 0 if it has no preference.
+    /// Returns the percentages of a caller's calls that go to its own zone, the rest of its region, and other regions.
+    /// All are 0 if the caller may use any backend.
     fn loads(&self, region: RegionId, zone: ZoneId) -> [u32; 3] {
         let count = |counts: &[Count], index: u16| counts.get(usize::from(index)).copied().unwrap_or_default();
         let zone = count(&self.by_zone, zone.0);
@@ -146,7 +149,8 @@ impl LocalityRouter {
         loads
     }
 
-    /// Draws the level of a call, or returns `None` if the call may use any backend.
+    /// Randomly chooses whether a call goes to the caller's zone, the rest of its region or other regions. Returns
+    /// `None` if the call may use any backend.
     fn draw_scope(&self, choice: &mut Choice<'_>) -> Option<Scope> {
         let loads = self.loads(choice.region, choice.zone);
         let is_split = loads.iter().any(|load| (1..100).contains(load));
@@ -177,14 +181,15 @@ impl Balance for LocalityRouter {
         let Some(scope) = self.draw_scope(choice) else { return self.all.pick(now, choice, backends) };
         let Subset { balancer, backends: near, .. } = self.subset(now, scope, backends);
         let picked = balancer.pick(now, choice, near);
-        // Load never moves a call to another zone: at the connection limit, it queues.
+        // If the nearby backends are at their connection limit, return `None` so that the call queues: load alone never
+        // moves a call to another zone.
         if picked.is_some() || near.open_ids().iter().any(|id| near.is_full(*id)) {
             return picked;
         }
         if !choice.may_repeat {
             return self.all.pick(now, choice, backends);
         }
-        // A retry that has tried every replica in the zone stays there too, and tries one of them again.
+        // This retry has already tried every nearby replica. Pick one of them again instead of leaving the zone.
         let mut again = Choice { tried: &[], draws: &mut *choice.draws, ..*choice };
         let picked = balancer.pick(now, &mut again, near);
         choice.via = again.via;

@@ -2,12 +2,12 @@
 //!
 //! Unlike a heap, it addresses each key by index, so an update needs no search. It does not allocate once it is sized.
 
-/// The smallest of a fixed number of optional keys.
+/// A tournament tree that tracks the smallest of a fixed number of optional keys.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct MinTree<K> {
     keys: Vec<Option<K>>,
-    /// A complete binary tree, root at 1; each node holds the index of its smaller child's winner,
-    /// leaves hold their own index.
+    /// A complete binary tree with its root at position 1. Each node holds the index of the smallest key below it, and
+    /// each leaf holds the index of its own key.
     winners: Vec<u32>,
 }
 
@@ -47,7 +47,7 @@ impl<K: Copy + Ord> MinTree<K> {
         self.keys[winner].is_some().then_some(winner)
     }
 
-    /// As [`MinTree::first`], as if the keys at the indices `skipped` were not there.
+    /// Returns the index of the smallest key, ignoring the keys at the indices in `skipped`.
     pub(crate) fn first_except(&mut self, skipped: impl Iterator<Item = usize> + Clone) -> Option<usize> {
         let Some(key) =
             skipped.clone().find_map(|index| self.keys.get(index).copied().flatten().map(|key| (index, key)))

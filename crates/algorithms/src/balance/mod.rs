@@ -85,7 +85,7 @@ use crate::script::ScriptedBalancer;
 pub struct BackendId(pub u32);
 
 impl BackendId {
-    /// A placeholder for no backend. A call routed to it fails.
+    /// A sentinel ID that means "no backend". A call routed to it fails.
     pub const NOBODY: BackendId = BackendId(u32::MAX);
 
     /// Returns the index into the vectors of [`Backends`].
@@ -181,11 +181,13 @@ pub enum WhenFull {
 /// How much a balancer needs to know about calls in flight.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Follows {
-    /// Nothing. In an upper tier, [`Backends::connections`] is then not maintained.
+    /// The balancer does not track calls. If it chooses among groups, such as regions, [`Backends::connections`] is not
+    /// maintained for it.
     Nothing,
-    /// Only the counts in [`Backends::connections`].
+    /// The balancer needs only the numbers of calls in flight, in [`Backends::connections`].
     Connections,
-    /// The counts, and a call of [`Balance::sent`] and [`Balance::settled`] for each call.
+    /// The balancer needs the numbers of calls in flight, and is notified of each call through [`Balance::sent`] and
+    /// [`Balance::settled`].
     Calls,
 }
 
@@ -204,7 +206,7 @@ pub struct Choice<'a> {
     /// it.
     pub request: u64,
     via: u32,
-    /// The caller's zone, or one without backends if the caller has none.
+    /// The caller's zone. For a caller outside any zone, this is a dummy ID that matches no backend.
     zone: ZoneId,
     /// Whether same-zone routing may choose from `tried` rather than leave the zone.
     may_repeat: bool,

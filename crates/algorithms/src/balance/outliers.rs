@@ -112,7 +112,8 @@ struct Record {
     requests: u32,
     failures: u32,
     ejected: Option<Time>,
-    /// Whether routing excludes it. This lags `ejected` while an update is being merged.
+    /// Whether routing currently excludes this backend. It lags behind `ejected` while `merge_window` delays a routing
+    /// update.
     is_excluded: bool,
     /// The number of recent ejections, which multiplies the ejection time.
     times: u32,
@@ -129,7 +130,7 @@ pub(crate) struct OutlierRecords {
     next: Time,
     /// When routing was last updated.
     updated: Option<Time>,
-    /// When the merged update is due.
+    /// When the routing update that `merge_window` has delayed will be applied.
     update_due: Option<Time>,
     /// Whether routing was updated since `judge` last reported it.
     has_update: bool,
@@ -268,7 +269,8 @@ impl OutlierRecords {
             return false;
         }
         record.requests += 1;
-        // Envoy counts only 5xx responses and missing responses, so a replica that sheds load with 429 stays in.
+        // Treat 429 like a success. Envoy counts only 5xx and missing responses, so it does not eject a replica that
+        // sheds load with 429.
         let Some(detail) = detail.filter(|detail| *detail != ErrorDetail::Status(429)) else {
             (record.in_a_row, record.gateway_errors) = (0, 0);
             return false;

@@ -36,7 +36,8 @@ pub struct Pool {
     /// The same-zone routing that is applied in front of the balancer.
     locality: Option<Locality>,
     ramp: Option<Box<Ramp>>,
-    /// Whether any of `health`, `outliers`, `maxconn_state` and `ramp` is set. A pool without them checks only this.
+    /// Whether any of `health`, `outliers`, `maxconn_state` and `ramp` is set. The fast path tests this one flag
+    /// instead of all four.
     has_extras: bool,
 }
 
@@ -76,7 +77,7 @@ impl Pool {
         self
     }
 
-    /// Applies same-zone routing in front of the balancer, and of any that replaces it. Call this at most once.
+    /// Applies same-zone routing in front of the current balancer and any later replacement. Call this at most once.
     pub fn with_locality(mut self, locality: Option<Locality>) -> Pool {
         self.locality = locality;
         if locality.is_some() {
@@ -152,7 +153,8 @@ impl Pool {
         &self.backends
     }
 
-    /// Puts a backend in or out of service. One that comes back starts with a clean record.
+    /// Puts a backend in or out of service. When a backend returns to service, its failure history and statistics are
+    /// reset.
     pub fn set_up(&mut self, id: BackendId, up: bool) {
         if up && !self.backends.is_up(id) {
             if let Some(health) = &mut self.health {
@@ -198,7 +200,7 @@ impl Pool {
         self.backends.awaits_election = leader.is_none();
     }
 
-    /// Changes a backend's share of traffic; 0 takes it out.
+    /// Sets a backend's traffic weight. A weight of 0 takes it out of service.
     pub fn set_weight(&mut self, id: BackendId, weight: u32) {
         self.backends.weights[id.index()] = self.scaled_weight(id, weight);
         self.changed = true;
@@ -255,7 +257,8 @@ impl Pool {
         Some(self.send(now, Picked { backend, via }))
     }
 
-    /// Whether an open backend is at its connection limit, so a call that found no backend may get one later.
+    /// Whether any available backend is at its connection limit. If so, a call that found no backend can queue for a
+    /// free slot.
     #[doc(hidden)]
     pub fn is_crowded(&self) -> bool {
         self.maxconn_state.is_some() && self.backends.open_ids().iter().any(|id| !self.has_room(*id))
@@ -302,7 +305,8 @@ impl Pool {
     /// Counts a call that bypasses the balancer, such as one on a pooled connection.
     #[doc(hidden)]
     pub fn count(&mut self, now: Time, backend: BackendId) -> Picked {
-        // If a database chose the connection's backend, the balancer may never have been asked for one.
+        // Tell the balancer about new backends first. Normally a pick does that, but if a database chose this
+        // connection's backend, there may have been no pick yet.
         if self.notifies_calls && self.has_new_backends {
             self.notify_balancer(now);
         }
@@ -318,7 +322,7 @@ impl Pool {
             .then(|| self.send(now, Picked { backend, via: 0 }))
     }
 
-    /// Returns backends whose ejection has ended, advances slow start, and notifies the balancer of any change.
+    /// Readmits backends whose ejection has ended, advances slow start, and notifies the balancer of any change.
     #[inline(always)]
     fn catch_up(&mut self, now: Time) {
         if let Some(health) = &mut self.health {
@@ -368,7 +372,8 @@ impl Pool {
         self.settle_with(now, picked, settled, || ErrorDetail::of(settled.outcome));
     }
 
-    /// As [`settle`](Self::settle), with the detail of a failure. Only health checks and outlier detection ask for it.
+    /// Records how a call ended, like [`settle`](Self::settle), with a closure that supplies the error detail. Only
+    /// health checks and outlier detection use the detail.
     #[inline(always)]
     #[doc(hidden)]
     pub fn settle_with(
@@ -401,7 +406,8 @@ impl Pool {
     #[doc(hidden)]
     pub fn hold(&mut self, id: BackendId) {
         self.backends.connect(id);
-        // A balancer that tracks individual calls gets no `sent` for this connection, so it needs a refresh.
+        // `Balance::sent` is not called for a persistent connection, so make a balancer that tracks calls reread the
+        // connection counts.
         self.changed |= self.notifies_calls;
     }
 

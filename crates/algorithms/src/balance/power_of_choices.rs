@@ -126,7 +126,7 @@ const SCALE: u32 = 16;
 const RANGE: u32 = 4_096;
 
 impl Ring {
-    /// The server that is nearest to a point.
+    /// Returns the backend that owns the ring point nearest to `hash`.
     fn nearest(&self, hash: u32) -> BackendId {
         let count = self.points.len();
         let after = self.points.partition_point(|(point, _)| *point < hash);
@@ -192,7 +192,7 @@ fn jenkins(number: u32) -> u32 {
     hash.wrapping_mul(3_221_225_473)
 }
 
-/// Draws a few backends and keeps the cheapest.
+/// Samples a few backends at random and picks the one with the lowest load or score.
 #[derive(Clone)]
 pub(crate) struct Sample {
     choices: u32,

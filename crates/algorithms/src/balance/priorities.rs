@@ -90,7 +90,7 @@ pub(super) fn health_score(overprovisioning: u32, healthy: u32, all: u32) -> u32
     overprovisioning.saturating_mul(healthy).checked_div(all).unwrap_or(0).min(100)
 }
 
-/// Chooses among regions, each of which is one backend here.
+/// A balancer that chooses a region by priority level. It treats each region as a single backend.
 #[derive(Clone)]
 struct Levels {
     settings: Priorities,

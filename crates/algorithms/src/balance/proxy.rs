@@ -85,8 +85,8 @@ impl Proxy {
 }
 
 impl Checks {
-    /// The time until health checks detect that a replica is up (`listens`) or down. If it is `silent`, each check
-    /// times out.
+    /// Returns the time until health checks detect that a replica has come up (`listens` is true) or gone down.
+    /// `silent` means that the replica does not respond at all, so each check times out.
     #[doc(hidden)]
     pub fn lag(&self, listens: bool, silent: bool, rng: &mut impl Draw) -> SimDuration {
         let next = self.inter.scale(rng.unit());

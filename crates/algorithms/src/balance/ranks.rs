@@ -8,13 +8,14 @@ use std::cmp::Reverse;
 
 use super::{BackendId, Backends};
 
-/// Open backends by their calls in flight.
+/// An index that groups the available backends by their number of calls in flight (their rank).
 #[derive(Clone, Default)]
 pub(super) struct Ranks {
     ranks: Vec<Rank>,
-    /// The rank of each backend, if it is open.
+    /// Each backend's index in `ranks`, which is its number of calls in flight. `None` if the backend is unavailable.
     places: Vec<Option<usize>>,
-    /// Each backend's credit, excluding the credit stored in its rank.
+    /// Each backend's smooth round-robin credit, excluding the credit in `Rank::given` that all equally loaded backends
+    /// share.
     credits: Vec<i64>,
     /// Each open backend's position in the heap of its rank.
     positions: Vec<u32>,
@@ -22,14 +23,15 @@ pub(super) struct Ranks {
     lowest: usize,
 }
 
-/// The most credit sorts first, then the lowest id.
+/// A backend's heap entry. The backend with the most round-robin credit sorts first, and the lowest ID breaks ties.
 type Member = (Reverse<i64>, BackendId);
 
 #[derive(Clone, Default)]
 struct Rank {
     /// A binary min-heap.
     members: Vec<Member>,
-    /// The credit that all its members were given.
+    /// The round-robin credit given to every backend in this rank. It is stored once here instead of being added to
+    /// each backend.
     given: i64,
 }
 
@@ -70,7 +72,7 @@ impl Rank {
         put(members, at, member);
     }
 
-    /// The first member at or below a position of the heap that is not in `tried`.
+    /// Returns the highest-priority backend that is not in `tried`, searching the heap's subtree at position `at`.
     fn first_except(&self, at: usize, tried: &[BackendId]) -> Option<Member> {
         let member = *self.members.get(at)?;
         if !tried.contains(&member.1) {
@@ -136,7 +138,7 @@ impl Ranks {
             let mut left_out = Vec::new();
             tried.iter().enumerate().filter(is_here).for_each(|(_, id)| left_out.push(*id));
             let candidates = members.len() - left_out.len();
-            // A clear winner leaves the credits as they are.
+            // Update the round-robin credits only if several backends tied for the lowest load, as nginx does.
             if candidates > 1 {
                 self.ranks[at].given += weight;
                 left_out.into_iter().for_each(|id| self.charge(at, id, weight));

@@ -70,7 +70,7 @@ impl Balance for StaleRegionRouter {
             };
             match known.last() {
                 Some((_, last)) if *last == is_up => {}
-                // The previous change was reversed before it was detected.
+                // The region's health flipped back before the previous change was detected, so discard that change.
                 Some((from, _)) if *from > now => _ = known.pop(),
                 _ => {
                     let (lost, back) = self.detection_delays;

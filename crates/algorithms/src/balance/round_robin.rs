@@ -25,7 +25,7 @@ impl Settings for RoundRobin {
 struct Turns {
     /// The backend at which the next pick starts searching.
     next: BackendId,
-    /// Its position in the list of open backends.
+    /// The position of `next` in the list of available backends.
     position: usize,
 }
 

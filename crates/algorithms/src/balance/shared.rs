@@ -1,8 +1,9 @@
 //! Support for custom balancers that cannot be copied.
 //!
-//! [`Balance`] does not require `Clone`, but shards, versions and cloned worlds each need a balancer. They get handles to
-//! the one instance, which is shown the caller's backends whenever the caller changes. That is exact if its state
-//! follows from [`Balance::changed`]. Other state, such as a round-robin position, is shared.
+//! [`Balance`] does not require `Clone`, but shards, versions and cloned worlds each need a balancer. Each of them gets
+//! a handle to one shared instance. Whenever a different handle is used, the instance receives that handle's backends
+//! through [`Balance::changed`]. This is exact if that method rebuilds all of the balancer's state. Other state, such
+//! as a round-robin position, is shared between the handles.
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -13,7 +14,7 @@ use sim_core::Time;
 use super::{BackendId, Backends, Balance, Choice, Follows, Picked, Settled, WhenFull};
 use crate::place::Place;
 
-/// `balancer` itself if it can be copied, or else a handle to it that can.
+/// Returns `balancer` unchanged if it can be cloned. Otherwise wraps it in a cloneable handle to a shared instance.
 #[doc(hidden)]
 pub fn cloneable(balancer: Box<dyn Balance>) -> Box<dyn Balance> {
     if balancer.duplicate().is_some() {

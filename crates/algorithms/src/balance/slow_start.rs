@@ -13,7 +13,7 @@ use sim_core::{Ratio, SettingsError, SimDuration, Time};
 use super::{BackendId, Balancer, DeadlineRoundRobin, Sampling};
 use crate::support::refuse::refuse;
 
-/// The number of steps in which a weight rises.
+/// A backend's weight is raised in this many steps over the slow start window.
 const STEPS: u32 = 100;
 
 /// Slow start, as in Envoy 1.31 and Istio 1.28: the load balancer gives a newly ready replica a small share of traffic
@@ -115,7 +115,7 @@ impl Balancer {
 #[derive(Clone)]
 pub(super) struct Ramp {
     settings: SlowStart,
-    /// The multiplier of all weights, which makes room for fractions of a weight of 1.
+    /// All weights are multiplied by this factor, so that even a configured weight of 1 can ramp up in integer steps.
     scale: u32,
     /// The configured weight of each backend.
     weights: Vec<u32>,

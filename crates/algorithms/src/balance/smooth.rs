@@ -65,7 +65,7 @@ impl Credits {
         std::mem::take(&mut self.current)
     }
 
-    /// Restores credits that were moved out.
+    /// Restores the round-robin credits that `take` moved out.
     pub(crate) fn put(&mut self, credits: Vec<i64>) {
         self.current = credits;
     }
@@ -105,7 +105,8 @@ impl Credits {
         }
     }
 
-    /// A backend whose weight changed starts at its new weight.
+    /// Adds state for new backends, and resets the effective weight of each backend whose configured weight has
+    /// changed.
     pub(crate) fn changed(&mut self, backends: &Backends) {
         self.weights.resize(backends.len(), 0);
         self.effective.resize(backends.len(), 0);

@@ -125,8 +125,8 @@ fn ended(outcome: Outcome) -> Settled {
 }
 
 #[test]
-fn every_registered_balancer_is_sampled_and_round_trips() {
-    // A script needs its interpreter, so tests/system/strategies/ covers it.
+fn every_registered_balancer_has_a_test_config_that_round_trips_through_ron() {
+    // Skip the `Script` balancer, which needs the script interpreter. tests/system/strategies/ covers it.
     for listing in Balancer::LIST.iter().filter(|listing| listing.name != "Script") {
         assert!(samples().iter().any(|sample| sample.name() == listing.name), "no sample of {}", listing.name);
         assert!(!listing.about.is_empty());
@@ -205,7 +205,7 @@ fn run(balancer: &Balancer, weights: &[u32], steps: &[Step]) -> Vec<Option<Backe
 proptest! {
     #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::with_cases(64) })]
     #[test]
-    fn every_balancer_keeps_the_contract(weights in prop::collection::vec(0u32..4, 1..8), steps in steps()) {
+    fn every_balancer_picks_only_eligible_backends_and_is_deterministic(weights in prop::collection::vec(0u32..4, 1..8), steps in steps()) {
         for balancer in samples() {
             prop_assert_eq!(run(&balancer, &weights, &steps), run(&balancer, &weights, &steps));
         }
@@ -321,7 +321,7 @@ fn backends_ejected_in_the_same_second_return_together() {
         let picked = bench.hold(0, &others).unwrap();
         bench.pool.settle(bench.now, picked, ended(Outcome::Timeout));
     }
-    // The 10 s ejection is measured in whole seconds, and that clock reads 13 until 14 s.
+    // Ejection times are truncated to whole seconds, so both 10 s ejections still apply at 13.999 s and end at 14 s.
     for (millis, turns) in [(13_999, "CC"), (14_000, "ABC")] {
         bench.now = at(millis);
         assert_eq!(bench.turns(turns.len()), turns);
@@ -357,7 +357,8 @@ fn random_balancer_follows_the_weights_of_untried_backends() {
     for (id, probability) in [(0, 0.125), (1, 0.25), (2, 0.625)] {
         assert!(near(counts[id], probability, 20_000), "{counts:?}");
     }
-    // The heaviest backend was already tried, so most random picks miss. The exact fallback must be fair too.
+    // Exclude the heaviest backend, so that most random draws are rejected and the slower exact method is used. That
+    // method must follow the weights too.
     for (weights, probability) in [([1, 2, 1_000], 1.0 / 3.0), ([1, 1, 1], 0.5)] {
         let mut bench = Bench::new("Random()", &weights);
         let zeros = (0..20_000).filter(|_| {
@@ -404,7 +405,7 @@ proptest! {
     fn least_connections_picks_the_least_loaded_backend(weight in 1u32..3, unequal in any::<bool>(), steps in steps()) {
         let weights: Vec<u32> = (0..5).map(|index| if unequal { weight + index } else { weight }).collect();
         for text in ["LeastConnections()", "LeastConnections(ties: Random)", "LeastConnections(ties: HaProxy)"] {
-            // HAProxy rounds, so with unequal weights its pick is not always the exact minimum.
+            // Skip HAProxy with unequal weights: it rounds loads, so its pick is not always the exact minimum.
             if unequal && text.contains("HaProxy") {
                 continue;
             }
@@ -504,7 +505,8 @@ fn peak_ewma_decays_like_finagle() {
     bench.now = Time::ZERO + SimDuration::from_secs(10);
     answer(&mut bench, 0, 40);
     assert_eq!(bench.turns(1), "A");
-    // That call took 5 ms at 10 s, so A stays at 36.8 e^0 + 5 (1 - e^0) = 36.8. With a call in flight, it costs 73.6.
+    // A's latest call took 5 ms at 10 s, so its estimate stays at 36.8 e^0 + 5 (1 - e^0) = 36.8 ms. A call in flight
+    // doubles A's cost to 73.6, so B (40) is picked.
     bench.hold(0, &[1]).unwrap();
     let b = bench.hold(0, &[]).unwrap();
     assert_eq!(b.backend, BackendId(1));
@@ -528,7 +530,7 @@ fn adaptive_balancer_reacts_to_each_signal() {
 }
 
 #[test]
-fn a_load_bound_holds_while_calls_pile_up_on_one_key() {
+fn consistent_hash_keeps_every_backend_within_the_load_bound_for_a_hot_key() {
     for table in ["Ring()", "SharedRing()", "Maglev()"] {
         let mut bench = Bench::new(&format!("ConsistentHash(table: {table}, load_bound: Some(\"125%\"))"), &[1; 8]);
         for sent in 1..=200u32 {
@@ -572,7 +574,8 @@ fn traffic_is_split_between_regions_by_weight() {
 #[test]
 fn balancer_instances_track_only_their_own_calls() {
     let tiers = |inner| format!("Tiers([(split: Copies(2), balancer: RoundRobin()), (balancer: {inner})])");
-    // Two balancers side by side, each of which begins with A.
+    // Calls alternate between two round-robin instances that both start at backend A, so each backend is picked twice
+    // in a row.
     assert_eq!(Bench::new(&tiers("RoundRobin()"), &[1, 1]).turns(8), "AABBAABB");
     // A completion is credited to the instance that sent the call. The second instance's call to A ends, so that
     // instance finds A idle on its next turn.

@@ -26,7 +26,7 @@ pub(crate) struct Tree {
     make: Rc<dyn Fn(usize) -> Box<dyn Balance>>,
     /// The nodes, starting with the root. Each comes before its descendants.
     nodes: Vec<Node>,
-    /// The last-tier node of each backend, where there is only one.
+    /// The index of the leaf node that contains each backend. It is unambiguous only if there is no `Copies` tier.
     homes: Vec<usize>,
     has_copies: bool,
 }
@@ -34,16 +34,17 @@ pub(crate) struct Tree {
 #[derive(Clone)]
 struct Node {
     tier: usize,
-    /// The nearest ancestor that tracks calls, and the ancestor's part that contains this node.
+    /// The nearest ancestor node that tracks calls in flight, and the ID by which its balancer knows the branch that
+    /// leads to this node.
     above: Option<(usize, BackendId)>,
     balancer: Box<dyn Balance>,
     /// The parts (groups or real backends) among which this node's balancer chooses.
     parts: Backends,
-    /// The backend or child node behind each part.
+    /// The backend or child node that each entry of `parts` represents.
     contents: Vec<Content>,
-    /// In the last tier, maps each backend to its part.
+    /// In a leaf node, maps each backend's ID in the pool to its ID in `parts`.
     part_of: Vec<Option<BackendId>>,
-    /// The parts that the current call must avoid. The buffer is reused to avoid allocations.
+    /// The entries of `parts` that the current call must avoid. The buffer is reused to avoid allocations.
     tried: Vec<BackendId>,
     follows: Follows,
 }
@@ -55,14 +56,14 @@ enum Content {
 }
 
 impl Tree {
-    /// A tree with a tier for each of `splits`, of which the last, and only that, is `Backends`.
+    /// Creates a tree with one tier for each of `splits`. The last split must be `Backends`, and no other may be.
     pub(crate) fn new(splits: Vec<Split>, make: impl Fn(usize) -> Box<dyn Balance> + 'static) -> Tree {
         let has_copies = splits.iter().any(|split| matches!(split, Split::Copies(_)));
         let root = Node::new(0, None, make(0));
         Tree { splits, make: Rc::new(make), nodes: vec![root], homes: Vec::new(), has_copies }
     }
 
-    /// Puts a new backend into its parts below `node`, making nodes where there are none yet.
+    /// Adds a new backend to the subtree of `node`, creating any missing nodes on the way to the leaves.
     fn insert(&mut self, node: usize, id: BackendId, place: Place, identity: u64) {
         let parts = &self.nodes[node].parts;
         let (first, last) = match self.splits[self.nodes[node].tier] {
@@ -81,7 +82,7 @@ impl Tree {
         }
     }
 
-    /// Returns the child node for a part of `node`, creating it if the part is new.
+    /// Returns the child of `node` at index `part`, creating it if it does not exist.
     fn child(&mut self, node: usize, part: usize, place: Place) -> usize {
         let tier = self.nodes[node].tier + 1;
         let made = self.nodes.len();
@@ -117,7 +118,7 @@ impl Tree {
         }
     }
 
-    /// The backend for a call below `node`, and the node of the last tier that chose it.
+    /// Picks a backend in the subtree of `node`, and returns it with the leaf node that chose it.
     #[inline(never)]
     fn pick_below(&mut self, node: usize, now: Time, choice: &mut Choice<'_>) -> Option<(BackendId, usize)> {
         let mut tried = std::mem::take(&mut self.nodes[node].tried);
@@ -138,7 +139,7 @@ impl Tree {
                     let is_dead = !parts.is_open(part) && parts.reached(part) == Reachability::Unreachable;
                     match self.pick_below(child, now, choice) {
                         None if is_dead => break Some(self.dead_below(child)),
-                        // A part whose open backends have all been tried is passed over.
+                        // All available backends in this group have been tried, so exclude the group and pick again.
                         None => tried.push(part),
                         found => break found,
                     }
@@ -165,13 +166,14 @@ impl Tree {
     /// Calls `visit` for each node on a call's path that tracks calls, from the last tier to the root.
     #[inline]
     fn visit_path(&mut self, picked: Picked, mut visit: impl FnMut(&mut Node, Picked)) {
-        // A call that bypassed the balancer has `via` 0, which is the root and never a leaf. It counts towards the
-        // first copy.
+        // A call that bypassed the balancer has `via` 0, which is the root and never a leaf. Attribute such a call to
+        // the first of the parallel balancer instances.
         let is_chosen = self.has_copies && picked.via > 0;
         let leaf = if is_chosen { picked.via as usize } else { self.homes[picked.backend.index()] };
         let part = self.nodes[leaf].part_of[picked.backend.index()].expect("a call went to a backend of this node");
         let mut step = Some((leaf, part));
-        // With a `Copies` tier, `via` identifies a node of this tree. Otherwise it belongs to a last-tier balancer.
+        // With a `Copies` tier, `via` is a node index of this tree, so hide it from the leaf balancer. Otherwise the
+        // leaf balancer set it, so pass it back.
         let mut via = if self.has_copies { 0 } else { picked.via };
         while let Some((node, part)) = step {
             let node = &mut self.nodes[node];
@@ -183,7 +185,8 @@ impl Tree {
         }
     }
 
-    /// Applies panic mode: opens all in-service backends in the parts that the node's balancer reports as panicking.
+    /// Applies Envoy's panic mode: in each group that the node's balancer reports as panicking, ejected backends
+    /// receive traffic again.
     fn panic(&mut self, now: Time, node: usize) {
         for part in self.nodes[node].balancer.panicking().to_vec() {
             let Content::Node(child) = self.nodes[node].contents[part.index()] else { continue };
@@ -226,14 +229,15 @@ struct Summary {
     identity: Option<u64>,
     weight: u32,
     is_open: bool,
-    /// `Listening` if any member is, or else `Unreachable` if any member is, or else `Refusing`.
+    /// The group's reachability: `Listening` if any member is listening, otherwise `Unreachable` if any member is
+    /// unreachable, otherwise `Refusing`.
     reached: Reachability,
     members: (u32, u32),
     cpu: f64,
     memory: f64,
 }
 
-/// The index range that covers only the part that was found, or else a new part at the end.
+/// Returns a one-element range of child indices: the index in `found`, or `len` if a new child must be appended.
 fn single_part(found: Option<usize>, len: usize) -> (usize, usize) {
     let part = found.unwrap_or(len);
     (part, part + 1)

@@ -1,4 +1,4 @@
-//! What a channel remembers about the earlier attempts of a call.
+//! Records the addresses that a call's earlier attempts used, so that retries and hedges can avoid them.
 
 use super::Address;
 use super::table::get_or_grow;
@@ -10,11 +10,12 @@ struct History {
     /// The address of the latest attempt, if the client selected it.
     latest: Option<Address>,
     avoided: Vec<Address>,
-    /// The number of the attempt that is a transparent retry.
+    /// The attempt number of gRPC's transparent retry of a refused attempt, if there is one.
     resent: Option<u32>,
 }
 
-/// The histories of calls, by the call's slot. A later call in the same slot replaces the history.
+/// The attempt history of each call, indexed by `CallId::index`. A later call that reuses the index replaces the
+/// history.
 #[derive(Clone, Default)]
 #[doc(hidden)]
 pub struct Attempts(Vec<History>);
@@ -39,7 +40,8 @@ impl Attempts {
         history.avoided.extend(history.latest.take());
     }
 
-    /// Makes a hedge avoid what its call avoids, and with `elsewhere` also the address that its call uses.
+    /// Copies the addresses that `call` avoids to its hedged request `fork`. With `elsewhere`, the hedge also avoids
+    /// the address that `call` is using.
     pub fn fork(&mut self, call: CallId, fork: CallId, elsewhere: bool) {
         let History { latest, mut avoided, .. } = self.history(call).clone();
         avoided.extend(latest.filter(|_| elsewhere));

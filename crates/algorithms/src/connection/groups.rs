@@ -30,14 +30,14 @@ pub enum ConnectError {
     Network,
 }
 
-/// What a call does to get a stream.
+/// How a call proceeds when it needs a connection: use an existing one, open one, wait or fail.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[doc(hidden)]
 pub enum Slot {
     Use(ConnectionId),
     Open,
     Wait,
-    /// It fails at once, because the client is backing off after this error.
+    /// The call fails at once, because the client is backing off after this connection error.
     Fail(ConnectError),
 }
 
@@ -54,13 +54,14 @@ fn next_backoff(delay: SimDuration) -> SimDuration {
 
 #[derive(Clone, Debug, Default)]
 struct Group {
-    /// The connections with a free stream, in the order in which they got one.
+    /// The connections that can take another request, in the order in which they became available.
     available: VecDeque<ConnectionId>,
-    /// The connections that are not draining, and those of them that are established.
+    /// `active` counts the connections that are not draining. `established` counts the active connections that have
+    /// completed their handshake.
     active: u32,
     established: u32,
     queue: VecDeque<CallId>,
-    /// Set from a failure until the next connection is established.
+    /// The reconnection backoff. It is set when connecting fails, and cleared when a connection is established.
     backoff: Option<Backoff>,
 }
 
@@ -70,13 +71,14 @@ impl Group {
     }
 }
 
-/// The groups of all channels. A group exists while it has a connection, a queue or a backoff.
+/// The groups of interchangeable connections of all clients. A group is kept only while it has a connection, queued
+/// calls or a backoff.
 #[derive(Clone, Default)]
 #[doc(hidden)]
 pub struct Groups(BTreeMap<GroupKey, Group>);
 
 impl Groups {
-    /// Decides how the next call gets a stream.
+    /// Decides whether the next call uses an existing connection, opens a new one, waits or fails.
     pub fn slot(&mut self, now: Time, key: GroupKey, settings: &ClientConnections) -> Slot {
         let Some(group) = self.0.get_mut(&key) else { return Slot::Open };
         let error = group.backing_off(now);
@@ -150,12 +152,14 @@ impl Groups {
     /// Starts or lengthens the backoff of a group, after an attempt from `started` to `now` has failed. `jitter` is
     /// uniform between 0 and 1.
     ///
-    /// A real client reconnects in the background, whereas here a call starts each attempt. That attempt stands for the
-    /// latest one that was due, so that rare calls do not keep the backoff short.
+    /// A real client reconnects in the background, whereas here only a call starts a connection attempt. The backoff
+    /// therefore advances as if the missed background attempts had failed too. Otherwise infrequent calls would keep it
+    /// short.
     pub fn back_off(&mut self, (started, now): (Time, Time), key: GroupKey, error: ConnectError, jitter: f64) {
         let backoff = &mut self.0.entry(key).or_default().backoff;
         let (mut due, mut delay) = match *backoff {
-            // The connections of a pool fail together, and each has its own backoff.
+            // Do not lengthen the backoff again for an attempt that began before it ended: parallel connections fail
+            // together, and in a real client each has its own backoff.
             Some(last) if started < last.until => return,
             Some(last) => (last.until, next_backoff(last.delay)),
             None => (started, BACKOFF_FIRST),
@@ -167,7 +171,8 @@ impl Groups {
         *backoff = Some(Backoff { error, delay, until });
     }
 
-    /// The least time that gRPC allows an attempt to connect after earlier ones have failed: its next backoff.
+    /// Returns gRPC's minimum connect timeout after failed attempts, which equals the next backoff delay. It is zero if
+    /// no attempt has failed.
     pub fn min_connect_timeout(&self, key: GroupKey) -> SimDuration {
         let backoff = self.0.get(&key).and_then(|group| group.backoff);
         backoff.map_or(SimDuration::ZERO, |backoff| next_backoff(backoff.delay))
@@ -191,14 +196,14 @@ impl Groups {
         self.0.iter().map(|(key, group)| (*key, &group.queue))
     }
 
-    /// For each group of a channel that no call waits for, its connections with a free stream.
+    /// Returns the available connections of each of the channel's groups that has no queued calls.
     pub fn unwanted(&self, channel: ChannelKey) -> impl Iterator<Item = &VecDeque<ConnectionId>> {
         let groups = self.0.range(GroupKey { channel, address: None }..);
         let groups = groups.take_while(move |(key, _)| key.channel == channel).map(|(_, group)| group);
         groups.filter(|group| group.queue.is_empty()).map(|group| &group.available)
     }
 
-    /// Forgets the backoffs of a client, which has no connections or calls left.
+    /// Discards a client's reconnection backoffs. The client must have no connections or calls left.
     pub fn forget(&mut self, client: Client) {
         self.0.retain(|key, _| key.channel.client != client);
     }

@@ -1,4 +1,5 @@
-//! Which task has borrowed which connection of a pool. A task can hold several, from nested uses.
+//! Tracks which task has borrowed each pooled connection. A task holds several connections if its uses of pools are
+//! nested.
 
 use super::ConnectionId;
 use super::table::get_or_grow;
@@ -19,7 +20,7 @@ struct Lease {
 pub struct Leases {
     /// The lease of each connection, indexed by the connection's slot.
     leases: Vec<Lease>,
-    /// The connection that each task borrowed last, by the task's slot.
+    /// The connection that each task borrowed last, indexed by `TaskId::index`.
     latest: Vec<Option<ConnectionId>>,
 }
 
@@ -44,17 +45,19 @@ impl Leases {
         std::iter::successors(latest, |id| self.leases[id.index()].before)
     }
 
-    /// Records that the holder has abandoned a response.
+    /// Marks a connection as unusable by other tasks, because its holder has abandoned a response that may still
+    /// arrive.
     pub fn taint(&mut self, id: ConnectionId) {
         self.leases[id.index()].is_tainted = true;
     }
 
-    /// Taints the connections of the tasks that have died.
+    /// Marks the connections held by dead tasks as unusable by other tasks.
     pub fn taint_held_by(&mut self, has_died: impl Fn(TaskId) -> bool) {
         self.leases.iter_mut().for_each(|lease| lease.is_tainted |= lease.holder.is_some_and(&has_died));
     }
 
-    /// Ends a lease, if there is one. Returns false if the connection is tainted.
+    /// Ends the connection's lease, if it has one. Returns false if the connection cannot be reused because a response
+    /// on it was abandoned.
     pub fn take_back(&mut self, id: ConnectionId) -> bool {
         let Some(&Lease { holder, before, is_tainted }) = self.leases.get(id.index()) else { return true };
         if let Some(task) = holder {

@@ -6,7 +6,7 @@ use sim_core::{SimDuration, Time};
 
 use super::{Address, ClientConnections, HttpProtocol, NameResolution};
 
-/// grpc-go's `MinResolutionRate`.
+/// The minimum interval between a gRPC client's DNS lookups: grpc-go's `MinResolutionRate`.
 const GRPC_RESOLUTION_INTERVAL: SimDuration = SimDuration::from_secs(30);
 
 /// The addresses from a client's latest lookup, and its position among them.
@@ -22,7 +22,8 @@ pub struct Resolver {
 }
 
 impl Resolver {
-    /// The result of a lookup at `now`. The client starts at the position `first`, because DNS servers shuffle records.
+    /// Caches the result of a DNS lookup at `now`. The client starts at the address with index `first`, which models
+    /// DNS servers shuffling their records.
     pub fn new(now: Time, addresses: Arc<[Address]>, first: usize, resolve: NameResolution) -> Resolver {
         let expires = match resolve {
             _ if addresses.is_empty() => now,
@@ -32,8 +33,8 @@ impl Resolver {
         Resolver { cursor: first % addresses.len().max(1), addresses, failed: 0, resolved: now, expires }
     }
 
-    /// Replaces the addresses with those of a later lookup. The count of failures is kept, or a client whose lookups
-    /// are faster than its attempts would never finish trying them.
+    /// Replaces the addresses with those of a later lookup, but keeps the failure count. Otherwise a client that
+    /// resolves more often than it connects would never conclude that all addresses have failed.
     pub fn update(&mut self, later: Resolver) {
         *self = Resolver { failed: self.failed, ..later };
     }

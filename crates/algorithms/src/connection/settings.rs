@@ -11,7 +11,8 @@ use crate::support::refuse::refuse;
 const SYN_TIMEOUT: SimDuration = SimDuration::from_secs(127);
 /// The minimum connect timeout of gRPC's connection backoff protocol.
 const GRPC_CONNECT_TIMEOUT: SimDuration = SimDuration::from_secs(20);
-/// The shortest interval of a recurring timer. It bounds the number of events.
+/// The shortest interval that the settings allow for a recurring timer, such as `max_age`. It bounds the number of
+/// simulation events.
 const INTERVAL_MIN: SimDuration = SimDuration::from_millis(100);
 const ROUND_TRIPS_MAX: u32 = 10;
 
@@ -54,7 +55,7 @@ pub struct ServerConnections {
 }
 
 impl ServerConnections {
-    /// Whether nothing is set.
+    /// Whether all settings have their default values.
     pub fn is_default(&self) -> bool {
         *self == ServerConnections::default()
     }
@@ -85,7 +86,7 @@ pub enum HttpProtocol {
     Grpc,
 }
 
-/// When a replica is selected.
+/// Whether load balancing selects a replica once per connection or for each request.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[non_exhaustive]
 pub enum BalancingLayer {
@@ -100,16 +101,17 @@ pub enum BalancingLayer {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[non_exhaustive]
 pub enum NameResolution {
-    /// It does not resolve them: the service's `balancer` selects among the current endpoints, as with a ClusterIP
-    /// Service or a service mesh.
+    /// The client does not resolve replica addresses. The service's `balancer` selects among the current endpoints, as
+    /// with a ClusterIP Service or a service mesh.
     #[default]
     Watch,
-    /// It resolves the name once, when its process starts. Upstream: an nginx `upstream` without `resolve`.
+    /// The client resolves the name once, when its process starts. Upstream: an nginx `upstream` without `resolve`.
     AtStart,
-    /// It caches the addresses for this long. Upstream: nginx `resolver valid=`, Java `networkaddress.cache.ttl`.
+    /// The client caches the addresses for this long. Upstream: nginx `resolver valid=`, Java
+    /// `networkaddress.cache.ttl`.
     Every(SimDuration),
-    /// It resolves the name again after a connection has closed or failed; with gRPC, at most every 30s. Upstream:
-    /// gRPC's DNS resolver.
+    /// The client resolves the name again after a connection has closed or failed; with gRPC, at most every 30s.
+    /// Upstream: gRPC's DNS resolver.
     OnReconnect,
 }
 
@@ -117,10 +119,10 @@ pub enum NameResolution {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[non_exhaustive]
 pub enum ReuseOrder {
-    /// The most recently used, as in nginx, Go and Node.js.
+    /// The most recently used connection, as in nginx, Go and Node.js.
     #[default]
     Lifo,
-    /// The least recently used.
+    /// The least recently used connection.
     Fifo,
 }
 
@@ -216,8 +218,8 @@ impl Default for ClientConnections {
 }
 
 impl ClientConnections {
-    /// A new connection for each request, opened in no time. It stands for a caller without connection settings where
-    /// connections must be counted.
+    /// Returns settings that instantly open a new connection for each request. They are used for a caller that has no
+    /// connection settings, when its connections must still be counted.
     pub fn per_request() -> ClientConnections {
         let balancing = BalancingLayer::L7;
         let keepalive = Some(0);

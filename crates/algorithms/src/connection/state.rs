@@ -13,7 +13,7 @@ use crate::support::slots::SlotId;
 #[doc(hidden)]
 pub type ConnectionId = SlotId<Connection>;
 
-/// The IP address of a pod. A later pod can take over the replica, but not the address.
+/// Represents the IP address of a pod. A replacement pod can reuse the `ReplicaId`, but has a different address.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[doc(hidden)]
 pub struct Address {
@@ -34,11 +34,12 @@ pub enum Client {
 #[doc(hidden)]
 pub struct ChannelKey {
     pub client: Client,
-    /// The index of the service and the client's settings for it.
+    /// The index of the route, which holds the target service and the client's connection settings for that service.
     pub route: u32,
 }
 
-/// The interchangeable connections of a channel: those to one address, or with L4 balancing all of them.
+/// Identifies a group of interchangeable connections from one client: its connections to one address or, with L4
+/// balancing, all its connections to the service.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[doc(hidden)]
 pub struct GroupKey {
@@ -50,9 +51,9 @@ pub struct GroupKey {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[doc(hidden)]
 pub enum Owner {
-    /// A pool component, which lends it to tasks.
+    /// A connection pool owns the connection, and lends it to tasks.
     Pool,
-    /// A persistent client of a workload, by number.
+    /// The workload's persistent client with this index owns the connection.
     Persistent(WorkloadId, u32),
     Channel(GroupKey),
 }
@@ -65,7 +66,7 @@ pub enum Handshake {
     Syn,
     /// The client learns that it was refused.
     Refused(ConnectError),
-    /// The last message arrives.
+    /// The last handshake message arrives, and the connection is established.
     Done,
 }
 
@@ -73,11 +74,11 @@ pub enum Handshake {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[doc(hidden)]
 pub enum Closure {
-    /// With a GOAWAY or a FIN. Requests in progress complete.
+    /// The server sent a GOAWAY or a FIN. Requests in progress complete.
     Graceful,
-    /// With a reset, as in a crash.
+    /// The server reset the connection, as in a crash.
     Abrupt,
-    /// Without the client noticing, as on a lost node or behind a partition.
+    /// The server side disappeared without the client noticing, as on a lost node or behind a partition.
     Silent,
 }
 
@@ -123,7 +124,7 @@ pub struct Connection {
     pub service: ServiceId,
     pub to: Address,
     pub owner: Owner,
-    /// Whether the service's balancer counts it as load on the replica.
+    /// Whether the service's balancer counts this connection as load on the replica.
     pub is_balanced: bool,
     pub(super) server: ServerSide,
     pub(super) handshake: Option<Handshake>,
@@ -138,16 +139,16 @@ pub struct Connection {
     /// The time of the next handshake step or retransmission.
     step_at: Time,
     stalled_since: Option<Time>,
-    /// The request that shares its slot in the replica's connection limit.
+    /// The request that counts together with this connection as one towards the replica's connection limit.
     pub(super) tenant: Option<TaskId>,
     timer: Option<(Time, EventHandle)>,
-    /// Its neighbours in the list of connections to its replica.
+    /// This connection's neighbours in the linked list of connections to the same replica.
     pub(super) previous: Option<ConnectionId>,
     pub(super) next: Option<ConnectionId>,
 }
 
 impl Connection {
-    /// A connection whose first SYN is due.
+    /// Creates a connection that is about to send its first SYN.
     pub fn new(now: Time, service: ServiceId, to: Address, owner: Owner, is_balanced: bool) -> Connection {
         Connection {
             service,
@@ -198,7 +199,8 @@ impl Connection {
         self.stalled_since.is_some()
     }
 
-    /// Whether it occupies a slot of the replica's connection limit that no request accounts for.
+    /// Whether this connection itself counts towards the replica's connection limit. It does not while a request on it
+    /// is counted instead.
     pub fn has_own_slot(&self) -> bool {
         self.is_accepted() && self.tenant.is_none()
     }
@@ -217,7 +219,8 @@ impl Connection {
         (self.streams == 0 && !self.is_connecting()).then_some(self.since)
     }
 
-    /// If a request sent now crosses the server's idle close on the network, the time at which the client learns of it.
+    /// Checks whether a request sent now races with the server closing the idle connection. If so, returns the time at
+    /// which the client learns of the close.
     ///
     /// The server's timer starts half a round trip before the client has the response, and the request needs the other
     /// half. So the window is one round trip long, and ends when the close reaches the client.
@@ -235,7 +238,7 @@ impl Connection {
         self.schedule_handshake(Handshake::Syn, now + now.since(self.since) + SimDuration::from_secs(1));
     }
 
-    /// Stops new requests. Returns false if it was already draining.
+    /// Stops the connection from taking new requests. Returns false if it was already draining.
     pub fn drain(&mut self) -> bool {
         !std::mem::replace(&mut self.is_draining, true)
     }
@@ -251,12 +254,12 @@ impl Connection {
         self.step_at = retransmit_at;
     }
 
-    /// The time of its pending timer.
+    /// Returns when the connection's pending timer fires, or `Time::MAX` if it has none.
     pub fn timer_at(&self) -> Time {
         self.timer.map_or(Time::MAX, |(at, _)| at)
     }
 
-    /// Replaces its timer, and returns the previous one.
+    /// Replaces the connection's timer, and returns the event handle of the previous timer.
     pub fn set_timer(&mut self, timer: Option<(Time, EventHandle)>) -> Option<EventHandle> {
         std::mem::replace(&mut self.timer, timer).map(|(_, handle)| handle)
     }

@@ -2,21 +2,22 @@
 
 use sim_core::SimDuration;
 
-/// The connections to a service in an interval: levels at its end, and counts of what happened during it.
+/// Statistics of the connections to a service over an interval: gauges read at its end, and counts of the events during
+/// it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct ConnectionStats {
-    /// Level: connections that the replicas hold.
+    /// Gauge: the open connections that the replicas hold.
     pub open: u64,
-    /// Level: calls that are queued in clients for a stream or a connection.
+    /// Gauge: the calls that are queued in clients for a stream or a connection.
     pub waiting: u64,
-    /// Level: ready replicas.
+    /// Gauge: the number of ready replicas.
     pub ready: u64,
-    /// Level: ready replicas that had no connection at any time in the latest sampling interval.
+    /// Gauge: the ready replicas that had no connection at any time in the latest sampling interval.
     pub unconnected: u64,
-    /// Level: ready replicas that are missing from the addresses that some client has resolved.
+    /// Gauge: the ready replicas that are missing from at least one client's cached DNS result.
     pub unresolved: u64,
-    /// Attempts of callers with connection settings.
+    /// The number of call attempts by callers that have connection settings.
     pub calls: u64,
     /// Connections that were established.
     pub opened: u64,
@@ -32,11 +33,12 @@ pub struct ConnectionStats {
     pub connect_failures: u64,
     /// Connections that timed out while opening.
     pub connect_timeouts: u64,
-    /// Those of `connect_timeouts` whose limit is shorter than a handshake on a healthy network.
+    /// The connect timeouts that occurred with a timeout setting shorter than a handshake takes on a healthy network.
+    /// They are included in `connect_timeouts`.
     pub premature_timeouts: u64,
     /// Calls that were queued for a stream or a connection.
     pub waits: u64,
-    /// The total time that calls spent in those queues.
+    /// The total time that calls spent queued for a stream or a connection.
     pub waited: SimDuration,
     /// Client and upstream connections that this service could not open because of its own `worker_connections`.
     pub worker_refusals: u64,
@@ -47,7 +49,7 @@ pub struct ConnectionStats {
 }
 
 impl ConnectionStats {
-    /// Appends a later interval: adds its counts, and takes its levels.
+    /// Merges in the statistics of a later interval: counters are summed, and gauges take the later value.
     pub fn add(&mut self, later: &ConnectionStats) {
         *self = ConnectionStats {
             calls: self.calls + later.calls,

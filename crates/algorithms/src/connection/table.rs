@@ -1,4 +1,4 @@
-//! The table of all connections, with the calls that use them and the counts of each replica.
+//! The table of all connections, with the calls that use them and each replica's connection counts.
 
 use std::collections::BTreeMap;
 use std::ops::{Index, IndexMut};
@@ -11,17 +11,18 @@ use crate::ids::{CallId, ReplicaId, TaskId};
 use crate::support::slots::Slots;
 use crate::support::table::Id;
 
-/// Where the current attempt of a call is.
+/// Whether a call's current attempt is waiting for a connection or has been assigned to one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[doc(hidden)]
 pub enum Stream {
-    /// In the queue of a group, since this time.
+    /// The attempt has been waiting for a connection of this group since this time.
     Queued(GroupKey, Time),
-    /// On a connection. It is not sent while the connection opens, or if the server has lost the connection.
+    /// The attempt is assigned to a connection. `is_sent` is false while the connection opens, or if the server has
+    /// lost the connection.
     On { connection: ConnectionId, is_sent: bool },
 }
 
-/// The connections that end at one replica.
+/// One replica's list of inbound connections, and its connection counts.
 #[derive(Clone, Copy, Debug, Default)]
 struct Ends {
     /// The ends of the linked list of connections to the replica, oldest first.
@@ -41,11 +42,11 @@ pub struct ConnectionTable {
     connections: Slots<Connection>,
     /// The connection list and counts of each replica.
     ends: Vec<Ends>,
-    /// The calls on each connection, by its slot.
+    /// The calls on each connection, indexed by `ConnectionId::index`.
     calls: Vec<Vec<CallId>>,
-    /// By the call's slot: the call, its stream, and its position in `calls`.
+    /// Each call's ID, stream and position in `calls`, indexed by `CallId::index`.
     streams: Vec<Option<(CallId, Stream, usize)>>,
-    /// The connection whose slot each request shares.
+    /// Maps a request to its connection, if the two count as one towards the replica's connection limit.
     tenants: BTreeMap<TaskId, ConnectionId>,
 }
 
@@ -63,7 +64,7 @@ impl IndexMut<ConnectionId> for ConnectionTable {
     }
 }
 
-/// The element at `index`, which is added if necessary.
+/// Returns the element at `index`, first extending the list with default values if it is too short.
 pub(super) fn get_or_grow<T: Default>(list: &mut Vec<T>, index: usize) -> &mut T {
     if list.len() <= index {
         list.resize_with(index + 1, T::default);
@@ -71,7 +72,7 @@ pub(super) fn get_or_grow<T: Default>(list: &mut Vec<T>, index: usize) -> &mut T
     &mut list[index]
 }
 
-/// The replica whose channel owns a connection.
+/// Returns the replica that opened this HTTP or gRPC connection, or `None` if a workload or a pool owns it.
 fn caller(connection: &Connection) -> Option<ReplicaId> {
     match connection.owner {
         Owner::Channel(GroupKey { channel: ChannelKey { client: Client::Replica(replica), .. }, .. }) => Some(replica),
@@ -97,7 +98,7 @@ impl ConnectionTable {
         std::iter::successors(self.ends(replica).first, |id| self[*id].next)
     }
 
-    /// The connections of a replica's channels.
+    /// Returns the outbound HTTP and gRPC connections that a replica has opened.
     pub fn opened_by(&self, replica: ReplicaId) -> impl Iterator<Item = ConnectionId> {
         let owned = self.connections.ids().filter(move |id| caller(&self[*id]) == Some(replica));
         owned.take(self.ends(replica).outbound as usize)
@@ -118,7 +119,7 @@ impl ConnectionTable {
         self.ends(replica).pooled > 0
     }
 
-    /// Whether a replica has held a connection since the previous call.
+    /// Returns whether a replica has held any connection since this method was last called for it.
     pub fn take_was_connected(&mut self, replica: ReplicaId) -> bool {
         let ends = get_or_grow(&mut self.ends, replica.index());
         std::mem::take(&mut ends.has_released) || ends.accepted > 0
@@ -190,7 +191,7 @@ impl ConnectionTable {
         (*owner == call).then_some(*stream)
     }
 
-    /// Gives a stream to a call that has none.
+    /// Records that a call is queued for a connection or assigned to one. The call must not have a stream yet.
     pub fn add_stream(&mut self, call: CallId, stream: Stream) {
         let mut position = 0;
         if let Stream::On { connection: id, .. } = stream {
@@ -234,13 +235,14 @@ impl ConnectionTable {
         self.streams.iter().flatten().map(|(call, stream, _)| (*call, *stream))
     }
 
-    /// Lets a request share the slot of its connection in the replica's connection limit.
+    /// Counts a request and its connection as one towards the replica's connection limit.
     pub fn share_slot(&mut self, id: ConnectionId, task: TaskId) {
         self[id].tenant = Some(task);
         self.tenants.insert(task, id);
     }
 
-    /// Ends the sharing of a slot. Returns the replica on which the connection needs its own slot again, if any.
+    /// Undoes `share_slot` for a request. If its connection is still open, returns the replica whose connection limit
+    /// must count that connection again.
     #[inline(always)]
     pub fn unshare_slot(&mut self, task: TaskId) -> Option<ReplicaId> {
         if self.tenants.is_empty() { None } else { self.remove_tenant(task) }

@@ -92,7 +92,7 @@ fn next_multiple(now: Time, interval: SimDuration) -> Time {
     now + SimDuration::from_nanos(interval.as_nanos() - passed)
 }
 
-/// The self-healing history of the current commit.
+/// The backoff between self-healing syncs: how often drift was reverted since the current commit, and when last.
 #[derive(Clone, Copy, Debug, Default)]
 #[doc(hidden)]
 pub struct Backoff {
@@ -122,13 +122,13 @@ impl Backoff {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Reverted {
-    /// When the controller decided to revert it.
+    /// When the controller decided to revert the change.
     pub at: Time,
     /// The service that was changed.
     pub service: ServiceId,
     /// What differed from Git.
     pub drift: Drift,
-    /// The release that it deployed, if the version differed.
+    /// The release that the controller deployed to restore the version in Git, if the version had drifted.
     pub release: Option<ReleaseId>,
 }
 
@@ -145,7 +145,7 @@ impl Reverted {
 pub enum Drift {
     /// The replica count in the cluster, and that in Git.
     Replicas(u32, u32),
-    /// The version.
+    /// The deployed version differs from the version in Git.
     Version,
     /// The settings that this `Set` action changed.
     Settings(FaultId),
@@ -160,7 +160,7 @@ mod tests {
     }
 
     #[test]
-    fn argo_cd_backs_off_from_its_previous_sync() {
+    fn argo_cd_self_heal_delay_triples_from_2s_up_to_5min() {
         let mut backoff = Backoff::default();
         let mut now = at(100);
         let mut waits = Vec::new();
@@ -175,7 +175,7 @@ mod tests {
     }
 
     #[test]
-    fn flux_waits_for_its_interval() {
+    fn flux_reverts_drift_only_at_its_next_interval() {
         let every = SelfHeal::Every(SimDuration::from_secs(600));
         assert_eq!(
             [1, 599, 600].map(|now| Backoff::default().due(at(now), every)),

@@ -110,7 +110,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn counts_and_percentages_are_read_and_written() {
+    fn counts_and_percentages_round_trip_through_ron() {
         for (text, amount) in [("3", Amount::Count(3)), ("\"30%\"", Amount::Percent(30)), ("0", Amount::Count(0))] {
             assert_eq!(crate::test_settings::read(text), Ok(amount));
             assert_eq!(ron::to_string(&amount).unwrap(), text);

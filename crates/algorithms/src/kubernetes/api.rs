@@ -23,7 +23,8 @@ use sim_core::{Draw, SettingsError, SimDuration, Time, forward_check};
 
 use crate::support::refuse::refuse;
 
-/// A list request holds one seat per `OBJECTS_PER_SEAT` objects, up to `SEATS_MAX` seats.
+/// A list request occupies one seat (a unit of the API server's concurrency limit) per `OBJECTS_PER_SEAT` objects, up
+/// to `SEATS_MAX` seats.
 const SEATS_MAX: f64 = 10.0;
 const OBJECTS_PER_SEAT: f64 = 100.0;
 
@@ -77,7 +78,7 @@ impl Default for DnsCache {
 }
 
 impl DnsCache {
-    /// Returns candidate changes to these settings.
+    /// Returns the changes to these settings that `gameday advise` evaluates.
     pub fn candidate_changes(&self) -> Vec<CandidateChange> {
         vec![CandidateChange::new("", "None", "keep all records in memory")]
     }
@@ -127,7 +128,7 @@ impl ApiSettings {
 
     forward_check!(pub fn check(&self));
 
-    /// Returns candidate changes to these settings.
+    /// Returns the changes to these settings that `gameday advise` evaluates.
     pub fn candidate_changes(&self) -> Vec<CandidateChange> {
         let more = self.servers.saturating_mul(3);
         let mut changes = vec![CandidateChange::new("servers", more, format!("run {more} API servers"))];
@@ -142,7 +143,7 @@ impl ApiSettings {
         self.candidate_changes()
     }
 
-    /// The seats of all servers.
+    /// The combined concurrency limit (seats) of all API servers.
     fn seats(&self) -> f64 {
         f64::from(self.servers) * f64::from(self.at_once)
     }
@@ -176,11 +177,11 @@ pub enum Level {
     Workloads,
 }
 
-/// The nominal concurrency shares of the three levels: `system` and `node-high`; `leader-election` and `workload-high`;
-/// all others.
+/// The nominal concurrency shares of each `Level`. `Nodes` combines Kubernetes' `system` and `node-high` priority
+/// levels, `System` combines `leader-election` and `workload-high`, and `Workloads` combines all others.
 const SHARES: [f64; LEVELS] = [70.0, 50.0, 125.0];
-/// The fraction of its seats that each level lends to others while they are idle (`lendablePercent`, weighted by the
-/// shares). Borrowing is not limited.
+/// The fraction of its concurrency limit that each priority level can lend to others while it is not using it
+/// (`lendablePercent`, weighted by the concurrency shares). Borrowing is not limited.
 const LENDABLE: [f64; LEVELS] = [0.28, 0.4, 0.8];
 const LEVELS: usize = 3;
 
@@ -189,7 +190,7 @@ const LEVELS: usize = 3;
 pub struct Load {
     /// The number of requests per second.
     pub requests: f64,
-    /// The mean number of seats that these requests occupy.
+    /// The mean number of seats (units of the concurrency limit) that these requests occupy.
     pub seats: f64,
 }
 
@@ -199,7 +200,7 @@ struct LevelQueue {
     load: Load,
     /// The work of the queued requests, in seat-seconds.
     backlog: f64,
-    /// The fraction of new requests that get a seat before they time out, or `None` if all do.
+    /// The fraction of new requests that start executing before they time out in the queue, or `None` if all do.
     admitted: Option<f64>,
 }
 
@@ -215,7 +216,7 @@ pub enum Answer {
 /// The metrics of the API servers since they were last read.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct Reading {
-    /// The mean fraction of seats in use.
+    /// The mean utilisation of the API servers' concurrency limit, from 0 to 1.
     pub load: f64,
     /// The longest queueing delay.
     pub wait: SimDuration,
@@ -266,7 +267,8 @@ impl ApiServers {
         (sum.requests, sum.seats) = (sum.requests + load.requests, sum.seats + load.seats);
     }
 
-    /// The seats that a level has, or could have if it needed them.
+    /// Returns the highest concurrency (seats) available to a priority level, including what it could borrow from other
+    /// levels.
     fn capacity(&self, queue: usize) -> f64 {
         if !self.settings.priorities {
             return self.settings.seats();
@@ -285,7 +287,7 @@ impl ApiServers {
         }
     }
 
-    /// Advances the fluid model to `now`.
+    /// Advances the queues to `now`, treating arriving and completed work as continuous flows.
     pub fn work_until(&mut self, now: Time) {
         let seconds = now.since(self.now).as_secs_f64();
         if seconds == 0.0 {
@@ -341,8 +343,8 @@ impl ApiServers {
     }
 }
 
-/// Divides the seats among the levels. Each gets its demand up to its share, and unused lendable seats go to the levels
-/// that need more.
+/// Divides the concurrency limit (`seats`) among the priority levels. Each level gets its demand up to its nominal
+/// share, and unused lendable seats go to the levels that need more.
 fn divide(seats: f64, demands: [f64; LEVELS]) -> [f64; LEVELS] {
     let all: f64 = SHARES.iter().sum();
     let kept = |level: usize| seats * SHARES[level] / all * (1.0 - LENDABLE[level]);
@@ -369,7 +371,8 @@ mod tests {
 
     const SECOND: SimDuration = SimDuration::from_secs(1);
 
-    /// One server with 245 seats, of which each level has its share.
+    /// Creates one API server with a concurrency limit of 245, so that each priority level's limit equals its entry in
+    /// `SHARES`.
     fn servers(priorities: bool) -> ApiServers {
         let request = SimDuration::from_millis(100);
         ApiServers::new(ApiSettings { servers: 1, at_once: 245, request, priorities, ..ApiSettings::default() })
@@ -380,7 +383,7 @@ mod tests {
     }
 
     #[test]
-    fn only_idle_seats_are_lent_to_other_levels() {
+    fn priority_levels_lend_only_unused_concurrency() {
         let endless = f64::INFINITY;
         assert_eq!(divide(245.0, [60.0, 40.0, endless]), [60.0, 40.0, 145.0]);
         assert_eq!(divide(245.0, [endless; 3]), [70.0, 50.0, 125.0]);
@@ -395,7 +398,8 @@ mod tests {
         flood(&mut servers, Level::Nodes, 70.0);
         flood(&mut servers, Level::System, 50.0);
         flood(&mut servers, Level::Workloads, 250.0);
-        // Half of the load gets a seat, so the queueing delay reaches its limit after 15 s.
+        // The `Workloads` level gets twice the load that it can serve, so its queueing delay grows by 1 s per second up
+        // to the 15 s limit.
         let mut wait = |seconds| {
             servers.work_until(Time::ZERO + SECOND * seconds);
             [servers.wait(Level::Nodes), servers.wait(Level::Workloads)]

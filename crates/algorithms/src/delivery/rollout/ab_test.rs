@@ -38,7 +38,8 @@ use super::{Observed, Phase, Plan, Reason, RollOut, Settings, Traffic, View};
 use crate::script::SavedState;
 use crate::support::refuse::refuse;
 
-/// The p-value below which the sizes of the arms count as a sample ratio mismatch.
+/// A sample ratio mismatch is reported if the two versions' request counts differ from the planned split with a p-value
+/// below this.
 const MISMATCH: f64 = 0.001;
 
 /// The minimum number of requests to the new version per interval for a check to be conclusive.
@@ -106,8 +107,8 @@ impl AbTest {
         1.0 - self.confidence.fraction()
     }
 
-    /// Returns the boundaries of the planned looks, and the sample size per arm at the last look if both arms are
-    /// equal.
+    /// Returns the significance boundary of each planned interim analysis, and the number of requests that each version
+    /// needs by the last analysis with an even traffic split.
     fn plan(&self) -> (Vec<f64>, f64) {
         let aim = Aim { alpha: self.alpha(), power: self.power.fraction() };
         let baseline = self.baseline.fraction();
@@ -158,7 +159,8 @@ impl Settings for AbTest {
     }
 
     fn demands(&self) -> Vec<Demand> {
-        // Two unequal arms have the same power as two equal arms whose size is their harmonic mean.
+        // Adjust the sample size for an uneven traffic split: two unequal samples have the same statistical power as
+        // two equal samples whose size is their harmonic mean.
         let requests = (self.plan().1 / (2.0 - f64::from(self.share) / 50.0)).ceil() as u64;
         let percent = self.share.into();
         let interval = self.duration;
@@ -189,25 +191,25 @@ impl Settings for AbTest {
 /// The state of a running A/B test.
 #[derive(Clone)]
 struct Testing {
-    /// The saved script state of each check.
+    /// The variables that each scripted check keeps between evaluations.
     states: Vec<SavedState>,
     settings: AbTest,
     bounds: Vec<f64>,
     needed: f64,
-    /// The new version's share, which a bandit changes.
+    /// The percentage of traffic that goes to the new version. It changes only if a bandit is configured.
     share: u32,
     phase: Phase,
     reason: Option<Reason>,
     began: Option<Time>,
     next: Option<Time>,
-    /// The observations of control and variant in the current interval. `all` covers the whole test.
+    /// The request metrics of the old and the new version in the current interval. `all` covers the whole test.
     window: [Observed; 2],
     all: [Observed; 2],
     /// For each interval, the `[good, total]` request counts of control and variant.
     intervals: Vec<[[u64; 2]; 2]>,
-    /// The number of planned looks taken so far.
+    /// The number of planned interim analyses done so far.
     looks: usize,
-    /// The always-valid p-value: the minimum so far.
+    /// The lowest p-value of the sequential test so far. It stays valid however often it is evaluated.
     p_value: f64,
 }
 
@@ -265,7 +267,7 @@ impl Testing {
             // counted.
             Phase::Paused if view.weight > 0 => {
                 self.phase = Phase::Analysing;
-                // The pods' start-up time does not count towards the test's duration.
+                // Restart the clock, so that the pods' start-up time does not count towards the test's duration.
                 self.began = Some(now);
             }
             Phase::Analysing => {
@@ -282,7 +284,7 @@ impl Testing {
                 match broken.map(Err).or_else(|| self.judge()) {
                     Some(Ok(())) if !self.has_sample_ratio() => self.end(Err(Reason::SampleRatio)),
                     Some(verdict) => self.end(verdict),
-                    // A bandit gives no statistical guarantee: the version that appears better stays.
+                    // Time is up. A bandit has no significance test, so keep the version that appears better.
                     None if is_late && self.settings.bandit.is_some() => self.end(self.seems_better()),
                     None if is_late => self.end(Err(Reason::Inconclusive)),
                     None => {}
@@ -328,7 +330,7 @@ impl Testing {
         let sizes = [control[1], variant[1]];
         if let Some(bandit) = &self.settings.bandit {
             let arms = [control, variant].map(|[wins, plays]| Arm { plays, wins });
-            // The new percentage is how many of 100 sample requests the bandit sends to the new version.
+            // Simulate 100 bandit picks, and use the number that chose the new version as its traffic percentage.
             let mut rng = RequestRng::new(sizes[0] ^ sizes[1].rotate_left(32));
             self.share = (0..100).map(|_| bandit.pick(&arms, &mut rng) as u32).sum();
             let is_over = (sizes[0] + sizes[1]) as f64 >= 2.0 * self.needed;
@@ -397,7 +399,7 @@ fn dependence(intervals: &[[[u64; 2]; 2]]) -> Option<f64> {
         degrees_of_freedom += batch_totals.count() as f64 - 1.0;
     }
     let found = excess / degrees_of_freedom;
-    // Sampling noise alone moves the estimate around 1, so only a clear excess counts.
+    // Sampling noise alone moves the estimate around 1, so treat requests as independent unless it is clearly above 1.
     let is_significant = degrees_of_freedom > 0.0 && found > 1.0 + 1.5 * (2.0 / degrees_of_freedom).sqrt();
     Some(if is_significant { found } else { 1.0 })
 }

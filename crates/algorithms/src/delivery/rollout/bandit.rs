@@ -18,7 +18,7 @@ use crate::support::refuse::refuse;
 pub struct Arm {
     /// The number of requests that this version served.
     pub plays: u64,
-    /// The number of those requests that were good. At most `plays`.
+    /// The number of good responses that this version gave. At most `plays`.
     pub wins: u64,
 }
 

@@ -203,7 +203,7 @@ impl RollOut for BlueGreenRollout {
 }
 
 impl BlueGreenRollout {
-    /// Whether the new set has missed the progress deadline.
+    /// Whether the new version's replica set has missed the progress deadline.
     fn is_late(&mut self, now: Time, view: &View<'_>) -> bool {
         match self.stage {
             Stage::Preview | Stage::Ready(None) => {

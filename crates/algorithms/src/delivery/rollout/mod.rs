@@ -126,7 +126,7 @@ crate::plugin::open_strategies! {
 }
 
 impl Rollout {
-    /// The checks of all its analyses.
+    /// Returns the checks of every analysis in this rollout strategy.
     pub fn checks(&self) -> Vec<&Check> {
         let analyses: Vec<&Analysis> = match self {
             Rollout::Progressive(settings) => return settings.checks.iter().collect(),
@@ -152,11 +152,11 @@ impl Default for Rollout {
     }
 }
 
-/// Candidate changes that replace a rollout with a safer one.
+/// Returns the safer rollout strategies that `gameday advise` tries as replacements.
 fn safer_rollouts() -> Vec<CandidateChange> {
     let canary =
         r#"Canary(steps: [SetWeight(1), Analysis(checks: [ErrorRate(max: "2%")], interval: "30s", count: 2)])"#;
-    // A 1% canary gets too few requests for its analysis unless traffic is high, so larger ones are offered too.
+    // Also suggest larger canaries, because a 1% canary gets too few requests for its analysis unless traffic is high.
     let checks = r#"[ErrorRate(above_stable: "2%"), Latency(percentile: "50%", times_stable: 2.0)]"#;
     let larger = format!(r#"Canary(steps: [SetWeight(20), Analysis(checks: {checks}, interval: "20s", count: 2)])"#);
     let stepped = format!(

@@ -32,7 +32,7 @@ impl Progress {
     }
 }
 
-/// The status of a deployment whose new set is `new`.
+/// Computes a Deployment's status by summing the pod counts of its new and old replica sets.
 pub(super) fn status<'a>(new: &SetView, old: impl IntoIterator<Item = &'a SetView> + Clone) -> Status {
     let sum = |count: fn(&SetView) -> u32| count(new) + old.clone().into_iter().map(count).sum::<u32>();
     Status {

@@ -89,7 +89,7 @@ impl Rolling {
         (new.spec, sync::shrunk(replicas, unavailable, new, old))
     }
 
-    /// The sizes when the deployment is scaled in the middle of the update.
+    /// Returns the sizes of the new and the old replica sets after the Deployment is scaled in the middle of an update.
     fn scaled(&self, view: &View<'_>, new: &SetView, old: &[SetView]) -> (u32, Vec<u32>) {
         let (before, _) = sync::fenceposts(self.max_surge, self.max_unavailable, view.replicas_before);
         let (surge, _) = sync::fenceposts(self.max_surge, self.max_unavailable, view.replicas);
@@ -205,7 +205,8 @@ impl RollingUpdate {
         RollingUpdate { settings, held_back, replicas: None, progress, undone: None, judged: 0, run: None }
     }
 
-    /// Whether a StatefulSet has updated all the pods that it may, and all its pods are available.
+    /// Whether a StatefulSet's update is paused: every pod except the `held_back` ones is updated, and all pods are
+    /// available.
     fn is_held(&self, view: &View<'_>) -> bool {
         let Some(held_back @ 1..) = self.held_back else { return false };
         let (new, old) = self.sides(view);
@@ -223,8 +224,8 @@ impl RollingUpdate {
         (new, old)
     }
 
-    /// Returns the index among the old sets of the stable set or, during a rollback, of the canary. `last` is the
-    /// highest index.
+    /// Returns the position of the version being replaced in the newest-first list of old replica sets: `last` for the
+    /// stable version, or 0 for the canary during a rollback.
     fn other(&self, last: usize) -> usize {
         if self.undone.is_some() { 0 } else { last }
     }
@@ -251,7 +252,7 @@ impl RollingUpdate {
         }
     }
 
-    /// Whether the progress deadline has passed. It does not run while the update is held.
+    /// Whether the progress deadline has passed. The deadline is suspended while a StatefulSet's update is paused.
     fn is_late(&mut self, now: Time, view: &View<'_>) -> bool {
         if self.is_held(view) {
             self.progress.restart();

@@ -81,8 +81,8 @@ pub fn occupied(set: &SetView, replacement: PodReplacement) -> u32 {
     }
 }
 
-/// Returns the next size of the new set, given that all sets, including it, count `occupied` pods towards the surge
-/// limit.
+/// Returns the next size of the new replica set. `occupied` is the number of pods in all sets, old and new, that count
+/// towards the surge limit.
 pub fn grown(replicas: u32, surge: u32, new: u32, occupied: u32) -> u32 {
     if new >= replicas {
         return replicas;
@@ -128,16 +128,16 @@ pub fn spare(sizes: &mut [u32], beyond: i64) {
     }
 }
 
-/// A set that is scaled in the middle of an update.
+/// A replica set whose Deployment is scaled in the middle of an update.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Scaled {
     /// The set's current desired size.
     pub size: u32,
-    /// Replicas and surge of the deployment when the set was last scaled, if it is known.
+    /// The Deployment's replica count plus its maximum surge when this replica set was last scaled, if known.
     pub max_before: Option<u32>,
 }
 
-/// By how much a set changes when its deployment is scaled, in proportion to its size.
+/// Returns how many pods a replica set gains or loses when its Deployment is scaled, in proportion to the set's size.
 ///
 /// `pods` is the Deployment's pod count, which is used if the set's `max_before` is unknown.
 pub fn fraction(set: Scaled, replicas: u32, surge: u32, pods: u32) -> i64 {
@@ -204,7 +204,7 @@ impl Status {
         [self.updated, self.replicas, self.available] == [desired; 3]
     }
 
-    /// Whether anything got better since `before`.
+    /// Whether the rollout has progressed since `before`: more pods are updated, ready or available, or fewer are old.
     pub fn is_progress(&self, before: &Status) -> bool {
         let old = |status: &Status| status.replicas.saturating_sub(status.updated);
         self.updated > before.updated

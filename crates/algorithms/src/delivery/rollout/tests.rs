@@ -128,7 +128,7 @@ fn scaling_in_the_middle_of_a_rolling_update_keeps_both_versions_in_proportion()
 }
 
 #[test]
-fn a_version_that_never_starts_stalls_a_rolling_update_or_is_undone() {
+fn rolling_update_stalls_if_new_pods_never_start_and_rolls_back_with_undo() {
     let deadline = SimDuration::from_secs(60);
     let settings = Rolling { progress_deadline: deadline, ..Rolling::default() };
     let mut cluster = FakeCluster::new(&settings, 8);
@@ -267,7 +267,7 @@ fn run_ab_test(rollout: &dyn RollOut, good: [u64; 2], lost: u64, seed: u64) -> (
     }
 }
 
-/// A test that is sized to detect a difference of five percentage points from a baseline of 90%.
+/// Returns A/B test settings sized to detect a difference of five percentage points from a baseline of 90%.
 fn five_points() -> AbTest {
     AbTest { baseline: Ratio::new(0.9), effect: Ratio::new(0.05), ..AbTest::default() }
 }
@@ -290,7 +290,7 @@ fn ab_test_meets_its_false_positive_rate_and_power() {
 }
 
 #[test]
-fn an_ab_test_picks_the_winner() {
+fn ab_test_promotes_only_a_better_version_that_passes_its_checks() {
     let end = |settings: &AbTest, good: [u64; 2], lost: u64| run_ab_test(&*settings.build(), good, lost, 1);
     let test = five_points();
     assert_eq!(end(&test, [850, 950], 0).0, Phase::Promoted);

@@ -59,8 +59,8 @@ pub struct ClusterAutoscaler {
 }
 
 impl ClusterAutoscaler {
-    /// An autoscaler of these pools. `filters` are those of the scheduler; `ties` decides between
-    /// equal pools. The settings have been checked.
+    /// Creates an autoscaler for these node pools. `filters` are the scheduler's filter plugins, and `ties` breaks ties
+    /// between equally good pools. The settings must have been validated.
     pub fn new(
         settings: &ClusterAutoscalerSettings,
         pools: Vec<Pool>,
@@ -163,7 +163,8 @@ impl ClusterAutoscaler {
         Some((Action::Add { pool: offers[index].pool, count: offers[index].nodes }, places[index]))
     }
 
-    /// What growing a pool would achieve: in one `zone` for the pods with volumes, or else for all other pods.
+    /// Estimates how many nodes a scale-up of this pool would add, and how many pending pods it would schedule. With a
+    /// `zone`, it considers the pods that have volumes; otherwise, all other pods.
     fn offer(
         &mut self,
         now: Time,

@@ -11,7 +11,7 @@ use sim_core::order::Order;
 use crate::kubernetes::schedule::{ClassId, Cluster, FilterChain, NodeSpec, PodKey};
 use crate::place::NodeId;
 
-/// Pending pods of one class.
+/// Pending pods that have identical scheduling requirements.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PodGroup {
     /// The scheduling class that the pods share.

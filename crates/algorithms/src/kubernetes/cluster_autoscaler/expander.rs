@@ -20,7 +20,7 @@ pub struct Offer {
     pub nodes: u32,
     /// The number of pending pods that would be scheduled.
     pub pods: u32,
-    /// The total resource requests of those pods.
+    /// The total resource requests of the pods that would be scheduled.
     pub requested: Resources,
     /// The allocatable resources of one node.
     pub offered: Resources,

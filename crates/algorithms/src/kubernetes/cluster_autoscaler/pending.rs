@@ -46,7 +46,7 @@ impl Groups {
             cluster.add_node(&template.named(&format!("starting-{index}")));
         }
         let mut waiting: BTreeMap<ClassId, Vec<PodKey>> = BTreeMap::new();
-        // If one pod of a class does not fit, neither will the next.
+        // Pods of one class have identical requirements, so once one fails to fit, skip the node search for the rest.
         let mut unschedulable = BTreeSet::new();
         for Unplaced { pod, class, .. } in pending {
             let candidate = (!unschedulable.contains(class)).then(|| any_node(&cluster, filters, *class));

@@ -72,7 +72,7 @@ impl Removal<'_> {
         false
     }
 
-    /// Any node with room for a pod of a class.
+    /// Finds a node on which a pod of this scheduling class fits, starting at the node that took the previous pod.
     fn find(&mut self, class: ClassId) -> Option<NodeId> {
         self.filters.prepare(&self.fork, class);
         let order = self.fork.nodes();

@@ -130,7 +130,7 @@ pub struct Run {
     all: [Observed; 2],
     /// The measurement counts of each check, and the reason for its last failure.
     checks: Vec<(Counters, Option<Reason>)>,
-    /// The saved script state of each check.
+    /// The variables that each scripted check keeps between measurements.
     states: Vec<SavedState>,
     verdict: Verdict,
 }
@@ -190,7 +190,8 @@ impl Run {
         self.window.iter_mut().for_each(Observed::clear);
         let limits = self.settings.limits();
         let statuses: Vec<Status> = self.checks.iter().map(|(counters, _)| limits.assess(counters, false)).collect();
-        // One check that failed ends the whole run.
+        // If any check has ended without success, the whole analysis stops, so reassess the other checks as
+        // terminating.
         let terminating = statuses.iter().any(|status| status.is_bad());
         let statuses = self.checks.iter().map(|(counters, _)| limits.assess(counters, terminating));
         let statuses: Vec<Status> = statuses.collect();

@@ -63,7 +63,7 @@ pub struct Basic {
     pub replicas: u32,
     /// The canary's traffic weight.
     pub weight: u32,
-    /// The weight that stands for all traffic.
+    /// The maximum traffic weight, which means 100% of the traffic.
     pub weight_max: u32,
     /// The maximum number of pods above the desired count.
     pub surge: u32,
@@ -79,7 +79,7 @@ impl Basic {
         let max_total = self.replicas + self.surge;
         let mut room = max_total.saturating_sub(stable.spec + canary.spec + older);
         let mut next = Counts { canary: canary.spec, stable: stable.spec };
-        // The stable set has first claim on the surge.
+        // Grow the stable replica set first. The canary gets whatever is left of the surge allowance.
         let grow = |spec: u32, target: u32, room: &mut u32| {
             let more = target.saturating_sub(spec).min(*room);
             *room -= more;
@@ -151,7 +151,7 @@ pub struct Routed {
     pub replicas: u32,
     /// The canary's traffic weight.
     pub weight: u32,
-    /// The weight that stands for all traffic.
+    /// The maximum traffic weight, which means 100% of the traffic.
     pub weight_max: u32,
     /// The canary's size, if a step has set it.
     pub scale: Option<Scale>,
@@ -171,7 +171,8 @@ impl Routed {
         let mut weight = self.weight;
         let mut canary = match self.scale {
             Some(Scale::Replicas(replicas)) => {
-                // Argo Rollouts treats the weight as zero in this case.
+                // When a step fixes the canary's replica count, Argo Rollouts sizes the stable set as if the canary's
+                // weight were zero.
                 weight = 0;
                 replicas
             }
@@ -186,7 +187,8 @@ impl Routed {
         }
         let mut stable = pods(self.weight_max.saturating_sub(weight));
         if let Some(actual) = actual {
-            // A set does not scale down before its traffic has moved away.
+            // Keep enough pods for the traffic that is still routed to a replica set, until the router has moved that
+            // traffic away.
             stable = stable.max(pods(self.weight_max.saturating_sub(actual)));
             if self.aborted {
                 canary = canary.max(pods(actual));
@@ -204,7 +206,7 @@ pub struct Retreat<'a> {
     pub replicas: u32,
     /// The weights of all steps.
     pub steps: &'a [u32],
-    /// The weight that stands for all traffic.
+    /// The maximum traffic weight, which means 100% of the traffic.
     pub weight_max: u32,
     /// Pods of the stable version that are available.
     pub stable: u32,
@@ -213,8 +215,9 @@ pub struct Retreat<'a> {
 }
 
 impl Retreat<'_> {
-    /// Returns the next weight to scale for: that of the last step which needs fewer pods than the canary has, or must
-    /// keep.
+    /// Returns the canary weight that the rollback moves to next: the weight of the last step that needs fewer canary
+    /// pods than now. The current number is the canary's available pods or the stable set's shortfall, whichever is
+    /// larger.
     pub fn weight(&self) -> u32 {
         let pods = self.canary.max(self.replicas.saturating_sub(self.stable));
         let needs_fewer = |step: &u32| weight_to_replicas(self.replicas, *step, self.weight_max) < pods;
@@ -243,8 +246,8 @@ mod tests {
 
     #[test]
     fn an_aborted_canary_keeps_the_traffic_that_the_stable_set_cannot_carry() {
-        // Argo Rollouts, trafficrouting_test.go, TestDynamicScaling...WhenAborted, and canary_test.go,
-        // TestGetDesiredCanaryWeightOnAbortWithScaleDownDelay.
+        // The cases come from Argo Rollouts: TestDynamicScaling...WhenAborted in trafficrouting_test.go, and
+        // TestGetDesiredCanaryWeightOnAbortWithScaleDownDelay in canary_test.go.
         let retreat = |replicas, steps, stable, canary| Retreat { replicas, steps, weight_max: 100, stable, canary };
         assert_eq!(retreat(5, &[50], 3, 4).routed(100), 50);
         assert_eq!(retreat(5, &[], 1, 4).routed(100), 80);

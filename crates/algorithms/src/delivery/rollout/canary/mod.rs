@@ -20,7 +20,7 @@ use super::{RollOut, Settings, sync};
 use crate::kubernetes::amount::Amount;
 use crate::support::refuse::refuse;
 
-/// The weight that stands for all traffic.
+/// The maximum traffic weight, which means 100% of the traffic.
 pub const WEIGHT_MAX: u32 = 100;
 /// The maximum number of canary pods, which is the same as the limit for a service.
 const REPLICAS_MAX: u32 = 100_000;

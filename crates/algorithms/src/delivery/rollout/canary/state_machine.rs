@@ -55,7 +55,8 @@ impl RollOut for CanaryRollout {
             canary: counts.canary,
             older: vec![0; view.older.len()],
             traffic: self.traffic().map(|traffic| match (self.end, view.canary.available) {
-                // Argo: "when newRS is not available … never weight to canary".
+                // Send no traffic to a canary that has no available pods. Argo Rollouts: "when newRS is not available …
+                // never weight to canary".
                 (None, 0) => Traffic::default(),
                 _ => traffic,
             }),
@@ -108,7 +109,8 @@ impl CanaryRollout {
         self.end = Some((now, Some(reason)));
     }
 
-    /// Goes through as many steps as can be done now.
+    /// Executes the canary steps until one has to wait. Returns the phase, the time of the next evaluation, and the
+    /// reason for any stall or abort.
     fn advance(&mut self, now: Time, view: &View<'_>) -> (Phase, Option<Time>, Option<Reason>) {
         loop {
             let Some(step) = self.settings.steps.get(self.step).cloned() else { return self.promote(now, view) };

@@ -9,13 +9,13 @@
 
 use super::super::Phase;
 
-/// The weight that stands for all traffic.
+/// The total traffic weight that the primary and the canary share, which means 100%.
 pub const TOTAL_WEIGHT: u32 = 100;
 
 /// The settings that control how the canary's weight rises.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct StepWeights {
-    /// The weight added at each tick.
+    /// The traffic percentage that moves to the canary at each analysis interval.
     pub step_weight: u32,
     /// An explicit list of weights, as an alternative to `step_weight`.
     pub step_weights: Vec<u32>,
@@ -25,9 +25,10 @@ pub struct StepWeights {
     pub step_weight_promotion: u32,
     /// The number of failed checks that triggers a rollback.
     pub threshold: u32,
-    /// The number of ticks of an A/B or blue-green comparison. Zero uses weights instead.
+    /// The number of analysis intervals that an A/B or blue-green test lasts. With 0, traffic shifts in weighted steps
+    /// instead.
     pub iterations: u32,
-    /// Whether only those users take part who match a rule (an A/B test).
+    /// Whether only users who match a routing rule reach the canary, as in an A/B test.
     pub matches: bool,
     /// Whether requests are first mirrored to the canary.
     pub mirror: bool,
@@ -46,7 +47,7 @@ pub struct Ladder {
     pub mirrored: bool,
     /// Checks that failed so far.
     pub failed_checks: u32,
-    /// Ticks of a comparison so far.
+    /// The number of analysis intervals that the A/B or blue-green test has completed.
     pub iterations: u32,
 }
 
@@ -135,7 +136,7 @@ impl Ladder {
         self.iterations += 1;
     }
 
-    /// The primary runs the new version now and takes the traffic back.
+    /// Shifts one step of traffic from the canary back to the primary, which now runs the new version.
     fn shift_back(&mut self, steps: &StepWeights) {
         let step = if steps.step_weight_promotion == 0 { TOTAL_WEIGHT } else { steps.step_weight_promotion };
         self.route(self.canary.saturating_sub(step), false);

@@ -148,7 +148,7 @@ impl Settings for Progressive {
         let percent = match (self.matching, self.iterations) {
             (Some(share), _) => 100.0 * share.fraction(),
             (None, 0) => first.into(),
-            // All requests are mirrored.
+            // A test with `iterations` but no `matching` mirrors every request, so the new version sees all traffic.
             (None, _) => 100.0,
         };
         let interval = self.interval;
@@ -175,19 +175,19 @@ impl Settings for Progressive {
 /// The state of a running progressive release.
 #[derive(Clone)]
 struct ProgressiveRollout {
-    /// The saved script state of each check.
+    /// The variables that each scripted check keeps between evaluations.
     states: Vec<SavedState>,
     settings: Progressive,
     steps: StepWeights,
     ladder: Ladder,
-    /// The next tick.
+    /// When the checks are next evaluated.
     next: Option<Time>,
     /// Whether the primary runs the new version.
     taken_over: bool,
     /// The observations of stable and canary since the last tick.
     window: [Observed; 2],
     progress: Progress,
-    /// The last check that failed.
+    /// The reason for the most recent failure of a check or of the progress deadline.
     reason: Option<Reason>,
     judged: u64,
 }
