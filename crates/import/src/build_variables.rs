@@ -41,7 +41,7 @@ impl BuildVariables {
             }
             _ => return line,
         }
-        // Variables that repeat each other would grow without bound.
+        // Drop very long values: variables that expand each other repeatedly could otherwise grow without bound.
         pairs.retain(|_, value| value.len() <= PATH_BYTES_MAX);
         self.stages.last_mut().map_or(&mut self.global, |(_, values)| values).extend(pairs);
         line

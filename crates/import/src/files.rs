@@ -16,7 +16,8 @@ pub trait FileSystem {
     /// If the file does not exist, is not text, or must not be read.
     fn read(&self, path: &str) -> io::Result<String>;
 
-    /// The sorted names in a folder, with a `/` after those of folders; none if it is not a folder.
+    /// Lists a folder's entries in sorted order, with `/` after each subfolder. The list is empty if `folder` is not a
+    /// folder.
     fn list(&self, folder: &str) -> Vec<String>;
 
     /// Whether `path` is a symbolic link. Searches do not follow links to folders, which can form loops.

@@ -24,7 +24,7 @@ pub(crate) enum Format {
     Template,
     /// The configuration of a product that has no reader.
     Unsupported {
-        /// A sentence that says what to do.
+        /// A message that tells the user what to do instead.
         reason: String,
         /// Whether the file affects the traffic of a neighbouring deployment, rather than being a separate deployment.
         affects_traffic: bool,
@@ -36,7 +36,7 @@ pub(crate) enum Format {
 }
 
 impl Format {
-    /// The name for log events. Unlike `Debug`, it has no content of the file.
+    /// The format's name for log events. Unlike the `Debug` output, it contains nothing from the file.
     pub(crate) fn name(&self) -> &'static str {
         match self {
             Format::Chart => "Helm chart",
@@ -59,7 +59,8 @@ const FROM_CLUSTER: &str =
 const FROM_CHART: &str = "import the chart or folder that it deploys, with `--values FILE` for its values";
 const AS_WORKLOAD: &str = "enter its request rates in the scenario's `workloads`";
 
-/// Products that are recognised by a top-level key: the keys, what the file is, and what to do.
+/// Unsupported formats that are recognised by a top-level key. Each entry has the keys, a description and advice for
+/// the user.
 const BY_KEY: [(&[&str], &str, &str); 8] = [
     (&["static_resources", "dynamic_resources"], "an Envoy configuration", BY_HAND),
     (&["releases", "helmfiles"], "a helmfile", "run `helmfile template | gameday import -`"),
@@ -71,7 +72,8 @@ const BY_KEY: [(&[&str], &str, &str); 8] = [
     (&["receivers"], "an Alertmanager or OpenTelemetry Collector configuration", ""),
 ];
 
-/// Kubernetes objects that only refer to a deployment: the start of `apiVersion`, what they are, and what to do.
+/// Kubernetes objects that only point to a deployment defined elsewhere. Each entry has an `apiVersion` prefix, a kind,
+/// a description and advice for the user.
 const BY_GROUP: [(&str, &str, &str, &str); 6] = [
     ("helm.toolkit.fluxcd.io", "HelmRelease", "a Flux HelmRelease", FROM_CHART),
     ("kustomize.toolkit.fluxcd.io", "Kustomization", "a Flux Kustomization", "import the folder in its `spec.path`"),
@@ -86,7 +88,7 @@ fn unsupported(what: &str, remedy: &str) -> Format {
     Format::Unsupported { reason: format!("{what} is not supported; {remedy}"), affects_traffic }
 }
 
-/// Whether a file in a folder is worth opening.
+/// Whether a file's path suggests configuration, so that a folder scan should open it.
 pub(crate) fn is_candidate(path: &Path) -> bool {
     const EXTENSIONS: [&str; 10] =
         ["yaml", "yml", "json", "conf", "cfg", "tf", "jsonnet", "nomad", "nginx", "properties"];
@@ -144,7 +146,8 @@ fn objects(outline: Outline, text: &str) -> Format {
         _ if objects.iter().all(|object| misspelt::is_other_format(&object.api_version, &object.kind)) => {
             Format::Other(Vec::new())
         }
-        // Alert annotations and dashboards have template actions too, but inside strings.
+        // Template actions inside strings do not make the file a template: alert annotations and dashboards have them
+        // too.
         _ if has_actions(text) => Format::Template,
         _ if objects.iter().all(|object| misspelt::kind(&object.kind).is_some()) => {
             Format::Misspelt(misspelt::kind(&objects[0].kind).unwrap_or_default())
@@ -192,7 +195,8 @@ fn by_keys(outline: Outline, name: &str, text: &str) -> Format {
     }
 }
 
-/// CI pipelines and values files have `services` too, but Compose allows only a few other top-level keys.
+/// Whether a YAML file is a Compose file. CI pipelines and Helm values also have `services`, so the other top-level
+/// keys are checked too.
 ///
 /// A malformed file that was clearly intended for Compose also counts, so that its error is reported.
 fn is_compose(outline: &Outline, name: &str, text: &str) -> bool {
@@ -200,7 +204,8 @@ fn is_compose(outline: &Outline, name: &str, text: &str) -> bool {
     let is_services = |key: &String| misspelt::resembles(key, "services");
     let is_valid = outline.keys.iter().all(|key| is_top_level(key) || is_services(key));
     let has_image = text.contains("image:") || text.contains("build:");
-    // Ansible's lists of tasks can have such a name too.
+    // Trust a standard Compose file name unless the file is a top-level list, as Ansible task files with such names
+    // are.
     let is_usual_name = (name.starts_with("docker-compose.") || name.starts_with("compose.override."))
         && !text.lines().any(|line| line.starts_with("- "));
     outline.has("services") && (is_valid || is_named)
@@ -241,7 +246,8 @@ pub fn is_configuration(name: &str, start: &str) -> bool {
     const KEYS: [&str; 6] = ["apiVersion", "services", "groups", "include", "static_resources", "containerDefinitions"];
     let start = start.trim_start_matches('\u{feff}').trim_start();
     let Some(inner) = start.strip_prefix('{') else {
-        // Many configuration lines, such as `maxconn 256`, are also valid Prometheus samples.
+        // Use full format detection, because configuration lines such as `maxconn 256` are also valid Prometheus
+        // samples.
         let is_yaml = name.ends_with(".yaml") || name.ends_with(".yml");
         return is_yaml || !start.starts_with('[') && !matches!(detect(Path::new(name), start), Format::Other(_));
     };
@@ -253,7 +259,7 @@ pub fn is_configuration(name: &str, start: &str) -> bool {
 /// Whether `file` is nginx configuration by its content, whatever its name.
 pub(crate) fn is_nginx(file: &crate::File) -> bool {
     let is_yaml = [".yaml", ".yml", ".json"].iter().any(|extension| file.name.ends_with(extension));
-    // A manifest on standard input can have nginx configuration in a ConfigMap.
+    // Exclude text with `apiVersion`: a manifest on standard input can embed nginx configuration in a ConfigMap.
     !is_yaml && !file.text.contains("apiVersion") && matches!(detect(Path::new(&file.name), &file.text), Format::Nginx)
 }
 

@@ -1,6 +1,7 @@
 //! Splits a container's command line into simple commands, looking inside `sh -c` and mounted scripts.
 //!
-//! Quoting, comments and the separators of the POSIX shell are followed. Control flow is not: every command counts.
+//! Follows the POSIX shell's rules for quotes, comments and separators. Control flow is ignored, so every command is
+//! assumed to run.
 
 use super::table::{Product, glob};
 use crate::origin::{Origin, Sourced};
@@ -12,7 +13,7 @@ const WRAPPERS: &str = "-- -m exec run run-program env nohup time do then else t
     ddtrace-run opentelemetry-instrument *entrypoint* *=*";
 /// Wrappers that take a user name before the program.
 const USER_WRAPPERS: [&str; 3] = ["gosu", "su-exec", "chroot"];
-/// Commands that do not show what a script is for.
+/// Shell commands and keywords that are skipped, because they do not show which application a script starts.
 const TRIVIAL: [&str; 9] = ["echo", "printf", "exit", "done", "fi", "esac", "true", "}", "set"];
 
 /// A word of a command line, with the origin of the argument or file that contains it.
@@ -45,7 +46,7 @@ pub(super) fn commands(arguments: Vec<Word>, files: &[MountedFile]) -> Vec<Comma
     direct.flat_map(inline).filter(is_significant).collect()
 }
 
-/// The commands of the script in `sh -c SCRIPT`, or else the command itself.
+/// Splits the script of `sh -c SCRIPT` into its commands. Returns any other command unchanged.
 fn unwrap_shell(command: Command) -> Vec<Command> {
     let script = script_flag(&command).and_then(|flag| command[flag..].iter().find(|word| !word.text.starts_with('-')));
     match script {
@@ -61,7 +62,8 @@ fn script_flag(command: &[Word]) -> Option<usize> {
     Some(after + flags.position(|word| !word.text.starts_with("--") && word.text.contains('c'))?)
 }
 
-/// Appends `more` to `arguments`. A single string is a command line, as in Compose, unless it is a shell's script.
+/// Appends `more` to `arguments`. If `more` is a single string, it is split into words as Compose does, unless it is
+/// the script of a preceding `sh -c`.
 pub(super) fn append(arguments: &mut Vec<Word>, more: &[Sourced<String>]) {
     match more {
         [line] if script_flag(arguments).is_none() => match &split(&line.value, &line.origin)[..] {
@@ -114,8 +116,8 @@ pub(super) fn split(script: &str, origin: &Origin) -> Vec<Command> {
     commands
 }
 
-/// The origin of a part of a text, `lines` below its start. The ledger tells settings apart by their positions, so each
-/// part of a line gets a column of its own.
+/// Returns the source position `lines` lines below and `index` columns to the right of `origin`. The import ledger
+/// identifies settings by position, so settings on the same line need different columns.
 pub(super) fn part(origin: &Origin, lines: u32, index: u32) -> Origin {
     match origin.location() {
         Some(start) => Origin::File(start.at(start.line().max(1) + lines, start.column() + index)),
@@ -141,7 +143,8 @@ pub(super) fn runs(command: &[Word], programs: &[usize], product: &Product) -> b
     product.list("commands").iter().any(|pattern| {
         let (program, rest) = pattern.split_once(' ').unwrap_or((pattern, ""));
         programs.iter().filter(|at| glob(program, base_name(&command[**at].text))).any(|at| {
-            // With `*`, the image's entry point is the program, and the first word can be its subcommand.
+            // The pattern `*` means that the image's entry point is the program, so start looking for the subcommand at
+            // the first word.
             let mut words = command[at + usize::from(program != "*")..].iter();
             rest.split_whitespace().all(|wanted| words.any(|word| glob(wanted, &word.text)))
         })

@@ -21,7 +21,7 @@ pub(super) struct Stage {
     pub(super) ports: Vec<u16>,
 }
 
-/// The last stage. `origin` is that of the whole file.
+/// Parses a Dockerfile and returns its last build stage. `origin` is the source position of the file.
 pub(super) fn read(text: &str, origin: &Origin) -> Stage {
     let mut stages: Vec<(String, Stage)> = Vec::new();
     let mut build_arguments = BTreeMap::new();
@@ -47,7 +47,7 @@ pub(super) fn read(text: &str, origin: &Origin) -> Stage {
     stages.pop().map(|(_, stage)| stage).unwrap_or_default()
 }
 
-/// Each instruction on one line, with the index of its first line.
+/// Joins continuation lines and returns each instruction with the index of its first line.
 fn instructions(text: &str) -> Vec<(u32, String)> {
     let mut all: Vec<(u32, String)> = Vec::new();
     for (number, line) in (0..).zip(text.lines().map(str::trim)).filter(|(_, line)| !line.starts_with('#')) {
@@ -59,7 +59,7 @@ fn instructions(text: &str) -> Vec<(u32, String)> {
     all
 }
 
-/// The name and the inherited content of the stage that `FROM rest` begins.
+/// Starts the build stage for the instruction `FROM <rest>`. Returns the stage's name and what it inherits.
 fn from(rest: &str, earlier: &[(String, Stage)], build_arguments: &BTreeMap<String, Word>) -> (String, Stage) {
     let words: Vec<&str> = rest.split_whitespace().filter(|word| !word.starts_with("--")).collect();
     let mut base = words.first().copied().unwrap_or_default().to_owned();
@@ -74,7 +74,7 @@ fn from(rest: &str, earlier: &[(String, Stage)], build_arguments: &BTreeMap<Stri
     (words.get(2).copied().unwrap_or_default().to_owned(), stage)
 }
 
-/// The pairs of `A=1 B=2`, or the one pair of `A 1`.
+/// Parses the name-value pairs of an `ENV` or `ARG` instruction, written as `A=1 B=2` or as `A 1`.
 fn assignments(rest: &str, origin: &Origin) -> Vec<(String, Word)> {
     let words: Vec<Word> = split(rest, origin).into_iter().flatten().collect();
     let pair = |name: &str, text: &str| (name.to_owned(), Word::new(text, origin));
@@ -84,7 +84,7 @@ fn assignments(rest: &str, origin: &Origin) -> Vec<(String, Word)> {
     }
 }
 
-/// The arguments of the exec form, which is a JSON array, or of the shell form.
+/// Parses the arguments of `CMD` or `ENTRYPOINT`, in exec form (a JSON array) or in shell form.
 fn arguments(rest: &str, origin: &Origin) -> Vec<Word> {
     let word = |(index, text): (u32, &str)| Word::new(&text.replace('\0', "\""), &part(origin, 0, index));
     if rest.starts_with('[') {

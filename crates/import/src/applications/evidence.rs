@@ -19,7 +19,7 @@ const COMPANIONS: [&str; 14] = [
     "api", "app",
 ];
 
-/// A container's process, completed from its Dockerfile.
+/// How a container starts: its declared settings, combined with the defaults from its Dockerfile.
 pub(super) struct Launch<'a> {
     pub(super) program: &'a Program,
     pub(super) stage: Stage,
@@ -30,7 +30,7 @@ pub(super) struct Launch<'a> {
 #[derive(Clone)]
 pub(super) struct Match {
     pub(super) product: &'static Product,
-    /// The index of the command that runs it.
+    /// The index of the container's command that runs the product.
     pub(super) command: Option<usize>,
     /// The source of the match. It is a guess unless the command or the image identifies the product.
     pub(super) origin: Origin,
@@ -48,7 +48,7 @@ impl<'a> Launch<'a> {
         if arguments.len() == entrypoint {
             arguments.extend(stage.command.iter().cloned());
         }
-        // An entry point script usually ends by running its arguments.
+        // An entry point script usually ends by running its arguments, so drop the script and keep the arguments.
         if arguments[..entrypoint].last().is_some_and(|word| word.text.ends_with(".sh")) && arguments.len() > entrypoint
         {
             arguments.drain(..entrypoint);
@@ -61,7 +61,8 @@ impl<'a> Launch<'a> {
         if self.stage.base.is_empty() { &self.program.image } else { &self.stage.base }
     }
 
-    /// The products of the command that keeps running: the last one that starts a known server, or else the last one.
+    /// Identifies products from the container's long-running command. That is the last command that starts a known
+    /// server, or else the last command.
     fn by_command(&self) -> Vec<Match> {
         let matches = |(at, command): (usize, &Command)| -> Vec<Match> {
             let programs = command::programs(command);
@@ -94,7 +95,8 @@ impl<'a> Launch<'a> {
         let shared = || self.program.lists.iter().flat_map(|list| list.iter()).map(|variable| &variable.name);
         let matching = |product: &'static Product| {
             let is_identifying = |name: &&String| product.matches("variables", name);
-            // Clients share lists of variables with the products that they use.
+            // Clients share variable lists with the products that they call, so a shared variable may identify only a
+            // runtime or an application server.
             let is_runtime = product.role().is_none_or(|role| role == Role::Server);
             let name = own().find(is_identifying).or_else(|| shared().filter(|_| is_runtime).find(is_identifying))?;
             Some(weak(product, &format!("its variable {name}")))
@@ -158,7 +160,7 @@ pub(super) fn product_for_name(name: &str) -> Option<&'static Product> {
     specific.or_else(|| named(&format!("{}-{last}", before?))).or_else(|| named(last)).or_else(worker)
 }
 
-/// The evidence for the workload's role, and that for its runtime.
+/// Returns two product matches: the one that decides the workload's role, and the one that decides its runtime.
 pub(super) fn identify(workload: &Workload, launch: &Launch<'_>) -> (Option<Match>, Option<Match>) {
     let commands = launch.by_command();
     let images = launch.by_image();
@@ -169,7 +171,7 @@ pub(super) fn identify(workload: &Workload, launch: &Launch<'_>) -> (Option<Matc
     let names = [(workload.name.as_str(), "its name"), (base_name(split_image(launch.image()).0), "its image's name")];
     let mut names: Vec<Match> =
         names.iter().filter_map(|(name, what)| Some(weak(product_for_name(name)?, what))).collect();
-    // The image `shop-mysql` says more than the name `db`.
+    // If the workload has a generic name such as `db`, prefer the name of its image, such as `shop-mysql`.
     if names.first().is_some_and(|found| found.product.engine() == Some(crate::system::Engine::OtherDatabase)) {
         names.reverse();
     }
@@ -192,7 +194,7 @@ pub(super) fn identify(workload: &Workload, launch: &Launch<'_>) -> (Option<Matc
     let strong = || commands.iter().chain(&images);
     let role = images.iter().filter(is_tool).chain(strong()).chain(identifying_variables).chain(&hints).find(has_role);
 
-    // Variables can refine the language of an image, but not the program that a command names.
+    // Use variables to identify the application server only if no command already names the runtime.
     let refinements = variables.iter().filter(|_| commands.iter().all(|found| !found.product.has("threads")));
     let servers = strong().chain(refinements).filter(|found| !found.product.has("is_language"));
     let is_runtime = |found: &&Match| found.product.has("threads");
@@ -202,7 +204,7 @@ pub(super) fn identify(workload: &Workload, launch: &Launch<'_>) -> (Option<Matc
         let Some(found) = found else { continue };
         let rule = match &found.origin {
             _ if found.command.is_some() => "its command",
-            // `weak` builds this text from names only.
+            // The reason is safe to log: `weak` builds it from names, never from values.
             Origin::Guess(reason) => reason.as_str(),
             _ => "its image",
         };

@@ -5,15 +5,15 @@ use super::evidence::Launch;
 use crate::origin::Origin;
 use crate::system::MountedFile;
 
-/// A longer word is not taken for the name of a setting.
+/// The maximum length of a word that is accepted as the name of a setting.
 const NAME_LENGTH_MAX: usize = 80;
 
-/// A named value.
+/// A named value that configures a process, such as a command-line option or an environment variable.
 #[derive(Clone, Debug)]
 pub(super) struct Input {
     pub(super) kind: Kind,
     pub(super) name: String,
-    /// `None` if it comes from a Secret.
+    /// `None` if the value comes from a Secret.
     pub(super) value: Option<String>,
     pub(super) origin: Origin,
     pub(super) is_used: bool,
@@ -96,7 +96,8 @@ pub(super) fn variables(launch: &Launch<'_>) -> Vec<Input> {
         let origin = &variable.value.origin;
         let value = variable.secret.is_none().then(|| text.clone());
         inputs.push(Input { value, ..Input::new(Kind::Variable, name, "", origin) });
-        // Only the reference to a Secret is in the text, so the parameters beside it are not secret.
+        // Parse the connection string's parameters even if it uses a Secret: the text holds only a reference to the
+        // Secret, not its value.
         let query = text.split_once("://").and_then(|(_, rest)| rest.rsplit('@').next()?.split_once(['?', ';']));
         let pairs = query.map(|(_, query)| query).or((text.contains(';') && !text.contains("://")).then_some(text));
         let pairs = pairs.unwrap_or_default().split(['&', ';']).filter_map(|pair| pair.split_once('='));

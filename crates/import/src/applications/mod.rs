@@ -26,7 +26,7 @@ pub(crate) use self::stores::external_store;
 use crate::origin::Sourced;
 use crate::system::{Application, Program, Role, System, Workload};
 
-/// Parts of the types of KEDA's scalers that measure a backlog of messages.
+/// A KEDA scaler measures a message backlog if its type contains one of these substrings.
 const QUEUE_TRIGGERS: [&str; 9] =
     ["kafka", "mq", "redis", "queue", "nats", "pulsar", "pubsub", "servicebus", "eventhub"];
 
@@ -63,7 +63,8 @@ fn application(workload: &Workload, is_job: bool, has_routes: bool, report: &mut
     let is_scaled_by_queue = workload.triggers.iter().any(is_queue);
     let (role, rule) = match role {
         _ if is_job => (Sourced::default_of("Compose", Role::Job), "a service waits for it to complete"),
-        // The proxy in front of a store can have the name and the port of that store.
+        // A proxy in front of a data store can have the store's name and port, so classify an apparent store with
+        // routes as a proxy.
         Some(role) if has_routes && role.value.is_store() => {
             (Sourced::guess(Role::Proxy, "it has a proxy's routes"), "it has routes")
         }

@@ -9,7 +9,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::yaml::{self, Node, Value};
 
-/// The objects that stand for a resource, with `%key` for the values of its entry.
+/// Templates of the Kubernetes objects that replace an operator's custom resource. Each `%key` is filled in from the
+/// resource's entry in `operators.yaml`.
 const OBJECTS: &str = "
 apiVersion: apps/v1
 kind: StatefulSet
@@ -120,7 +121,7 @@ fn expand(resource: &Node, entry: &Node, templates: &[Node], pools: Option<&Vec<
 struct Values<'a> {
     resource: &'a Node,
     entry: &'a Node,
-    /// Values of `%key` that are computed.
+    /// Values for `%key` placeholders that are computed instead of being read from `entry`.
     extra: BTreeMap<&'static str, Node>,
 }
 
@@ -160,7 +161,8 @@ impl Values<'_> {
     }
 }
 
-/// A copy of a field of a resource. The ledger accounts for the copy instead, at the same position.
+/// Copies a field of a custom resource and marks the original as handled. The import ledger then tracks the copy, which
+/// has the same source position.
 fn take(field: &Node) -> Node {
     field.accept();
     field.clone()

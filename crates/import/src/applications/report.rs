@@ -10,7 +10,8 @@ use crate::ledger::{Ledger, Omission};
 use crate::origin::Location;
 use crate::system::Workload;
 
-/// Each input once, however many workloads share it, and whether any of them uses it.
+/// The process inputs (variables, options and configuration keys), each with a flag for whether any workload uses it.
+/// An input that several workloads share appears once.
 #[derive(Default)]
 pub(super) struct Report(BTreeMap<(Location, String), (Omission, bool)>);
 

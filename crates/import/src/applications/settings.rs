@@ -7,10 +7,10 @@ use super::table::{Product, glob, unknown};
 use crate::origin::{Origin, Sourced};
 use crate::system::MountedFile;
 
-/// The extensions of the mounted files that are read for a product without `files`.
+/// Name patterns of the mounted files to read as configuration, if a product's entry has no `files` key.
 const CONFIGURATION: [&str; 7] =
     ["*.conf", "*.cnf", "*.ini", "*.properties", "server.xml", "application*.y*ml", "config"];
-/// A larger number is not taken for a count.
+/// The largest number that is accepted as the value of a count setting.
 const PLAUSIBLE_COUNT_MAX: u32 = 1_000_000;
 
 /// The inputs of one process, and the product that reads them.
@@ -26,7 +26,8 @@ impl Settings {
     pub(super) fn new(launch: &Launch<'_>, runtime: Option<&Match>) -> Settings {
         let product = runtime.map_or(unknown(), |found| found.product);
         let variables = inputs::variables(launch);
-        // The last value of a name applies, and the command line overrides files and variables with options.
+        // Collect inputs in rising order of precedence, because the last value of a name wins. The command line
+        // overrides files and variables that contain options.
         let mut all: Vec<Input> = Vec::new();
         let is_read = |file: &&MountedFile| {
             let patterns = if product.has("files") { product.list("files") } else { &CONFIGURATION[..] };
@@ -62,13 +63,13 @@ impl Settings {
         Settings { product, inputs: all, image: launch.image().to_owned(), doubt }
     }
 
-    /// The settings of a product whose process is not in the files.
+    /// Creates settings with no inputs, for a product that runs outside the imported files.
     pub(super) fn absent(product: &'static Product) -> Settings {
         let doubt = Some("it runs outside the imported files".to_owned());
         Settings { product, inputs: Vec::new(), image: String::new(), doubt }
     }
 
-    /// The value of `key` from the first of its sources that has one that `is_valid`.
+    /// Looks up the setting `key` in each of its sources in turn, and returns the first value that passes `is_valid`.
     pub(super) fn text(&mut self, key: &str, is_valid: &dyn Fn(&str) -> bool) -> Option<Sourced<String>> {
         let product = self.product;
         let (stated, defaults): (Vec<&str>, Vec<&str>) =
@@ -107,13 +108,13 @@ impl Settings {
         self.text(key, &|value| !value.is_empty())
     }
 
-    /// A positive number.
+    /// Reads the setting `key` as a positive integer.
     pub(super) fn count(&mut self, key: &str) -> Option<Sourced<u32>> {
         let text = self.text(key, &|value| count(value).is_some_and(|count| count > 0))?;
         Some(text.with(count(&text.value)?))
     }
 
-    /// A number that may be 0.
+    /// Reads the setting `key` as an integer that may be 0.
     pub(super) fn number(&mut self, key: &str) -> Option<Sourced<u32>> {
         let text = self.text(key, &|value| count(value).is_some())?;
         Some(text.with(count(&text.value).unwrap_or(u32::MAX)))
@@ -150,7 +151,8 @@ fn is_source(source: &str, input: &Input) -> bool {
     }
 }
 
-/// A number, or the larger of a range such as Puma's `5:16` and Celery's `10,3`. Sizes beyond a million are mistakes.
+/// Parses a number, or the larger end of a range such as Puma's `5:16` or Celery's `10,3`. Rejects values above a
+/// million as mistakes.
 pub(super) fn count(text: &str) -> Option<u32> {
     let parts = text
         .split([':', ','])

@@ -9,7 +9,7 @@ use super::table::{Product, products};
 use crate::origin::{Origin, Sourced};
 use crate::system::{Engine, ExternalStore, Store, System, Topology};
 
-/// Parts of the host names of managed services, with a scheme of the product that each provides.
+/// Substrings that identify the host name of a managed cloud service, each with the URL scheme of its product.
 const MANAGED: [(&str, &str); 7] = [
     (".postgres.database.", "postgres"),
     (".mysql.database.", "mysql"),
@@ -22,12 +22,12 @@ const MANAGED: [(&str, &str); 7] = [
 /// The maximum number of characters of a host that go into the name of an external store.
 const LABEL_LENGTH_MAX: usize = 40;
 
-/// `has_sentinel` is whether Redis Sentinel runs in the same pod.
+/// Reads a data store's settings. `has_sentinel` says whether Redis Sentinel runs in the same pod.
 pub(super) fn store(engine: Engine, settings: &mut Settings, has_sentinel: bool) -> Store {
     let memory = settings.text("memory", &|value| memory_bytes(engine, value).is_some());
     let mut synchronous = settings.number("synchronous");
     if engine == Engine::Kafka {
-        // `min.insync.replicas` includes the leader.
+        // `min.insync.replicas` includes the leader, so subtract one to get the synchronous followers.
         synchronous = synchronous.map(|replicas| replicas.map(|count| count.saturating_sub(1)));
     }
     Store {
@@ -60,7 +60,8 @@ fn topology(engine: Engine, settings: &mut Settings, has_sentinel: bool) -> Sour
     }
 }
 
-/// Memcached counts in mebibytes. For Redis, `1k` is 1,000 bytes and `1kb` is 1,024.
+/// Parses a cache's memory limit into bytes. Memcached counts in mebibytes. For Redis, `1k` is 1,000 bytes and `1kb` is
+/// 1,024.
 fn memory_bytes(engine: Engine, text: &str) -> Option<f64> {
     let text = text.to_ascii_lowercase();
     let digits = text.trim_end_matches(|c: char| c.is_ascii_alphabetic());
@@ -77,7 +78,7 @@ fn memory_bytes(engine: Engine, text: &str) -> Option<f64> {
     digits.parse::<u64>().ok().map(|number| number as f64 * factor)
 }
 
-/// Adds the store at an address outside the files, once for each host, and returns its name in the scenario.
+/// Registers a data store that runs outside the imported files, once per host, and returns its name in the scenario.
 ///
 /// Returns `None` if neither the scheme, the port, the host nor the name of the variable shows a store. The host must
 /// not come from a Secret, because the name is derived from it.
@@ -115,12 +116,12 @@ pub(crate) fn external_store(
 fn product_at(variable: &str, scheme: &str, host: &str, port: Option<u16>) -> Option<&'static Product> {
     let stores = || products().iter().filter(|product| product.engine().is_some());
     let with_scheme = |scheme: &str| stores().find(|product| product.matches("schemes", scheme));
-    // As in `jdbc:postgresql`, `postgresql+asyncpg` and `mongodb+srv`.
+    // Try each part of a compound scheme, such as `jdbc:postgresql`, `postgresql+asyncpg` or `mongodb+srv`.
     let scheme = scheme.to_ascii_lowercase();
     if let Some(product) = scheme.split([':', '+']).find_map(with_scheme) {
         return Some(product);
     }
-    // The HTTP API of a store, such as RabbitMQ's management interface, is not the store.
+    // Ignore HTTP addresses: an API such as RabbitMQ's management interface is not the data store itself.
     if scheme.starts_with("http") {
         return None;
     }

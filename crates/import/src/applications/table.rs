@@ -15,10 +15,10 @@ static INDEX: LazyLock<BTreeMap<&'static str, Patterns>> =
 /// The keys that identify a product. `extends` does not inherit them.
 const EVIDENCE: [&str; 5] = ["images", "commands", "variables", "names", "classes"];
 
-/// An entry of the table.
+/// A known product, as described by one entry of `products.txt`.
 #[derive(Debug)]
 pub(super) struct Product {
-    /// The name in comments, such as "gunicorn" or "a load generator".
+    /// The name shown in the generated scenario's comments, such as "gunicorn" or "a load generator".
     pub(super) name: &'static str,
     /// The values of each key. Those of `commands` are separated by commas, and all others by spaces.
     keys: BTreeMap<&'static str, Vec<&'static str>>,
@@ -129,7 +129,7 @@ pub(super) fn candidates(key: &str, names: &[&str]) -> Vec<&'static Product> {
     found.into_iter().map(|at| &products()[at]).collect()
 }
 
-/// The last entry, which has the settings of an application that is not recognised.
+/// Returns the fallback product for unrecognised applications, which is the last entry of `products.txt`.
 pub(super) fn unknown() -> &'static Product {
     products().last().expect("the table is not empty")
 }
@@ -184,7 +184,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_entry_is_well_formed() {
+    fn every_product_entry_is_consistent_and_uses_documented_keys() {
         let documentation = include_str!("../../../../docs/import/applications.md");
         for product in products() {
             assert_eq!(product.engine().is_some(), product.role().is_some_and(Role::is_store), "{}", product.name);
@@ -196,7 +196,7 @@ mod tests {
     }
 
     #[test]
-    fn patterns_match_whole_texts() {
+    fn glob_patterns_must_match_the_whole_text() {
         assert!(glob("*-exporter", "redis-exporter") && glob("php:*fpm*", "php:8-fpm") && glob("mysql-??", "mysql-80"));
         assert!(!glob("redis", "redis-exporter") && !glob("mysql-??", "mysql-ui") && !glob("a*b", "abc"));
     }

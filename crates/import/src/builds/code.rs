@@ -8,12 +8,13 @@ const FILES_MAX: usize = 2_000;
 /// The maximum number of folders listed per search.
 pub(super) const FOLDERS_MAX: usize = 5_000;
 const DEPTH_MAX: usize = 12;
-/// Longer lines are generated or minified.
+/// Lines longer than this are assumed to be generated or minified, and are not searched.
 const LINE_BYTES_MAX: usize = 400;
 const CODE: [&str; 15] =
     ["go", "py", "js", "mjs", "cjs", "ts", "java", "kt", "scala", "cs", "rb", "php", "rs", "ex", "exs"];
 const SETTINGS: [&str; 5] = ["yaml", "yml", "properties", "json", "toml"];
-/// How the names of settings files start. Other such files are data, manifests or the settings of tools.
+/// Name prefixes of application settings files. Other files with the same extensions are assumed to be data, manifests
+/// or tool settings.
 const SETTINGS_NAMES: [&str; 6] = ["application", "bootstrap", "appsettings", "config", "settings", "database"];
 const SKIPPED_FOLDERS: &str = "node_modules vendor third_party venv site-packages target dist obj __pycache__ test \
     tests testdata __tests__ spec e2e fixtures mocks example examples docs doc static public scripts tools hack";
@@ -35,7 +36,8 @@ pub(crate) fn is_auxiliary(name: &str) -> bool {
     name.starts_with('.') || SKIPPED_FOLDERS.split(' ').any(|known| known.eq_ignore_ascii_case(name))
 }
 
-/// Whether searches leave out a folder. A link can form a loop, or lead out of the repository.
+/// Whether to skip a folder when searching. Symbolic links are skipped because they can form a loop or leave the
+/// repository.
 pub(super) fn is_skipped(folder: &str, files: &dyn FileSystem) -> bool {
     is_auxiliary(file_name(folder)) || files.is_link(folder)
 }
@@ -67,7 +69,7 @@ fn collect(folder: &str, depth: usize, files: &dyn FileSystem, paths: &mut Vec<S
         return;
     }
     let names = files.list(folder);
-    // A folder with a Dockerfile of its own is another program.
+    // Skip a subfolder that has its own Dockerfile, because it belongs to another program.
     if depth > 0 && !folder.ends_with("src") && names.iter().any(|name| name == "Dockerfile") {
         return;
     }

@@ -23,7 +23,7 @@ pub(crate) fn attach(system: &mut System, repositories: &[String], files: &dyn F
     let has_builds = programs.clone().any(|program| program.dockerfile.is_some());
     let unbuilt = programs.filter(|program| program.dockerfile.is_none() && !program.is_init);
     let images: BTreeSet<&str> = unbuilt.map(|program| search::repository(&program.image)).collect();
-    // An official image, such as `redis`, has no owner in its name.
+    // Skip official images such as `redis`, which are known products with no owner in their name.
     let is_own = |image: &&str| !image.is_empty() && (image.contains('/') || role_of_image(image).is_none());
     let images: Vec<&str> = images.into_iter().filter(is_own).collect();
     let mut limits = Vec::new();
@@ -59,13 +59,14 @@ pub(crate) fn attach(system: &mut System, repositories: &[String], files: &dyn F
     notes.into_iter().for_each(|(about, text)| system.note(&about, text));
 }
 
-/// The lines of each folder that has been searched.
+/// The source lines that may contain addresses, cached by the folder that was searched.
 type CodeCache = BTreeMap<String, Arc<[Sourced<String>]>>;
 
 /// Adds the files that the Dockerfile copies, unless a mount hides them. Returns notes on files that are too large.
 fn add_dockerfile(program: &mut Program, build: &Build, files: &dyn FileSystem) -> Vec<String> {
     let Mounts { all: mut copied, notes, .. } = Mounts::from_image(build.dockerfile.as_ref(), files);
-    // A mounted file replaces the image's configuration in the same folder: ConfigMaps are mostly mounted as folders.
+    // Drop the image's files from each folder that has a mounted file, because a ConfigMap usually hides the whole
+    // folder.
     let folders: BTreeSet<&str> = program.files.iter().map(|file| crate::files::folder(&file.path)).collect();
     copied.retain(|file| !folders.contains(crate::files::folder(&file.path)));
     program.files.append(&mut copied);

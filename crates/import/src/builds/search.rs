@@ -29,7 +29,7 @@ pub(super) struct Build {
 struct Candidate<'a> {
     root: &'a str,
     file: String,
-    /// The words of its folders below the root, and of its variant, as `api` in `Dockerfile.api`.
+    /// The words in the file's folder path below `root`, and in its variant name, such as `api` in `Dockerfile.api`.
     words: Vec<String>,
     /// How many of the trailing `words` form the candidate's own name.
     name_length: usize,
@@ -37,13 +37,13 @@ struct Candidate<'a> {
     rank: u8,
 }
 
-/// An image without its tag and digest.
+/// Strips the tag and digest from an image reference.
 pub(super) fn repository(image: &str) -> &str {
     let image = image.split('@').next().unwrap_or(image).trim();
     image.rsplit_once(':').filter(|(_, tag)| !tag.contains('/')).map_or(image, |(name, _)| name)
 }
 
-/// The build of each of `images` that has exactly one best match below `roots`.
+/// Searches below `roots` for the file that builds each of `images`. Omits images without a single best match.
 ///
 /// `has_builds` means that Compose builds some images itself. The root Dockerfile is then not matched to another image.
 pub(super) fn builds(
@@ -55,7 +55,7 @@ pub(super) fn builds(
 ) -> BTreeMap<String, Build> {
     let mut candidates = Vec::new();
     for root in roots.iter().filter(|_| !images.is_empty()) {
-        // The nearest folders come first, so that the limit leaves out the deepest.
+        // Search breadth first, so that reaching the folder limit omits only the deepest folders.
         let mut open = VecDeque::from([String::new()]);
         for _ in 0..FOLDERS_MAX {
             let Some(below) = open.pop_front() else { break };
@@ -82,7 +82,8 @@ pub(super) fn builds(
     };
     let mut found: Vec<(&str, &Candidate<'_>)> =
         images.iter().filter_map(|image| Some((*image, named(image)?))).collect();
-    // The Dockerfile in the root has no name. It builds the only image that is neither found nor a known product.
+    // A root Dockerfile has no folder name to match. If exactly one image is unmatched and is not a known product,
+    // assume that the root Dockerfile builds it.
     let is_unknown = |image: &&&str| role_of_image(image).is_none() && found.iter().all(|(known, _)| known != *image);
     if let [only] = images.iter().filter(is_unknown).take(2).collect::<Vec<_>>()[..] {
         let unnamed = by_last_word.get(&None).filter(|_| !has_builds).into_iter().flatten();
@@ -94,7 +95,7 @@ pub(super) fn builds(
         .collect()
 }
 
-/// The candidate with the most words in common and the lowest rank, unless there are several.
+/// Picks the candidate that shares the most words with the image name, then the lowest rank. Returns `None` on a tie.
 fn best<'a>(scored: impl Iterator<Item = (usize, &'a Candidate<'a>)>) -> Option<&'a Candidate<'a>> {
     let scored: Vec<_> = scored.map(|(common, candidate)| ((common, u8::MAX - candidate.rank), candidate)).collect();
     let highest = scored.iter().map(|(score, _)| *score).max()?;
@@ -106,7 +107,7 @@ fn words(name: &str) -> Vec<String> {
     name.split(['-', '_', '.', '/']).filter(|word| !word.is_empty()).map(str::to_ascii_lowercase).collect()
 }
 
-/// The rest of the name of a Dockerfile, as `api` in `Dockerfile.api` and `api.Dockerfile`.
+/// Extracts the variant from a Dockerfile's name, such as `api` from `Dockerfile.api` or `api.Dockerfile`.
 fn variant(name: &str) -> Option<Vec<String>> {
     let mut words = words(name);
     let at = words.iter().position(|word| word == "dockerfile" || word == "containerfile")?;
@@ -115,7 +116,7 @@ fn variant(name: &str) -> Option<Vec<String>> {
     (!is_other_file).then_some(words)
 }
 
-/// `path` without the folders at its end that do not name a project.
+/// Strips generic trailing folders, such as `src` and `docker`, from `path`.
 fn project_folder(path: &str) -> &str {
     let path = path.trim_end_matches('/');
     if INNER_FOLDERS.contains(&file_name(path)) { project_folder(folder(path)) } else { path }
@@ -182,7 +183,8 @@ fn build(image: &str, candidate: &Candidate<'_>, files: &dyn FileSystem, notes: 
     Some(Build { file, dockerfile: Some(dockerfile) })
 }
 
-/// The build context: the nearest folder, up to the root, that has the most of what the Dockerfile copies.
+/// Guesses the build context: of the Dockerfile's folder and its ancestors up to the root, the nearest one that
+/// contains the most of the copied files.
 fn context(candidate: &Candidate<'_>, text: &str, files: &dyn FileSystem) -> String {
     let sources = copies(text);
     let exists = |path: String| {

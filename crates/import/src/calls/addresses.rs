@@ -7,19 +7,20 @@ use super::names::Name;
 
 /// Programs that wait for a host, or test whether it is reachable.
 const WAITING_TOOLS: [&str; 8] = ["nc", "ncat", "netcat", "nslookup", "getent", "dig", "ping", "telnet"];
-/// Values that turn a setting on or off.
+/// Words that switch a setting on or off, and so are not treated as host names.
 const NOT_HOSTS: [&str; 8] = ["true", "false", "none", "null", "auto", "off", "disabled", "default"];
-/// Lower numbers after a colon are more often image tags, as in `postgres:16`.
+/// The lowest number after a colon that is treated as a port. Lower numbers are usually image tags, as in
+/// `postgres:16`.
 const LOWEST_PORT: u16 = 21;
 
 /// An address in a text.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Address<'a> {
-    /// Empty unless it is a URL.
+    /// The URL scheme; empty if the address is not a URL.
     pub(super) scheme: &'a str,
     pub(super) host: &'a str,
     pub(super) port: Option<u16>,
-    /// The nearest key or flag before it.
+    /// The nearest key or flag before the address.
     pub(super) key: &'a str,
 }
 
@@ -50,28 +51,28 @@ pub(super) fn find<'a>(key: &'a str, text: &'a str) -> Vec<Address<'a>> {
             _ => (scheme, is_value) = ("", false),
         }
         if let Some(authority) = after.strip_prefix("://") {
-            // The targets of gRPC, such as `dns:///api:80`, have an empty authority.
+            // gRPC targets such as `dns:///api:80` have an empty authority, so skip the third slash to reach the host.
             let is_target = after.starts_with(":///") && matches!(name, "dns" | "xds" | "passthrough" | "kubernetes");
             end += 3 + usize::from(is_target) + credentials(authority, false);
-            // A driver can follow the scheme, as in `postgresql+asyncpg`.
+            // In `postgresql+asyncpg`, the name after `+` is a driver, so use the name before it as the scheme.
             (scheme, previous) = (if gap == "+" { previous } else { name }, "");
-            // A chart leaves the host empty if the user has to fill it in.
+            // Record a URL with a port but no host: Helm charts leave the host empty for the user to fill in.
             found.extend(port(&text[end..]).map(|port| Address { scheme, host: "", port: Some(port), key }));
             continue;
         }
-        // As in `Server=tcp:db,1433`, the form of SQL Server.
+        // Treat `tcp:` as a scheme, as in SQL Server's `Server=tcp:db,1433`.
         if name == "tcp" && is_value && after.starts_with(':') && port(after).is_none() {
             end += 1;
             (scheme, previous) = (if Name::new(key).has("SERVER SOURCE") { "sqlserver" } else { name }, "");
             continue;
         }
         let login = if after.starts_with([':', '@']) && scheme.is_empty() { credentials(after, true) } else { 0 };
-        // What follows a name and `@` is the domain of an e-mail address, unless it has a port.
+        // In `name@domain`, assume an e-mail address: the domain counts as a host only if it has a port.
         is_value &= !after.starts_with('@');
         let port = port(after);
         let is_cut =
             after.starts_with(['=', '$', '(', '{', '%']) || after.starts_with(": ") || after.starts_with("\":");
-        // As `jdbc` in `jdbc:postgresql://db`, and `mysql` in `mysql+pymysql://db`.
+        // A scheme prefix is not a host: skip `jdbc` in `jdbc:postgresql://db` and `mysql` in `mysql+pymysql://db`.
         let is_cut = is_cut || after.strip_prefix([':', '+']).is_some_and(|rest| rest.starts_with(char::is_alphabetic));
         let is_bare_host =
             || is_value && !NOT_HOSTS.iter().any(|word| word.eq_ignore_ascii_case(name)) && Name::new(key).holds_host();
@@ -124,10 +125,11 @@ pub(super) fn in_file(text: &str) -> Vec<Address<'_>> {
 
 /// The addresses in the strings of a line of source code, or in a line of a settings file.
 ///
-/// A string with a name alone counts if the line names a host before it, as in `env.REDIS_HOST || "redis"`.
+/// A bare name in a string counts as an address if a host key precedes it on the line, as in `env.REDIS_HOST ||
+/// "redis"`.
 pub(super) fn in_code(line: &str, is_settings: bool) -> Vec<Address<'_>> {
     if is_settings {
-        // A placeholder of Spring has its default after the colon: `${DB_HOST:db}`.
+        // Also search the defaults of Spring placeholders, such as `db` in `${DB_HOST:db}`.
         let placeholders = line.split("${").skip(1).filter_map(|rest| rest.split('}').next()?.split_once(':'));
         return find("", line).into_iter().chain(placeholders.flat_map(|(key, value)| find(key, value))).collect();
     }

@@ -13,7 +13,8 @@ pub(super) fn traffic(survey: &Survey<'_>, nodes: &[Node], clues: &[Vec<Clue>]) 
     let mut proxied = BTreeSet::new();
     for node in nodes {
         for link in &node.links {
-            // A version that a route gives no traffic is behind the same Service, and needs none of its own.
+            // Count all backends of the Service as called, so that a version to which the route sends nothing is not
+            // mistaken for an entry point.
             let Callee::Workloads(host, _) = &link.callee else { continue };
             let callees = || link.workloads().chain(survey.backends(host));
             called.extend(callees());
@@ -71,7 +72,8 @@ fn load_targets(survey: &Survey<'_>, clues: &[Vec<Clue>], called: &BTreeSet<usiz
         let mut targets = Vec::new();
         for clue in clues[generator].iter().filter(|clue| !clue.mention.is_telemetry) {
             let backends = clue.mention.service().into_iter().flat_map(|service| survey.backends(service));
-            // A load generator can also have the addresses of internal services, such as one for feature flags.
+            // Rank internal services last: a load generator may have their addresses for other purposes, such as
+            // feature flags.
             let is_inner = |index: usize| called.contains(&index) && survey.exposure[index] == Exposure::Internal;
             let serving = backends.filter(|index| survey.serves[*index]);
             targets.extend(serving.map(|index| ((is_inner(index), clue.strength), index)));

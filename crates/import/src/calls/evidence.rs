@@ -22,7 +22,7 @@ pub(super) const ARGUMENTS: &str = "args";
 /// The strength of the evidence for a call, strongest first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Strength {
-    /// A proxy's configuration routes requests there.
+    /// A proxy's configuration routes requests to the target.
     Routed,
     /// The address is in a variable or argument of the workload itself.
     Own,
@@ -42,9 +42,10 @@ pub(super) enum Strength {
 pub(super) enum Target {
     /// A Service or a ServiceEntry in the files.
     Service(String),
-    /// A host that is not in the files. `is_internal` says that the name is one of the cluster or Compose network.
+    /// A host that is not in the imported files. `is_internal` is true if its name belongs to the cluster or the
+    /// Compose network.
     Outside { host: String, scheme: String, is_internal: bool },
-    /// An address in a Secret that names nothing in the files.
+    /// An address that is stored in a Secret and matches no service in the imported files.
     SecretHost,
     /// The address of a store, in a Secret that is not in the files.
     SecretStore,
@@ -55,7 +56,7 @@ pub(super) enum Target {
 pub(super) struct Mention {
     pub(super) target: Target,
     pub(super) port: Option<u16>,
-    /// The variable, [`ARGUMENTS`], the path of a file, or a Compose key.
+    /// Where the address was found: a variable's name, [`ARGUMENTS`], a file's path or a Compose key.
     pub(super) by: String,
     pub(super) origin: Origin,
     pub(super) is_telemetry: bool,
@@ -66,7 +67,7 @@ pub(super) struct Mention {
     pub(super) is_leaf: OnceCell<bool>,
 }
 
-/// A mention that applies to one workload.
+/// An address found in one workload's configuration, with how strongly it suggests a call.
 #[derive(Clone, Debug)]
 pub(super) struct Clue {
     pub(super) mention: Rc<Mention>,
@@ -128,7 +129,7 @@ impl<'a> Scanner<'a> {
         clues
     }
 
-    /// The addresses in the source code of `program`, except the defaults of variables that it is given.
+    /// Finds addresses in the source code of `program`, omitting defaults that its environment variables override.
     fn built_in(&mut self, program: &Program, resolver: Resolver<'a>) -> Vec<Rc<Mention>> {
         let Some(code) = &program.code else { return Vec::new() };
         let scan = || {
@@ -142,7 +143,7 @@ impl<'a> Scanner<'a> {
         found.iter().filter(|(line, _)| !is_overridden(&line.value)).flat_map(|(_, found)| found).cloned().collect()
     }
 
-    /// The addresses in the lists of variables of `program` that nothing overrides.
+    /// Finds addresses in the `envFrom` and `env_file` variables of `program`, omitting overridden variables.
     fn listed(&mut self, program: &Program, resolver: Resolver<'a>) -> Vec<Rc<Mention>> {
         let mut overriding: BTreeSet<&str> = program.variables.iter().map(|variable| variable.name.as_str()).collect();
         let mut lists = Vec::new();
@@ -206,7 +207,7 @@ struct Resolver<'a> {
 }
 
 impl Resolver<'_> {
-    /// The addresses in `variables`. The port of `DB_HOST` is in `DB_PORT`.
+    /// Finds addresses in `variables`. A host variable such as `DB_HOST` takes its port from the matching `DB_PORT`.
     fn variables(self, variables: &[Variable]) -> impl Iterator<Item = Mention> {
         let port = |variable: &Variable| {
             Some((variable.name.strip_suffix("PORT")?.to_owned(), variable.value.value.parse().ok()?))
@@ -246,7 +247,8 @@ impl Resolver<'_> {
         let mut flag = "";
         for argument in program.arguments() {
             for address in addresses::find(flag, &argument.value) {
-                // A URL in a script is more often a download than a dependency.
+                // An HTTP URL in a script is usually a download, so keep it only if it is a flag's value or names a
+                // known service.
                 let is_plain = address.key.starts_with('-') || !address.scheme.starts_with("http");
                 let mention = self.mention(&address, &Name::default(), ARGUMENTS, &argument.origin);
                 found.extend(mention.filter(|mention| is_plain || mention.service().is_some()));
@@ -257,7 +259,8 @@ impl Resolver<'_> {
         found
     }
 
-    /// The services in the files that a configuration file names. Its other hosts are too often examples and links.
+    /// Finds references to imported services in a configuration file. Other hosts are ignored, because they are often
+    /// examples or links.
     fn file(self, file: &MountedFile, text: &str) -> Vec<Mention> {
         if NOT_CONFIGURATION.iter().any(|extension| file.path.ends_with(extension)) {
             return Vec::new();
@@ -268,13 +271,13 @@ impl Resolver<'_> {
         local.map(|mention| if file.secret.is_some() { redact(mention) } else { mention }).collect()
     }
 
-    /// The services in the files that a line of source code names.
+    /// Finds references to imported services in a line of source code.
     fn code(self, line: &Sourced<String>) -> Vec<Rc<Mention>> {
         let path = line.origin.location().map_or("", |at| at.file());
         let is_settings = [".yaml", ".yml", ".properties", ".json", ".toml"].iter().any(|end| path.ends_with(end));
         let mention = |address: Address<'_>| self.mention(&address, &Name::default(), path, &line.origin);
         let found = addresses::in_code(&line.value, is_settings).into_iter().filter_map(mention);
-        // The port can be one for development, so it is not checked against the Service.
+        // A port in source code may be a development default, so drop it instead of checking it against the Service.
         found
             .filter(|mention| mention.service().is_some())
             .map(|mention| Rc::new(Mention { port: None, is_in_code: true, ..mention }))
@@ -292,7 +295,8 @@ impl Resolver<'_> {
         addresses::awaited(&script).into_iter().filter_map(mention).collect()
     }
 
-    /// What an address in the variable `variable`, if any, stands for; `None` if it is not called.
+    /// Resolves an address to the target of a call, or returns `None` if the workload does not call it. `variable` is
+    /// the name of the variable that holds the address, and may be empty.
     fn mention(self, address: &Address<'_>, variable: &Name, by: &str, origin: &Origin) -> Option<Mention> {
         let key = Name::new(address.key);
         if key.is_not_called() || NOT_NETWORK.contains(&address.scheme) {
@@ -304,7 +308,8 @@ impl Resolver<'_> {
             Host::LikelyService(name) if address.scheme != "https" => {
                 (service(name), Some("the last label of the address is assumed to be a namespace"))
             }
-            // A public name is more often given to browsers than called.
+            // A public host name is usually handed to browsers, so infer a call only if the variable's name suggests an
+            // API.
             Host::Public(name) if variable.has("API SERVICE ENDPOINT") && variable.is_dependency() => {
                 (service(name), Some("the address is a public name of the service, which only browsers may use"))
             }
@@ -320,7 +325,7 @@ impl Resolver<'_> {
                 let is_store = !matches!(address.scheme, "" | "http" | "https" | "ws" | "wss");
                 let is_dependency =
                     if variable.words.is_empty() { key.is_dependency() } else { variable.is_dependency() };
-                // A public URL under a name such as `HOME_INSTANCE` is more often a link than an API.
+                // Ignore a public URL in a variable such as `HOME_INSTANCE`: it is usually a hyperlink, not an API.
                 let is_link = host == Host::External
                     && !variable.words.is_empty()
                     && !variable.holds_host()

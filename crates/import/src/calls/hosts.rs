@@ -9,16 +9,16 @@ use crate::system::System;
 const DOMAINS: &str = "app biz cloud com corp dev edu example gov info int internal invalid lan local net online org \
     services shop site store tech test xyz";
 
-/// A host name that a reader has found for a Service.
+/// A host name by which a Service in the imported files can be reached.
 #[derive(Clone, Debug)]
 pub(crate) struct Known {
     pub(crate) host: String,
-    /// Empty in Compose, and where a manifest does not say.
+    /// The Service's namespace; empty for Compose and for manifests that omit it.
     pub(crate) namespace: String,
     pub(crate) service: String,
 }
 
-/// What a host name stands for.
+/// The result of resolving a host name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Host<'a> {
     Service(&'a str),

@@ -12,10 +12,10 @@ use crate::system::{Role, Workload};
 /// The destination of a call.
 #[derive(Clone, Debug)]
 pub(super) enum Callee {
-    /// Workloads behind the host, each with its share of the calls, from 0 to 1.
+    /// A host name and the workloads behind it, each with the fraction of the calls that it receives.
     Workloads(String, Vec<(f64, usize)>),
     Store(usize),
-    /// The target of the mention, which is not in the files.
+    /// A host outside the imported files. The call's `Mention` has its address.
     Outside,
 }
 
@@ -55,7 +55,7 @@ impl Link {
         destinations.iter().map(|(_, index)| *index)
     }
 
-    /// Why the call is uncertain, or `None` if there is no doubt to add to its origin.
+    /// Explains why this inferred call is uncertain. Returns `None` if the call's origin needs no further caveat.
     pub(super) fn doubt(&self) -> Option<String> {
         let Mention { by, doubt, target, .. } = &*self.mention;
         Some(match self.strength {
@@ -91,7 +91,8 @@ pub(super) fn nodes(survey: &Survey<'_>, clues: &[Vec<Clue>]) -> Vec<Node> {
     nodes
 }
 
-/// Clues for the databases of the jobs that a workload waits for. It is assumed to use the database that they migrate.
+/// Finds the databases used by the jobs that a workload waits for. The jobs are assumed to be migrations, so the
+/// workload is assumed to use the same databases.
 fn clues_from_jobs(survey: &Survey<'_>, clues: &[Vec<Clue>], index: usize) -> Vec<Clue> {
     let awaited = survey.workload(index).depends_on.iter().flat_map(|dependency| survey.backends(&dependency.service));
     let job_clues = awaited.filter(|job| survey.role(*job) == Role::Job).flat_map(|job| &clues[job]);
@@ -157,7 +158,8 @@ impl Builder<'_> {
         if !self.seen.insert(Err(clue.mention.target.clone())) {
             return self.reject(clue, "duplicate");
         }
-        // A cluster can have Services that are not in the files, but a Compose network cannot.
+        // Report an unknown internal host as a mistake only for Compose. A Kubernetes cluster may have Services that
+        // are not in the imported files.
         if is_internal && self.survey.workload(self.index).kind == "Container" {
             self.remark(format!("Has the address of {host} ({by}), which is not started, so no call is imported."));
             let reason = || "no service that is started has the name in this address, so calls fail".to_owned();
@@ -174,15 +176,18 @@ impl Builder<'_> {
         let caller = survey.workload(self.index);
         let backends: Vec<usize> = survey.backends(host).collect();
         let key = if backends.is_empty() { Err(clue.mention.target.clone()) } else { Ok(backends.clone()) };
-        // A worker waits for the server with the same image only because that runs the migrations.
+        // Infer no call when a worker waits for a server with the same image: it waits only because the server runs the
+        // migrations.
         let is_sibling = |other: &usize| has_same_image(caller, survey.workload(*other));
         let is_order =
             clue.strength == Strength::Startup && caller.role() == Role::Worker && backends.iter().any(is_sibling);
         let store = backends.iter().copied().find(|index| survey.role(*index).is_store());
-        // Configuration servers and registries are needed only to start, and their files hold the addresses of others.
+        // Ignore weak evidence of calls to or from configuration servers and registries. They are needed only at
+        // startup, and their files list other services' addresses.
         let is_bootstrap = matches!(clue.strength, Strength::Mounted | Strength::Startup)
             && [&Name::new(host), &survey.names[self.index]].iter().any(|name| name.is_bootstrap());
-        // An HTTP proxy has the addresses of stores only because it shares its variables with the application.
+        // Infer no call from an HTTP proxy to a data store whose address it merely inherits from the application's
+        // variables.
         let is_inherited = store.is_some() && clue.strength >= Strength::Listed && is_http_proxy(caller);
         if is_bootstrap && Name::new(host).is_bootstrap() && self.seen.insert(key.clone()) {
             self.remark(format!("Is assumed to need {host} only when it starts."));
@@ -228,7 +233,7 @@ impl Builder<'_> {
         self.reject(clue, "no workload or route behind the address")
     }
 
-    /// Logs the rule by which `clue` has no callee.
+    /// Logs that `rule` rejected `clue` as evidence of a call, and returns `None`.
     fn reject(&self, clue: &Clue, rule: &'static str) -> Option<Callee> {
         clue.mention.log_rejection(&self.survey.workload(self.index).name, rule);
         None

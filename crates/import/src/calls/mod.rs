@@ -165,7 +165,7 @@ fn remark(survey: &Survey<'_>, index: usize, unused_addresses: usize) -> Option<
     Some(format!("Taken to be {what}: it gets no traffic, and requests do not depend on it."))
 }
 
-/// Writes the calls of a workload into the description.
+/// Stores the inferred calls of the workload at `index` in `system`.
 fn record(system: &mut System, index: usize, node: Node, period: u32, clues: &[Clue]) {
     let caller = system.workloads[index].name.clone();
     let kind = system.workloads[index].kind.replace("Container", "compose");
@@ -226,7 +226,8 @@ fn record(system: &mut System, index: usize, node: Node, period: u32, clues: &[C
                 if let Some((entry, port)) = entry.clone().zip(link.mention.port) {
                     system.called_ports.entry((caller.clone(), entry)).or_default().push(port.to_string());
                 }
-                // A ServiceEntry gives its host the mesh's routes and policies.
+                // If the host has an Istio ServiceEntry, use the entry's name so that the mesh's routes and policies
+                // apply.
                 let is_external = entry.is_none();
                 let host = entry.unwrap_or_else(|| external_name(system, &link.mention));
                 keep_ports(system, &host);
@@ -264,7 +265,7 @@ fn outside_ports(mention: &Mention, clues: &[Clue]) -> Vec<u16> {
     others.chain([mention]).filter_map(port).collect()
 }
 
-/// The name of the store that a link to a host outside the files leads to, if it is one.
+/// Returns the name of the external data store that `link` calls, or `None` if its host is not a data store.
 fn outside_store(system: &mut System, link: &Link, origin: &Origin) -> Option<String> {
     let Mention { target, by, port, .. } = &*link.mention;
     let (scheme, host) = match target {

@@ -2,7 +2,8 @@
 
 use crate::system::{Engine, is_one_of};
 
-/// Words that mark addresses that the process listens on, advertises, trusts or gives to a browser, or its peers.
+/// Words in a setting's name that show that its address is not called: the process listens on it, advertises it, trusts
+/// it or gives it to a browser, or it belongs to a peer.
 const NOT_CALLED: &str = "ADVERTISE ADVERTISED ALLOW ALLOWED ALLOWLIST ANNOUNCE AUDIENCE BIND BROWSER CALLBACK CORS \
     CSP CSRF GATSBY GOSSIP IMAGE_NAME LETSENCRYPT LISTEN LISTENER LISTENERS NO_PROXY NOPROXY NON_PROXY ORIGINS PEER \
     PEERS PUBLIC REACT_APP REDIRECT REFERER SEEDS SELF SERVER_NAME TRUSTED VIRTUAL_HOST VITE VOTERS VUE_APP WHITELIST";
@@ -78,9 +79,9 @@ impl Name {
         self.ends_with(CREDENTIALS)
     }
 
-    /// Whether the process does not connect to the address.
+    /// Whether this setting's name shows that the process never connects to the address in its value.
     pub(super) fn is_not_called(&self) -> bool {
-        // In `PUBLIC_API_ADDR`, the word is part of a service's name.
+        // Exempt names such as `PUBLIC_API_ADDR`, where `PUBLIC` is part of the called service's name.
         let names_service = self.has("PUBLIC_API") && !self.has("NEXT_PUBLIC NUXT_PUBLIC EXPO_PUBLIC URL");
         (self.has(NOT_CALLED) && !names_service) || self.ends_with("IMAGE ORIGIN") || self.is_credential()
     }
@@ -89,7 +90,7 @@ impl Name {
         self.has(TELEMETRY)
     }
 
-    /// Whether a value without a scheme or a port can be a host name.
+    /// Whether a setting with this name can hold a bare host name, with no scheme or port.
     pub(super) fn holds_host(&self) -> bool {
         let is_name = self.ends_with("NAME") && !self.has("HOST_NAME");
         let has_part = self.words.iter().any(|word| HOLDS_HOST.iter().any(|part| word.contains(part)));
@@ -137,7 +138,7 @@ impl Name {
         STORES.iter().find(|(terms, _)| self.has(terms)).map_or(&[], |(_, engines)| engines)
     }
 
-    /// The name without words for a kind of workload: `CART` for both `carts-db` and `carts-service`.
+    /// Strips words for the kind of workload from the name, so that `carts-db` and `carts-service` both give `CART`.
     pub(super) fn stem(&self) -> Vec<&str> {
         let is_kind = |word: &str| {
             is_one_of(word, "API APP DEPLOYMENT HEADLESS MASTER PRIMARY SERVER SERVICE STORE SVC V1 V2 V3")

@@ -44,7 +44,7 @@ fn visit(graph: &Successors, start: usize, seen: &mut [bool], order: &mut Vec<us
     }
 }
 
-/// All nodes, each before its successors unless they are in one cycle.
+/// Sorts the nodes topologically. Nodes within a cycle are in no particular order.
 pub(super) fn topological(graph: &Successors) -> Vec<usize> {
     let mut seen = vec![false; graph.len()];
     let mut order = Vec::new();
@@ -69,7 +69,7 @@ pub(super) fn components(graph: &Successors) -> Vec<usize> {
     components
 }
 
-/// All nodes in breadth-first order from `entries`. The rest follow, from the nodes that have no predecessor.
+/// Lists all nodes breadth first from `entries`. Unreached nodes follow, starting from those that have no predecessor.
 pub(super) fn breadth_first(graph: &Successors, entries: &[usize]) -> Vec<usize> {
     let mut seen = vec![false; graph.len()];
     let mut order = Vec::new();

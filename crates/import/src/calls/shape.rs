@@ -7,7 +7,8 @@ use super::evidence::Strength;
 use super::links::{Callee, Link, Node};
 use super::order::{self, Nodes, Successors};
 
-/// A service that one request reaches more often than this makes its own calls only once per request, on average.
+/// Limits fan-out. If one client request reaches a service more often than this, the service's outgoing calls are
+/// sampled so that they happen once per client request on average.
 const VISITS_MAX: f64 = 8.0;
 const CYCLE: &str = "the call is not imported, because a scenario cannot have a cycle of calls";
 
@@ -15,7 +16,8 @@ pub(super) fn successors(nodes: &[Node]) -> Successors {
     nodes.iter().map(|node| node.links.iter().flat_map(Link::workloads).collect()).collect()
 }
 
-/// Removes the calls that close a cycle: the weakest, and of those the farthest from the `entries`.
+/// Breaks cycles in the call graph. Removes the calls with the weakest evidence first and, among equals, the calls
+/// farthest from `entries`.
 pub(super) fn break_cycles(survey: &Survey<'_>, nodes: &mut [Node], entries: &[usize]) {
     let graph = successors(nodes);
     let components = order::components(&graph);
@@ -51,7 +53,8 @@ pub(super) fn break_cycles(survey: &Survey<'_>, nodes: &mut [Node], entries: &[u
     }
 }
 
-/// Removes the weak calls to services that the caller reaches anyway. `depends_on` often lists those too.
+/// Removes weakly evidenced calls to services that the caller already reaches indirectly, because `depends_on` often
+/// lists transitive dependencies.
 pub(super) fn drop_shortcuts(survey: &Survey<'_>, nodes: &mut [Node]) {
     let graph = successors(nodes);
     let mut reached = vec![Nodes::default(); nodes.len()];
@@ -89,7 +92,8 @@ fn remove(node: &mut Node, is_removed: impl Fn(usize, &Link) -> bool) -> Vec<Str
     removed
 }
 
-/// Returns N for each workload, where one request in N makes its calls. N is 1 unless fan-out exceeds `VISITS_MAX`.
+/// Returns a sampling period N for each workload: it makes its outgoing calls for one request in N. N is 1 unless
+/// fan-out exceeds `VISITS_MAX`.
 pub(super) fn sampling(survey: &Survey<'_>, nodes: &[Node], roots: &[usize]) -> Vec<u32> {
     let mut visits = vec![0.0; nodes.len()];
     let mut sources = vec![Nodes::default(); nodes.len()];

@@ -12,15 +12,16 @@ use super::{Exposure, Survey};
 use crate::origin::Location;
 use crate::system::Role;
 
-/// If a list has at most this many services, a holder that is not itself listed is assumed to call them all.
+/// If a shared address list names at most this many services, each workload that has the list but is not in it is
+/// assumed to call them all.
 const SHORT_LIST: usize = 2;
-/// The maximum number of inferred callers for each service in a longer list.
+/// The maximum number of callers inferred for each service in a shared address list longer than `SHORT_LIST`.
 const CALLERS_MAX: usize = 4;
 const HTTP_PORTS: [u16; 6] = [80, 443, 3000, 8000, 8080, 8443];
-/// This many workloads can have the same addresses without sharing a list.
+/// Up to this many workloads may have identical addresses by coincidence. More are assumed to share a list.
 const COINCIDENT_HOLDERS_MAX: usize = 2;
 
-/// How likely a holder is to call the services in its list, most likely first.
+/// How likely a workload with a shared address list is to call the listed services, most likely first.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Rank {
     /// The workload is exposed, and is not itself in a shared list.
@@ -28,15 +29,16 @@ enum Rank {
     ExposedMember,
     /// An entry point or a proxy calls the workload.
     Fronted,
-    /// Another workload has its address, and it is not in a shared list.
+    /// Another workload has this workload's address, and this workload is not in a shared list.
     Called,
     Uncalled,
     Member,
 }
 
-/// Lowers the strength of each clue that is part of a shared list.
+/// Downgrades the addresses that several workloads share to `Strength::Shared`.
 pub(super) fn mark(survey: &Survey<'_>, clues: &mut [Vec<Clue>]) {
-    // The versions of a service hold the same addresses, and count as one holder.
+    // Count by Service name, so that versions of one service with the same addresses do not look like separate
+    // workloads sharing a list.
     let mut places: BTreeMap<&Location, BTreeSet<&str>> = BTreeMap::new();
     let mut variables: BTreeMap<(&str, &str), BTreeSet<&str>> = BTreeMap::new();
     let mut sets: BTreeMap<BTreeSet<&str>, BTreeSet<&str>> = BTreeMap::new();
@@ -53,7 +55,8 @@ pub(super) fn mark(survey: &Survey<'_>, clues: &mut [Vec<Clue>]) {
                 set.insert(service);
             }
         }
-        // Adding the holder makes the lists equal when each workload lists every service except itself.
+        // Also compare the set with the workload's own name added. This detects lists in which each workload names
+        // every service except itself.
         let with_holder: BTreeSet<&str> = set.iter().copied().chain([holder]).collect();
         let both = if set.len() > SHORT_LIST { vec![set, with_holder] } else { Vec::new() };
         both.iter().for_each(|set| _ = sets.entry(set.clone()).or_default().insert(holder));
@@ -64,7 +67,8 @@ pub(super) fn mark(survey: &Survey<'_>, clues: &mut [Vec<Clue>]) {
         let is_shared = |clue: &Clue| {
             let Mention { origin, by, .. } = &*clue.mention;
             let holders = clue.mention.service().and_then(|to| Some((to, variables.get(&(by.as_str(), to))?)));
-            // A service has no use for its own address, unless it was given the same variables as the others.
+            // Treat the variable as shared if its target has it too: a service gets its own address only when all
+            // services get the same variables.
             let is_copied = holders
                 .is_some_and(|(to, all)| is_identical || (all.len() > COINCIDENT_HOLDERS_MAX && all.contains(to)));
             let has_others = origin.location().and_then(|place| places.get(place)).is_some_and(|all| all.len() > 1);
@@ -78,14 +82,14 @@ pub(super) fn mark(survey: &Survey<'_>, clues: &mut [Vec<Clue>]) {
     }
 }
 
-/// Uses source code to tell which holders of a shared variable call the service in it: those that mention the variable.
+/// Narrows the callers of a shared address variable to the workloads whose source code mentions the variable.
 pub(super) fn check_against_code(survey: &Survey<'_>, clues: &mut [Vec<Clue>]) {
     let code = |index: usize| survey.workload(index).process.main()?.code.as_deref().filter(|code| !code.is_empty());
     let mut users: BTreeMap<usize, BTreeSet<&str>> = BTreeMap::new();
     for (index, code) in survey.serving().filter_map(|index| Some((index, code(index)?))) {
         users.entry(code.as_ptr().addr()).or_default().insert(survey.front(index));
     }
-    // Code that several services run, such as the modules of a monolith, does not tell them apart.
+    // Ignore code that several services run, such as a monolith's, because it cannot show which of them makes a call.
     let words = |index: usize| {
         let lines = code(index).filter(|code| users.get(&code.as_ptr().addr()).is_some_and(|all| all.len() == 1))?;
         let words = lines
@@ -135,7 +139,8 @@ fn is_leaf(survey: &Survey<'_>, mention: &Mention) -> bool {
     })
 }
 
-/// Removes the shared clues that are not treated as calls. Returns the number of targets removed per workload.
+/// Removes the addresses from shared lists that are not treated as calls. Returns the number of targets removed per
+/// workload.
 pub(super) fn prune(survey: &Survey<'_>, clues: &mut [Vec<Clue>]) -> Vec<usize> {
     let is_spread = |clue: &&Clue| clue.strength == Strength::Shared && !is_leaf(survey, &clue.mention);
     let lists: Vec<BTreeSet<&Target>> =
@@ -143,7 +148,7 @@ pub(super) fn prune(survey: &Survey<'_>, clues: &mut [Vec<Clue>]) -> Vec<usize> 
     let ranks = ranks(survey, clues);
     let mut holders: Vec<usize> = (0..clues.len()).filter(|index| survey.serves[*index]).collect();
     holders.sort_by_key(|index| (ranks[*index].0, !survey.names[*index].is_front()));
-    // The best rank among the holders of each address, and the holders that call it.
+    // For each address: the best rank among the workloads that have it, and the workloads chosen as its callers.
     let mut callers: BTreeMap<&Target, (Rank, BTreeSet<&str>)> = BTreeMap::new();
     let mut kept = vec![BTreeSet::new(); clues.len()];
     for index in holders {

@@ -74,7 +74,8 @@ pub(super) fn store_callers(survey: &Survey<'_>, nodes: &mut [Node]) -> Vec<usiz
         let callers = by_stem.get(&stem).filter(|_| !stem.is_empty()).map_or(&[][..], Vec::as_slice);
         link(nodes, callers, *store, "it is named after this workload")
     });
-    // Variables such as `REDIS_PASSWORD` tell the kind of store, so they are tried once for each kind.
+    // A variable such as `REDIS_PASSWORD` shows only the store's engine, so use such hints for just the first unused
+    // store of each engine.
     let mut tried = Vec::new();
     unused.retain(|store| {
         let Some(engine) = engine(survey.workload(*store)).filter(|engine| !tried.contains(engine)) else {
@@ -105,7 +106,7 @@ pub(super) fn store_callers(survey: &Survey<'_>, nodes: &mut [Node]) -> Vec<usiz
 pub(super) fn gateway_routes(survey: &Survey<'_>, nodes: &mut [Node]) {
     let is_gateway = |index: &usize| {
         let workload = survey.workload(*index);
-        // nginx more often serves files than routes requests.
+        // nginx is not in this list, because it more often serves files than routes requests.
         let is_proxy = workload.role() == Role::Proxy && Name::new(&workload.image).has("CADDY ENVOY HAPROXY TRAEFIK");
         survey.exposure[*index] != Exposure::Internal
             && (is_proxy || survey.names[*index].has("GATEWAY EDGE PROXY"))

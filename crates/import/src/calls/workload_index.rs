@@ -34,7 +34,8 @@ impl<'a> Survey<'a> {
             }
         }
         let is_application = |workload: &Workload| matches!(workload.role(), Role::Server | Role::Proxy | Role::Worker);
-        // Without an application, the files describe a tool itself, as the chart of Grafana does.
+        // If the files have no application, as in Grafana's own chart, treat the tools as the services that get
+        // requests.
         let has_application = system.workloads.iter().any(is_application);
         let is_tool =
             |workload: &Workload| matches!(workload.role(), Role::Telemetry | Role::Admin | Role::Infrastructure);

@@ -24,7 +24,7 @@ pub(super) struct Difference<'a> {
 }
 
 impl Difference<'_> {
-    /// The path, as the ledger writes it.
+    /// Formats the path in the notation of import reports, such as `spec.containers[app].image`.
     pub(super) fn field(&self) -> String {
         let step = |step: &Step| match step {
             Step::Key(key) | Step::Renamed(_, key) => format!(".{}", shown_key(key)),
@@ -91,7 +91,7 @@ fn compare<'a>(old: Option<&'a Node>, new: Option<&'a Node>, path: &mut Vec<Step
         compare(old, new, path, found);
         path.pop();
     }
-    // The other differences have the new name in their paths, so this one must be undone last.
+    // Add renames last so that they are undone last: the paths of the other differences use the new name.
     found.extend(renamings.into_iter().map(|(step, old, new)| Difference {
         path: [&path[..], &[step]].concat(),
         old,
@@ -99,7 +99,8 @@ fn compare<'a>(old: Option<&'a Node>, new: Option<&'a Node>, path: &mut Vec<Step
     }));
 }
 
-/// Pairs each added service with the only removed one that has its image or build context. Returns the renamings.
+/// Detects renamed Compose services by pairing each added service with the only removed service that has the same image
+/// or build context.
 fn pair_renamed_services<'a>(services: &mut Pairs<'a>) -> Pairs<'a> {
     let program =
         |node: &'a Node| ["image", "build", "build.context"].into_iter().find_map(|path| node.at(path).peek());
@@ -132,7 +133,7 @@ fn is_same_quantity(old: &Node, new: &Node, path: &[Step]) -> bool {
 type Pairs<'a> = Vec<(Step, Option<&'a Node>, Option<&'a Node>)>;
 type Members<'a> = Vec<(&'a str, &'a Node)>;
 
-/// The children that correspond, or `None` if the values can only be compared as a whole.
+/// Pairs the children of an old and a new YAML value. Returns `None` if the values can be compared only as a whole.
 fn paired_children<'a>(old: &'a Value, new: &'a Value, last: Option<&Step>) -> Option<Pairs<'a>> {
     match (old, new) {
         (Value::Map(old), Value::Map(new)) => {

@@ -74,7 +74,8 @@ fn first_setting(lines: &[&str], range: &Range<usize>) -> Option<usize> {
     range.clone().find(|at| !lines[*at].trim_start().starts_with('#') && !lines[*at].trim().is_empty())
 }
 
-/// The name of a line's directive or variable, and the arguments of a directive. Any other word can be a secret.
+/// Extracts the parts of a line that are safe to show: a directive's name and arguments, or a variable's name. Anything
+/// else could be a secret.
 fn words(line: &str) -> (&str, &str) {
     let is_name = |name: &str, is_letter: fn(&u8) -> bool| {
         name.len() <= NAME_MAX && name.bytes().all(|byte| is_letter(&byte) || b"_-".contains(&byte))

@@ -50,9 +50,9 @@ pub struct Change {
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum Action {
-    /// Only the new version has it.
+    /// Only the new version has the field or line.
     Added,
-    /// Only the old version has it.
+    /// Only the old version has the field or line.
     Removed,
     /// The value differs between the versions.
     Changed,
@@ -76,7 +76,7 @@ impl Change {
 }
 
 impl Action {
-    /// The action of something that is in the old version, the new one, or both.
+    /// Classifies a change by whether the item exists in the old version, the new version or both.
     pub fn of(is_old: bool, is_new: bool) -> Action {
         match (is_old, is_new) {
             (true, true) => Action::Changed,
@@ -120,7 +120,7 @@ impl<'a> Comparison<'a> {
         &self.changes
     }
 
-    /// The new version without the changes at these indices.
+    /// Imports the new version with the changes at `indices` reverted.
     ///
     /// # Errors
     ///
@@ -132,7 +132,7 @@ impl<'a> Comparison<'a> {
 }
 
 impl Snapshot {
-    /// Where a location of the imported text is in the user's files.
+    /// Maps a location in the imported (possibly rendered) text to a position in the user's files.
     pub fn position(&self, location: &Location) -> Position {
         Position::new(location.file(), location.line().into(), &self.imported.inputs.renderings)
     }
@@ -181,7 +181,8 @@ fn text_changes(base: &Snapshot, head: &Snapshot) -> Vec<(Change, Edit)> {
     found
 }
 
-/// The reason of the first omission that overlaps a change and can affect traffic.
+/// If `change` touches a setting that affects traffic but is not imported, returns why the first such setting is
+/// omitted.
 fn omitted(change: &Change, omissions: &[Omission]) -> Option<String> {
     let first = change.position.line.unwrap_or(0);
     let overlaps = |omission: &&Omission| {

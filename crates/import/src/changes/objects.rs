@@ -45,7 +45,8 @@ fn identity(node: &Node) -> Identity<'_> {
 
 /// For each document in `head`, the index of the matching document in `base`.
 fn pair(base: &Documents, head: &Documents) -> Vec<Option<usize>> {
-    // Stricter keys come first. Kustomize appends a hash of the content to the names of generated objects.
+    // Try the strictest matching key first. The third key ignores the content hash that Kustomize appends to the names
+    // of generated objects.
     let keys: [fn(Identity<'_>) -> Identity<'_>; 4] = [
         |all| all,
         |[kind, name, _]| [kind, name, ""],

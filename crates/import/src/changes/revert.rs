@@ -28,7 +28,7 @@ pub(super) enum Edit {
         old: Vec<String>,
     },
     RemoveFile(String),
-    /// Adds a file of the old version, if it was an input of the readers.
+    /// Restores a deleted file. Holds `None` if the file was not an input of the import.
     RestoreFile(Option<File>),
 }
 

@@ -7,7 +7,8 @@ use super::{Change, Texts, by_key, fields, objects};
 use crate::layout::Snapshot;
 use crate::yaml;
 
-/// Words up to this length are too common to relate two changes.
+/// Words of at most this length are ignored when a rendered change is matched to a setting, because they are too
+/// common.
 const SHORT_WORD_LENGTH: usize = 2;
 
 pub(super) fn attribute(changes: &mut [Change], base: &Snapshot, head: &Snapshot) {
@@ -45,7 +46,7 @@ fn is_template(text: &str) -> bool {
     text.contains("{{-") || text.contains("{{ .Values")
 }
 
-/// The changes in the sources that are plain YAML.
+/// Lists the changes in the Helm and Kustomize source files that are plain YAML rather than templates.
 fn changed_settings(old: &Texts<'_>, new: &Texts<'_>) -> Vec<Change> {
     let mut found = Vec::new();
     for (key, after) in new.iter().filter(|(_, (_, text))| !is_template(text)) {
@@ -66,7 +67,7 @@ fn similarity(change: &Change, setting: &Change) -> usize {
         .field
         .split(|letter: char| !letter.is_ascii_alphanumeric())
         .filter(|word| word.len() > SHORT_WORD_LENGTH);
-    // The first word of `replicaCount` is in `replicas`.
+    // Compare only the first word of a camel-case name, so that `replicaCount` matches `replicas`.
     let stem = |word: &str| word[..word[1..].find(char::is_uppercase).map_or(word.len(), |at| at + 1)].to_lowercase();
     let is_equal = |(left, right): (&Option<String>, &Option<String>)| left.is_some() && left == right;
     let values = [(&change.before, &setting.before), (&change.after, &setting.after)];

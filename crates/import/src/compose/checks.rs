@@ -10,7 +10,7 @@ use crate::ledger::Omission;
 use crate::system::{System, Workload};
 use crate::yaml::Node;
 
-/// A service that is started, with its workload.
+/// A Compose service that the active profiles start, with the facts needed to validate it.
 pub(super) struct Started<'a> {
     pub(super) name: &'a str,
     pub(super) node: &'a Node,
@@ -39,19 +39,20 @@ enum Tool {
 }
 
 impl Started<'_> {
-    /// A mistake in the service's `field`, which is at `node`.
+    /// Builds the report of an error in the service's `field` that makes Compose fail. `node` gives its position.
     pub(super) fn mistake(&self, node: &Node, field: &str, reason: &str) -> Omission {
         Omission::new(node.location.clone(), KIND, self.name, field).reason(format!("Compose fails: {reason}"))
     }
 
-    /// Like [`Started::mistake`], for a mistake that `docker stack deploy` accepts.
+    /// Builds the report of an error that `docker compose up` rejects but `docker stack deploy` accepts.
     pub(super) fn mistake_without_swarm(&self, node: &Node, field: &str, reason: &str) -> Omission {
         let condition = if self.tool == Tool::Compose { "" } else { "; only with `docker compose up`, not in Swarm" };
         let mistake = self.mistake(node, field, &format!("{reason}{condition}"));
         Omission { affects_traffic: self.tool != Tool::Swarm, ..mistake }
     }
 
-    /// A mistake in a dependency. Swarm ignores these, but refuses `volumes_from`.
+    /// Builds the report of an invalid dependency on another service. Swarm ignores such dependencies, except that it
+    /// rejects `volumes_from`.
     fn wrong_dependency(&self, node: &Node, field: &str, reason: &str) -> Omission {
         match field {
             "volumes_from" => self.mistake(node, field, reason),
@@ -161,7 +162,7 @@ fn undefined_resources(service: &Started<'_>, root: &Node) -> Vec<Omission> {
     for field in ["volumes", "configs", "secrets"] {
         for item in service.node.key(field).items().unwrap_or_default() {
             let source = item.peek().or(item.key("source").peek()).unwrap_or_default();
-            // Neither `~/data` nor the drive of a Windows path is the name of a volume.
+            // Exclude sources that are paths rather than volume names, such as `~/data` or a Windows drive letter.
             let is_volume =
                 item.key("type").peek() == Some("volume") && source.len() > 1 && !source.contains(['/', '\\']);
             used.extend((field != "volumes" || is_volume).then_some((item, field, source)));

@@ -10,7 +10,7 @@ use super::{entries_mut, key_mut};
 use crate::files::join;
 use crate::yaml::{Node, Tag, Value};
 
-/// Lists that a later file replaces.
+/// The keys whose lists a later Compose file replaces instead of appending to.
 const REPLACED: [&str; 3] = ["command", "entrypoint", "test"];
 
 /// Rewrites the short forms of a service as long ones, and resolves its paths in `folder`.
@@ -62,7 +62,7 @@ fn items_mut(node: &mut Node) -> &mut [Node] {
     }
 }
 
-/// A node with the position of `like`.
+/// Creates a node that holds `value` and has the source position of `like`.
 fn derived(like: &Node, value: Value) -> Node {
     let mut node = Node::new(like.location.clone(), value);
     node.is_interpolated = like.is_interpolated;
@@ -146,7 +146,7 @@ fn merge_maps(entries: &mut Vec<(String, Node)>, more: Vec<(String, Node)>, key:
     entries.retain_mut(|(name, below)| {
         match positions.get(name).and_then(|at| more[*at].take()) {
             Some((_, value)) if value.tag == Tag::Reset => return false,
-            // A variable without a value is taken from the environment, whatever an earlier file says.
+            // Replace the variable even if its new value is null, which tells Compose to take it from the environment.
             Some((_, value)) if key == "environment" => *below = value,
             Some((_, value)) => merge(below, value, name),
             None => {}
@@ -165,7 +165,7 @@ fn identity<'a>(item: &'a Node, key: &str) -> Option<&'a str> {
     }
 }
 
-/// Removes the values that are tagged `!reset` and had nothing to remove.
+/// Removes the `!reset` values that remain after merging because no earlier file set their key.
 pub(super) fn drop_resets(node: &mut Node) {
     match &mut node.value {
         Value::Map(entries) => {

@@ -25,7 +25,7 @@ use crate::system::System;
 use crate::yaml::{Node, ParseError, Value};
 use crate::{File, Reading};
 
-/// The kind of Compose services in omissions and in `fields/`.
+/// The object kind under which Compose services appear in import reports and in the tables in `fields/`.
 const KIND: &str = "compose";
 
 /// Whether a Compose file can have this top-level key.
@@ -43,8 +43,8 @@ pub(crate) fn is_document(document: &Node) -> bool {
         || (matches!(document.key("include").value, Value::List(_)) && document.key("stages").is_null())
 }
 
-/// Reads the Compose files as one project, each overriding those before it. `env_files` are among the inputs.
-/// The networks can be checked once the calls are known.
+/// Reads the Compose files as one project, each overriding those before it. `env_files` are the variable files given as
+/// inputs. Returns the services' networks, to be checked once the calls are known.
 pub(crate) fn read(documents: &[(&str, &Node)], env_files: &[&File], reading: &mut Reading<'_>) -> Networks {
     let Some(project) = project::load(documents, env_files, reading) else { return Networks::default() };
     let given = project.variables.get("COMPOSE_PROFILES").map_or("", String::as_str).split(',').map(str::trim);
@@ -80,7 +80,7 @@ pub(crate) fn read(documents: &[(&str, &Node)], env_files: &[&File], reading: &m
     Networks::from_project(&project.root)
 }
 
-/// The names of all `services`, including those that are not started, and the `others` that are known.
+/// Returns `others` plus the host names and aliases of all `services`, including services that are not started.
 fn host_names(services: &[(String, Node)], others: &[Known]) -> Vec<Known> {
     let mut all = others.to_vec();
     for (name, node) in services {
@@ -92,7 +92,7 @@ fn host_names(services: &[(String, Node)], others: &[Known]) -> Vec<Known> {
     all
 }
 
-/// The file of the value at `line`: a merged service has values from several files.
+/// Finds the file that defines the value at `line`. A merged service has values from several files.
 fn file_of(node: &Node, line: u64) -> Option<&str> {
     let inner = match &node.value {
         Value::List(items) => items.iter().rev().find_map(|item| file_of(item, line)),
@@ -102,7 +102,7 @@ fn file_of(node: &Node, line: u64) -> Option<&str> {
     inner.or((node.line() == line).then(|| node.location.file()))
 }
 
-/// A list, or a single value in its place.
+/// Returns the items of a list, treating a scalar as a list of one item.
 fn one_or_more(node: &Node) -> Result<&[Node], ParseError> {
     match node.value {
         Value::Plain(_) => Ok(std::slice::from_ref(node)),

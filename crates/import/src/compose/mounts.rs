@@ -6,7 +6,7 @@ use crate::origin::Location;
 use crate::system::MountedFile;
 use crate::yaml::Node;
 
-/// The Dockerfile of a `build`, with the folder of the context as its path.
+/// Reads the Dockerfile of a `build` section. The returned file's path is the build context folder.
 pub(super) fn dockerfile(
     build: &Node,
     home: &str,
@@ -23,7 +23,8 @@ pub(super) fn dockerfile(
     Some(mounted(context, &text, Location::new(&path, 1, 1)))
 }
 
-/// The files of a service. `configs` is the top-level map of that name.
+/// Collects the files that are mounted or copied into a service's container. `configs` is the project's top-level
+/// `configs` map.
 pub(super) fn files(
     service: &Node,
     configs: &Node,
@@ -33,8 +34,8 @@ pub(super) fn files(
 ) -> Vec<MountedFile> {
     let mut found = Mounts::from_image(dockerfile, files);
     for volume in service.key("volumes").items().unwrap_or_default() {
-        // An absolute path refers to the Docker host, unless it starts with the same folders as the Compose file's
-        // path.
+        // Skip an absolute path, which refers to the Docker host, unless it starts with the same folders as the Compose
+        // file's path.
         let is_local =
             |source: &&str| !source.starts_with('/') || volume.location.file().starts_with(first_folders(source));
         let source = volume.key("source").peek().filter(|_| volume.key("type").peek() == Some("bind")).filter(is_local);

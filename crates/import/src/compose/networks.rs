@@ -24,7 +24,7 @@ impl Networks {
             let list = owner.key("networks");
             let mut keys: Vec<&str> = list.entries().ok()?.iter().map(|(key, _)| key.as_str()).collect();
             keys.extend(keys.is_empty().then_some("default"));
-            // Several keys can stand for one network of the host.
+            // Compare networks by their Docker names, because several Compose keys can refer to the same network.
             let real_name = |key: &str| {
                 let network = root.key("networks").key(key);
                 network.key("name").peek().or(network.at("external.name").peek()).unwrap_or(key).to_owned()

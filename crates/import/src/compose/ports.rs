@@ -9,7 +9,7 @@ use crate::yaml::Node;
 
 /// An entry of `ports`.
 pub(super) struct Mapping<'a> {
-    /// The address on the host; empty for all.
+    /// The host IP address to bind; empty means all interfaces.
     address: &'a str,
     /// The ports on the host; `None` if Docker chooses one.
     pub(super) outer: Option<RangeInclusive<u16>>,
@@ -55,7 +55,8 @@ impl<'a> Mapping<'a> {
         self.address.starts_with("127.") || matches!(self.address, "::1" | "localhost")
     }
 
-    /// Whether both listen on one address, given that they have a port in common.
+    /// Whether two mappings of the same host port conflict, because their protocols match and their bind addresses
+    /// overlap.
     fn overlaps(&self, other: &Mapping<'_>) -> bool {
         let covers = |wide: &str, narrow: &str| {
             wide.is_empty() || wide == narrow || wide == if narrow.contains(':') { "::" } else { "0.0.0.0" }
@@ -65,7 +66,8 @@ impl<'a> Mapping<'a> {
     }
 }
 
-/// The mappings whose host port is taken. In Swarm, the replicas of a service share its ports.
+/// Reports the port mappings whose host port another container already uses. In Swarm, the replicas of a service can
+/// share its ports.
 pub(super) fn conflicts(services: &[Started<'_>]) -> Vec<Omission> {
     let mut taken = BTreeMap::<u16, Vec<(&str, Mapping<'_>)>>::new();
     let mut found = Vec::new();
@@ -76,7 +78,8 @@ pub(super) fn conflicts(services: &[Started<'_>]) -> Vec<Omission> {
         for node in service.node.key("ports").items().unwrap_or_default() {
             let mapping = Mapping::parse(node);
             let Some(outer) = mapping.outer.clone() else { continue };
-            // Docker chooses among a range of host ports for a single port of the container.
+            // If a range of host ports maps to one container port, Docker picks a free one, so each port in the range
+            // allows one replica.
             let choices = if mapping.inner.as_ref().is_some_and(|inner| inner.len() == 1) { outer.len() } else { 1 };
             let mut mistake = (service.replicas as usize > choices).then(|| {
                 let port = shown(*outer.start(), mapping.is_private);
@@ -85,7 +88,7 @@ pub(super) fn conflicts(services: &[Started<'_>]) -> Vec<Omission> {
             });
             for port in outer.filter(|_| choices == 1) {
                 let owners = taken.entry(port).or_default();
-                // Compose drops a mapping that a service repeats.
+                // An identical mapping within one service is not a conflict, because Compose drops the duplicate.
                 let is_conflict = |(owner, other): &&(&str, Mapping<'_>)| {
                     mapping.overlaps(other) && (*owner != service.name || other.inner != mapping.inner)
                 };

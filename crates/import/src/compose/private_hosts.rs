@@ -11,7 +11,7 @@ pub(super) struct PrivateHosts<'a> {
     hosts: Hosts<'a>,
     /// The Compose values that refer to variables, before interpolation.
     templates: &'a str,
-    /// The replacement of each host.
+    /// Maps each private host name to the name that replaces it.
     names: BTreeMap<String, String>,
 }
 
@@ -20,12 +20,13 @@ impl<'a> PrivateHosts<'a> {
         PrivateHosts { hosts, templates, names: BTreeMap::new() }
     }
 
-    /// `text`, the value of the variable or option `key`, without private hosts.
+    /// Replaces the private host names in `text`, which is the value of the variable or option `key`.
     pub(super) fn conceal(&mut self, key: &str, text: &str) -> String {
         self.replace(key, text, hosts_in(key, text))
     }
 
-    /// As [`PrivateHosts::conceal`], for a proxy, whose configuration can use any variable as a host.
+    /// Replaces the private host names in a proxy's variable. A proxy can use any variable as a host, so every value
+    /// that looks like a domain is treated as one.
     pub(super) fn conceal_for_proxy(&mut self, key: &str, text: &str) -> String {
         let is_domain = text.contains('.') && !text.contains(['/', ' ']);
         self.replace(key, text, hosts_in(if is_domain { "HOST" } else { key }, text))

@@ -15,10 +15,10 @@ use crate::origin::{Location, Sourced};
 use crate::system::{ListeningPort, Process, Program, PublishedPort, Role, System, Variable};
 use crate::yaml::{Node, ParseError};
 
-/// The variables of an `env_file`, and whether they come from its sample.
+/// The variables of an `env_file`, and whether they were read from an example file such as `.env.example`.
 type Listed = (Arc<[Variable]>, bool);
 
-/// What the services of a project have in common.
+/// State that is reused while reading all the services of a project.
 pub(super) struct Shared<'a> {
     /// Each `env_file` that was read, by its path.
     pub(super) lists: BTreeMap<String, Option<Listed>>,
@@ -108,7 +108,7 @@ fn environment(service: &Node, project: &Project, private: &mut PrivateHosts<'_>
     Ok(all)
 }
 
-/// The variables of an `env_file`; the last of several with one name applies.
+/// Reads the variables of an `env_file`. If a name is repeated, its last value wins.
 fn variables_of(
     path: &str,
     project: &Project,
@@ -127,7 +127,7 @@ fn variables_of(
     Some((by_name.into_iter().map(variable).collect(), is_sample))
 }
 
-/// The elements of a command. A string stays one element.
+/// Reads the arguments of a command, replacing private host names. A command written as one string is not split.
 fn arguments(node: &Node, private: &mut PrivateHosts<'_>) -> Result<Vec<Sourced<String>>, ParseError> {
     let mut words = Vec::new();
     let mut option = "";

@@ -14,9 +14,9 @@ use crate::origin::Location;
 use crate::yaml::{self, Node, ParseError, Value};
 use crate::{File, Reading};
 
-/// The longest chain of `extends` or `include`.
+/// The maximum depth of nested `extends` or `include` references.
 const DEPTH_MAX: usize = 32;
-/// Endings of the sample that a repository keeps in place of a file with secrets.
+/// Suffixes of the example file that a repository keeps in place of a file with secrets, as in `.env.example`.
 const SAMPLES: [&str; 4] = [".example", ".sample", ".template", ".dist"];
 
 /// Why an `extends` or `include` cannot be followed.
@@ -40,7 +40,7 @@ enum LoadError {
     Syntax { path: String, error: ParseError },
 }
 
-/// The merged files.
+/// A Compose project after its files have been merged.
 pub(super) struct Project {
     pub(super) root: Node,
     pub(super) variables: Variables,
@@ -86,11 +86,11 @@ pub(super) fn load(documents: &[(&str, &Node)], env_files: &[&File], reading: &m
     Some(Project { root, variables, templates: loader.templates })
 }
 
-/// The file with variables at `path`, or its sample if only that exists.
+/// Reads the variable file at `path`. If it is missing, falls back to an example file such as `.env.example`.
 pub(super) fn env_file(path: &str, reading: &mut Reading<'_>) -> Option<EnvFile> {
     match reading.files.read(path) {
         Ok(text) => return Some(EnvFile { path: path.to_owned(), text, is_sample: false }),
-        // A folder called `.env` is a Python environment.
+        // Treat a folder as a missing file: a folder called `.env` is a Python virtual environment.
         Err(error) if error.kind() == ErrorKind::NotFound || !reading.files.list(path).is_empty() => {}
         Err(error) => {
             reading.check(path, Err(ParseError { line: 0, message: format!("cannot be read: {error}") }));
@@ -111,7 +111,7 @@ struct Loader<'a, 'b> {
     reading: &'a mut Reading<'b>,
     /// The files and services that are being loaded, to detect cycles.
     open: Vec<String>,
-    /// Compose loads a file that is included twice only once.
+    /// The files included so far, so that each is loaded only once, as in Compose.
     included: BTreeSet<String>,
     /// The files that services extend, by path, interpolated with the variables of the current project.
     bases: BTreeMap<String, Rc<Node>>,
@@ -205,7 +205,7 @@ impl Loader<'_, '_> {
         Ok(self.extended(document.key("services"), name, folder(&path), variables))
     }
 
-    /// An included project, with its own folder and variables. Those of the including project take precedence.
+    /// Loads an included project with its own folder and variables. The including project's variables take precedence.
     fn include(&mut self, include: &Node, home: &str, outer: &Variables) -> Result<Node, LoadError> {
         let paths = |node: &Node| -> Vec<String> {
             one_or_more(node).unwrap_or_default().iter().filter_map(Node::peek).map(str::to_owned).collect()

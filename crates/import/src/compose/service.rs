@@ -88,7 +88,7 @@ fn first<T, const N: usize>(
     Ok(found)
 }
 
-/// The reservations and the limits.
+/// Reads a service's CPU and memory settings. Returns the reservations, then the limits.
 fn resources(node: &Node, origins: &mut Origins) -> Result<(Resources, Resources), ParseError> {
     let bytes = |node: &Node| node.setting("a size, such as 300M", docker_bytes);
     let number = |text: &str| text.parse::<f64>().ok().filter(|number| number.is_finite() && *number >= 0.0);
@@ -167,7 +167,7 @@ fn health_check(service: &Node) -> Result<Option<Probe>, ParseError> {
 fn dependencies(node: &Node, origins: &mut Origins) -> Result<Vec<Dependency>, ParseError> {
     let dependency = |(name, value): &(String, Node)| {
         let condition = value.key("condition").text_or("service_started");
-        // Both apply only to commands of the Compose CLI.
+        // Do not report `restart` and `required` as unmodelled: they affect only Compose CLI commands.
         ["restart", "required"].iter().for_each(|key| value.key(key).accept());
         Dependency {
             service: origins.keep(&format!("depends_on.{name}"), Sourced::new(name.clone(), value.place())),

@@ -31,7 +31,7 @@ impl<'a> Scope<'a> {
         self.own.get(name).or_else(|| self.outer.get(name))
     }
 
-    /// A copy of a variable's value, or nothing if that would exceed the limit.
+    /// Returns a variable's value, or an empty string if the file's expansions would exceed `EXPANDED_MAX`.
     fn expand(&mut self, name: &str, problems: &mut Vec<String>) -> String {
         let expanded = self.expanded + self.get(name).map_or(0, String::len);
         if expanded > EXPANDED_MAX {
@@ -176,7 +176,7 @@ fn is_name_char(c: char) -> bool {
     c.is_ascii_alphanumeric() || c == '_'
 }
 
-/// The position of the brace that closes the one before `text`.
+/// Finds the matching `}` in `text`, which starts just after an opening brace.
 fn closing(text: &str) -> Option<usize> {
     let mut depth = 0;
     text.char_indices().find_map(|(at, c)| {
@@ -215,7 +215,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn variables_are_filled_in_as_compose_does() {
+    fn variable_interpolation_follows_compose_rules() {
         let mut variables = Variables::new();
         let file =
             "# ports\nPORT=8080\nHOST='shop$PORT'\nADDR=\"${HOST}:${PORT}\" # both\nexport EMPTY=\nPEM=\"a\nB=c\"\n";

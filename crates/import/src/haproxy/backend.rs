@@ -149,7 +149,7 @@ impl Section<'_> {
     }
 }
 
-/// A timeout, for which zero means none.
+/// Reads a timeout directive in seconds. Zero means no timeout, and becomes infinity.
 fn limit(directive: &Directive) -> Sourced<f64> {
     directive
         .value(&TIME)

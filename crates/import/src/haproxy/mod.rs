@@ -48,9 +48,10 @@ fn positional_arguments(name: &str) -> Option<usize> {
         .map(|(_, count)| count)
 }
 
-/// Whether text has a proxy section with an address.
+/// Whether `text` looks like HAProxy configuration: it has a `frontend`, `backend` or `listen` section and a `bind` or
+/// `server` line.
 pub(crate) fn is_configuration(text: &str) -> bool {
-    // nginx has `listen` and `server` too, but with a semicolon or a brace.
+    // Skip lines with a semicolon or an opening brace, so that nginx's `listen` and `server` do not match.
     let lines = || text.lines().filter(|line| !line.contains(';') && !line.trim_end().ends_with('{'));
     let has = |names: &str| {
         lines().map(str::split_whitespace).any(|mut words| {
@@ -75,7 +76,8 @@ struct Section<'a> {
 }
 
 impl<'a> Section<'a> {
-    /// The directive that applies: the last of the nearest section that has one.
+    /// Finds the effective directive called `name`: its last occurrence in this section, or else in the nearest
+    /// `defaults` section that has it.
     fn find(&self, name: &str) -> Option<&'a Directive> {
         std::iter::once(&self.block).chain(&self.defaults).find_map(|section| section.all(name).last())
     }
@@ -253,7 +255,7 @@ fn frontend_limit(frontend: &Section<'_>) -> Option<ProxyLimit> {
     })
 }
 
-/// Enters every directive and parameter in the ledger.
+/// Records in the import ledger whether each directive and parameter was used.
 fn audit(sections: &[Directive], recorder: &mut Recorder<'_>) {
     for section in sections {
         let is_read = is_in("global defaults frontend backend listen", section.name());

@@ -40,7 +40,7 @@ pub(super) fn access(object: &Object<'_>, service: &Service, system: &System) ->
     })
 }
 
-/// The protocol of a port by its `appProtocol`, its name, or that of its container port.
+/// Determines a Service port's protocol from its `appProtocol`, its name or its container port's name.
 fn protocol(node: &Node, port: &Port, service: &Service, system: &System) -> Protocol {
     if let Some(declared) = node.key("appProtocol").text() {
         return Protocol::named(declared).unwrap_or_default();

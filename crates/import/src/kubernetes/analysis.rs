@@ -13,7 +13,7 @@ use crate::origin::{Origin, Sourced};
 use crate::system::{Analysis, Check, Schedule, System, Workload, namespaces_match};
 use crate::yaml::{Node, ParseError};
 
-/// The namespace under which ClusterAnalysisTemplates are kept; no real one has this name.
+/// The pseudo-namespace under which ClusterAnalysisTemplates are stored. No real namespace can have this name.
 const CLUSTER_SCOPE: &str = "*";
 
 /// The templates by name and namespace, and those of them that a Rollout uses.
@@ -54,7 +54,7 @@ pub(super) fn template(object: &Object<'_>, reading: &mut Reading<'_>) -> Result
     };
     for node in spec.key("metrics").items()? {
         match is_dry(node) {
-            // A dry-run metric cannot fail a release.
+            // Skip a dry-run metric without reporting it, because it cannot fail a release.
             true => node.accept(),
             false => metrics.push(metric(node)?),
         }
@@ -64,14 +64,15 @@ pub(super) fn template(object: &Object<'_>, reading: &mut Reading<'_>) -> Result
     Ok(())
 }
 
-/// Accounts for a template that no Rollout uses, and which therefore has no effect.
+/// Marks an AnalysisTemplate that no Rollout uses as handled. It has no effect, so its fields need not be reported.
 pub(super) fn close(object: &Object<'_>, reading: &Reading<'_>) {
     if !reading.kubernetes.templates.used.contains(&(object.own_name().to_owned(), scope(object))) {
         object.node.accept();
     }
 }
 
-/// The arguments that have a literal value. Others select the series of a query, which is not evaluated.
+/// Reads the analysis arguments that have a literal value. The rest only select series in queries, which are not
+/// evaluated.
 fn arguments(node: &Node) -> Result<Vec<(String, String)>, ParseError> {
     node.accept();
     let argument = |item: &Node| Some((item.key("name").peek()?.to_owned(), item.key("value").peek()?.to_owned()));
@@ -87,7 +88,7 @@ fn metric(node: &Node) -> Result<Metric, ParseError> {
     if !failure.is_null() {
         unmodelled(success, "a measurement passes unless it meets failureCondition");
     }
-    // An argument can stand for any of the settings.
+    // Any setting may be a `{{args.…}}` reference. Report such a setting and treat it as unset.
     let literal = |key: &str| {
         let setting = node.key(key);
         if !setting.peek().is_some_and(|text| text.contains("{{")) {
@@ -137,7 +138,7 @@ pub(super) fn analysis(
 ) -> Result<Option<Analysis>, ParseError> {
     let own = arguments(node.key("args"))?;
     let mut found: Option<Analysis> = None;
-    // Early versions name one template in the analysis itself.
+    // Also accept a single `templateName` directly in the analysis, as early versions of Argo Rollouts do.
     let single = Some(node).filter(|node| !node.key("templateName").is_null());
     for reference in node.key("templates").items()?.iter().chain(single) {
         let Some(template) = find(reference, &workload.namespace, &mut reading.kubernetes.templates) else {
@@ -198,7 +199,7 @@ fn add(analysis: &mut Option<Analysis>, check: Option<Check>, metric: Metric, sy
     schedule.origins().for_each(|origin| system.ledger.accept(origin));
 }
 
-/// The check that a metric with this `condition` seems to make.
+/// Guesses from a metric's query and `condition` whether it checks success rate, error rate or latency.
 fn check(metric: &Metric, condition: &str) -> Option<Check> {
     let (is_above, bound) = comparison(condition)?;
     let is_minimum = is_above != metric.is_failure;

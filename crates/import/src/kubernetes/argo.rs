@@ -55,7 +55,7 @@ fn canary(node: &Node, workload: &mut Workload, reading: &mut Reading<'_>) -> Re
     let is_router = |name: &&String| !matches!(name.as_str(), "managedRoutes" | "maxTrafficWeight");
     let router = routing.entries()?.iter().map(|(name, _)| name).find(is_router);
     if let Some(router) = router {
-        // The scenario splits the traffic itself, whichever router does it in the cluster.
+        // Accept any traffic router's settings without reading them: the scenario splits the traffic itself.
         routing.key(router).accept();
         workload.origins.keep("router", routing.sourced(()));
     }

@@ -166,7 +166,7 @@ fn find_main(template: &Node, workload: &str, members: &[Member], nodes: &[Node]
     (0..members.len()).max_by_key(rank)
 }
 
-/// Notes the sidecars that the cluster adds to the pod.
+/// Adds a note for each mesh sidecar that the cluster would inject but that is missing from the manifest.
 fn note_injection(template: &Node, workload: &str, members: &[Member], system: &mut System) {
     let has_setting = |key: &str, value: &str| {
         ["metadata.annotations", "metadata.labels"].iter().any(|at| template.at(at).key(key).text() == Some(value))

@@ -33,7 +33,7 @@ pub(super) fn canary(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(
     only(spec.key("suspend"), "false", "a release is not suspended");
     let analysis = if spec.key("analysis").is_null() { spec.key("canaryAnalysis") } else { spec.key("analysis") };
     if spec.key("skipAnalysis").is_true() {
-        // The new version is promoted with the strategy of its Deployment.
+        // With `skipAnalysis`, Flagger promotes a new version directly, so keep the Deployment's own strategy.
         analysis.accept();
         return Ok(());
     }
@@ -63,7 +63,7 @@ pub(super) fn canary(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(
     Ok(())
 }
 
-/// Gives a workload the `origins` of a new strategy, and returns those of its old one.
+/// Replaces the source positions of a workload's release settings with `origins`, and returns the replaced positions.
 fn replace_origins(workload: &mut Workload, mut origins: Origins) -> Origins {
     let mut replaced = Origins::default();
     for (field, origin) in workload.origins.iter() {

@@ -50,19 +50,20 @@ pub(super) fn target_name(reference: &Node, object: &Object<'_>, reading: &Readi
     }
 }
 
-/// A metric that aims for a percentage of the request for `resource`.
+/// Builds an HPA metric that targets `percent` utilisation of the pod's request for `resource`.
 pub(super) fn utilization(resource: &str, percent: u32) -> Metric {
     let target = Target { kind: "Utilization".to_owned(), average_utilization: Some(percent), ..Target::default() };
     Metric { kind: "Resource".to_owned(), metric: resource.to_owned(), target }
 }
 
-/// A metric of `kind` that aims for a quantity per pod.
+/// Builds an HPA metric of `kind` that targets an average `value` per pod.
 pub(super) fn average(kind: &str, name: &str, value: String) -> Metric {
     let target = Target { kind: "AverageValue".to_owned(), average_value: Some(value), ..Target::default() };
     Metric { kind: kind.to_owned(), metric: name.to_owned(), target }
 }
 
-/// Adds an autoscaler, and notes what keeps it from working. `spec` is reported if it is not imported at all.
+/// Adds an autoscaler to `system`, with a note for each problem that stops it from working. If the autoscaler cannot be
+/// imported, reports `spec` as omitted.
 pub(super) fn add(autoscaler: Autoscaler, details: ScalerDetails, spec: &Node, system: &mut System) {
     let Autoscaler { name, target, metrics, .. } = &autoscaler;
     let mut notes = Vec::new();
@@ -91,7 +92,8 @@ pub(super) fn add(autoscaler: Autoscaler, details: ScalerDetails, spec: &Node, s
     system.add_autoscaler(autoscaler, details);
 }
 
-/// Why an imported metric will always fail, if it will.
+/// Returns an explanation if a utilisation metric can never be computed, because a container has no request for the
+/// resource.
 fn failing(workload: &Workload, metric: &Metric) -> Option<String> {
     let what = &metric.metric;
     let mut running =
@@ -101,7 +103,7 @@ fn failing(workload: &Workload, metric: &Metric) -> Option<String> {
     Some(format!("targets {what} utilisation, which has no effect because container {name} has no {what} request"))
 }
 
-/// A target utilisation.
+/// Reads a target utilisation percentage, capping and reporting an extreme value.
 pub(super) fn percent(node: &Node) -> Result<Option<u32>, ParseError> {
     const PERCENT_MAX: u32 = 1_000_000;
     if node.count()?.is_some_and(|percent| percent > PERCENT_MAX) {
@@ -129,7 +131,7 @@ fn metric(node: &Node, index: usize, details: &mut ScalerDetails) -> Result<Metr
     let source = node.key(&key);
     let name = source.at("metric.name").text().or(source.key("name").text()).or(source.key("metricName").text());
     let target = source.key("target");
-    // `v2beta1` has the target beside the name.
+    // Fall back to the `v2beta1` fields, such as `targetAverageValue`, which are not nested under `target`.
     let either = |now: &str, before: &str| if target.key(now).is_null() { source.key(before) } else { target.key(now) };
     let amount = |node: &Node| node.read("a quantity, such as 500m", |text| quantity(text).map(|_| text.to_owned()));
     let average_utilization = either("averageUtilization", "targetAverageUtilization");

@@ -43,7 +43,7 @@ use crate::Reading;
 use crate::system::System;
 use crate::yaml::{Node, ParseError};
 
-/// What is known of the objects that others refer to.
+/// Data from the Kubernetes objects read so far, kept so that later objects can refer to them.
 #[derive(Debug, Default)]
 pub(crate) struct State {
     labels: LabelIndex,
@@ -80,7 +80,7 @@ const SETTINGS: &[Kinds] = &[
 const TEMPLATES: Kinds = (&["argoproj.io"], &["AnalysisTemplate", "ClusterAnalysisTemplate"], analysis::template);
 
 const WORKLOADS: &[Kinds] = &[
-    // These have been expanded into the objects that their operators create.
+    // Operator resources need no reader: they have already been expanded into the objects that their operators create.
     (&["postgresql.cnpg.io", "acid.zalan.do"], &["Cluster", "postgresql"], |_, _| Ok(())),
     (&["kafka.strimzi.io", "rabbitmq.com"], &["Kafka", "KafkaNodePool", "RabbitmqCluster"], |_, _| Ok(())),
     (CORE, &["ConfigMap", "Secret"], process::source),
@@ -167,7 +167,8 @@ fn report_if_unmodelled(object: &Object<'_>, reading: &mut Reading<'_>) {
         analysis::close(object, reading);
     }
     let mut own = [WORKLOADS, SCALING, OPERATION].into_iter().flatten();
-    // Other products have a Workflow or a Schedule too.
+    // Detect a supported kind in an unexpected API group. Exclude Chaos Mesh's kinds, because other products also have
+    // a Workflow or a Schedule.
     let is_namesake = own.any(|(groups, kinds, _)| kinds.contains(&object.kind()) && *groups != ["chaos-mesh.org"]);
     unmodelled::report(object, is_namesake, reading);
 }

@@ -39,7 +39,7 @@ impl<'a> Object<'a> {
         self.node.key("kind").text().unwrap_or_default()
     }
 
-    /// Its API group; empty for the core group.
+    /// The object's API group; empty for the core group.
     pub(super) fn group(&self) -> &'a str {
         let version = self.node.key("apiVersion").text().unwrap_or_default();
         version.rsplit_once('/').map_or("", |(group, _)| group)
@@ -56,7 +56,7 @@ impl<'a> Object<'a> {
         reading.qualified_name(self.own_name(), &self.namespace())
     }
 
-    /// Empty if the manifest leaves it to `kubectl apply`.
+    /// The object's namespace; empty if the manifest does not specify one.
     pub(super) fn namespace(&self) -> String {
         self.node.at("metadata.namespace").text_or("")
     }
@@ -112,7 +112,7 @@ pub(super) fn drop_generated(objects: &mut Vec<Object<'_>>) {
         };
         let is_api_server = object.own_name() == "kubernetes"
             && object.node.at("metadata.labels.component").peek() == Some("apiserver");
-        // A Deployment keeps its earlier replica sets without pods.
+        // Drop the ReplicaSets with zero replicas that a Deployment keeps from earlier revisions.
         let is_retired = object.controllers().next().is_some()
             && matches!(object.kind(), "ReplicaSet" | "ReplicationController")
             && object.node.at("spec.replicas").peek() == Some("0");
@@ -133,7 +133,7 @@ pub(super) fn drop_replaced<'a>(objects: &mut Vec<Object<'a>>) -> Vec<Object<'a>
     replaced
 }
 
-/// The namespaces of each name that occurs in more than one.
+/// Maps each object name that occurs in several namespaces to those namespaces.
 pub(super) fn namespaces(objects: &[Object<'_>]) -> BTreeMap<String, BTreeSet<String>> {
     let mut all: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
     for object in objects {

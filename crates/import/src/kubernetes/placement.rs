@@ -16,7 +16,7 @@ use crate::yaml::{Node, ParseError};
 
 pub(super) const ZONE: &str = "topology.kubernetes.io/zone";
 pub(super) const REGION: &str = "topology.kubernetes.io/region";
-/// Replaces the label `kubernetes.io/hostname`, whose values the simulator assigns itself.
+/// The node label that scenarios use instead of `kubernetes.io/hostname`, whose values the simulator assigns itself.
 pub(super) const HOST: &str = "node-name";
 pub(super) const EFFECTS: &[&str] = &["NoSchedule", "PreferNoSchedule", "NoExecute"];
 
@@ -24,19 +24,19 @@ const REQUIRED: &str = "requiredDuringSchedulingIgnoredDuringExecution";
 const PREFERRED: &str = "preferredDuringSchedulingIgnoredDuringExecution";
 const UNREACHABLE: &str = "node.kubernetes.io/unreachable";
 const NOT_READY: &str = "node.kubernetes.io/not-ready";
-/// The `tolerationSeconds` that the API server gives each pod for these two taints.
+/// The default `tolerationSeconds` that the API server gives each pod for the `unreachable` and `not-ready` taints.
 pub(super) const EVICTION_SECONDS: f64 = 300.0;
 
 /// The values of the PriorityClasses by name; the global default also has the name "".
 pub(super) type PriorityClasses = BTreeMap<String, Sourced<i32>>;
 
-/// The key of a node label in the scenario.
+/// Translates the key of a Kubernetes node label to the key used in the scenario.
 pub(super) fn label_key(key: &str) -> &str {
     match key {
         "failure-domain.beta.kubernetes.io/zone" => ZONE,
         "failure-domain.beta.kubernetes.io/region" => REGION,
         "kubernetes.io/hostname" | "metadata.name" => HOST,
-        // A scenario reserves it for the name of the pool.
+        // Rename the label `pool`, because scenarios reserve it for the node pool's name.
         "pool" => "node-pool",
         key => key,
     }
@@ -245,7 +245,7 @@ pub(super) fn resolve(reading: &mut Reading<'_>) {
     }
 }
 
-/// The sets of workloads that selectors select. Many workloads can have the same selector.
+/// Caches the workloads that each label selector matches, because many workloads can use the same selector.
 #[derive(Default)]
 struct Sets {
     selected: BTreeMap<Selection, Arc<[usize]>>,

@@ -13,7 +13,7 @@ use crate::yaml::{Node, ParseError};
 
 const KINDS: [(&str, &str); 3] =
     [("startup", "startupProbe"), ("readiness", "readinessProbe"), ("liveness", "livenessProbe")];
-/// Programs with which a probe sends a request.
+/// An exec probe that runs one of these programs is assumed to send a request.
 const CLIENTS: &[&str] = &["curl", "wget", "grpc_health_probe", "grpc-health-probe"];
 
 /// Reads the probes of `container` by their kind. Their origins are recorded as `KIND.FIELD`.
@@ -118,7 +118,7 @@ pub(super) struct Script {
 }
 
 impl Script {
-    /// Looks at a command line that is given as lists of arguments.
+    /// Analyses a command line, given as lists of arguments, for sleeps and loops.
     pub(super) fn parse(lists: &[&Node]) -> Script {
         let words = words(lists);
         let line = words.join(" ");
@@ -145,7 +145,7 @@ impl Script {
     }
 }
 
-/// The words of lists of arguments, with a semicolon for each line break.
+/// Splits argument lists into words, replacing each line break with a `;` word.
 fn words<'a>(lists: &[&'a Node]) -> Vec<&'a str> {
     let arguments = lists.iter().flat_map(|list| list.items().unwrap_or_default()).filter_map(Node::peek);
     let lines = arguments.flat_map(|argument| argument.split_inclusive('\n'));

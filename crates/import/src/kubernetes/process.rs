@@ -13,7 +13,7 @@ use crate::origin::Sourced;
 use crate::system::{ListeningPort, MountedFile, Program, Secret, Variable, Workload};
 use crate::yaml::{Node, ParseError};
 
-/// References are not expanded beyond this length, since each can double a value.
+/// The maximum length to which `$(NAME)` references are expanded. Without a limit, each reference could double a value.
 const VALUE_BYTES_MAX: usize = 16 * 1024;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -139,7 +139,8 @@ impl Pod<'_> {
         Some(if prefix.is_empty() { Arc::clone(variables) } else { variables.iter().map(prefixed).collect() })
     }
 
-    /// An entry of `env`, which can refer to the variables that `program` has so far; `None` if its value is unknown.
+    /// Reads an `env` entry, expanding references to the earlier variables of `program`. Returns `None` if its value is
+    /// unknown.
     fn variable(&self, entry: &Node, program: &Program) -> Option<Variable> {
         let name = entry.key("name").text_or("");
         let literal = entry.key("value");

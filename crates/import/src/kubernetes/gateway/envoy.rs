@@ -28,7 +28,7 @@ fn default<T>(value: T) -> Sourced<T> {
 }
 
 impl Policy {
-    /// Fills in what `rule` does not set itself.
+    /// Fills the unset settings of `rule` from this policy and from Envoy Gateway's defaults.
     pub(super) fn apply(&self, rule: &mut RouteRule) {
         if !rule.is_opaque {
             rule.timeout.get_or_insert_with(|| self.timeout.clone().unwrap_or(default(15.0)));
@@ -80,7 +80,8 @@ pub(in crate::kubernetes) fn traffic_policy(object: &Object<'_>, reading: &mut R
     Ok(())
 }
 
-/// A limit of a circuit breaker. Zero would reject every request, which a scenario cannot express.
+/// Reads a circuit breaker limit. Zero is raised to 1 and reported, because a scenario cannot express a limit that
+/// rejects every request.
 fn limit(node: &Node) -> Result<Option<Sourced<u32>>, ParseError> {
     if node.count()? == Some(0) {
         node.omit("imported as a limit of 1");

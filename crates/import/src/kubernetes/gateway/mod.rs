@@ -37,7 +37,7 @@ struct Gateway {
     is_shared: bool,
 }
 
-/// The implementation that a class or a controller name stands for.
+/// Identifies the gateway implementation from the name of a GatewayClass or its controller.
 fn implementation(name: &str) -> Router {
     match name {
         _ if name.contains("istio") => Router::Istio,
@@ -124,7 +124,8 @@ pub(super) fn route(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<()
     Ok(())
 }
 
-/// A route's rules at the Gateway `parent`, and their router. A BackendTrafficPolicy implies Envoy Gateway.
+/// Reads the rules of a route attached to the Gateway `parent`, and returns them with the gateway implementation. If a
+/// BackendTrafficPolicy applies, that is Envoy Gateway.
 fn gateway_rules(
     object: &Object<'_>,
     reading: &mut Reading<'_>,

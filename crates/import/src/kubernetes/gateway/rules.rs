@@ -121,7 +121,7 @@ fn request_match(node: &Node) -> Result<RequestMatch, ParseError> {
         Some("RegularExpression") => PathMatch::regex(&text),
         _ => PathMatch::prefix(&text),
     };
-    // An HTTP method, or the service and the method of a gRPC call.
+    // `method` is a string in an HTTPRoute, and a map with `service` and `method` in a GRPCRoute. Read both forms.
     method.key("type").accept();
     let scope = [method, method.key("service"), method.key("method")].into_iter().filter_map(Node::text);
     Ok(RequestMatch {
@@ -133,7 +133,8 @@ fn request_match(node: &Node) -> Result<RequestMatch, ParseError> {
     })
 }
 
-/// Reads `retry`. The API asks for retries after connection errors too, and makes `backoff` a minimum.
+/// Reads a rule's `retry` field. The Gateway API also retries connection errors, and treats `backoff` as the minimum
+/// delay.
 fn retry(node: &Node, router: Router) -> Result<Option<RetryPolicy>, ParseError> {
     if node.is_null() {
         return Ok(None);

@@ -97,7 +97,7 @@ pub(super) fn apply(object: &Object<'_>, rule: &mut RouteRule, reading: &Reading
     }
     let node = get(annotations, "load-balancer-attributes");
     let idle = seconds(node, find(&attributes(node, &[IDLE]), IDLE))?.unwrap_or(Sourced::default_of(PRODUCT, 60.0));
-    // A response that takes longer than the idle timeout ends in a 504.
+    // Use the idle timeout as the request timeout, because an ALB returns 504 if a response takes longer.
     rule.timeout = Some(idle.clone());
     let version = get(annotations, "backend-protocol-version");
     let upgrades = version.text().map(|name| version.sourced(name != "HTTP1"));
@@ -107,7 +107,7 @@ pub(super) fn apply(object: &Object<'_>, rule: &mut RouteRule, reading: &Reading
         let own = reading.system.service(&backend.host).map(|service| service.access.cloud.clone());
         backend.policy = own.unwrap_or_default().or(&shared);
         if backend.policy.pod_targets.is_none() {
-            // The targets are nodes, and kube-proxy selects the pod.
+            // The ALB targets nodes rather than pods, so use kube-proxy's random choice of pod as the algorithm.
             let algorithm = Some(Sourced::default_of("Kubernetes", Algorithm::Random));
             backend.policy.balancing = Some(Balancing { algorithm, ..Balancing::default() });
         }
@@ -154,7 +154,7 @@ fn action(object: &Object<'_>, rule: &mut RouteRule, reading: &Reading<'_>) -> R
     Ok(())
 }
 
-/// A member of a JSON object. The controller ignores the case of names.
+/// Looks up a member of a JSON object, ignoring case as the AWS Load Balancer Controller does.
 fn member<'a>(node: &'a Node, name: &str) -> &'a Node {
     let found = node.entries().unwrap_or_default().iter().find(|(key, _)| key.eq_ignore_ascii_case(name));
     found.map_or_else(|| node.key(name), |(_, value)| value)

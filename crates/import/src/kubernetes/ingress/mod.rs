@@ -26,7 +26,8 @@ pub(super) struct State {
     controllers: BTreeMap<String, String>,
     /// The name and the data of ingress-nginx's ConfigMap.
     config: Option<(String, Arc<Node>)>,
-    /// The position of each rule's table among the gateways, for canaries.
+    /// Maps each Ingress path to the index of its route table among the gateways, so that a canary Ingress can find the
+    /// route that it shares.
     tables: BTreeMap<PathKey, usize>,
 }
 
@@ -38,11 +39,11 @@ struct IngressPath<'a> {
     backend: &'a Node,
 }
 
-/// The controller that a class or a controller name stands for.
+/// Identifies the ingress controller from the name of an IngressClass or its controller.
 fn controller(name: &str) -> Router {
     let words: Vec<&str> = name.split(['-', '/', '.']).collect();
     match name {
-        // F5's controller has other defaults and annotations.
+        // Do not treat F5's NGINX controller as ingress-nginx: its defaults and annotations differ.
         _ if name.starts_with("nginx.org") => Router::Other,
         _ if words.contains(&"nginx") => Router::IngressNginx,
         _ if words.contains(&"alb") && !words.contains(&"azure") => Router::Alb,
@@ -67,7 +68,8 @@ pub(super) fn config_map(object: &Object<'_>, reading: &mut Reading<'_>) -> Resu
     let data = object.node.key("data");
     let is_controller_config = name.ends_with("ingress-nginx-controller") || name == "nginx-configuration";
     if is_controller_config && !data.entries()?.is_empty() {
-        // The copy is audited under its own kind, because the keys of ordinary ConfigMaps have no defined meaning.
+        // Keep a copy of the data, so that unread keys are later reported as ingress-nginx settings. The keys of
+        // ordinary ConfigMaps have no defined meaning.
         data.accept();
         reading.kubernetes.routing.ingress.config = Some((name, Arc::new(data.clone())));
     }
@@ -91,7 +93,8 @@ fn router(object: &Object<'_>, state: &State) -> Router {
     let annotations = object.node.at("metadata.annotations");
     let has = |prefix: &str| annotations.entries().is_ok_and(|all| all.iter().any(|(key, _)| key.starts_with(prefix)));
     match controller(state.controllers.get(class).map_or(class, String::as_str)) {
-        // Classes are often named for their network, as in `internal`.
+        // A class name such as `internal` does not identify the controller, so fall back to annotation prefixes unless
+        // the class is known to use another controller.
         Router::Other
             if state.controllers.contains_key(class) || matches!(class, "traefik" | "gce" | "haproxy" | "kong") =>
         {

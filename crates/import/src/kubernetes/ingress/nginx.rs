@@ -9,7 +9,7 @@ use crate::yaml::Node;
 
 pub(super) const PREFIX: &str = "nginx.ingress.kubernetes.io/";
 const PRODUCT: &str = "ingress-nginx";
-/// The placeholder for `proxy-next-upstream-tries: 0`, which sets no limit.
+/// The number of attempts to use for `proxy-next-upstream-tries: 0`, which means unlimited.
 const TRIES_MAX: u32 = 10;
 
 /// The annotations of an Ingress, with the controller's ConfigMap as a fallback.
@@ -41,7 +41,7 @@ impl Settings<'_> {
         self.number(name).unwrap_or(Sourced::default_of(PRODUCT, default))
     }
 
-    /// A limit, which zero turns off.
+    /// Reads the limit `name`. Returns `None` if it is unset or zero, since zero disables it.
     fn limit(&self, name: &str) -> Option<Sourced<u32>> {
         let limit = self.number(name)?;
         if limit.value == 0 {
@@ -56,7 +56,7 @@ impl Settings<'_> {
         rule.client_concurrency = self.limit("limit-connections");
         for (name, is_per_minute) in [("limit-rps", false), ("limit-rpm", true)] {
             let Some(requests) = self.limit(name) else { continue };
-            // No scenario has a higher request rate.
+            // Cap the limit at a billion requests, since no scenario has a higher request rate.
             let requests = requests.map(|count| count.min(1_000_000_000));
             let burst = self.number_or("limit-burst-multiplier", 5).map(|factor| factor.saturating_mul(requests.value));
             rule.rate_limits.push(RateLimit { requests, is_per_minute, burst });
@@ -122,7 +122,7 @@ impl Settings<'_> {
         let [affinity, hash, by_service, name] =
             ["affinity", "upstream-hash-by", "service-upstream", "load-balance"].map(|name| self.get(name));
         let algorithm = match name.peek() {
-            // kube-proxy then selects the pod.
+            // nginx sends requests to the Service's IP address, so kube-proxy picks a pod at random.
             _ if by_service.is_true() => Some(by_service.sourced(Algorithm::Random)),
             _ if affinity.peek() == Some("cookie") => Some(affinity.sourced(Algorithm::Hash)),
             _ if !hash.is_null() => Some(hash.sourced(Algorithm::Hash)),

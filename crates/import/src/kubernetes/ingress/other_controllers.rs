@@ -70,7 +70,7 @@ pub(in crate::kubernetes) fn contour(object: &Object<'_>, reading: &mut Reading<
         let condition = RequestMatch { path: PathMatch::prefix(prefix.unwrap_or_default()), ..RequestMatch::default() };
         let services =
             route.key("services").items()?.iter().filter(|service| service.key("mirror").peek() != Some("true"));
-        // A service without a weight gets no requests if another has one.
+        // If any service has a weight, the default weight is 0. Otherwise, all services get equal weights.
         let has_weights = services.clone().any(|service| !service.key("weight").is_null());
         let mut rule = rule(object, reading, condition, services.collect(), ("Contour", f64::from(!has_weights)))?;
         let timeout = route.at("timeoutPolicy.response");

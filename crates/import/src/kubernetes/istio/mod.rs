@@ -49,7 +49,8 @@ pub(super) fn other(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<()
     Ok(())
 }
 
-/// Reads a ServiceEntry: hosts outside the cluster, which get a service if something calls them.
+/// Reads a ServiceEntry, which declares hosts outside the cluster. A host becomes a scenario service only if a workload
+/// calls it.
 pub(super) fn service_entry(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(), ParseError> {
     let spec = object.node.key("spec");
     let mut ports = Vec::new();

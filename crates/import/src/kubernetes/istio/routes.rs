@@ -10,7 +10,7 @@ use crate::origin::Sourced;
 use crate::system::{Backend, PathMatch, RequestMatch, RetryOn, RetryPolicy, RouteRule, RouteTable, Router};
 use crate::yaml::{Node, ParseError};
 
-/// The rules of the VirtualServices that others delegate to, by their names in the description.
+/// The rules of each delegate VirtualService, keyed by its imported name.
 #[derive(Debug, Default)]
 pub(in crate::kubernetes) struct State(BTreeMap<String, Vec<RouteRule>>);
 
@@ -108,7 +108,7 @@ fn rules(object: &Object<'_>, hosts: &[String], reading: &mut Reading<'_>) -> Re
     Ok(all)
 }
 
-/// A rule of a delegate, with what it inherits from the rule that delegates.
+/// Merges `rule`, from a delegate VirtualService, with the settings that it inherits from the delegating rule `root`.
 fn merge(root: &RouteRule, mut rule: RouteRule) -> RouteRule {
     let narrowed = |outer: &RequestMatch, inner: &RequestMatch| RequestMatch {
         path: if inner.path == PathMatch::Any { outer.path.clone() } else { inner.path.clone() },
@@ -151,7 +151,7 @@ fn rule(node: &Node, object: &Object<'_>, reading: &Reading<'_>) -> Result<Route
     for route in node.key("route").items()? {
         rule.backends.push(backend(route.key("destination"), mesh::weight(route.key("weight"), "Istio", 0.0)?));
     }
-    // The weight of a single destination is ignored.
+    // If all weights are zero, set them to 1: Istio ignores the weight of a single destination.
     if rule.backends.iter().all(|backend| backend.weight.value == 0.0) {
         rule.backends.iter_mut().for_each(|backend| backend.weight.value = 1.0);
     }
@@ -228,7 +228,7 @@ fn request_match(node: &Node) -> Result<RequestMatch, ParseError> {
         }
     }
     found.scope.extend(node.key("sniHosts").items()?.iter().map(|host| host.text_or("")));
-    // Requests without a header meet `withoutHeaders`.
+    // Ignore `withoutHeaders`, because requests with no headers always satisfy it.
     found.needs_header =
         ["headers", "queryParams"].iter().any(|key| node.key(key).entries().is_ok_and(|all| !all.is_empty()));
     Ok(found)
@@ -248,7 +248,8 @@ pub(super) fn retry(node: &Node) -> Result<Option<RetryPolicy>, ParseError> {
     let conditions = node.key("retryOn");
     if let Some(text) = conditions.text().filter(|text| !text.is_empty()) {
         policy.on = words(text).filter_map(RetryOn::envoy).map(|on| conditions.sourced(on)).collect();
-        // No simulated service cancels a call, and `retriable-status-codes` only enables the statuses in the list.
+        // Report unsupported retry conditions, except two harmless ones: no simulated service returns `cancelled`, and
+        // `retriable-status-codes` only enables the listed statuses.
         if words(text)
             .any(|word| RetryOn::envoy(word).is_none() && !matches!(word, "cancelled" | "retriable-status-codes"))
         {

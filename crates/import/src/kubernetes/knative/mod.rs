@@ -16,7 +16,7 @@ use crate::Reading;
 use crate::system::{Autoscaler, ContainerRole, Knative, Probe, Workload};
 use crate::yaml::{Node, ParseError};
 
-/// The kind of the workload.
+/// The workload kind given to an imported Knative Service.
 pub(super) const KNATIVE_SERVICE: &str = "KnativeService";
 const KNATIVE: &str = "Knative";
 

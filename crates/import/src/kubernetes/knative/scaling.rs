@@ -45,7 +45,7 @@ impl<'a> Settings<'a> {
         own.or_else(|| self.defaults.get(default)).unwrap_or(self.annotations.key(""))
     }
 
-    /// A percentage as a fraction.
+    /// Reads a percentage setting between `low` and `high`, and converts it to a fraction.
     fn fraction(&self, name: &str, default: &str, low: f64, high: f64) -> Given<f64> {
         Ok(number(self.get(name, default), low..=high)?.map(|percent| percent.map(|percent| percent / 100.0)))
     }

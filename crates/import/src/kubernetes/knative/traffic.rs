@@ -11,7 +11,8 @@ use crate::yaml::ParseError;
 /// The workload of a revision, and its percentage of the traffic.
 type Revision = (String, Sourced<f64>);
 
-/// The revisions that get traffic if there are several; otherwise none. `latest` is the workload of the template.
+/// Lists the revisions among which traffic is split. The list is empty unless several revisions get traffic. `latest`
+/// names the workload of the current template.
 pub(super) fn revisions(object: &Object<'_>, latest: &str, reading: &Reading<'_>) -> Result<Vec<Revision>, ParseError> {
     let own = object.node.at("spec.template.metadata.name").text();
     let mut all = Vec::new();

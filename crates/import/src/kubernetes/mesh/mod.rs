@@ -44,7 +44,7 @@ pub(super) const ROUTES: &[Kinds] = &[
     (GATEWAY, &["TCPRoute", "TLSRoute"], gateway::route),
 ];
 
-/// What is known of the objects that routes refer to.
+/// The Istio, Ingress and Gateway API objects read so far, kept so that later routes can refer to them.
 #[derive(Debug, Default)]
 pub(super) struct State {
     pub(super) istio: istio::State,
@@ -60,12 +60,12 @@ pub(super) fn read(objects: &[Object<'_>], reading: &mut Reading<'_>) {
     ingress::finish(reading);
 }
 
-/// A count for which zero means that it is not set.
+/// Reads a count, treating zero as unset.
 pub(super) fn positive_count(node: &Node) -> Result<Option<Sourced<u32>>, ParseError> {
     Ok(node.count()?.filter(|count| *count > 0).map(|count| node.sourced(count)))
 }
 
-/// A duration for which zero means that it is not set.
+/// Reads a duration in seconds, treating zero as unset.
 pub(super) fn positive_seconds(node: &Node) -> Result<Option<Sourced<f64>>, ParseError> {
     let seconds = node.read("a duration, such as 30s", crate::units::seconds)?;
     Ok(seconds.filter(|seconds| *seconds > 0.0).map(|seconds| node.sourced(seconds)))
@@ -134,7 +134,7 @@ pub(super) fn add_gateway(system: &mut System, table: RouteTable) {
     system.network.gateways.push(table);
 }
 
-/// A rule in the plain form of [`System::routes`].
+/// Converts a route rule to the simplified form stored in [`System::routes`].
 pub(super) fn summary(rule: &RouteRule, by: &'static str, hosts: Vec<String>) -> Route {
     let total: f64 = rule.backends.iter().map(|backend| backend.weight.value).sum();
     let share = |backend: &crate::system::Backend| Share {

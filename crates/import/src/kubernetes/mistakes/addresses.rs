@@ -1,4 +1,4 @@
-//! Addresses whose port the Service does not have.
+//! Reports addresses that use a port that their Service does not expose.
 
 use std::collections::BTreeSet;
 
@@ -50,7 +50,7 @@ fn has_port(service: &Service, port: u16) -> bool {
     service.ports.iter().any(|service_port| service_port.port.parse() == Ok(port))
 }
 
-/// The port in `DB_PORT` for an address in `DB_HOSTNAME`.
+/// For an address in a variable such as `DB_HOSTNAME`, reads the port from the matching `DB_PORT`.
 fn paired_port(address: &UsedAddress, caller: &Workload) -> Option<u16> {
     let name = format!("{}_PORT", address.by.strip_suffix("_HOSTNAME")?);
     caller.process.containers.iter().find_map(|program| program.variable(&name)?.value.value.parse().ok())

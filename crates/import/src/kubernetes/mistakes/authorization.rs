@@ -15,7 +15,7 @@ use crate::ledger::Omission;
 use crate::system::{System, Workload};
 use crate::yaml::Node;
 
-/// The fields that a connection without HTTP lacks, in lower case.
+/// The lower-case names of the AuthorizationPolicy fields that apply only to HTTP traffic.
 const HTTP_FIELDS: [&str; 4] = ["hosts", "methods", "paths", "requestprincipals"];
 /// The ports of MySQL, PostgreSQL, AMQP, Redis, Kafka, Memcached and MongoDB.
 const TCP_PORTS: [u16; 7] = [3306, 5432, 5672, 6379, 9092, 11211, 27017];
@@ -49,7 +49,7 @@ type Conditions = Vec<(String, Vec<String>)>;
 
 pub(super) fn read(objects: &[Object<'_>], reading: &mut Reading<'_>) -> Policies {
     let mut policies: BTreeMap<Scope, Vec<Policy>> = BTreeMap::new();
-    // The ALLOW policies of gateways, which are rarely among the workloads.
+    // Collect the ALLOW policies of gateways separately, because gateway pods are rarely among the imported workloads.
     let mut gateway_policies = Vec::new();
     for object in
         objects.iter().filter(|object| (object.group(), object.kind()) == ("security.istio.io", "AuthorizationPolicy"))
@@ -81,7 +81,8 @@ pub(super) fn read(objects: &[Object<'_>], reading: &mut Reading<'_>) -> Policie
             policies.entry(scope).or_default().push(policy);
         }
     }
-    // A policy without rules is the usual default denial, to which others make exceptions.
+    // A policy without rules is the usual default deny. Report it only if no other gateway policy in its namespace
+    // allows traffic.
     let open: BTreeSet<&String> =
         gateway_policies.iter().filter(|(_, denial)| denial.is_none()).map(|(namespace, _)| namespace).collect();
     for denial in
@@ -136,7 +137,7 @@ impl Rule {
             }
             ("paths" | "methods" | "hosts", _) if matches!(pattern, "*" | "/*") => Match::Yes,
             ("principals" | "namespaces" | "serviceaccounts", _) if is_plaintext => Match::No,
-            // Istio adds the scheme itself.
+            // A principal written with `spiffe://` never matches, because Istio adds that prefix itself.
             ("principals", _) if pattern.starts_with("spiffe://") => Match::No,
             ("principals" | "namespaces" | "serviceaccounts", Client::Pod(caller)) => identity(field, pattern, caller),
             ("principals", Client::Gateway(_)) => Match::Maybe
@@ -148,7 +149,8 @@ impl Rule {
             let found = Match::any(patterns.iter().map(|pattern| value(field.trim_start_matches("not"), pattern)));
             match found {
                 _ if patterns.is_empty() => Match::Yes,
-                // Without HTTP, Istio drops such a condition from a DENY rule, and drops an ALLOW rule that has one.
+                // On a plain TCP connection, Istio ignores an HTTP-only condition in a DENY rule, and ignores a whole
+                // ALLOW rule that has one.
                 _ if is_tcp && HTTP_FIELDS.contains(&field.trim_start_matches("not")) => {
                     Match::Yes.when(action == Action::Deny)
                 }

@@ -29,7 +29,7 @@ impl<'a> Claims<'a> {
     }
 
     pub(super) fn check(&self, object: &Object<'a>, pod: &Node, found: &mut Findings) {
-        // A claim template replaces the volume of the same name.
+        // Skip a volume that has the same name as a claim template, because the template replaces it.
         let is_own = |volume: &&Node| templates(object).all(|name| Some(name) != volume.key("name").peek());
         for volume in items(pod.key("volumes")).iter().filter(is_own) {
             let node = volume.at("persistentVolumeClaim.claimName");

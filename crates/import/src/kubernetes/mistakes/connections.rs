@@ -11,7 +11,7 @@ use crate::system::{Arrival, Service, System, UsedAddress, Workload, serving_por
 #[derive(Clone, Copy)]
 pub(super) enum Client<'a> {
     Pod(&'a Workload),
-    /// The proxy of this route object.
+    /// The gateway or ingress controller that serves the named route object.
     Gateway(&'a str),
     /// The clients of this LoadBalancer or NodePort.
     Outside(&'a Service),
@@ -85,7 +85,8 @@ fn calls(system: &System) -> Vec<Connection<'_>> {
         let known = addresses.get(&(caller, callee)).map_or(&[][..], Vec::as_slice);
         let mut ports = Vec::new();
         if let Some(server) = server {
-            // A guess has no port, and must not widen the ports of a stated address.
+            // If the caller has an explicit address, ignore guessed ones: they have no port, and would add all of the
+            // Service's ports.
             let has_stated = known.iter().any(|(_, used)| !used.is_guess);
             for (service, address) in known.iter().filter(|(_, used)| !(has_stated && used.is_guess)) {
                 ports.extend(pod_ports(service, address.port.map(|port| port.to_string()).as_deref(), server));

@@ -149,7 +149,7 @@ impl<'a> Object<'a> {
     }
 }
 
-/// The path from `node` to the value at `location`, as the ledger writes it.
+/// Finds the field path from `node` to the value at `location`, in the notation of import reports.
 fn path(node: &Node, location: &Location) -> Option<String> {
     match &node.value {
         _ if node.location == *location => Some(String::new()),
@@ -164,7 +164,8 @@ fn path(node: &Node, location: &Location) -> Option<String> {
     }
 }
 
-/// The elements of a list; none for any other value, which its reader reports.
+/// Returns the elements of a list, or an empty slice for any other value. The field's own reader reports the wrong
+/// type.
 fn items(node: &Node) -> &[Node] {
     node.items().unwrap_or_default()
 }

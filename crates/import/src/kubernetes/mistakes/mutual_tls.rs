@@ -20,7 +20,7 @@ const ROOT_NAMESPACE: &str = "istio-system";
 #[derive(Debug, Default)]
 pub(super) struct Policies(ByWorkload<Mode>);
 
-/// The mode of a policy, or of one of its ports.
+/// The mutual TLS mode that a PeerAuthentication sets, either for all ports or for one.
 #[derive(Debug)]
 struct Mode {
     place: Omission,
@@ -104,7 +104,8 @@ impl Policies {
                 let narrowest = modes.max_by_key(|mode| (mode.port, mode.has_selector, mode.has_namespace));
                 narrowest.filter(|mode| mode.is_strict)
             };
-            // One port that is not strict is enough. If the connection's ports are unknown, any port counts.
+            // The connection is blocked only if all of its ports are STRICT. If its ports are unknown, check every
+            // configured port and the default mode.
             let modes: Option<Vec<&Mode>> = match &connection.ports[..] {
                 [] => own.clone().map(|mode| mode.port).chain([None]).map(strict).collect(),
                 ports => ports.iter().copied().map(Some).map(strict).collect(),

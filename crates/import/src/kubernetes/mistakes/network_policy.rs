@@ -37,7 +37,7 @@ pub(super) struct Policies {
     namespaces: BTreeMap<String, BTreeMap<String, String>>,
 }
 
-/// One direction of the NetworkPolicies that have the same namespace and selector.
+/// The merged ingress or egress rules of all NetworkPolicies that have the same namespace and pod selector.
 #[derive(Debug)]
 struct Policy {
     /// Where to report: the last merged policy that has rules, or else the last policy.
@@ -197,7 +197,7 @@ impl PortRange {
         first.is_some_and(|first| (first..=self.last.unwrap_or(first)).contains(&port))
     }
 
-    /// OpenShift's DNS servers listen on port 5353.
+    /// Whether the range includes a DNS port: 53, OpenShift's 5353, or a port whose name starts with `dns`.
     fn is_dns(&self) -> bool {
         self.has(53, None) || self.has(5353, None) || self.first.as_deref().is_some_and(|name| name.starts_with("dns"))
     }
@@ -260,7 +260,7 @@ impl Policies {
     fn has_pod(&self, peer: &Peer, policy: &Policy, pod: &Workload) -> Match {
         match peer {
             Peer::Addresses { may_have_pods } => Match::Maybe.when(*may_have_pods),
-            // Network plug-ins differ in how they treat a pod on the network of its node.
+            // The match is uncertain for a `hostNetwork` pod, because network plug-ins treat such pods differently.
             Peer::Pods { .. } if pod.ports.is_on_host => Match::Maybe,
             Peer::Pods { pods, .. } if !pods.iter().all(|requirement| requirement.is_met(&pod.labels)) => Match::No,
             Peer::Pods { namespaces: None, .. } => Match::Yes.when(namespaces_match(&policy.namespace, &pod.namespace)),
@@ -285,7 +285,7 @@ impl Policies {
     }
 }
 
-/// Whether `requirement` selects namespaces by name, and only those that pass `test`.
+/// Whether `requirement` selects namespaces by name, and all of the names pass `test`.
 fn names_only(requirement: &Requirement, test: impl Fn(&str) -> bool) -> bool {
     matches!(requirement.key.as_str(), NAME_LABEL | "name")
         && requirement.operator == Operator::In

@@ -36,7 +36,8 @@ impl<T: Copy> PeerIndex<T> {
         index
     }
 
-    /// All items whose selectors match `labels`, and some whose selectors do not.
+    /// Returns the items whose selectors may match `labels`. The caller must still check each selector, because there
+    /// can be false positives.
     pub(super) fn candidates(&self, labels: &BTreeMap<String, String>) -> impl Iterator<Item = &T> {
         labels.iter().filter_map(|(key, value)| self.by_label.get(key)?.get(value)).flatten().chain(&self.others)
     }

@@ -10,7 +10,7 @@ use crate::system::Requirement;
 /// A report names at most this many connections.
 const NAMED_MAX: usize = 3;
 
-/// Whether a rule matches. The maximum of two is their disjunction, and the minimum their conjunction.
+/// Whether a rule matches, in three-valued logic. The variants are ordered so that `max` is OR and `min` is AND.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Match {
     No,
@@ -98,7 +98,7 @@ pub(super) fn report<'a>(
     obstacle: impl Fn(&Connection<'_>) -> Option<Obstacle<'a>>,
 ) -> Vec<Omission> {
     let judged: Vec<_> = connections.iter().map(|connection| (connection, obstacle(connection))).collect();
-    // A caller that gets through on one port of a host outside the files can be blocked on another.
+    // A call to an external host has one connection per port. Count the call as blocked if any of its ports is blocked.
     let stopped = judged.iter().filter(|(connection, obstacle)| connection.server.is_none() && obstacle.is_some());
     let stopped: BTreeSet<String> = stopped.map(|(connection, _)| connection.to_string()).collect();
     let open =

@@ -73,7 +73,8 @@ impl Evidence {
     /// Whether the pods of `workload` may listen on the port, as far as the files show.
     pub(super) fn may_listen(&mut self, workload: &Workload, number: u16, protocol: &str) -> bool {
         let ports = &workload.ports;
-        // Declaring only the TCP port of a server that also has UDP is common, but the reverse is not.
+        // Accept a UDP port if the same TCP port is declared, because manifests often list only TCP for servers that
+        // use both. The reverse is rare.
         let is_second_protocol = protocol != "TCP" && ports.declares(number, "TCP");
         ports.is_empty()
             || ports.declares(number, protocol)
@@ -152,7 +153,8 @@ fn is_in_dockerfile(program: &Program, number: u16) -> bool {
     })
 }
 
-/// `DB_` for each variable such as `DB_HOST` that names another host. `DB_PORT` is then a port of that host.
+/// Returns the prefixes of variables that name a remote host, such as `DB_` for `DB_HOST`. `DB_PORT` is then a remote
+/// port rather than a listening port.
 fn remote_prefixes(variables: &[Variable]) -> BTreeSet<&str> {
     let remote = variables.iter().filter(|variable| !is_local(&variable.value.value));
     remote.filter_map(|variable| variable.name.strip_suffix("HOST")).collect()
@@ -185,7 +187,7 @@ fn in_text(text: &str, is_port: bool) -> BTreeSet<u16> {
     for line in text.lines() {
         let is_port = is_port || is_about_ports(line);
         found.extend(line.split(|letter| !is_in_word(letter)).filter_map(|word| match word.rsplit_once(':') {
-            // `${PORT:-8080}` gives a default.
+            // Trim the `-` so that the default in `${PORT:-8080}` is read as a port.
             Some((host, port)) if is_local(host) || is_about_ports(host) => port.trim_matches('-').parse::<u16>().ok(),
             Some(_) => None,
             None => word.parse().ok().filter(|_| is_port),

@@ -19,7 +19,7 @@ struct Reference<'a> {
     keys: Vec<&'a Node>,
 }
 
-/// The keys of an object; `None` if a controller adds more.
+/// The data keys of a ConfigMap or Secret; `None` if they are unknown because a controller adds more.
 type Keys<'a> = Option<BTreeSet<&'a str>>;
 
 /// The objects that pods can refer to.
@@ -104,7 +104,7 @@ impl<'a> Index<'a> {
 
 /// A name and its single-character deletions. Two names that differ by one character share a variant.
 fn variants(name: &str) -> impl Iterator<Item = String> {
-    // Names that differ in a digit are more often siblings than misspelt.
+    // Never delete digits: names that differ in a digit are usually distinct objects rather than typos.
     let letters = name.char_indices().take(253).filter(|(_, letter)| !letter.is_ascii_digit());
     let without = |(at, letter): (usize, char)| [&name[..at], &name[at + letter.len_utf8()..]].concat();
     std::iter::once(name.to_owned()).chain(letters.map(without))
@@ -129,7 +129,8 @@ fn keys<'a>(object: &Object<'a>) -> Keys<'a> {
     (!is_filled_in).then_some(keys)
 }
 
-/// The references of a pod. The kubelet ignores a volume that no container mounts.
+/// Lists a pod's references to ConfigMaps, Secrets and ServiceAccounts. Skips unmounted volumes, which the kubelet
+/// ignores.
 fn all(pod: &Node) -> Vec<Reference<'_>> {
     let mut nodes = Vec::new();
     for container in containers(pod) {

@@ -215,7 +215,7 @@ pub(super) fn without_replicas(system: &System) -> Vec<Omission> {
             scaler.min_replicas > 0 && details.is_none_or(|details| matches!(details.controller, Controller::Hpa))
         })
     };
-    // KEDA, Knative and Flagger start pods by themselves.
+    // Do not report zero replicas under KEDA, Knative or Flagger, because they scale up from zero themselves.
     let is_stopped = |workload: &&Workload| {
         workload.replicas == 0
             && !workload.members.is_empty()

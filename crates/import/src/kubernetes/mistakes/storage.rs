@@ -21,7 +21,7 @@ const TRANSIENT: [&str; 5] = ["emptyDir", "configMap", "secret", "projected", "d
 pub(super) enum Local {
     EmptyDir(Omission),
     HostPath(Omission),
-    /// In the file system of the container.
+    /// The data is in the container's own file system.
     NoVolume(Omission),
 }
 
@@ -54,7 +54,8 @@ fn is_data(path: &str) -> bool {
     (DATA.iter().any(|start| path.starts_with(start)) || last.ends_with("data")) && !OTHERS.contains(&last)
 }
 
-/// Reports the local `volumes` that hold the data of a database or a queue. A cache restarts empty anyway.
+/// Reports the local `volumes` that hold the data of a database or a queue. Caches are skipped, because they always
+/// restart empty.
 pub(super) fn check(system: &System, volumes: BTreeMap<String, Local>) -> Vec<Omission> {
     let queues = system.queue_stores();
     let report = |(name, local): (String, Local)| {
@@ -67,7 +68,7 @@ pub(super) fn check(system: &System, volumes: BTreeMap<String, Local>) -> Vec<Om
         };
         let lost = "the data is lost whenever the pod is replaced";
         Some(match local {
-            // A read replica resynchronises from its primary.
+            // Do not report a read replica: it recovers its data from its primary.
             _ if topology == Some(Topology::ReadReplicas) => return None,
             Local::EmptyDir(volume) => volume.reason(format!("{lost}; {kept}")),
             Local::NoVolume(container) => container.reason(format!("it has no volume for its data, so {lost}; {kept}")),

@@ -6,7 +6,7 @@ use crate::Reading;
 use crate::ledger::Omission;
 use crate::system::{System, UsedAddress};
 
-/// The report of a Service all of whose ports are UDP. It is named after the Service.
+/// Prepares a report if all of a Service's ports are UDP. The report's `name` is the Service's name.
 pub(super) fn read(object: &Object<'_>, reading: &Reading<'_>) -> Option<Omission> {
     let ports = items(object.node.at("spec.ports"));
     let first = ports.first().filter(|_| ports.iter().all(|port| protocol(port) == "UDP"))?;

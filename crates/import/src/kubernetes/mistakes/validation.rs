@@ -15,7 +15,7 @@ use crate::yaml::Node;
 const MEMORY_BYTES_MIN: f64 = 6.0 * 1024.0 * 1024.0;
 /// Round CPU counts in this range were probably meant as millicores.
 const LIKELY_MILLICORES: std::ops::RangeInclusive<u16> = 100..=1_000;
-/// A CPU count is round if it is a multiple of this.
+/// A CPU count is suspected of lacking the `m` suffix only if it is a multiple of this.
 const ROUND_MILLICORES: u16 = 50;
 
 impl Findings {
@@ -55,7 +55,7 @@ impl Findings {
     /// Rejects a number or a boolean of YAML 1.1 where a string is required.
     fn string(&mut self, node: &Node) {
         let Some(text) = node.peek().filter(|_| node.is_bare) else { return };
-        // A commit such as `123e4567` is too large for a number, and so stays a string.
+        // Require a finite number: a commit hash such as `123e4567` overflows as a float, so it stays a string.
         let is_number = text.parse().is_ok_and(f64::is_finite);
         let is_word = |word: &&str| word.eq_ignore_ascii_case(text);
         if is_number || ["true", "false", "yes", "no", "on", "off", "y", "n"].iter().any(is_word) {
@@ -96,7 +96,7 @@ pub(super) fn workload(object: &Object<'_>, template: &Node, found: &mut Finding
     let claims = items(spec.key("volumeClaimTemplates")).iter().map(|claim| claim.at("metadata.name"));
     let volumes: BTreeSet<&str> = volumes().chain(claims).filter_map(Node::peek).collect();
     let grace = pod.key("terminationGracePeriodSeconds").peek().and_then(seconds).unwrap_or(30.0);
-    // OpenShift fills in the image from an ImageStream.
+    // Allow a missing image if OpenShift fills it in from an ImageStream.
     let has_trigger = object.kind() == "DeploymentConfig"
         || !object.node.at("metadata.annotations").key("image.openshift.io/triggers").is_null();
     for node in containers(pod) {
@@ -104,7 +104,7 @@ pub(super) fn workload(object: &Object<'_>, template: &Node, found: &mut Finding
             found.reject(node, "a container must have an image");
         }
         container(node, grace, found);
-        // Knative fills in the port and the handler of a probe.
+        // Do not validate a Knative Service's probes, because Knative fills in their ports and handlers.
         if object.group() != "serving.knative.dev" {
             probes(node, found);
         }
@@ -213,7 +213,7 @@ pub(super) fn service(node: &Node, found: &mut Findings) {
     for port in ports {
         found.name(port.key("name"), 63, "");
         found.port(port.key("port"));
-        // A target of 0 stands for the Service's own port.
+        // Allow a `targetPort` of 0, which means the same number as `port`.
         if port.key("targetPort").peek() != Some("0") {
             found.port(port.key("targetPort"));
         }

@@ -11,7 +11,8 @@ fn is_exclusive(workload: &Workload) -> bool {
     let placement = &workload.placement;
     let Some(Sourced { value: volume, .. }) = &placement.claim else { return false };
     let mut rules = placement.neighbours.iter().map(|rule| &rule.value);
-    // The scheduler puts the pods of a local volume on its node.
+    // Pods on the same node can share the volume. A local volume guarantees that, because the scheduler puts its pods
+    // on its node.
     let is_on_one_node = volume.reach == Reach::Node
         || placement
             .terms()
@@ -24,7 +25,8 @@ fn is_exclusive(workload: &Workload) -> bool {
 /// Whether a rollout deadlocks: the only pod holds its volume until the new pod is ready, but the new pod needs it.
 pub(super) fn blocks_release(workload: &Workload) -> bool {
     let keeps_old_pod = match &workload.strategy {
-        // A percentage is rounded down, and becomes one pod if there is no surge either.
+        // With one replica, a `maxUnavailable` below 100% rounds down to zero, so the old pod stays. If `maxSurge` is
+        // zero too, Kubernetes allows one unavailable pod.
         Some(Strategy::RollingUpdate { max_surge, max_unavailable }) => {
             let is_none = max_unavailable == "0" || (max_unavailable.ends_with('%') && max_unavailable != "100%");
             is_none && !is_zero(max_surge)
@@ -69,7 +71,8 @@ pub(super) fn pin(workloads: &mut [Workload], zones: usize) {
     }
 }
 
-/// Lets only one pod run at a time where a volume blocks a release. Anti-affinity for the whole region does that.
+/// Models a rollout that is blocked by an exclusive volume: adds region-wide anti-affinity, so that only one of the
+/// workload's pods can run at a time.
 pub(super) fn keep_exclusive(system: &mut System) {
     for (position, workload) in system.workloads.iter_mut().enumerate().filter(|(_, workload)| blocks_release(workload))
     {

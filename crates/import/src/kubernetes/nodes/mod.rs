@@ -1,8 +1,8 @@
 //! Decides on the zones and the nodes of the scenario.
 //!
 //! A scenario gets nodes only if the files describe some, or have a setting that needs them: a scheduling constraint, a
-//! DaemonSet, a local volume, or a volume that blocks a release. A guessed cluster limits the CPU of all pods together
-//! and spreads them over zones, which would decide results that the files leave open. Node faults need no pools: each
+//! DaemonSet, a local volume, or a volume that blocks a release. Otherwise no cluster is guessed, because its total CPU
+//! and zone layout would affect the results with no basis in the files. Node faults work without node pools, since each
 //! pod then has its own node.
 
 mod claims;
@@ -23,7 +23,7 @@ const ZONES: usize = 3;
 /// The maximum number of guessed zones. No region of a cloud provider has more.
 const ZONES_MAX: usize = 6;
 
-/// The value that a label has on a guessed node unless a pod requires another.
+/// The default value of the node label `key` on guessed nodes, used unless a pod requires another value.
 fn usual_value(key: &str) -> Option<&'static str> {
     match key.strip_prefix("beta.").unwrap_or(key) {
         "kubernetes.io/os" => Some("linux"),
@@ -86,7 +86,8 @@ fn without_nodes(system: &mut System) {
     }
 }
 
-/// Applies `tolerationSeconds` if all workloads have the same, since a scenario has one for the whole cluster.
+/// Imports `tolerationSeconds` only if all workloads use the same value, because a scenario has a single eviction delay
+/// for the whole cluster.
 fn evictions(system: &mut System) {
     let longest =
         |workload: &Workload| workload.placement.eviction_seconds.iter().map(|time| time.value).reduce(f64::max);

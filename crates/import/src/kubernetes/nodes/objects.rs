@@ -23,7 +23,7 @@ const POOL_LABELS: [&str; 4] =
 const CAPACITY_TYPE: &str = "karpenter.sh/capacity-type";
 const CONSOLIDATION: &str = "nodes are added and removed as by the Cluster Autoscaler, not consolidated";
 
-/// A Node.
+/// The labels, taints and capacity of a Kubernetes Node object.
 #[derive(Clone, Debug)]
 pub(in crate::kubernetes) struct Machine {
     pub(super) pool: String,

@@ -11,7 +11,8 @@ use crate::system::{Operator, Pool, Requirement, System, Workload};
 
 type Labels = BTreeMap<String, String>;
 
-/// The pools of the scenario: those of `machines`, then those that `blueprints` allow, and then guessed ones.
+/// Builds the scenario's node pools: first from Node objects (`machines`), then from Karpenter NodePools
+/// (`blueprints`), and then guessed pools for the remaining workloads.
 pub(super) fn pools(system: &mut System, machines: &[Machine], blueprints: &[Blueprint]) -> Vec<Pool> {
     let requirements = system.workloads.iter_mut().flat_map(|workload| workload.placement.requirements());
     let keys: BTreeSet<String> =
@@ -67,7 +68,8 @@ fn is_place(key: &str) -> bool {
     matches!(key, ZONE | REGION)
 }
 
-/// A pool for each set of machines that differ only in their zone and in labels that are not among `keys`.
+/// Groups Node objects into pools. Nodes share a pool if they differ only in zone and in labels that are not among
+/// `keys`.
 fn from_machines(machines: &[Machine], keys: &BTreeSet<String>, zones: usize) -> Vec<Pool> {
     let mut pools: Vec<Pool> = Vec::new();
     let mut positions = BTreeMap::new();
@@ -78,7 +80,7 @@ fn from_machines(machines: &[Machine], keys: &BTreeSet<String>, zones: usize) ->
         let cpu_millis = machine.cpu_millis.clone().unwrap_or_else(|| guess(sizing::CPU_MILLIS));
         let memory_bytes =
             machine.memory_bytes.clone().unwrap_or_else(|| guess(cpu_millis.value * sizing::BYTES_PER_MILLICORE));
-        // Nodes of one type differ by a few pages of memory.
+        // Compare memory in units of 64 MiB, because nodes of the same type differ by a few pages.
         let size =
             (cpu_millis.value as u64, memory_bytes.value as u64 >> 26, machine.pods.as_ref().map(|pods| pods.value));
         let position = *positions.entry((&machine.pool, size, labels.clone(), &machine.taints)).or_insert(pools.len());
@@ -104,7 +106,8 @@ fn from_machines(machines: &[Machine], keys: &BTreeSet<String>, zones: usize) ->
     pools
 }
 
-/// The first blueprint whose nodes can run `workload`, with the labels that they need and the zones that both allow.
+/// Finds the first pool template in `blueprints` whose nodes can run `workload`. Returns its index, the labels that its
+/// nodes need, and the zones that both the template and the workload allow.
 fn choose(
     workload: &Workload,
     blueprints: &[&Blueprint],
@@ -130,7 +133,8 @@ fn has_zone(blueprint: &Blueprint, zone: usize) -> bool {
         .all(|requirement| requirement.key != ZONE || requirement.accepts(Some(&zone_label(zone))))
 }
 
-/// The values of `keys` with which a node of `blueprint` meets `term`, if there are any.
+/// Chooses values for the node labels `keys` that satisfy both the pool's `blueprint` and the node selector `term`.
+/// Returns `None` if that is impossible.
 fn labels(term: &[Requirement], blueprint: &Blueprint, keys: &BTreeSet<String>) -> Option<Labels> {
     let all = || term.iter().chain(&blueprint.requirements).filter(|requirement| keys.contains(&requirement.key));
     let usual = ["kubernetes.io/os", "kubernetes.io/arch", "beta.kubernetes.io/os", "beta.kubernetes.io/arch"];
@@ -155,7 +159,7 @@ fn labels(term: &[Requirement], blueprint: &Blueprint, keys: &BTreeSet<String>) 
     Some(labels)
 }
 
-/// A pool of `blueprint` with `labels` that is large enough for `demands`.
+/// Creates a node pool from `blueprint`, with `labels`, that is large enough for `demands`.
 fn add(blueprint: &Blueprint, labels: Labels, demands: &[Demand], daemons: &[Demand], zones: usize) -> Pool {
     let is_given = |key: &String| {
         blueprint.requirements.iter().any(|requirement| requirement.key == *key && requirement.values.len() == 1)

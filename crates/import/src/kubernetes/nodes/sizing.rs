@@ -7,7 +7,7 @@ use super::Blueprint;
 use crate::origin::Sourced;
 use crate::system::{ContainerRole, Pool, Scope, Strategy, System, Workload};
 
-/// The smallest guessed node: 8 cores with 4 GiB each.
+/// The CPU of the smallest guessed node: 8 cores. Guessed nodes have 4 GiB of memory per core.
 pub(super) const CPU_MILLIS: f64 = 8_000.0;
 pub(super) const BYTES_PER_MILLICORE: f64 = 4.0 * GIB / 1e3;
 const GIB: f64 = 1_073_741_824.0;
@@ -16,7 +16,7 @@ const PODS: f64 = 110.0;
 const HEADROOM: f64 = 2.0;
 /// At least two nodes, so that the pods of a drained node can stay in their zone.
 const NODES_PER_ZONE_MIN: f64 = 2.0;
-/// Keeps a scenario below its limit of 100,000 nodes.
+/// The maximum size of a guessed pool, which keeps a scenario below its limit of 100,000 nodes.
 const NODES_MAX: f64 = 9_000.0;
 /// The number of replicas to plan for if an autoscaler has no explicit maximum.
 const UNBOUNDED_REPLICAS: u32 = 100;
@@ -42,7 +42,8 @@ impl Demand {
             let members = workload.members.iter().filter(move |member| (member.role == ContainerRole::Init) == is_init);
             members.map(|member| [member.container.requests.cpu_millis, member.container.requests.memory_bytes])
         };
-        // Native sidecars run beside init containers, so this errs on the large side.
+        // Native sidecars run alongside init containers, so add the init and running requests if the pod has one. This
+        // overestimates the total.
         let total = |index: usize| {
             let running: f64 = requests(false).filter_map(|request| request[index]).sum();
             let first = requests(true).filter_map(|request| request[index]).fold(0.0, f64::max);
@@ -65,7 +66,8 @@ impl Demand {
     }
 }
 
-/// The pods of a workload at its autoscaler's maximum and in a release. Those of a DaemonSet are counted per node.
+/// The peak pod count of a workload: its autoscaler's maximum plus rollout surge. Returns 0 for a DaemonSet, whose pods
+/// are counted per node instead.
 fn peak(workload: &Workload, system: &System) -> f64 {
     if workload.kind == "DaemonSet" {
         return 0.0;
@@ -85,7 +87,8 @@ fn peak(workload: &Workload, system: &System) -> f64 {
     replicas + if surge.ends_with('%') { (replicas * number / 100.0).ceil() } else { number }.min(replicas)
 }
 
-/// The number and the size of the nodes in `zones` for `demands`. With `is_single`, there is one node for all of them.
+/// Chooses the number and size of the nodes that `demands` need across `zones`. With `is_single`, one node must hold
+/// all the pods.
 pub(super) fn pool(
     demands: &[Demand],
     daemons: &[Demand],
