@@ -21,7 +21,7 @@ use crate::text::{self, Diagnostic, Diagnostics, Document, Problem, Source};
 #[derive(Debug)]
 pub struct Template {
     source: Source,
-    /// The source with its outline, once an override has needed it.
+    /// The source text with the location of each value. It is built lazily, for the first override.
     document: OnceLock<Document>,
     scenario: Scenario,
     files: CachedFiles,
@@ -41,7 +41,7 @@ impl Template {
         Ok(Template { source, document: OnceLock::new(), scenario, files, hashed: OnceLock::new() })
     }
 
-    /// The text that variants start from.
+    /// The scenario's source text, before any overrides.
     pub fn source(&self) -> &Source {
         &self.source
     }
@@ -69,7 +69,7 @@ impl Template {
     ///
     /// # Panics
     ///
-    /// Unless [`load`](Template::load) has accepted these `overrides`.
+    /// If `overrides` are invalid. Pass only overrides that [`load`](Template::load) has accepted.
     pub fn reload(&self, overrides: &[String]) -> Loaded {
         let (scenario, source) = self.apply(overrides).expect("the overrides have been accepted before");
         let extensions = Extensions::read(&source).expect("the overrides have been accepted before");
@@ -94,7 +94,8 @@ impl Template {
     #[doc(hidden)]
     pub fn identity(&self, variant: &Loaded, overrides: &[String]) -> u64 {
         let sections = Sections::from_overrides(overrides);
-        // Equal maps can differ in their order, so an overridden service is always hashed again.
+        // Never reuse the cached hash of an overridden service: its maps could compare equal but differ in order, which
+        // changes the hash.
         let is_kept = |name: &str| !sections.contains("services", name);
         let hashed = self.hashed.get_or_init(|| {
             let kept = variant.scenario.services.iter().filter(|(name, _)| is_kept(name));

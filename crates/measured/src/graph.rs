@@ -1,11 +1,12 @@
-//! Sums over the measured calls of the model: their numbers and their times.
+//! Computes per-request totals, such as call counts and times, over the call graph inferred from telemetry.
 
 use std::collections::BTreeMap;
 
 use crate::model::{Body, Model, Node};
 
 impl Model {
-    /// The sum of `value` over the steps of a request that wait for a call, with parallel calls counted once.
+    /// Sums `value(callee)` over the calls that an average request to `endpoint` waits for. Parallel calls contribute
+    /// only their maximum.
     pub(crate) fn sum_over_calls(&self, endpoint: usize, value: &dyn Fn(usize) -> f64) -> f64 {
         match &self.endpoints[endpoint].body {
             Body::Forward(callee) => value(*callee),
@@ -18,12 +19,13 @@ impl Model {
         }
     }
 
-    /// The transit time of a request's calls, which it waits for besides its own time.
+    /// The total network and framework overhead (transit time) of the calls that a request to `endpoint` waits for.
     pub(crate) fn carried_transit(&self, endpoint: usize) -> f64 {
         self.sum_over_calls(endpoint, &|callee| self.endpoints[callee].transit.fitted)
     }
 
-    /// The mean time of the steps that stand for an endpoint's own time outside held connections.
+    /// The mean duration of the `Work` and `Sleep` steps that model an endpoint's time, excluding time spent holding a
+    /// connection.
     pub(crate) fn planned_time(&self, endpoint: usize) -> f64 {
         let Some(time) = &self.endpoints[endpoint].time else { return 0.0 };
         (time.mean + time.own_transit - time.caller_wait + self.carried_transit(endpoint))
@@ -41,13 +43,13 @@ impl Model {
         (cpu - self.cpu_share(endpoint) * self.held_time(endpoint)).max(0.0)
     }
 
-    /// The own time of a request while it holds connections.
+    /// The mean time that a request spends in its own service while it holds a database connection.
     pub(crate) fn held_time(&self, endpoint: usize) -> f64 {
         let Body::Traced(flow) = &self.endpoints[endpoint].body else { return 0.0 };
         self.sum(&flow.nodes, &|node| if let Node::Hold { time, .. } = node { time.mean() } else { 0.0 })
     }
 
-    /// The mean of the sum of `value` over the nodes that a request runs.
+    /// Sums `value` over the call flow `nodes`, weighting each node by the probability that a request runs it.
     fn sum(&self, nodes: &[Node], value: &dyn Fn(&Node) -> f64) -> f64 {
         let inside = |node: &Node| match node {
             Node::Hold { nodes, .. } => self.sum(nodes, value),
@@ -106,7 +108,7 @@ impl Model {
         if let Some(calls) = known[endpoint] {
             return calls;
         }
-        // A consumer can publish to its own queue.
+        // Store a provisional result to stop infinite recursion, since a consumer can publish to its own queue.
         known[endpoint] = Some(1.0);
         let below = self.callees(endpoint).into_iter().map(|(callee, times)| times * self.calls_from(callee, known));
         let calls = 1.0 + below.sum::<f64>();
@@ -121,7 +123,7 @@ mod tests {
     use crate::model::{Endpoint, Flow, Workload};
 
     #[test]
-    fn nested_loops_multiply_the_calls_of_a_request() {
+    fn calls_per_request_multiplies_nested_fan_out() {
         let endpoint =
             |nodes| Endpoint { body: Body::Traced(Flow { nodes, ..Flow::default() }), ..Endpoint::default() };
         let half = Node::Branch(vec![(0.5, vec![Node::Parallel(vec![(2, 40)])]), (0.5, Vec::new())]);

@@ -66,7 +66,8 @@ pub struct Recordings {
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct Options {
-    /// The share of the requests that have a trace, from 0 to 1. A log or a request counter takes precedence.
+    /// The fraction of requests that have a trace, from 0 to 1. A ratio derived from a log or request counter takes
+    /// precedence.
     pub sample_ratio: Option<f64>,
     /// The unit of a log's durations in seconds, if its format does not fix it.
     pub duration_unit: Option<f64>,
@@ -137,7 +138,8 @@ impl Recordings {
         pipeline::calibrate(source, folder, evidence, progress)
     }
 
-    /// As [`Recordings::calibrate`], with only the scenario, the notes and the endpoints of its result.
+    /// Runs [`Recordings::calibrate`], and returns only the calibrated scenario, the notes and the per-endpoint
+    /// comparisons.
     ///
     /// # Errors
     ///

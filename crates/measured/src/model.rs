@@ -1,4 +1,4 @@
-//! The measured system: what inference and fitting produce, and the writer puts into the scenario.
+//! The model of the system that calibration infers from telemetry and then writes into the scenario.
 //!
 //! Services and endpoints refer to each other by index. The services of the base scenario come first. Times are in
 //! seconds.
@@ -12,7 +12,7 @@ use crate::shape::Shape;
 
 /// The assumed rate, in req/s, of the busiest workload whose rate was not recorded.
 const GUESSED_RATE: f64 = 10.0;
-/// The share of a service's spans, or of all calls, that a recording can lack and still validate a scenario.
+/// A scenario cannot be validated if the recording lacks more than this fraction of a service's spans, or of all calls.
 const MISSING_MAX: f64 = 0.25;
 /// A guessed rate is at least this fraction of the busiest workload's.
 const GUESSED_SHARE_MIN: f64 = 1e-4;
@@ -28,11 +28,11 @@ pub(crate) struct Model {
     pub(crate) workloads: Vec<Workload>,
     /// The guessed workloads of the base scenario that the telemetry shows to have no real clients.
     pub(crate) obsolete_workloads: Vec<String>,
-    /// The share of the requests that have a trace; `None` if nothing shows it.
+    /// The trace sampling ratio, from 0 to 1, or `None` if it is unknown.
     pub(crate) sampling: Option<f64>,
     /// Whether request counters were left out in favour of the traces.
     pub(crate) has_ignored_counters: bool,
-    /// The reasons for which agreement at the entry points would not validate the scenario.
+    /// Problems that prevent a `Matches` verdict even if the simulated and recorded workload metrics agree.
     pub(crate) objections: Vec<Objection>,
     pub(crate) notes: Vec<String>,
     pub(crate) unknowns: Vec<Unknown>,
@@ -53,15 +53,16 @@ pub(crate) enum Mark {
     Guess,
 }
 
-/// A limit that the recording cannot show.
+/// A capacity limit or other property that calibration could not determine from the telemetry.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Unknown {
-    /// The services, component or workload, or `calls`, `traces`, `traffic` or `sampling`.
+    /// What the unknown concerns: the names of services, a component or a workload, or one of `calls`, `traces`,
+    /// `traffic` and `sampling`.
     pub about: String,
     /// What is unknown, and what the scenario assumes.
     pub limit: String,
-    /// What to measure or set to settle it.
+    /// Advice on what to measure or configure to resolve the unknown.
     pub measure: String,
 }
 
@@ -71,19 +72,20 @@ pub(crate) struct Service {
     /// The fields that the telemetry sets, each with its value in RON.
     pub(crate) settings: Vec<(&'static str, String, Mark)>,
     pub(crate) cpu: Cpu,
-    /// The cores that all its replicas can use; `None` if they are unlimited.
+    /// The total cores that the service's replicas can use, or `None` if unlimited.
     pub(crate) cores: Option<f64>,
     pub(crate) is_event_loop: bool,
     /// Whether the service appears only in the client spans of its callers.
     pub(crate) is_dependency: bool,
     /// The CPU usage in the latest simulation, in cores.
     pub(crate) used_cores: f64,
-    /// The part of the assumed CPU time that the measured latency rules out.
+    /// The fraction by which the assumed CPU time is reduced because it is inconsistent with the measured latency.
     pub(crate) refuted_cpu: f64,
     pub(crate) lock: Option<Lock>,
-    /// The rate that logs or metrics count, if its callers have no traces.
+    /// The service's request rate according to logs or metrics. Set only if its callers have no traces.
     pub(crate) counted_rate: Option<f64>,
-    /// The factor on the calls that untraced callers make to it, so that it gets its measured rate.
+    /// The multiplier on calls from untraced callers to this service, fitted so that it receives its measured request
+    /// rate.
     pub(crate) call_factor: Option<f64>,
 }
 
@@ -125,7 +127,7 @@ pub(crate) struct Endpoint {
     pub(crate) route: Route,
     /// The comment to write above the endpoint in the scenario.
     pub(crate) description: String,
-    /// The endpoint of the base scenario that it is derived from.
+    /// The index of the base scenario's endpoint from which this endpoint is derived.
     pub(crate) base: Option<usize>,
     pub(crate) body: Body,
     pub(crate) time: Option<OwnTime>,
@@ -157,7 +159,7 @@ pub(crate) struct Flow {
     pub(crate) nodes: Vec<Node>,
     /// The index of the node before which most of the endpoint's own time is spent.
     pub(crate) time_position: usize,
-    /// The number of requests that it was inferred from.
+    /// The number of traced requests from which this call sequence was inferred.
     pub(crate) requests: usize,
 }
 
@@ -168,15 +170,16 @@ pub(crate) enum Node {
     Parallel(Vec<(usize, usize)>),
     /// A call that the request does not wait for.
     Detached(usize),
-    /// Nodes that hold a connection to a database, with the caller's own time among them.
+    /// Calls made while holding a connection to `database`. `time` is the caller's own processing time during that
+    /// hold.
     Hold {
         database: usize,
         time: Shape,
         nodes: Vec<Node>,
     },
-    /// Alternatives, each with its share of the requests.
+    /// Alternative call sequences, each with the fraction of requests that take it.
     Branch(Vec<(f64, Vec<Node>)>),
-    /// Nodes that run only on a miss of this cache.
+    /// Calls that are made only on a miss of this cache.
     Miss {
         cache: usize,
         nodes: Vec<Node>,
@@ -193,15 +196,16 @@ pub(crate) struct OwnTime {
     pub(crate) known_wait: f64,
     /// Whether `measured` is known to include no queueing.
     pub(crate) is_exact: bool,
-    /// The fitted mean. It is negative if the transit of its calls includes more queueing than this time has.
+    /// The fitted mean, in seconds. It can be negative, to offset queueing that is included in the transit time of the
+    /// endpoint's calls.
     pub(crate) mean: f64,
     /// The fitted factor on the standard deviation.
     pub(crate) spread: f64,
-    /// The CPU time of a request, including that inside held connections.
+    /// The CPU time of a request, including CPU time spent while it holds a connection.
     pub(crate) cpu: f64,
-    /// The part of a dependency's time that is its caller's wait for the event loop.
+    /// The part of a dependency's measured time in which the caller was really waiting for its own event loop.
     pub(crate) caller_wait: f64,
-    /// The part of its transit that is spent in the service itself.
+    /// The part of the gap between client and server spans that is modelled as time in this service.
     pub(crate) own_transit: f64,
     pub(crate) source: String,
 }
@@ -213,12 +217,13 @@ pub(crate) struct Transit {
     pub(crate) measured: Option<f64>,
     /// The measured median, which includes no queueing if the recorded load is low.
     pub(crate) typical: f64,
-    /// The measured time of the fastest calls, if spans show it.
+    /// The transit time of the fastest calls, if the spans show it.
     pub(crate) least: Option<f64>,
-    /// The part that is not simulated as queueing or CPU time. The callers wait for it.
+    /// The transit time left after subtracting simulated queueing and CPU time. It is modelled as a wait in the
+    /// callers.
     pub(crate) fitted: f64,
-    /// The most transit that counts as the service's own time: the sampling error of the spans, or all of it if there
-    /// is no caller to simulate it in.
+    /// The maximum transit time to model in the called service instead of its callers: the sampling error of the spans,
+    /// or the whole transit time if there is no caller.
     pub(crate) own_max: f64,
 }
 
@@ -227,12 +232,13 @@ pub(crate) struct Transit {
 pub(crate) struct Failure {
     pub(crate) share: f64,
     pub(crate) status: u16,
-    /// The time of a failure that happens instead of the usual steps; `None` if it happens after them.
+    /// The duration of a failed request that skips the endpoint's normal steps. `None` if requests fail after running
+    /// those steps.
     pub(crate) time: Option<Shape>,
     pub(crate) source: String,
 }
 
-/// What was measured of an endpoint or a workload, for the comparison with a simulation.
+/// The measured metrics of an endpoint or workload, for comparison with a simulation.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Observed {
     pub(crate) count: f64,
@@ -244,7 +250,8 @@ pub(crate) struct Observed {
     pub(crate) includes_queue: bool,
 }
 
-/// How one service calls another.
+/// The inferred settings of the calls from one service to another: timeout, retries, optional calls and connection
+/// pool.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Link {
     pub(crate) timeout: Option<(f64, Mark)>,
@@ -300,7 +307,7 @@ pub(crate) struct Cache {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Workload {
     pub(crate) name: String,
-    /// The endpoints that clients call, each with its share.
+    /// The endpoints that clients call, each with its fraction of the requests.
     pub(crate) mix: Vec<(usize, f64)>,
     pub(crate) profile: Option<LoadProfile>,
     /// Whether requests arrive evenly spaced, as from a load generator.
@@ -346,7 +353,7 @@ impl Model {
         }
     }
 
-    /// Adds an unknown that makes the verdict `Unvalidated` at best.
+    /// Records something that calibration could not determine, and limits the verdict to `Unvalidated` at best.
     pub(crate) fn add_doubt(&mut self, about: &str, limit: String, measure: &str) {
         let text = format!("There is a doubt about {about}: {limit}. To settle it, {measure}.");
         tracing::debug!(about, "a doubt prevents validation: {limit}");
@@ -354,8 +361,8 @@ impl Model {
         self.add_unknown(about, limit, measure);
     }
 
-    /// Adds an unknown about a missing fraction `share` of the data. A large fraction makes the verdict `Unvalidated`
-    /// at best.
+    /// Records that the fraction `share` of some telemetry is missing. A large fraction limits the verdict to
+    /// `Unvalidated` at best.
     pub(crate) fn add_missing(&mut self, share: f64, about: &str, limit: String, measure: &str) {
         tracing::debug!(about, share, share_max = MISSING_MAX, "data is missing");
         if share > MISSING_MAX {
@@ -365,7 +372,7 @@ impl Model {
         }
     }
 
-    /// Adds an unknown that makes the verdict `Mismatch`.
+    /// Records that the telemetry contradicts the scenario, which forces the verdict `Mismatch`.
     pub(crate) fn add_contradiction(&mut self, about: &str, limit: String, measure: &str) {
         let text = format!("The recording contradicts the scenario ({about}: {limit}).");
         tracing::debug!(about, "a contradiction forces a mismatch: {limit}");

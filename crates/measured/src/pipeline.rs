@@ -1,4 +1,5 @@
-//! Runs the stages in order: on the first three quarters of the recording to validate the method, then on all of it.
+//! Runs the calibration stages twice: on the first three quarters of the recording, to validate against the rest, and
+//! then on the whole recording.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -14,7 +15,7 @@ use crate::units::{count, listed};
 use crate::validate::{self, Comparison};
 use crate::{Calibration, ImportSummary, unknowns, write};
 
-/// The simulations of a typical fit, for reporting progress.
+/// The typical number of simulations per fit, used to estimate progress.
 const USUAL_RUNS: f64 = 6.0;
 
 pub(crate) fn calibrate(
@@ -60,7 +61,8 @@ pub(crate) fn calibrate(
     })
 }
 
-/// Says what was read, and why none of it gives a workload.
+/// Builds the error for telemetry that yields no workload. It lists the files that were read and why they were not
+/// usable.
 fn no_requests(evidence: Evidence<'_>, model: &Model) -> Problem {
     let read = |file: &ImportSummary| format!("{} {} in {}", count(file.count as f64), file.what, file.file);
     let mut help = vec![format!("read {}", listed(evidence.files.iter().map(read)))];
@@ -83,7 +85,7 @@ fn hold_out(base: &Base<'_>, folder: &Path, evidence: Evidence<'_>, on_run: &dyn
     };
     held_out.workloads.iter().any(is_enough).then_some(())?;
     let mut model = infer(base, evidence, Part::Training);
-    // The final fit reports any error in the scenario.
+    // Discard errors here, because the later fit on the whole recording reports them.
     let (loaded, _) = fit(base, &mut model, folder, on_run).ok()?;
     Some(Comparison::new(&model, &held_out, simulate(&loaded, &held_out).as_ref()))
 }

@@ -12,14 +12,14 @@ use crate::units::significant;
 
 const INITIAL_STEPS: f64 = 720.0;
 const STEPS_MAX: usize = 24;
-/// The seconds without a request that count as a gap in the recording.
+/// An interval without requests counts as a gap in the recording if it lasts at least this many seconds.
 pub(crate) const GAP_MIN: f64 = 30.0;
-/// The squared z-score above which adjacent steps differ significantly: six standard deviations. Among hundreds of
-/// thousands of pairs, five occur by chance.
+/// The squared z-score above which the rates of adjacent steps differ significantly: six standard deviations. Five
+/// standard deviations would occur by chance among hundreds of thousands of pairs.
 const SIGNIFICANT: f64 = 36.0;
-/// An empty interval is kept only if more than this fraction of it lies outside the gaps.
+/// An interval with no requests is kept only if more than this fraction of it lies outside the gaps in the recording.
 const RECORDED_SHARE_MIN: f64 = 1e-3;
-/// A step is a spike above this multiple of the sustained rate.
+/// A step of the load profile counts as a spike if its rate exceeds this multiple of the highest sustained rate.
 const SPIKE_FACTOR: f64 = 1.01;
 /// It takes this many bins to estimate how bursty the arrivals are.
 const DISPERSION_BINS_MIN: usize = 12;
@@ -32,8 +32,8 @@ pub(crate) struct LoadProfile {
     /// The length of the recording.
     pub(crate) seconds: f64,
     pub(crate) mean: f64,
-    /// The variance of the counts within a step over their mean: 1 for random arrivals, and 0 for evenly spaced ones.
-    /// `None` if there are too few.
+    /// The variance-to-mean ratio of the request counts within a step: 1 for Poisson arrivals, and 0 for evenly spaced
+    /// ones. `None` if there are too few counts.
     pub(crate) dispersion: Option<f64>,
 }
 
@@ -96,8 +96,8 @@ fn bins(arrivals: &[Interval], period: &Range<f64>) -> Option<Vec<Step>> {
     Some(bins)
 }
 
-/// The long intervals without arrivals inside a period, such as between two exports. A fault there would affect no
-/// request.
+/// Finds long intervals without arrivals inside `period`, such as between two exports. They are cut from the load
+/// profile, because a fault there would affect no request.
 pub(crate) fn gaps(arrivals: &[Interval], period: &Range<f64>) -> Vec<Range<f64>> {
     let steps = bins(arrivals, period).map(merged).unwrap_or_default();
     let inner = steps.iter().take(steps.len().saturating_sub(1)).skip(1);
@@ -167,7 +167,7 @@ fn merged(mut steps: Vec<Step>) -> Vec<Step> {
         steps[at] = steps[at].joined(&steps[at + 1]);
         steps.remove(at + 1);
     };
-    // A recording can begin and end in the middle of a step.
+    // Merge the first and last steps into their neighbours, because the recording may cover them only partly.
     if let last @ 2.. = steps.len().saturating_sub(2) {
         join(&mut steps, last);
         join(&mut steps, 0);
@@ -204,14 +204,14 @@ mod tests {
     }
 
     #[test]
-    fn surge_gets_its_own_step_at_the_right_time() {
+    fn fitted_load_profile_has_a_separate_step_for_a_surge() {
         let rate = |second: i32| if (200..260).contains(&second) { 300 } else { 100 } + second * 8 % 21 - 10;
         let profile = fit(1.0, (0..600).map(|second| f64::from(rate(second))));
         assert_eq!(profile.text(), r#"Steps([("0s", "100/s"), ("3min20s", "300/s"), ("4min20s", "100/s")])"#);
     }
 
     #[test]
-    fn daily_cycle_is_limited_to_the_maximum_step_count() {
+    fn load_profile_of_a_daily_cycle_is_capped_at_the_maximum_step_count() {
         let count =
             |minute: i32| 60.0 * (100.0 + 80.0 * libm::sin(f64::from(minute) / 1_440.0 * std::f64::consts::TAU));
         assert_eq!(fit(60.0, (0..1_440).map(count)).steps.len(), STEPS_MAX);

@@ -15,7 +15,7 @@ pub struct ImportSummary {
     pub what: &'static str,
     /// The number of lines that could not be parsed.
     pub broken: u64,
-    /// The number of the first such line, from 1.
+    /// The line number of the first line that could not be parsed, counted from 1.
     pub first_broken: u64,
 }
 
@@ -33,13 +33,14 @@ pub struct Calibration {
     pub advice: &'static str,
     /// Whether the comparisons are for the held-out last quarter of the recording, as opposed to all of it.
     pub is_held_out: bool,
-    /// The comparison of each workload, on which the verdict rests.
+    /// The measured and simulated metrics of each workload. The verdict is based on this comparison.
     pub entry_points: Vec<Row>,
-    /// The comparison of each measured endpoint.
+    /// The measured and simulated metrics of each endpoint in the telemetry.
     pub endpoints: Vec<Row>,
-    /// The limits that the recording never approached, those of the busiest services first.
+    /// The capacity limits that could not be determined because the recorded load never approached them, busiest
+    /// services first.
     pub unknowns: Vec<Unknown>,
-    /// What was assumed, changed or not used.
+    /// Notes for the user on what calibration assumed, changed or ignored.
     pub notes: Vec<String>,
 }
 

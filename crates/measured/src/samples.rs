@@ -29,13 +29,13 @@ pub(crate) fn median(values: Vec<f64>) -> f64 {
     quantile(&sorted(values), 0.5)
 }
 
-/// At most [`KEPT`] equally likely values with the same mean: each is the mean of an equal part of the sorted ones.
+/// Reduces a sorted sample to at most [`KEPT`] values by averaging equal-sized slices, which preserves its mean.
 pub(crate) fn condensed(sorted: &[f64]) -> Vec<f64> {
     let weighted: Vec<(f64, f64)> = sorted.iter().map(|value| (*value, 1.0)).collect();
     if sorted.len() <= KEPT { sorted.to_vec() } else { parts(&weighted) }
 }
 
-/// The means of [`KEPT`] parts of equal weight of sorted values.
+/// Splits sorted (value, weight) pairs into [`KEPT`] slices of equal weight, and returns the mean of each slice.
 fn parts(weighted: &[(f64, f64)]) -> Vec<f64> {
     let size = weighted.iter().map(|(_, weight)| weight).sum::<f64>() / KEPT as f64;
     let mut parts = Vec::new();
@@ -51,7 +51,7 @@ fn parts(weighted: &[(f64, f64)]) -> Vec<f64> {
     parts
 }
 
-/// The latency of exactly measured requests; `None` if there are none.
+/// Builds a latency summary from individual request durations. Returns `None` if `values` is empty.
 pub(crate) fn latency(values: Vec<f64>, source: &str) -> Option<Latency> {
     let values = sorted(values);
     let mut latency = Latency::default();
@@ -61,7 +61,7 @@ pub(crate) fn latency(values: Vec<f64>, source: &str) -> Option<Latency> {
     (!values.is_empty()).then_some(latency)
 }
 
-/// The latency of several groups of requests together, each with its weight.
+/// Merges the latency distributions of several groups of requests, each with its weight.
 pub(crate) fn merged(groups: &[(f64, &Latency)]) -> Option<Latency> {
     let groups: Vec<_> = groups.iter().filter(|(weight, group)| *weight > 0.0 && !group.samples.is_empty()).collect();
     let mut all = groups.first()?.1.clone();
@@ -79,7 +79,7 @@ pub(crate) fn merged(groups: &[(f64, &Latency)]) -> Option<Latency> {
     all.count = groups.iter().map(|(_, group)| group.count).sum();
     all.mean = groups.iter().map(|(weight, group)| weight * group.mean).sum::<f64>() / total;
     for (index, share) in [0.5, 0.95, 0.99].into_iter().enumerate() {
-        // The quantile is as uncertain as that of the largest group.
+        // Give the merged quantile the same relative error bounds as the quantile of the group with the largest weight.
         let largest = groups.iter().max_by(|a, b| a.0.total_cmp(&b.0)).map(|(_, group)| group);
         all.quantile_bounds[index] = largest.and_then(|group| {
             let (low, high) = group.quantile_bounds[index]?;
@@ -96,7 +96,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_condensed_sample_keeps_the_mean_of_a_rare_outlier() {
+    fn condensing_a_sample_with_a_rare_outlier_preserves_its_mean() {
         let values: Vec<f64> = (0..10_001).map(|index| if index == 10_000 { 1e4 } else { 1.0 }).collect();
         let condensed = condensed(&values);
         assert_eq!(condensed.len(), KEPT);

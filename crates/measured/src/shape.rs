@@ -7,9 +7,9 @@
 use crate::samples::{condensed, mean, variance};
 use crate::units::{duration, significant};
 
-/// Shorter durations are treated as this one, in seconds.
+/// The minimum duration, in seconds. Shorter measured durations are rounded up to it.
 pub(crate) const SHORTEST: f64 = 1e-6;
-/// A component with less variation is written as a constant.
+/// A mixture component whose coefficient of variation is below this value is written as a constant.
 const CV_MIN: f64 = 0.02;
 /// The minimum number of samples for each additional mixture component.
 const SAMPLES_PER_COMPONENT: usize = 25;
@@ -22,11 +22,13 @@ const TAILS_ONE_IN: [usize; 3] = [1_000, 200, 50];
 const GAMMA_PENALTY: f64 = 3.0;
 /// A fitted mixture has at most this many components.
 const COMPONENTS_MAX: usize = 3;
-/// One component is enough if the standard deviation is below this fraction of the latency.
+/// A mixture is collapsed to one component if its standard deviation is below this fraction of the request's latency.
 const NEGLIGIBLE_DEVIATION: f64 = 0.03;
-/// A moved component keeps at least this fraction of its proportional mean.
+/// When a distribution is shifted to a new mean, each component's mean stays at least this fraction of what
+/// proportional scaling would give.
 const MOVED_MEAN_MIN: f64 = 0.1;
-/// Moving a component may raise its coefficient of variation by this factor, or up to 1.
+/// Shifting a mixture component may raise its coefficient of variation by at most this factor, or up to 1 if that is
+/// higher.
 const CV_GROWTH_MAX: f64 = 2.0;
 /// A component with no more than this weight is dropped.
 const WEIGHT_MIN: f64 = 1e-5;
@@ -57,7 +59,8 @@ impl Shape {
         if distance < DISTANCE_MAX + 1.0 / (values.len() as f64).sqrt() {
             return shape;
         }
-        // A few very long values inflate the variance of their component, which moves all its quantiles.
+        // Try a separate component for the slowest values. A few outliers can inflate a component's variance and
+        // distort all its quantiles.
         let with_tail = |count: usize| {
             let (body, tail) = values.split_at(values.len() - count);
             let mut shape = Shape::most_likely(body, false);
@@ -99,7 +102,7 @@ impl Shape {
         let logs: Vec<f64> = values.iter().map(|value| libm::log(*value)).collect();
         let penalty = libm::log(values.len() as f64);
         let gamma = Shape { parts: vec![whole], is_gamma: true };
-        // The log-normal distribution is the usual one, so the other needs clear evidence.
+        // Penalise the gamma distribution, so that it replaces the more common log-normal only on clear evidence.
         let mut best = (
             if can_be_gamma { 2.0 * gamma_likelihood(&logs, &whole) - GAMMA_PENALTY * penalty } else { f64::MIN },
             gamma,
@@ -136,12 +139,12 @@ impl Shape {
         }
     }
 
-    /// The same shape with every duration multiplied.
+    /// Returns this distribution with every duration multiplied by `factor`.
     pub(crate) fn scaled(&self, factor: f64) -> Shape {
         self.map(|part| Part { mean: part.mean * factor, deviation: part.deviation * factor, ..part })
     }
 
-    /// The shape with all differences from the mean multiplied by `spread`, moved to another mean.
+    /// Returns this distribution shifted to the given `mean`, with all deviations from the mean multiplied by `spread`.
     pub(crate) fn moved(&self, spread: f64, mean: f64) -> Shape {
         let old = self.mean();
         let moved = self.map(|part| {
@@ -183,7 +186,8 @@ fn gamma_likelihood(logs: &[f64], whole: &Part) -> f64 {
 
 /// Fits a mixture of normal distributions to the sorted logarithms. Returns the log-likelihood and the components.
 fn mixture(values: &[f64], logs: &[f64], components: usize) -> (f64, Vec<Part>) {
-    // The components start on equal parts of the range, so that a few outliers can get their own.
+    // Initialise the components on equal-width slices of the value range, so that a few outliers can get a component of
+    // their own.
     let low = logs[0];
     let range = logs[logs.len() - 1] - logs[0];
     let start = |log: &f64| (((log - low) / range * components as f64) as usize).min(components - 1);
@@ -246,14 +250,14 @@ mod tests {
     }
 
     #[test]
-    fn a_slow_mode_keeps_its_weight() {
+    fn bimodal_durations_fit_two_components_with_the_right_weights() {
         let parts = written([log_normal(950, 0.01, 0.1), log_normal(50, 0.5, 0.1)].concat());
         let expected = [(95.0, "LogNormal(mean: \"10.1ms\", cv: 0.1)"), (5.0, "LogNormal(mean: \"502ms\", cv: 0.099)")];
         assert_eq!(parts, expected.map(|(weight, text)| (weight, text.to_owned())));
     }
 
     #[test]
-    fn a_few_very_long_values_do_not_move_the_median() {
+    fn a_few_extreme_outliers_do_not_distort_the_fitted_distribution() {
         let values = sorted([log_normal(998, 0.02, 1.1), vec![3.0, 5.0]].concat());
         let shape = Shape::fit(&values);
         assert!(Shape::most_likely(&values, true).distance(&values) > 2.0 * DISTANCE_MAX);

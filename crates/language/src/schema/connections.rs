@@ -1,4 +1,4 @@
-//! Which callers keep connections to which services.
+//! Lists the connections in a scenario: which services and workloads connect to which services, with what settings.
 
 use indexmap::IndexSet;
 use models::connection::ClientConnections;
@@ -10,7 +10,7 @@ use crate::text::key;
 #[derive(Clone, Debug, PartialEq)]
 #[non_exhaustive]
 pub struct ConnectionUse<'a> {
-    /// The path of the settings, as for `--set`.
+    /// The path of the connection settings in the scenario, in the syntax of `--set`.
     pub path: String,
     /// The name of the calling service or workload.
     pub caller: &'a str,
@@ -18,7 +18,7 @@ pub struct ConnectionUse<'a> {
     pub is_workload: bool,
     /// The name of the called service.
     pub to: &'a str,
-    /// The settings.
+    /// The caller's client-side connection settings.
     pub client: &'a ClientConnections,
 }
 
@@ -44,7 +44,7 @@ impl Scenario {
 }
 
 impl Service {
-    /// The names of the services that its endpoints call, each once.
+    /// The distinct names of the services that this service's endpoints call.
     pub fn callees(&self) -> Vec<&str> {
         let mut names = IndexSet::new();
         for steps in self.endpoints.values() {
@@ -55,7 +55,7 @@ impl Service {
 }
 
 impl Workload {
-    /// The names of the services that it calls, each once.
+    /// The distinct names of the services that this workload calls.
     pub fn callees(&self) -> Vec<&str> {
         let names: IndexSet<&str> = self.to.iter().chain(self.mix.keys()).map(|to| split_reference(to).0).collect();
         names.into_iter().collect()

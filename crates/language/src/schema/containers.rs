@@ -91,18 +91,19 @@ impl PodContainer {
         self.memory.or(self.memory_limit)
     }
 
-    /// The number of requests that it works on at once.
+    /// The number of requests that this container can process concurrently.
     pub fn thread_count(&self) -> u32 {
         self.threads.unwrap_or(THREADS_DEFAULT)
     }
 
-    /// The cores that it can use for requests on average, given its threads, its limit and its background use.
+    /// The cores that this container can use for requests on average, given its threads, CPU limit and background CPU
+    /// use.
     pub fn usable_cores(&self) -> f64 {
         let left = |limit: Cores| limit.as_milli().saturating_sub(self.usage.cpu.as_milli()) as f64 / 1e3;
         self.cpu_limit.map_or(f64::INFINITY, left).min(self.thread_count().into())
     }
 
-    /// The field, kind and settings of each probe that it has.
+    /// The field name, kind and settings of each probe configured on this container.
     pub fn all_probes(&self) -> impl Iterator<Item = (&'static str, ProbeKind, &ProbeSettings)> {
         let Probes { startup, liveness, readiness, deep } = &self.probes;
         let all = [
@@ -114,7 +115,7 @@ impl PodContainer {
         all.into_iter().filter_map(|(field, kind, settings)| Some((field, kind, settings.as_ref()?)))
     }
 
-    /// Whether it has a request for a resource.
+    /// Whether this container has a resource request for `resource` (CPU or memory).
     pub fn requests(&self, resource: Resource) -> bool {
         match resource {
             Resource::Cpu => self.cpu_request().is_some(),
@@ -172,7 +173,7 @@ impl Pod {
             .map(Bytes::new)
     }
 
-    /// What the whole pod requests of its node, if it requests anything.
+    /// The effective CPU and memory requests of the whole pod, or `None` if no container has a request.
     pub fn requests(&self) -> Option<Resources> {
         let cpu = self.effective_cpu();
         let memory = self.effective_memory();
@@ -188,7 +189,7 @@ impl Pod {
         ))
     }
 
-    /// Its ordinary and native sidecars, each with its index in `containers`.
+    /// The pod's ordinary and native sidecars, each with its index in `containers`.
     pub fn sidecars(&self) -> impl Iterator<Item = (usize, &PodContainer)> {
         self.containers.iter().enumerate().filter(|(_, container)| container.kind != ContainerKind::Init)
     }
@@ -206,7 +207,7 @@ impl Service {
         self.pod.name.as_deref().unwrap_or(name)
     }
 
-    /// Its HPAs, each with its path relative to the service.
+    /// The HPAs of this service and its replica groups, each with its path relative to the service.
     pub fn hpas(&self) -> impl Iterator<Item = (String, &Hpa)> {
         let of_groups = self.groups.iter().enumerate();
         let of_groups =
@@ -223,7 +224,8 @@ impl Service {
     pub fn unreachable_cpu_target(&self, hpa: &Hpa) -> Option<f64> {
         let metrics = hpa.resource_metrics();
         let is_cpu = |metric: &&ResourceMetric<'_>| metric.resource == Resource::Cpu;
-        // The requests of sidecars do not dilute the CPU use of one container, or an absolute target.
+        // Sidecar CPU requests only lower whole-pod utilisation. An HPA with a per-container or absolute CPU target can
+        // still scale up.
         let is_diluted = |metric: &ResourceMetric<'_>| metric.container.is_none() && metric.utilization.is_some();
         if !metrics.iter().filter(is_cpu).all(is_diluted) {
             return None;
@@ -261,7 +263,8 @@ impl Service {
         all.into_iter().map(|changes| below(changes, &format!("services.{}", key(name)))).collect()
     }
 
-    /// Gives each sidecar the request that a metric needs: what it uses when idle, or else a small amount.
+    /// Proposes a resource request for each sidecar that lacks the request needed by the HPA `metric`. The value is the
+    /// sidecar's idle usage, but at least 100m or 64MiB.
     fn missing_requests(&self, name: &str, metric: &ResourceMetric<'_>) -> Vec<CandidateChange> {
         let lacking = self
             .pod
@@ -279,7 +282,8 @@ impl Service {
     }
 }
 
-/// Replaces a utilisation metric of whole pods with one of their main container. Paths are relative to the HPA.
+/// Proposes that the HPA scale on the utilisation of the main container instead of the whole pod. Paths are relative to
+/// the HPA.
 fn main_container_only(hpa: &Hpa, metric: &ResourceMetric<'_>, service: &str, main: &str) -> Vec<CandidateChange> {
     let (container, utilization @ Some(_)) = (main.to_owned(), metric.utilization) else { return Vec::new() };
     let (scoped, noun) = match metric.resource {

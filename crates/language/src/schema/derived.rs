@@ -171,7 +171,8 @@ impl Scenario {
 
     /// The number of shards of the data that a service stores, or 1 if it stores none.
     pub fn shards_of(&self, service: &str) -> u16 {
-        // In a valid scenario, no other service keeps the same data.
+        // Use this service's regions without searching for the data's owner: validation allows only one service to
+        // store a component's data.
         let division = |service| {
             let data = &self.components[self.kept_by(service).pop_first()?];
             data.divides(self.regions_with(service).len().max(1) as u16)

@@ -159,7 +159,8 @@ pub struct Scenario {
     pub calibration: Option<Calibration>,
 }
 
-// A derived `clone` is `#[inline]`, so every calling crate would compile and optimise it for the whole schema.
+// `Clone` is written out to save compile time. A derived `clone` is `#[inline]`, so every calling crate would compile
+// and optimise it for the whole schema.
 impl Clone for Scenario {
     #[inline(never)]
     fn clone(&self) -> Scenario {
@@ -355,14 +356,16 @@ impl Default for Service {
 }
 
 impl Service {
-    /// Candidate changes to the plain fields of the service called `name`. Strategies propose their own.
+    /// Proposes changes to the fields of the service called `name`, such as its workers and queue. Strategies, such as
+    /// the balancer, propose changes to their own settings separately.
     fn candidate_changes(&self, name: &str) -> Vec<CandidateChange> {
         let mut changes = Vec::new();
         if self.workers.is_none() {
             let about = format!("limit {name} to 100 concurrent requests per replica");
             changes.push(CandidateChange::new("workers", 100, about));
         } else {
-            // In a queue that takes longer than the callers' timeout, every request completes too late.
+            // Propose shorter queues: if the wait in a full queue exceeds the callers' timeout, every request completes
+            // too late.
             let shorter = [20, 100].into_iter().filter(|queue| *queue < self.queue);
             let limit = |queue| CandidateChange::new("queue", queue, format!("limit the queue of {name} to {queue}"));
             changes.extend(shorter.map(limit));
@@ -394,7 +397,8 @@ impl Service {
             changes.extend(self.groups.iter().enumerate().map(|(at, group)| {
                 scale(&format!("groups[{at}].replicas"), &format!("group {at} of {name}"), group.replicas)
             }));
-            // The HPA target is relative to the CPU request.
+            // Propose an HPA only if the pod has a CPU request, because the utilisation target is relative to that
+            // request.
             changes.extend(self.replicas.filter(|_| self.pod.cpu.is_some()).map(|replicas| {
                 let max = replicas.saturating_mul(2);
                 let scaled = format!("Hpa(min: {replicas}, max: {max}, cpu: \"70%\")");
@@ -413,7 +417,8 @@ fn plain_none<S: Serializer>(autoscaler: &Autoscaler, serializer: S) -> Result<S
     }
 }
 
-/// Like `plain_none`, for a group. There, an explicit `None` overrides the service's autoscaler.
+/// Serialises a replica group's autoscaler, writing `Autoscaler::None` as a plain `None`. In a group, an explicit
+/// `None` overrides the service's autoscaler.
 fn plain_none_of_some<S: Serializer>(autoscaler: &Option<Autoscaler>, serializer: S) -> Result<S::Ok, S::Error> {
     plain_none(autoscaler.as_ref().expect("what is not there is skipped"), serializer)
 }

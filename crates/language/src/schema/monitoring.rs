@@ -79,7 +79,8 @@ impl Monitoring {
         }
     }
 
-    /// Candidate changes. They do not affect requests, so they matter only for a goal on a monitoring metric.
+    /// Proposes doubling the tail sampling buffer. This does not affect requests, so it helps only when optimising a
+    /// monitoring metric.
     pub(super) fn candidate_changes(&self) -> Vec<CandidateChange> {
         let tails = self.tracing.iter().filter_map(|tracing| tracing.tail.as_ref());
         let room = |traces| CandidateChange::new("tracing.tail.num_traces", traces, format!("buffer {traces} traces"));
@@ -183,13 +184,14 @@ impl Slo {
         self.rules_on(name, "http", "")
     }
 
-    /// The rules that a run evaluates. Their series are not affected by `mappings` or `http_metrics`, and a latency SLO
-    /// counts only the requests that were served.
+    /// Generates the SLO's rule file as the simulation evaluates it. It uses the `slo_*` series, which `mappings` and
+    /// `http_metrics` do not affect. A latency SLO counts only responses with status 200 or 400.
     pub(crate) fn simulated_rules(&self, name: &str) -> String {
         self.rules_on(name, "slo", ",code=~\"200|400\"")
     }
 
-    /// The rules on the metrics whose names start with `prefix`. `served` has further matchers for the histogram.
+    /// Generates the SLO's rule file for the metrics whose names start with `prefix`. `served` holds extra label
+    /// matchers for the latency histogram.
     fn rules_on(&self, name: &str, prefix: &str, served: &str) -> String {
         let job = format!("job={:?}", self.service(name));
         let (indicator, total) = match self.within {
@@ -243,7 +245,7 @@ fn hour() -> SimDuration {
 
 impl Default for Monitoring {
     fn default() -> Monitoring {
-        // As in Prometheus' sample configuration.
+        // 15s is the scrape and evaluation interval in Prometheus' sample configuration.
         let usual = SimDuration::from_secs(15);
         Monitoring {
             rules: Vec::new(),

@@ -1,4 +1,5 @@
-//! Which replicas of a service receive traffic: same-zone routing, slow start, endpoint lag and holding at zero.
+//! Schema of a service's `routing`: same-zone routing, slow start and endpoint lag. Also decides whether a proxy holds
+//! requests while its service is scaled to zero.
 
 use models::balance::{Balancer, Locality, Proxy, SlowStart};
 use models::scale::Autoscaler;
@@ -46,14 +47,16 @@ impl Service {
         self.proxy.map(|proxy| Proxy { hold: proxy.hold.or(self.holds_by_default().then_some(true)), ..proxy })
     }
 
-    /// Whether the proxy holds requests only by default, and the autoscaler does not show that the platform is Knative.
+    /// Whether gameday is only assuming that the proxy holds requests at zero replicas: `hold` defaults to true, but
+    /// not every group uses Knative's autoscaler.
     pub(crate) fn assumes_hold(&self) -> bool {
         let is_knative =
             |group: &Group| matches!(group.autoscaler.as_ref().unwrap_or(&self.autoscaler), Autoscaler::Kpa(_));
         self.holds_by_default() && !self.all_groups().iter().all(is_knative)
     }
 
-    /// Whether `hold` is omitted and defaults to true. A proxy with health checks of its own is HAProxy.
+    /// Whether the proxy's `hold` setting is omitted and defaults to true, as it does for a service that can scale to
+    /// zero. A proxy with active health checks is assumed to be HAProxy, which does not hold requests.
     fn holds_by_default(&self) -> bool {
         self.proxy.is_some_and(|proxy| proxy.hold.is_none() && proxy.check.is_none()) && self.scales_to_zero()
     }

@@ -7,12 +7,12 @@ use std::collections::BTreeSet;
 use super::Scenario;
 use crate::text::{Segment, Source, overridden_path};
 
-/// The fields whose entries are sections of their own.
+/// The top-level map fields in which an override replaces only the affected entry instead of the whole map.
 const MAPS: [&str; 3] = ["services", "components", "workloads"];
 /// The fields that every scenario must have.
 const REQUIRED: [&str; 4] = ["name", "duration", "services", "workloads"];
 
-/// The sections that some overrides change.
+/// The top-level fields, services, components and workloads that a list of overrides changes.
 #[derive(Default)]
 pub(crate) struct Sections {
     fields: BTreeSet<String>,
@@ -43,7 +43,8 @@ impl Sections {
         self.fields.contains(field) || self.entries_of(field).is_some_and(|keys| keys.contains(key))
     }
 
-    /// Whether a field, or its entry `key`, is part of the smallest scenario that has all the changed sections.
+    /// Whether `field`, or its entry `key`, must be parsed again after the overrides, because it is changed or is
+    /// required in every scenario.
     pub(crate) fn needs(&self, field: &str, key: Option<&str>) -> bool {
         match key {
             Some(key) => self.contains(field, key),
@@ -56,7 +57,8 @@ impl Sections {
 }
 
 impl Scenario {
-    /// Replaces its `sections` with those of `excerpt`. A new entry of a map goes last.
+    /// Replaces the given `sections` of this scenario with their values in the partial scenario `excerpt`. New map
+    /// entries are appended.
     pub(crate) fn replace_sections(&mut self, excerpt: Scenario, sections: &Sections) {
         macro_rules! replace {
             ($($map:ident)*; $($field:ident)*) => {
@@ -82,7 +84,8 @@ impl Scenario {
     pub(super) fn with(&self, values: &[String]) -> Result<Scenario, String> {
         let sections = Sections::from_overrides(values);
         let mut excerpt = self.clone();
-        // Unlike the original file, the serialised text includes all defaults, so an override can address any field.
+        // Apply the overrides to the serialised scenario. Unlike the original file, it includes all defaults, so an
+        // override can address any field.
         excerpt.services.retain(|name, _| sections.contains("services", name));
         let source = Source::new("settings", excerpt.written()).set_all(values);
         let excerpt = source.and_then(|source| Scenario::from_source(&source)).map_err(|error| error.message)?;

@@ -20,7 +20,8 @@ impl Service {
         }
     }
 
-    /// Resolves the default attach time of its volume. A local volume has none.
+    /// Fills in the default attach time of the StatefulSet's volume, unless the volume is node-local and needs no
+    /// attaching.
     pub(super) fn fill_in_volume(&mut self) {
         let volume = self.stateful.as_mut().and_then(|stateful| stateful.volume.as_mut());
         if let Some(volume) = volume.filter(|volume| volume.scope != VolumeScope::Node) {

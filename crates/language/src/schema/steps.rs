@@ -216,7 +216,8 @@ pub(super) fn policy_changes(policies: &[CallPolicy], within: SimDuration) -> Ve
     policies.is_empty().then(initial_policies).into_iter().flatten().chain(own).collect()
 }
 
-/// Candidate changes that wrap a call's `policies` in a policy that it lacks. `workers` is the caller's worker count.
+/// Proposes adding a circuit breaker, bulkhead or hedge around a call's existing `policies`. `workers` is the caller's
+/// worker count.
 pub(super) fn added_policy_changes(policies: &[CallPolicy], workers: Option<u32>) -> Vec<CandidateChange> {
     let inner: String = policies.iter().map(|policy| format!(", {}", text::inline(policy))).collect();
     let with = |layer: &str, about: &str| CandidateChange::new("policies", format!("[{layer}{inner}]"), about);
@@ -226,7 +227,7 @@ pub(super) fn added_policy_changes(policies: &[CallPolicy], workers: Option<u32>
         changes.push(with("CircuitBreaker(wait: \"10s\")", "add a circuit breaker"));
     }
     let is_unlimited = lacks(|policy| matches!(policy, CallPolicy::Bulkhead(_) | CallPolicy::AdaptiveConcurrency(_)));
-    // Leave three quarters of the workers for other work.
+    // Propose a bulkhead of a quarter of the caller's workers, so that a slow callee cannot block the rest.
     if let Some(limit) = workers.map(|workers| workers / 4).filter(|limit| is_unlimited && *limit > 0) {
         changes.push(with(&format!("Bulkhead(at_once: {limit})"), &format!("limit concurrency to {limit}")));
     }

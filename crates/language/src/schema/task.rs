@@ -58,8 +58,8 @@ impl Scenario {
     }
 }
 
-/// The path from `path` to the first difference that a fix may not make. A struct or map that is missing on one side is
-/// compared as if it were empty.
+/// Finds the first difference between `old` and `new` that a fix is not permitted to make, and returns its path
+/// relative to `path`. A struct or map that is missing on one side is compared as if it were empty.
 fn difference(path: &[&str], old: &Value, new: &Value) -> Option<String> {
     if old == new || is_changeable(path) {
         return None;

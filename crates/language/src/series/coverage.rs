@@ -23,7 +23,7 @@ const TAINTS: &str = "node.kubernetes.io/unreachable|node.kubernetes.io/unschedu
                       node.kubernetes.io/memory-pressure|ToBeDeletedByClusterAutoscaler";
 const GRPC_CODES: &str = "OK|Canceled|InvalidArgument|DeadlineExceeded|ResourceExhausted|Internal|Unavailable";
 
-/// The label values that belong to no service.
+/// The cluster-wide names that can appear as label values, such as node pools, taints and components.
 #[derive(Clone, Debug, Default)]
 pub(super) struct ClusterNames {
     /// The node pools, with their initial sizes.
@@ -48,7 +48,7 @@ impl ClusterNames {
     }
 }
 
-/// The positions of the services that have each name, in any role: as a workload, job, host or container.
+/// Maps each workload, job, host and container name to the indices of the services that use that name.
 pub(super) fn services_by_name(services: &[ServiceNames]) -> BTreeMap<String, Vec<usize>> {
     let mut index: BTreeMap<String, Vec<usize>> = BTreeMap::new();
     for (at, service) in services.iter().enumerate() {
@@ -62,7 +62,8 @@ pub(super) fn services_by_name(services: &[ServiceNames]) -> BTreeMap<String, Ve
     index
 }
 
-/// How closely a metric matched (the number of satisfied matchers, plus one), and why it failed.
+/// A failed match of a selector against a metric: its closeness (the number of satisfied matchers, plus one) and the
+/// reason.
 type Miss = (usize, NoSeries);
 
 impl Exports {
@@ -70,7 +71,7 @@ impl Exports {
     ///
     /// # Errors
     ///
-    /// Why no series can match. If several metrics or services fail, the reason is that of the closest.
+    /// The reason why no series can match, taken from the metric and service that came closest to matching.
     pub fn covers(&self, selector: &Selector) -> Result<(), NoSeries> {
         let mut closest: Option<Miss> = None;
         for metric in &self.metrics {
@@ -84,7 +85,7 @@ impl Exports {
         Err(closest.map_or(NoSeries::Metric, |(_, reason)| reason))
     }
 
-    /// Checks the labels of one part of a metric.
+    /// Checks whether the label matchers of `selector` can match any series in this `part` of `metric`.
     pub(super) fn matches(&self, metric: &Metric, part: Part, selector: &Selector) -> Result<(), Miss> {
         let need = metric.group.need(metric.family);
         let has = |service: &&ServiceNames| metric.applies_to(service) && service.features.contains(&need);
@@ -103,11 +104,13 @@ impl Exports {
         let matches = |services: &mut dyn Iterator<Item = &ServiceNames>| {
             self.matches_any(metric, part, selector, &mut services.filter(has).map(Some))
         };
-        // With a rule for each service, trying every service for every selector would take quadratic time.
+        // Look up services by the names in the selector. Trying every service would take quadratic time when each
+        // service has its own rule.
         let names = selector.labels().filter(|matcher| self.selects_by_name(metric, matcher));
         let fewest = names.map(|matcher| named(&matcher.value)).min_by_key(|all| (all.len() == 0, all.len()));
         if let Some(mut services) = fewest {
-            // Another service cannot match, but it shows whether the scenario has the metric at all.
+            // If no named service has the metric, also try another service that does. It cannot match, but the error
+            // then blames the labels instead of a missing metric.
             let mut other =
                 self.services.iter().find(has).filter(|_| !services.clone().any(|service| has(&service))).into_iter();
             return matches(&mut services.by_ref().chain(&mut other));
@@ -119,7 +122,8 @@ impl Exports {
         matches(&mut prefixes.flat_map(named)).or_else(|_| matches(&mut self.services.iter()))
     }
 
-    /// Whether only the services that have the matcher's value among their [names](services_by_name) can satisfy it.
+    /// Whether `matcher` is an equality test on a service's name, so that the [name index](services_by_name) lists
+    /// every service that can satisfy it.
     fn selects_by_name(&self, metric: &Metric, matcher: &Matcher) -> bool {
         let is_name = |label: &Label<'_>| {
             label.name == matcher.label && matches!(label.value, Value::Field("name" | "workload" | "job" | "host"))
@@ -130,7 +134,8 @@ impl Exports {
             && self.labels(metric, None).iter().any(is_name)
     }
 
-    /// Checks the labels of the series of each of `subjects`, until one matches.
+    /// Checks whether `selector` matches the metric's labels for any service in `subjects`. A `None` entry stands for a
+    /// cluster-wide series.
     fn matches_any(
         &self,
         metric: &Metric,
@@ -181,7 +186,8 @@ impl Exports {
             Value::Constant(value) => accepts(value),
             Value::OneOf(_, values) => values.split('|').any(accepts),
             Value::Field(field) => {
-                // A request that no process responded to has no pod, and a pending pod has no node.
+                // Some labels can also be empty: a request that no process responded to has no pod, and a pending pod
+                // has no node.
                 let is_proxied = matches!(metric.group.source, Source::Http | Source::Slo);
                 let is_optional = is_proxied && ["target", "pod", "node"].contains(&field)
                     || field == "node" && metric.family.name == "kube_pod_info";
@@ -191,7 +197,8 @@ impl Exports {
         }
     }
 
-    /// The possible values of a field. Names that end in a number are sampled, and include the one with `number`.
+    /// Lists the label values that `field` can have. For numbered names, such as pods and nodes, it lists only the
+    /// lowest numbers and `number`.
     fn values(&self, field: &str, service: Option<&ServiceNames>, number: Option<u32>) -> Vec<String> {
         let list = |values: &str| values.split('|').map(str::to_owned).collect::<Vec<_>>();
         let codes = |others: &str| list(others).into_iter().chain((500..600).map(|code| code.to_string())).collect();
@@ -251,7 +258,7 @@ impl ServiceNames {
 }
 
 impl Metric {
-    /// The parts whose names `selector` accepts.
+    /// The parts of this metric (value, buckets, sum or count) whose series names match `selector`.
     pub(super) fn parts_of(&self, selector: &Selector) -> Vec<Part> {
         if selector.metric().is_some_and(|name| !name.starts_with(&self.name)) {
             return Vec::new();

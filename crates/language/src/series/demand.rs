@@ -1,4 +1,4 @@
-//! Selects the series that rules ask for, and the bucket bounds of their histograms.
+//! Selects the series that Prometheus rules query, and the bucket bounds of their histograms.
 
 use std::collections::BTreeSet;
 
@@ -9,23 +9,23 @@ use sim_core::order::Order;
 use super::catalogue::Source;
 use super::{Exports, Labeller, Metric, Part};
 
-/// What a run must scrape.
+/// The series that a run must scrape because Prometheus rules query them.
 #[derive(Clone, Debug)]
 pub struct Demand {
     exports: Exports,
     outputs: Vec<Output>,
 }
 
-/// A series name that rules ask for.
+/// A series name that Prometheus rules query, with the details needed to export it.
 #[derive(Clone, Debug)]
 pub struct Output {
     /// The name, such as `http_request_duration_seconds_bucket`.
     pub name: String,
-    /// The family of the catalogue that supplies the values.
+    /// The name of the built-in metric family that supplies the values of this series.
     pub family: &'static str,
-    /// The exporter of that family.
+    /// The exporter of the metric family, such as cAdvisor or the service mesh.
     pub source: Source,
-    /// The part of the family.
+    /// Whether this series is a plain value, or a histogram's buckets, sum or count.
     pub part: Part,
     /// The number of histogram units per second, such as 1,000 for milliseconds.
     pub per_second: f64,
@@ -34,7 +34,7 @@ pub struct Output {
     /// The `le` labels that rules name but that are not exported, because other rules spell the bound differently.
     pub conflicts: Vec<String>,
     metric: usize,
-    /// A series is exported if it matches one of these.
+    /// The rules' selectors for this name. A series is exported only if it matches at least one of them.
     pub(super) selectors: Vec<Selector>,
 }
 
@@ -88,12 +88,12 @@ impl Demand {
         &self.exports
     }
 
-    /// The series names that rules ask for.
+    /// The series names that Prometheus rules query.
     pub fn outputs(&self) -> &[Output] {
         &self.outputs
     }
 
-    /// Whether rules ask for any series of an exporter.
+    /// Whether any rule queries a series from the exporter `source`.
     pub fn wants(&self, source: Source) -> bool {
         self.outputs.iter().any(|output| output.source == source)
     }
@@ -109,7 +109,8 @@ impl Demand {
         })
     }
 
-    /// The labels of `output` for the service with this index. `None` if no rule asks for such a series.
+    /// Builds the labeller for the series of `output` from the service with this index. Returns `None` if no rule
+    /// queries such a series.
     pub fn labeller(&self, output: &Output, service: Option<usize>) -> Option<Labeller> {
         let metric = &self.exports.metrics[output.metric];
         let service = service.map(|at| &self.exports.services[at]);
@@ -121,13 +122,15 @@ impl Demand {
 }
 
 impl Exports {
-    /// The metric of the same name that another exporter supplies by default, if there is one.
+    /// If several exporters share the name of `metric`, returns the default exporter's version. Returns `None` if
+    /// `metric` is itself the default.
     fn primary(&self, metric: &Metric) -> Option<&Metric> {
         let first = self.metrics.iter().find(|other| other.name == metric.name);
         first.filter(|first| first.group.source != metric.group.source)
     }
 
-    /// The exporters whose version of a shared metric name no rule asks for.
+    /// Lists the exporters to skip for metric names that several exporters share, because no rule queries their
+    /// version.
     ///
     /// `up == 0` means the services' pods unless a rule names the kubelet's job. A container's series carry the job of
     /// its service or that of the kubelet, and exporting both without need would double every sum over them.
@@ -165,16 +168,19 @@ impl Metric {
     }
 }
 
-/// Whether a histogram has a bucket that satisfies a matcher of `le`, once the bounds that it names are added.
+/// Whether any bucket of the histogram satisfies the `le` matcher. Bounds that the matcher names count, because they
+/// are added to the histogram.
 pub(super) fn has_bound(metric: &Metric, matcher: &Matcher) -> bool {
     !named_bounds(matcher).is_empty() || metric.default_bounds().iter().any(|(_, label)| matcher.matches(label))
 }
 
-/// The bounds that a matcher of `le` names, with a spelling that it accepts.
+/// Extracts the bucket bounds named in an `le` matcher, each with a label value ("1" or "1.0") that the matcher
+/// accepts.
 fn named_bounds(matcher: &Matcher) -> Vec<(f64, String)> {
     let text = match matcher.comparison {
         Comparison::Equal => matcher.value.clone(),
-        // Rules for both Prometheus 2 and 3 make the fraction optional: `1(\.0)?`.
+        // Strip regex escapes and the optional fraction in `1(\.0)?`, which rules use to support both Prometheus 2 and
+        // 3.
         Comparison::Like => matcher.value.replace("[.]", ".").replace('\\', "").replace("?:", "").replace("(.0)?", ""),
         Comparison::Unequal | Comparison::Unlike => return Vec::new(),
     };
@@ -185,7 +191,8 @@ fn named_bounds(matcher: &Matcher) -> Vec<(f64, String)> {
     text.split(['|', '(', ')', '^', '$']).filter_map(bound).collect()
 }
 
-/// The buckets of a histogram in seconds, and the spellings that had to be left out.
+/// Returns a histogram's bucket bounds in seconds, and the `le` values omitted because they spell an existing bound
+/// differently ("1" and "1.0").
 ///
 /// `histogram_quantile` adds up buckets with equal bounds, so a bound has two spellings only if every rule selects
 /// single buckets.
@@ -195,7 +202,8 @@ fn bounds(metric: &Metric, selectors: &[Selector]) -> (Vec<(f64, String)>, Vec<S
     let mut bounds = Vec::<(f64, String)>::new();
     let mut conflicts = Vec::new();
     let mut matchers: Vec<&Matcher> = selectors.iter().flat_map(Selector::labels).filter(is_bound).collect();
-    // A regular expression may accept the spelling that another rule needs.
+    // Process equality matchers first: they need one exact `le` spelling, which a regular expression may then accept
+    // too.
     matchers.order_by_key(|matcher| matcher.comparison != Comparison::Equal);
     for matcher in matchers {
         for (bound, label) in named_bounds(matcher) {

@@ -1,4 +1,4 @@
-//! Turns the fields of a sample into labels, and decides whether a rule asks for the series.
+//! Turns the fields of a scraped sample into labels, and decides whether any rule queries the resulting series.
 
 use indexmap::IndexMap;
 use monitoring::matcher::Matcher;
@@ -20,7 +20,7 @@ pub struct Labeller {
 #[derive(Clone, Debug)]
 enum Origin {
     Constant(String),
-    /// A field, and the replacements of its value.
+    /// The label value comes from the named field of each sample, after these value replacements are applied in order.
     Field(String, Vec<IndexMap<String, String>>),
 }
 
@@ -29,12 +29,13 @@ enum Origin {
 struct Candidate {
     /// The matchers for labels whose values come from fields.
     matchers: Vec<Matcher>,
-    /// The indexes of the bounds that it accepts, or only 0 if the output has no buckets.
+    /// The indexes of the bucket bounds that the selector accepts, or `[0]` if the series has no buckets.
     buckets: Vec<usize>,
 }
 
 impl Labeller {
-    /// `None` if no selector of `output` can match a series with these `labels`.
+    /// Creates the labeller for `output`. Returns `None` if none of its selectors can match a series with these
+    /// `labels`.
     pub(super) fn new(output: &Output, labels: &[Label<'_>], service: Option<&ServiceNames>) -> Option<Labeller> {
         let is_bound = |label: &str| output.part == Part::Buckets && label == BOUND;
         let origin = |label: &Label<'_>| match label.value {

@@ -93,7 +93,7 @@ pub(super) fn apply<'a>(mapping: &'a SeriesMapping, labels: &mut Vec<Label<'a>>)
     }
 }
 
-/// A label list for the reference, with constants and enumerated values.
+/// Formats a label list for the reference documentation, showing constant and enumerated values.
 pub(super) fn describe(list: &str) -> String {
     let entry = |entry: &str| match Label::parse(entry) {
         Label { name, value: Value::Constant(value), .. } => format!("{name}=\"{value}\""),

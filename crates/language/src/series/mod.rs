@@ -38,19 +38,19 @@ pub struct Exports {
     metrics: Vec<Metric>,
 }
 
-/// A family of the catalogue, or a mapping's copy of one.
+/// A metric that the scenario can export: a built-in metric family, or a renamed copy made by `monitoring.mappings`.
 #[derive(Clone, Debug)]
 struct Metric {
     name: String,
     group: &'static Group,
     family: &'static Family,
-    /// The indexes of the mappings that apply to it, in order.
+    /// The indexes of the `monitoring.mappings` entries that apply to this metric, in order.
     mappings: Vec<usize>,
     /// The only service that exports this metric, if a mapping copied it for one service.
     service: Option<String>,
 }
 
-/// The samples of a metric that share a name.
+/// The kind of series within a metric: a plain value, or a histogram's `_bucket`, `_sum` or `_count`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Part {
@@ -110,7 +110,8 @@ impl Exports {
 }
 
 impl Metric {
-    /// The rules that `monitoring.slos` generates rely on the original names.
+    /// Whether mappings may change this metric. SLO metrics are excluded, because the generated SLO rules rely on their
+    /// original names.
     fn is_mappable(&self) -> bool {
         self.group.source != Source::Slo
     }
@@ -120,7 +121,7 @@ impl Metric {
     }
 }
 
-/// The families of the catalogue, and the copies that `mappings` make of them.
+/// Lists all built-in metrics, plus the renamed copies that `mappings` create.
 fn metrics(mappings: &[SeriesMapping]) -> Vec<Metric> {
     let mut metrics = Vec::new();
     for group in &GROUPS {
@@ -148,19 +149,19 @@ fn metrics(mappings: &[SeriesMapping]) -> Vec<Metric> {
     metrics
 }
 
-/// The metrics of one exporter, for the reference.
+/// A section of the metrics reference documentation, listing the metrics of one exporter.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Section {
     /// The section's heading.
     pub title: &'static str,
-    /// The labels that all its metrics have.
+    /// The labels that all metrics in this section have.
     pub labels: String,
     /// The name, further labels and description of each metric. A histogram is listed once, without a suffix.
     pub metrics: Vec<(&'static str, String, String)>,
 }
 
-/// The catalogue, by exporter.
+/// Lists all simulated metrics for the reference documentation, with one section per exporter.
 pub fn sections() -> Vec<Section> {
     let metric = |family: &Family| {
         let kind = if family.buckets.is_some() { "Histogram: " } else { "" };

@@ -15,25 +15,25 @@ pub struct ServiceNames {
     pub name: String,
     /// The Kubernetes namespace.
     pub namespace: String,
-    /// The name of its Deployment or other workload.
+    /// The name of the service's Deployment or other Kubernetes workload.
     pub workload: String,
-    /// The kind of that workload.
+    /// The kind of the service's Kubernetes workload, such as Deployment.
     pub kind: ControllerKind,
-    /// The name of its Kubernetes Service, and of its Prometheus job.
+    /// The name of the Kubernetes Service, which is also the Prometheus job.
     pub job: String,
-    /// The names of its containers, beginning with the main one.
+    /// The names of the containers in the service's pods, beginning with the main container.
     pub containers: Vec<String>,
-    /// The names of its endpoints.
+    /// The names of the service's endpoints.
     pub endpoints: Vec<String>,
     /// The labels on the series that the service's processes export. If two have the same name, the first wins.
     pub(super) target_labels: Vec<(String, String)>,
-    /// The labels of its pods.
+    /// The Kubernetes labels of the service's pods.
     pub(super) pod_labels: Vec<(String, String)>,
-    /// The fields that are the same in all its series.
+    /// The label fields, as (name, value), that are the same in all of the service's series.
     pub(super) constants: Vec<(&'static str, String)>,
     /// For each replica set, its `ReplicaSetId` and the fields that are constant in its series.
     pub(super) sets: Vec<(usize, Vec<(&'static str, String)>)>,
-    /// The number of digits at the end of its pods' names.
+    /// The width to which the serial number at the end of a pod name is zero-padded.
     digits: usize,
     pub(super) replicas: u32,
     pub(super) features: Vec<Need>,
@@ -113,7 +113,8 @@ impl ServiceNames {
             ControllerKind::DaemonSet => (self.kind.label(), self.workload.clone()),
             ControllerKind::Deployment | ControllerKind::Rollout => ("ReplicaSet", replica_set.clone()),
         };
-        // Without metadata, pods keep the names that they have in reports.
+        // Use Kubernetes-style pod names only for StatefulSets and services with `metadata`. Other pods keep their
+        // names from the reports.
         let is_real = metadata.is_some() || self.kind == ControllerKind::StatefulSet;
         let fields = vec![
             ("pod_prefix", if is_real { owner.clone() } else { target.clone() }),
@@ -182,7 +183,7 @@ pub fn node_name(pool: Option<&str>, number: u32) -> String {
     format!("{}-{number}", pool.unwrap_or("node"))
 }
 
-/// The key of a Kubernetes label as the name of a Prometheus label.
+/// Converts a Kubernetes label key to a valid Prometheus label name.
 pub fn label_name(key: &str) -> String {
     key.replace(|character: char| !character.is_ascii_alphanumeric(), "_")
 }

@@ -118,7 +118,7 @@ impl FailureSite<'_> {
         let expected = of.map_or("one of its variants".to_owned(), |name| format!("a variant of `{name}`"));
         let mistake = self.mistake(Code::WrongType, format!("expected {expected}, found {found}"));
         let raw = self.raw();
-        // In `(minAvailable: 2)`, the first key is meant as the variant.
+        // Find the word that the user meant as the variant name. In `(minAvailable: 2)`, that is the first key.
         let has_fields = raw.starts_with(['(', '{']);
         let first_word = raw.split(|c: char| !c.is_alphanumeric() && c != '_').find(|word| !word.is_empty());
         let content = if has_fields { first_word.unwrap_or(raw) } else { raw.trim_matches('"') };
@@ -259,7 +259,7 @@ const TEXT: &str = "a quoted string";
 /// How messages describe an expected number. It also selects the hint about percentages.
 const NUMBER: &str = "a number";
 
-/// What to write for "1%" where a plain number is expected.
+/// Suggests the equivalent fraction, such as 0.01 for "1%", where a plain number is expected.
 fn percentage_help(text: &str) -> Option<String> {
     let percent: f64 = text.strip_suffix('%')?.trim_end().parse().ok()?;
     Some(format!("write {}", (percent * 1e10).round() / 1e12))
@@ -284,7 +284,7 @@ fn expectation(error: &Error) -> Option<String> {
     })
 }
 
-/// What to write instead of brackets of the wrong kind.
+/// Suggests the correct syntax for a value written in the wrong kind of brackets.
 fn brackets_help(expected: &str, body: &Body) -> Option<String> {
     let help = match (expected, body) {
         (_, Body::Map(_)) if expected.ends_with("(…)") => "write fields in parentheses: (field: value, …)",
@@ -319,14 +319,15 @@ const OTHER_UNITS: &[(&str, &[&str])] = &[
 fn other_unit(text: &str, expected: &str) -> Option<String> {
     let number = text.trim_end_matches(|c: char| !c.is_ascii_digit());
     let unit: String = text[number.len()..].to_lowercase().split_whitespace().collect();
-    // The message lists the valid units in parentheses, except for percentages.
+    // Take the valid units from the parentheses in the `expected` message. Only the message for percentages has no such
+    // list.
     let listed = expected.split(['(', ')']).nth(1).unwrap_or("%");
     let fits = |name: &str| listed.split(", ").any(|listed| listed == name);
     let (name, _) = OTHER_UNITS.iter().find(|(name, others)| fits(name) && others.contains(&unit.as_str()))?;
     is_number(number).then(|| format!("{number}{name}"))
 }
 
-/// What to write for a bare `number` where a quantity is expected: the unit is that of the example.
+/// Suggests how to add a unit to a bare `number`, using the unit of the example in the `expected` message.
 fn unit_help(number: &str, expected: &str) -> String {
     let example = expected.split('"').nth(1).unwrap_or_default();
     let unit = example.trim_start_matches(|c: char| c.is_ascii_digit() || c == '.');
@@ -335,7 +336,7 @@ fn unit_help(number: &str, expected: &str) -> String {
         // The user probably meant a fraction: 0.7 is 70%.
         Ok(share) if unit == "%" && share <= 1.0 => format!("write \"{}%\"", (share * 1e12).round() / 1e10),
         _ if unit.is_empty() => format!("write \"{number}\""),
-        // Whether seconds or milliseconds were meant depends on the setting.
+        // Suggest both seconds and milliseconds, since either could have been meant.
         _ if unit == "ms" => format!("add the unit, for example \"{number}s\" or \"{number}ms\""),
         _ => format!("add the unit, for example \"{number}{unit}\""),
     }

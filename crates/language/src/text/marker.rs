@@ -9,7 +9,8 @@ use gameday_syntax::codes::Code;
 use gameday_syntax::diagnostic::Problem;
 use gameday_syntax::outline::Outline;
 
-/// Validates the marker and returns its bytes, up to the next field. `None` if the file has no marker.
+/// Validates the file's `format` field and returns its byte range, up to the next field. Returns `None` if there is no
+/// such field.
 pub(super) fn find(outline: &Outline<'_>) -> Result<Option<Range<usize>>, Problem> {
     if !matches!(outline.name(), "Scenario" | "Study") {
         return Ok(None);

@@ -18,7 +18,8 @@ use super::explain::explain;
 use super::marker;
 use super::repair::{CONSTANT, Repairs, expects_identifier};
 
-/// The deserializer recurses several times per bracket: for the value, option, variant and content.
+/// The deserializer's recursion limit. It is a multiple of the bracket nesting limit, because each bracket recurses for
+/// the value, option, variant and content.
 const RECURSION_MAX: usize = 8 * NESTING_MAX;
 
 /// A deserializer error and its location.
@@ -39,7 +40,8 @@ pub fn parse<T: DeserializeOwned>(source: &Source) -> Result<T, Diagnostic> {
     parse_with(source, |reader| serde_path_to_error::deserialize(reader))
 }
 
-/// [`parse`] for gameday's own types. It compiles to much less code, within the limits of `dyn_deserialize`.
+/// Reads one of gameday's own types from `source`. It compiles to much less code than [`parse`], but supports only the
+/// types that `dyn_deserialize` does.
 #[doc(hidden)]
 pub fn deserialize<T: DeserializeOwned>(source: &Source) -> Result<T, Diagnostic> {
     parse_with(source, dyn_deserialize::from_ron)
@@ -140,7 +142,8 @@ fn variants_at(typed: Reader<'_>, repairs: &Repairs<'_>, failure: &Failure) -> O
         return None;
     }
     let mut text = repairs.text();
-    // Repairs before this value have moved it; brackets themselves are never repaired.
+    // Shift the offset by the bytes that shorthand expansion inserted earlier in the text. A bracketed value itself is
+    // never expanded.
     let moved = repairs.added_before(hit.node.span.start);
     text.replace_range(hit.node.span.start + moved..hit.node.span.start + moved, "__ ");
     match read(typed, &text) {

@@ -29,7 +29,8 @@ pub(super) fn is_quantity(expected: &str) -> bool {
     EXPECTED.iter().flatten().any(|known| known == expected)
 }
 
-/// The text that `T` puts in its type errors. No quantity accepts a boolean.
+/// Returns the "expected" text in the type errors of `T`. It provokes an error by deserializing a boolean, which no
+/// quantity accepts.
 fn expected_by<T: DeserializeOwned>() -> Option<String> {
     match T::deserialize(BoolDeserializer::<ron::Error>::new(true)) {
         Err(ron::Error::InvalidValueForType { expected, .. }) => Some(expected),

@@ -39,7 +39,7 @@ impl Repair {
         }
     }
 
-    /// Whether this repair makes sense for `node`.
+    /// Whether `node` is the kind of value that this shorthand expansion applies to.
     fn fits(self, node: &Node, source: &Source) -> bool {
         let text = &source.text()[node.span.clone()];
         match (self, &node.kind) {
@@ -52,7 +52,7 @@ impl Repair {
     }
 }
 
-/// A text and the repairs made to it so far.
+/// A source text and the shorthand expansions (repairs) applied to it so far.
 #[derive(Debug)]
 pub(crate) struct Repairs<'a> {
     pub(crate) source: &'a Source,
@@ -89,13 +89,13 @@ impl<'a> Repairs<'a> {
         true
     }
 
-    /// The repair made to `node`.
+    /// The shorthand expansion applied to `node`, if any.
     pub(crate) fn for_node(&self, node: &Node) -> Option<Repair> {
         let (end, repair) = *self.made.get(&node.span.start)?;
         (end == node.span.end).then_some(repair)
     }
 
-    /// The repaired text.
+    /// The source text with all shorthand expansions applied.
     pub(crate) fn text(&self) -> String {
         let text = self.source.text();
         let mut repaired = String::with_capacity(text.len() + 16 * self.made.len());
@@ -139,7 +139,7 @@ impl<'a> Repairs<'a> {
 
 /// Whether the deserializer expected an identifier and found something else.
 pub(crate) fn expects_identifier(error: &Error) -> bool {
-    // For digits, `ron` suggests a raw identifier.
+    // `ron` reports `SuggestRawIdentifier` when it finds digits instead of an identifier, so include that error too.
     matches!(error, Error::ExpectedIdentifier | Error::SuggestRawIdentifier(_) | Error::InvalidIdentifier(_))
 }
 

@@ -38,7 +38,7 @@ pub(crate) fn inline<T: Serialize + DeserializeOwned + PartialEq>(strategy: &T) 
     shortest
 }
 
-/// The text of `value` without any layout.
+/// Serialises `value` to RON without indentation or line breaks.
 pub(crate) fn compact<T: Serialize>(value: &T) -> String {
     ron::to_string(value).expect("scenario types are representable in RON")
 }
@@ -49,8 +49,8 @@ fn styled<T: Serialize>(value: &T, style: PrettyConfig) -> String {
     options.to_string_pretty(value, style).expect("scenario types are representable in RON")
 }
 
-/// As [`write()`], with a comment at each value that `source`, from which `value` was parsed, leaves
-/// to its default.
+/// Serialises `value` with [`write()`], and adds a `// default` comment to each field that is omitted in `source`, the
+/// text that `value` was parsed from.
 pub fn write_explained<T: Serialize>(name: &str, value: &T, source: &Source) -> String {
     let text = write(name, value);
     let (Ok(resolved), Ok(given)) = (Outline::parse(&text), Outline::parse(source.text())) else { return text };

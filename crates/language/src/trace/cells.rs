@@ -30,7 +30,7 @@ impl Decimal {
     }
 }
 
-/// A number, and the text after it.
+/// Parses the number at the start of a CSV cell, and returns it with the unit text that follows.
 pub(super) fn number(cell: &str, decimal: Decimal) -> Result<(f64, &str), NotNumber> {
     let (digits, unit) = split_unit(cell);
     let value = match (decimal, parse(digits, Decimal::Point), parse(digits, Decimal::Comma)) {
@@ -57,7 +57,7 @@ fn parse(digits: &str, decimal: Decimal) -> Option<f64> {
     text.parse().ok().filter(|value: &f64| value.is_finite() && (groups.len() == 1 || is_grouped))
 }
 
-/// The factor of a unit as Grafana formats it, such as `K req/s`, and the seconds that a rate refers to.
+/// Parses a Grafana unit such as `K req/s`. Returns its multiplier and, for a rate, its period in seconds.
 pub(super) fn unit(text: &str) -> Option<(f64, Option<f64>)> {
     let factors = [("K", 1e3), ("k", 1e3), ("Mil", 1e6), ("M", 1e6)];
     let scaled = factors.iter().find_map(|(prefix, factor)| Some((*factor, text.strip_prefix(prefix)?.trim())));
@@ -83,7 +83,8 @@ pub(super) fn period(name: &str) -> Option<f64> {
 /// A date such as `01/02/2026` starts with the day if `is_day_first`. A time without an offset is taken as UTC.
 pub(super) fn timestamp(cell: &str, is_day_first: bool) -> Option<i128> {
     if let Ok(unix) = cell.parse::<f64>() {
-        // Each range is from 2001 to 2286. A smaller number is a time without a unit.
+        // Tell seconds from milliseconds by magnitude: each range covers the years 2001 to 2286. Reject smaller
+        // numbers, which are elapsed times without a unit.
         let micros = [(1e9, 1e6), (1e12, 1e3)].iter().find(|(from, _)| (*from..from * 10.0).contains(&unix))?.1;
         return Some((unix * micros).round() as i128 * 1_000);
     }

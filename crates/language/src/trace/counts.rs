@@ -7,7 +7,7 @@ use super::rows::{Rows, is_same};
 use super::{FileError, REQUESTS_MAX, UNITS, cells, check_order, time};
 use crate::files::DataFiles;
 
-/// The names of a column with dates.
+/// The column names that are recognised as holding dates.
 const DATE_COLUMNS: [&str; 4] = ["time", "timestamp", "date", "datetime"];
 
 /// The column with the start of each interval.
@@ -34,7 +34,8 @@ pub(crate) fn read_counts(folder: DataFiles<'_>, file: &str, column: &str) -> Re
     let no_time = "no time column t_s, t_ms, t_us or t_ns, and no column Time with dates";
     let clock = clocks.min_by_key(|clock| matches!(clock, Clock::Dates(_))).ok_or_else(|| rows.missing(no_time))?;
     let values = match (rows.column(column), clock) {
-        // Grafana names the only series of a panel after its query.
+        // If the default column `requests` is missing, use the only value column. Grafana names that column after the
+        // panel's query.
         (Err(_), Clock::Dates(time)) if rows.header.len() == 2 && column == "requests" => 1 - time,
         (found, _) => found?,
     };
@@ -76,7 +77,8 @@ fn interval(
     interval.ok_or_else(|| rows.error_at(None, short))
 }
 
-/// The interval between dates. Whether the day or the month comes first follows from which gives equal intervals.
+/// Returns the interval between rows with dates. It tries both day-first and month-first dates to find the order that
+/// gives equal intervals.
 fn date_interval(rows: &mut Rows, index: usize) -> Result<SimDuration, FileError> {
     let mut read = |is_day_first| {
         let mut first = None;
@@ -129,16 +131,18 @@ fn period(rows: &mut Rows, index: usize, has_dates: bool) -> Result<Option<f64>,
     }
 }
 
-/// The value of a cell, and the period of its unit.
+/// Parses column `index` of the current row. Returns the value and, if its unit is a rate, the rate's period in
+/// seconds.
 fn value(rows: &Rows, index: usize) -> Result<(f64, Option<f64>), FileError> {
     let (number, unit) = rows.quantity(index, "count")?;
     let (factor, period) = cells::unit(unit).ok_or_else(|| rows.not_a_number(index))?;
     Ok((number * factor, period))
 }
 
-/// The requests of each interval. Fractions carry over to the next one.
+/// Reads the whole number of requests in each interval. Rounding remainders carry over to the next interval.
 fn counts(rows: &mut Rows, index: usize, period: Option<f64>, interval: SimDuration) -> Result<Vec<u64>, FileError> {
-    // Prometheus extrapolates `increase`, so that it has fractions.
+    // Require whole numbers only for plain counts. Rates have fractions, and so does `increase()`, which Prometheus
+    // extrapolates.
     let is_exact = period.is_none() && !rows.header[index].contains("increase(");
     let mut counts = Vec::new();
     let mut total = 0_u64;

@@ -19,13 +19,13 @@ pub(crate) use self::counts::read_counts;
 use self::rows::{Rows, is_same};
 use crate::files::DataFiles;
 
-/// The largest text file, in bytes.
+/// The size limit for a text file, such as a rule file, in bytes.
 const TEXT_MAX: u64 = 1 << 24;
 
 /// The units that the name of a time column may end in, and their nanoseconds.
 const UNITS: [(&str, u64); 4] = [("_s", 1_000_000_000), ("_ms", 1_000_000), ("_us", 1_000), ("_ns", 1)];
 
-/// More requests than this could not be counted exactly by a float.
+/// The maximum number of requests in a recording. An `f64` cannot represent larger counts exactly.
 const REQUESTS_MAX: u64 = 1 << 53;
 
 /// Reads arrival times from `column`, whose name ends in their unit.
@@ -87,7 +87,7 @@ fn unit(column: &str) -> Option<u64> {
 #[error("{file}{}: {message}", .line.map(|line| format!(":{line}")).unwrap_or_default())]
 pub(crate) struct FileError {
     file: String,
-    /// Counted from 1, including the header. `None` if the error concerns the whole file.
+    /// The line number, counted from 1 and including the header. `None` if the error concerns the whole file.
     line: Option<u64>,
     message: String,
 }
@@ -104,7 +104,7 @@ impl From<FileError> for String {
     }
 }
 
-/// Reads a text file, such as rules; messages about its content may quote it only if the second value is true.
+/// Reads a text file, such as a rule file. Returns its content and whether error messages may quote that content.
 pub(crate) fn read_text(folder: DataFiles<'_>, file: &str) -> Result<(String, bool), String> {
     folder.cached(format_args!("text {file:?}"), || decode_text(folder, file)).map_err(String::from)
 }
@@ -166,21 +166,21 @@ mod tests {
     }
 
     #[test]
-    fn counts_are_read_with_their_interval() {
+    fn read_counts_returns_request_counts_and_the_interval_between_rows() {
         let content = b"name,t_ms, requests\nx,500,3\ny,750,0\nz,1000,12.0\n";
         let trace = read("counts", content, |folder, file| read_counts(folder, file, "requests"));
         assert_eq!(trace, Ok(CountTrace { interval: SimDuration::from_millis(250), counts: vec![3, 0, 12] }));
     }
 
     #[test]
-    fn times_are_read_in_their_unit() {
+    fn read_times_uses_the_unit_in_the_column_name() {
         let content = b"t_ms,tokens\n0,1\n681,2\n681,3\n4995.25,4\n";
         let trace = read("times", content, |folder, file| read_times(folder, file, "t_ms"));
         let nanos = [0, 681_000_000, 681_000_000, 4_995_250_000];
         assert_eq!(trace, Ok(TimeTrace { times: nanos.map(Time::from_nanos).to_vec() }));
     }
 
-    /// The message after the file's name.
+    /// Returns the error message of `result` without the leading file name.
     fn error_message<T: std::fmt::Debug>(result: Result<T, String>) -> String {
         let error = result.unwrap_err();
         error[error.find(':').unwrap()..].to_owned()

@@ -167,7 +167,8 @@ impl Rows {
         }
     }
 
-    /// As [`Rows::number`], with the unit that follows it.
+    /// Parses the non-negative number in column `index`, and returns it with the unit text that follows. `what` names
+    /// the quantity in error messages.
     pub(super) fn quantity(&self, index: usize, what: &str) -> Result<(f64, &str), FileError> {
         let cell = self.cell(index);
         let text = self.quote(self.cell(index));
@@ -202,7 +203,8 @@ impl Rows {
         FileError::new(&self.file, line, message)
     }
 
-    /// The line number of `row`. The CSV reader's position is that of any empty lines before it, so these are skipped.
+    /// Returns the line number of `row`. The CSV reader's position points at any empty lines before the row, so those
+    /// lines are added to it.
     fn line_of(&self, row: &StringRecord) -> u64 {
         let Some(position) = row.position() else { return 0 };
         let rest = self.text.get(position.byte() as usize..).unwrap_or_default();
@@ -210,7 +212,7 @@ impl Rows {
     }
 }
 
-/// Whether two names of columns differ only in case, or in a space or hyphen for an underscore.
+/// Whether two column names are equal, ignoring case and treating spaces and hyphens as underscores.
 pub(super) fn is_same(a: &str, b: &str) -> bool {
     let plain = |name: &str| name.to_lowercase().replace([' ', '-'], "_");
     plain(a) == plain(b)

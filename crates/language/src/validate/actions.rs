@@ -93,7 +93,8 @@ impl Check<'_> {
         }
         let at = format!("{path}.values");
         let changed = match self.inputs.changed(&set.values) {
-            // Other actions are validated separately. Deployments are kept, because each release must be started.
+            // Drop the actions from the changed scenario, since they are validated separately. Keep `Deploy` actions,
+            // or their releases would be reported as never deployed.
             Ok(changed) => {
                 let actions = changed.actions.iter().filter(|action| matches!(action.deed.names(), Named::Release(_)));
                 Scenario { actions: actions.cloned().collect(), ..changed.clone() }

@@ -7,7 +7,8 @@ use monitoring::rules::{Evaluability, Status};
 use crate::inputs::Inputs;
 use crate::text::{Code, Problem};
 
-/// The most reasons that get a warning of their own. A shared rule file can have hundreds.
+/// The maximum number of warnings, one per reason, about alerts that cannot be evaluated. A shared rule file can
+/// produce hundreds of reasons.
 const REASONS_MAX: usize = 10;
 
 /// Returns a warning for each reason why alerts cannot be evaluated, and for each unsupported Alertmanager setting.

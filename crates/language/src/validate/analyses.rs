@@ -17,7 +17,7 @@ use crate::schema::{Scenario, Step, Workload};
 use crate::text::{Code, Problem, key};
 
 impl Check<'_> {
-    /// Reports analyses that cannot finish. The call graph must have no cycle.
+    /// Reports rollout analyses that receive too few requests to finish. The call graph must have no cycle.
     pub(super) fn analyses(&mut self) {
         let scenario = self.scenario;
         for (index, release) in scenario.releases.iter().enumerate() {
@@ -45,13 +45,14 @@ fn expected(demand: &Demand, rate: f64) -> f64 {
     rate * demand.percent / 100.0 * demand.interval.as_secs_f64()
 }
 
-/// Whether fewer than 5% of intervals have enough requests, assuming Poisson arrivals.
+/// Whether a rollout analysis gets too little traffic: fewer than 5% of its intervals have the required number of
+/// requests, assuming Poisson arrivals.
 fn starves(demand: &Demand, rate: f64) -> bool {
     let expected = expected(demand, rate);
     expected + 1.645 * expected.sqrt() < demand.requests as f64
 }
 
-/// The interval length at which almost every interval has enough requests.
+/// Returns an analysis interval long enough that almost every interval has the required number of requests.
 fn sufficient_interval(demand: &Demand, rate: f64) -> SimDuration {
     // Solve for the Poisson mean that is three standard deviations above the required count.
     let root = (3.0 + (9.0 + 4.0 * demand.requests as f64).sqrt()) / 2.0;
@@ -92,7 +93,7 @@ impl Scenario {
 }
 
 impl Workload {
-    /// The highest request rate. `None` if only a run can show it.
+    /// The workload's peak request rate, or `None` if it cannot be known without running the simulation.
     pub(super) fn rate_max(&self) -> Option<f64> {
         let each = self.visit.as_ref().map_or(1.0, |visit| visit.requests);
         match self.arrivals {
@@ -147,7 +148,7 @@ impl Visits<'_> {
                         let all: f64 = ways.iter().map(|way| way.weight).sum();
                         ways.iter().map(|way| way.weight / all * self.of_steps(&way.steps)).sum()
                     }
-                    // Prompt lengths are not known here, so take the worst branch.
+                    // Prompt lengths are not known here, so take the branch with the most calls as the upper bound.
                     Step::ByLength(ways) => ways.iter().map(|way| self.of_steps(&way.steps)).fold(0.0, f64::max),
                     // Assume that the nested steps always run, although a cache hit would skip them.
                     Step::Use(usage) => {

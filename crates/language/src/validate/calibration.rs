@@ -1,4 +1,5 @@
-//! Repeats the result of calibration beside the verdict of a run.
+//! Builds the notes and warnings, shown with a run's results, on how well the scenario matches the telemetry that it
+//! was calibrated against.
 
 use models::traffic::Profile;
 use sim_core::{SimDuration, Time};
@@ -7,14 +8,15 @@ use super::analyses::rounded;
 use crate::schema::{Calibration, CalibrationUnknown, CalibrationVerdict, Scenario, Workload};
 use crate::text::{Code, Problem};
 
-/// A run extrapolates if its peak rate is more than this multiple of the recorded one.
+/// A run is flagged as beyond the calibrated load if its peak rate exceeds this multiple of the recorded peak.
 const LOAD_FACTOR_MAX: f64 = 1.2;
 /// A run understates the real load if its peak rate is less than this fraction of the recorded one.
 const LOAD_FACTOR_MIN: f64 = 0.8;
-/// The number of unknown limits that are described.
+/// A warning describes at most this many of the limits that calibration could not determine.
 const UNKNOWNS_MAX: usize = 3;
 
-/// Returns the verdict of calibration and its unknown limits, if the scenario was calibrated.
+/// Returns the calibration verdict, and a warning about limits that calibration could not determine. Empty if the
+/// scenario was not calibrated.
 ///
 /// The verdict has the path `calibration` only if it is informational: the run stays within the validated range.
 pub fn calibration_caveats(scenario: &Scenario) -> Vec<Problem> {
@@ -47,14 +49,15 @@ enum Peak {
     Instant,
 }
 
-/// The peak rate of a run as a multiple of the recorded peak: the highest of any workload, and of all together, whether
-/// it is sustained or a spike. `None` if no rate was recorded.
+/// Returns the highest ratio of simulated to recorded peak rate. It compares each workload and the total, for both
+/// sustained and instantaneous peaks. `None` if no rate was recorded.
 pub fn load_factor(scenario: &Scenario) -> Option<f64> {
     let all = [Peak::Sustained, Peak::Instant].into_iter().flat_map(|kind| peaks(scenario, kind));
     all.map(|(_, peak, recorded)| peak / recorded).reduce(f64::max)
 }
 
-/// The peak rates of the run and of the recording, for each recorded workload and then, without a name, for all.
+/// Returns (workload name, simulated peak rate, recorded peak rate) for each recorded workload, followed by the totals
+/// with no name.
 fn peaks(scenario: &Scenario, kind: Peak) -> Vec<(Option<&String>, f64, f64)> {
     let Some(Calibration { rates, peaks, .. }) = &scenario.calibration else { return Vec::new() };
     let peak = |workload| peak_rate(workload, scenario.duration, kind);
@@ -65,7 +68,8 @@ fn peaks(scenario: &Scenario, kind: Peak) -> Vec<(Option<&String>, f64, f64)> {
     each.chain([all]).filter(|(.., recorded)| *recorded > 0.0).collect()
 }
 
-/// The highest request rate of a workload in a run, or the mean rate of its bursts. `None` if only a run can show it.
+/// The highest request rate of a workload in a run; for bursty arrivals, the mean rate of the bursts. `None` if the
+/// rate cannot be known without simulating.
 fn peak_rate(workload: &Workload, duration: SimDuration, kind: Peak) -> Option<f64> {
     let profile = workload.rate.as_ref()?;
     let highest = profile.rate_max();
@@ -96,7 +100,8 @@ fn missing_load(scenario: &Scenario, is_total_known: bool) -> Option<String> {
     Some(format!("reaches only {} of the recorded {} req/s{whose}", rounded(peak), rounded(recorded)))
 }
 
-/// Says at what load the scenario matches its recording, and how the run goes beyond that.
+/// Builds the message that states the load at which the scenario matches its recording, and what this run adds, such as
+/// more load or faults.
 fn validated_range(scenario: &Scenario, calibration: &Calibration) -> Problem {
     let recorded: f64 = calibration.rates.values().map(|rate| rate.as_per_second()).sum();
     let load = if recorded > 0.0 { format!("{} req/s", rounded(recorded)) } else { "an unknown load".to_owned() };
@@ -130,7 +135,7 @@ fn validated_range(scenario: &Scenario, calibration: &Calibration) -> Problem {
     Problem::new(Code::Unmeasured, "calibration.rates", message).help("confirm the result with a load test or a drill")
 }
 
-/// The summary as further sentences of a message, which has no final full stop.
+/// Formats the calibration summary for appending to a message: it starts with ". " and has no final full stop.
 fn summary(calibration: &Calibration) -> String {
     match calibration.summary.trim().trim_end_matches('.') {
         "" => String::new(),

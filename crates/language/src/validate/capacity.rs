@@ -130,7 +130,7 @@ struct Load {
     polling: f64,
 }
 
-/// What an endpoint does for a request, on average.
+/// The mean cost and outcome of one request to an endpoint.
 #[derive(Clone, Debug, Default)]
 struct Visit<'a> {
     /// CPU time, in seconds.
@@ -145,7 +145,7 @@ struct Visit<'a> {
     calls: Vec<(Endpoint, f64)>,
 }
 
-/// The visits computed so far, by endpoint. Callees are computed before their callers.
+/// The mean per-request cost of each endpoint computed so far. Callees are computed before their callers.
 type Known<'a> = BTreeMap<Endpoint, Visit<'a>>;
 
 /// The flow of requests through the call graph while the workloads have the given `rates`.
@@ -247,11 +247,11 @@ impl<'a> Traffic<'a> {
                 self.calls(step.calls(), reach, visit, known);
                 reach
             }
-            // The wait for the required responses is unknown, so it adds no time.
+            // Count these calls but add no time, because the wait for only some of the responses cannot be estimated.
             Step::Any(calls) | Step::Quorum { of: calls, .. } | Step::Vote { of: calls, .. } => {
                 reach * self.calls(calls, reach, visit, known).0
             }
-            // Only the first is called for certain.
+            // Count only the first call, because the fallbacks may never be called.
             Step::Fallback { of, or_default } => {
                 let (succeeded, _) = self.calls(&of[..1], reach, visit, known);
                 if *or_default { reach } else { reach * succeeded }
@@ -264,7 +264,7 @@ impl<'a> Traffic<'a> {
                 0.0
             }
             Step::Fail(_) => 0.0,
-            // Neither the length of prompts nor the share of each server is certain.
+            // Add no load for these steps: which branch or server a request takes is not known without simulating.
             Step::ByLength(_) | Step::Balance(_) => reach,
             Step::Branch(ways) | Step::ByDifficulty { ways, .. } => {
                 let all: f64 = ways.iter().map(|way| way.weight).sum();
@@ -302,7 +302,8 @@ impl<'a> Traffic<'a> {
             visit.calls.push((callee, reach * times));
             let Visit { time, succeeded, .. } = &known[&callee];
             failed += times * (1.0 - succeeded);
-            // A policy such as a timeout may end the call before the response arrives.
+            // Count the callee's duration only for calls without policies, since a policy such as a timeout may end a
+            // call early.
             if call.policies.is_empty() {
                 slowest = slowest.max(time * succeeded);
             }

@@ -8,7 +8,7 @@ use crate::inputs::Inputs;
 use crate::schema::{Fault, Group, Scenario, Service};
 use crate::text::{Code, Problem, key};
 
-/// The number of injections of which a run keeps a record. Later ones are only counted.
+/// The maximum number of fault injections that a run records in detail. Later injections are only counted.
 pub const RECORDED_INJECTIONS_MAX: usize = 10_000;
 
 /// Returns the warnings that a run shows beside its verdict: [`calibration_caveats`], faults whose effect is not
@@ -35,7 +35,8 @@ pub fn caveats(scenario: &Scenario, inputs: &Inputs) -> Vec<Problem> {
     found
 }
 
-/// Returns a warning for each proxy that holds requests by default, although nothing shows that the real one does.
+/// Returns a warning for each proxy that is only assumed, by default, to hold requests while its service has zero
+/// replicas.
 pub fn assumed_holds(scenario: &Scenario) -> Vec<Problem> {
     let warning = |name: &String| {
         let message = format!(
@@ -79,7 +80,8 @@ fn spared_by_zone_loss(scenario: &Scenario) -> Option<Problem> {
     Some(Problem::new(Code::Unmeasured, format!("faults[{index}].target.zone"), message).help(help))
 }
 
-/// The most replicas that one group of `service` has in `region`. Each group takes its regions in turn.
+/// The largest number of replicas that any group of `service` has in `region`. A group's replicas are assigned to its
+/// regions round-robin.
 fn largest_group_in(scenario: &Scenario, service: &Service, region: &str) -> u32 {
     let replicas = |group: &Group| {
         let mut regions = service.regions_of(group);
@@ -93,7 +95,7 @@ fn largest_group_in(scenario: &Scenario, service: &Service, region: &str) -> u32
     service.all_groups().iter().filter_map(replicas).max().unwrap_or(0)
 }
 
-/// Returns a warning if faults are scheduled more often than a run records them.
+/// Returns a warning if the scenario schedules more fault injections than a run can record.
 fn unrecorded_injections(scenario: &Scenario) -> Option<Problem> {
     let times = |fault: &Fault| {
         fault.when.interval().and_then(|each| scenario.duration.as_nanos().checked_div(each.as_nanos())).unwrap_or(1)
@@ -108,7 +110,7 @@ fn unrecorded_injections(scenario: &Scenario) -> Option<Problem> {
     })
 }
 
-/// Returns a warning if the scenario lists settings of the real system that it lacks.
+/// Returns a warning if the scenario's `not_modelled` field lists real settings that the simulation omits.
 pub fn not_modelled(scenario: &Scenario) -> Option<Problem> {
     let message = match &scenario.not_modelled[..] {
         [] => return None,

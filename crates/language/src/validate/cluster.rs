@@ -10,7 +10,7 @@ use super::Check;
 use crate::schema::{Cluster, ControlPlane, Pod, RaftGroup, Service};
 use crate::text::{Code, did_you_mean, key};
 
-// Limits that guard against typos.
+// A generous upper limit, meant only to catch mistakes in a scenario.
 const DEPLOYMENTS_MAX: usize = 10_000;
 /// The maximum size of a Raft group. Real groups are no larger, because each member slows down commits.
 const MEMBERS_MAX: u32 = 9;
@@ -169,7 +169,7 @@ impl Check<'_> {
     /// Checks that a periodic cluster activity does not repeat too often, and returns whether it passes. A zero period
     /// is reported elsewhere.
     pub(super) fn period(&mut self, path: &str, period: SimDuration) -> bool {
-        // A scenario without a simulated cluster never runs these activities.
+        // Accept any period if no cluster is simulated, because the periodic activity then never runs.
         period == SimDuration::ZERO || !self.scenario.has_cluster() || self.rounds(path, period)
     }
 

@@ -1,4 +1,5 @@
-//! Validates connection settings, and warns about idle timeouts that race and about bypassed load balancers.
+//! Validates connection settings. Warns about idle timeouts that allow the keep-alive race, and about callers that
+//! bypass a load balancer.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,7 +20,8 @@ impl Check<'_> {
     pub(super) fn connections(&mut self) {
         let scenario = self.scenario;
         let uses = scenario.connection_uses();
-        // Whether any caller multiplexes, for each service to which connections are kept.
+        // Maps each service that has persistent incoming connections to whether any caller multiplexes requests (HTTP/2
+        // or gRPC).
         let mut connected: BTreeMap<&str, bool> = BTreeMap::new();
         let pooled = scenario.components.values().filter_map(|component| component.connects_to());
         let persistent =
@@ -47,7 +49,8 @@ impl Check<'_> {
             .for_each(|connection| self.sticky(connection));
     }
 
-    /// `is_multiplexed` is `None` if no caller keeps connections to the service.
+    /// Validates a service's `server` connection settings. `is_multiplexed` says whether any caller uses HTTP/2 or
+    /// gRPC, and is `None` if no caller keeps connections.
     fn server(&mut self, name: &str, service: &Service, is_multiplexed: Option<bool>) {
         let server = service.server;
         if server.is_default() {
@@ -94,7 +97,8 @@ impl Check<'_> {
         }
     }
 
-    /// Rejects a caller that bypasses the balancer of a service that must see each request.
+    /// Rejects a connection that bypasses per-request load balancing if the callee needs it, to route by key or to
+    /// queue in a proxy.
     fn sticky(&mut self, connection: &ConnectionUse<'_>) {
         let scenario = self.scenario;
         let Some(service) = scenario.services.get(connection.to) else { return };
@@ -114,7 +118,7 @@ impl Check<'_> {
 #[derive(Default)]
 struct Callees<'a> {
     all: BTreeSet<&'a str>,
-    /// The services that it calls without holding a pooled connection to them.
+    /// The services that are called without holding a pooled connection to them.
     direct: BTreeSet<&'a str>,
 }
 
@@ -153,7 +157,8 @@ pub fn connection_hazards(scenario: &Scenario) -> Vec<Problem> {
     }
     for (name, component) in &scenario.components {
         let (to, lifetime, idle_timeout) = match component {
-            // A pool closes no idle connection that it needs for its minimum size.
+            // Use a pool's idle timeout only if its minimum size is 0. Otherwise it keeps some idle connections open
+            // regardless.
             Component::Pool(pool) => {
                 (&pool.to, pool.lifetime, (pool.least() == 0).then(|| pool.effective_idle_timeout()))
             }
@@ -166,7 +171,8 @@ pub fn connection_hazards(scenario: &Scenario) -> Vec<Problem> {
     problems
 }
 
-/// The warnings for a client that sends one request at a time, and closes idle connections after `client`.
+/// Warns about the keep-alive race if service `to` closes idle connections no later than a non-multiplexing caller
+/// does. `client` is the caller's idle timeout.
 fn race(
     scenario: &Scenario,
     (caller, is_workload): (&str, bool),
@@ -191,11 +197,12 @@ fn race(
     problems
 }
 
-/// Whether messages from a workload, or else between pods on different nodes, take time.
+/// Whether the scenario has non-zero network latency: from workloads to pods if `is_workload`, otherwise between pods
+/// on different nodes.
 fn has_latency(scenario: &Scenario, is_workload: bool) -> bool {
     let Some(network) = &scenario.network else { return !scenario.regions.is_empty() };
     let zero = Distribution::Constant(SimDuration::ZERO);
-    // Workloads share no zone with any pod.
+    // A workload's requests always count as cross-zone traffic, because its clients are in no pod's zone.
     let crosses_zones = is_workload || scenario.regions.values().any(|region| region.zones > 1);
     (!is_workload && network.same_zone != zero) || (crosses_zones && network.same_region != zero)
 }

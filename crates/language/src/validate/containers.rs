@@ -17,7 +17,7 @@ use crate::text::{Code, Problem, key};
 /// The longest name that Kubernetes allows for a container.
 const NAME_MAX: usize = 63;
 const THREADS_MAX: u32 = 1_024;
-/// Parts of the usual names of sidecars through which an application reaches its database.
+/// Substrings of a container name that suggest the sidecar is a database proxy.
 const DATABASE_PROXIES: &[&str] = &["sql-proxy", "sql-auth-proxy", "cloudsql", "alloydb", "pgbouncer", "proxysql"];
 
 impl Check<'_> {
@@ -230,7 +230,8 @@ impl Check<'_> {
     }
 }
 
-/// Returns a warning for each sidecar that is named like a database proxy, but that no call is declared to need.
+/// Returns a warning for each sidecar that is named like a database proxy but has no `egress`, so that no call would
+/// fail while it is down.
 pub fn undeclared_egress(scenario: &Scenario) -> Vec<Problem> {
     let mut all = Vec::new();
     for (name, service) in &scenario.services {

@@ -80,12 +80,13 @@ struct Search<'a> {
 }
 
 impl Search<'_> {
-    /// Searches depth first. It does not recurse, because a chain of calls can be very long.
+    /// Searches depth first for a call cycle reachable from `start`. It uses an explicit stack, because a chain of
+    /// calls can be very long.
     fn visit(&mut self, start: Endpoint) -> Option<Problem> {
         if self.cleared.contains(&start) {
             return None;
         }
-        // The endpoints on the way, each with the calls that remain to be followed.
+        // The current search path: each endpoint with its calls that have not been followed yet.
         let mut trail = vec![(start, calls(self.scenario, start).into_iter())];
         let mut entered = BTreeSet::from([start]);
         while let Some((at, remaining)) = trail.last_mut() {

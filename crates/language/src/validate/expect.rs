@@ -9,9 +9,9 @@ use crate::outages;
 use crate::schema::{During, Expect};
 use crate::text::{Code, did_you_mean};
 
-/// A limit that guards against typos.
+/// The maximum number of `expect` entries. It is generous, and meant only to catch mistakes.
 const EXPECTATIONS_MAX: usize = 20_000;
-/// Each window keeps its own histograms.
+/// The maximum number of distinct `during` time windows. Each needs memory for its own histograms.
 const WINDOWS_MAX: usize = 2_000;
 
 impl Check<'_> {
@@ -53,7 +53,7 @@ impl Check<'_> {
         let scenario = self.scenario;
         let path = format!("{path}.during");
         match during {
-            // A search generates its own faults.
+            // A window relative to faults requires faults, unless the scenario has a `search`, which generates its own.
             _ if during.follows_faults() && scenario.faults.is_empty() && scenario.search.is_none() => {
                 self.invalid(&path, "`during` refers to faults, but the scenario has none");
             }

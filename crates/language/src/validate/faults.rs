@@ -9,14 +9,14 @@ use crate::layout::each_call;
 use crate::schema::{Fault, InjectionSpec, SteadyState, Target};
 use crate::text::Code;
 
-// Limits that guard against typos.
+// Generous upper limits, meant only to catch mistakes in a scenario.
 const FAULTS_MAX: usize = 10_000;
 
 const ACTIONS_MAX: usize = 200;
 
 const CHECKS_MAX: usize = 1_000;
 
-/// The maximum number of injections of one fault in a run. It also guards against typos.
+/// The maximum number of injections of one fault in a run. It catches a mistyped interval.
 const INJECTIONS_MAX: u64 = 1_000_000;
 
 impl Check<'_> {

@@ -1,6 +1,7 @@
 //! Warns about faults that cannot affect their targets, and about traffic that a network fault does not reach.
 //!
-//! These warnings follow from the scenario's text. Faults that merely found no victim are reported after the run.
+//! These warnings come from static checks of the scenario. Faults that matched no target at run time are reported after
+//! the run.
 
 use models::chaos::{Disruption, Hits};
 use models::component::Component;
@@ -70,13 +71,14 @@ struct EffectCheck<'a> {
 }
 
 impl EffectCheck<'_> {
-    /// The reason why the fault can have no effect, and advice.
+    /// If the fault cannot have any effect, returns the reason and a suggested fix.
     fn no_effect(&self) -> Option<(&'static str, &'static str)> {
         let Fault { what, target, from, .. } = self.fault;
         if let Some(name) = target.component.as_ref().or(from.component.as_ref()) {
             return self.no_effect_on_component(name);
         }
-        // Validation has checked that a fault can affect the sidecar that it names.
+        // Do not warn about a fault that targets a sidecar: validation has already checked that it can affect that
+        // sidecar.
         let is_named = |service: &Service| {
             service.pod.sidecars().any(|(_, sidecar)| target.container.as_ref() == Some(&sidecar.name))
         };
@@ -134,7 +136,8 @@ impl EffectCheck<'_> {
         is_source.then_some(("a component opens no connections", "put the component in `target`"))
     }
 
-    /// Whether a `Slow` fault leaves out the part of a service's time that calibration has written as waiting.
+    /// Whether this is a `Slow` fault on a calibrated service with `Sleep` steps. `Slow` does not lengthen those waits,
+    /// unless a matching `DiskStress` fault accompanies it.
     fn spares_calibrated_waits(&self) -> bool {
         let Fault { what: Disruption::Slow(slow), target, when, lasts, until, .. } = self.fault else { return false };
         let slows_waits = |other: &Fault| {
@@ -147,7 +150,8 @@ impl EffectCheck<'_> {
             && !self.scenario.faults.iter().any(slows_waits)
     }
 
-    /// A pool whose connections to the target service bypass a fault of name resolution or of the handshake.
+    /// Finds a connection pool to the target service, if this is a DNS or certificate fault. Pooled connections bypass
+    /// such faults.
     fn unaffected_pool(&self) -> Option<&String> {
         let Fault { what, target, .. } = self.fault;
         let service = target.service.as_deref()?;
@@ -155,7 +159,8 @@ impl EffectCheck<'_> {
         matches!(what, Disruption::DnsFailure(_) | Disruption::ExpiredCertificate(_)).then_some(name)
     }
 
-    /// A replicated component whose internal traffic the fault selects but does not affect, and advice.
+    /// Finds a component whose replication traffic this network fault selects but does not affect in the simulation.
+    /// Also returns a suggested fix.
     fn unaffected_replication(&self) -> Option<(String, &'static str)> {
         let Fault { what, target, from, .. } = self.fault;
         let is_lossy = matches!(what, Disruption::Loss(_) | Disruption::Reordering(_) | Disruption::Bandwidth(_));

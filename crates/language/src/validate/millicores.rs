@@ -5,10 +5,10 @@ use sim_core::Cores;
 use crate::schema::Scenario;
 use crate::text::{Code, Problem, key};
 
-/// Few containers have this many cores, and it is a common number of millicores.
+/// CPU amounts of 100 cores or more trigger a warning, because they were probably meant as millicores.
 const SUSPICIOUS: Cores = Cores::milli(100_000);
 
-/// Returns a warning for each such request or limit, unless the scenario has a node of that size.
+/// Returns a warning for each CPU request or limit of 100 cores or more, unless the scenario has a node of that size.
 pub(super) fn warnings(scenario: &Scenario) -> Vec<Problem> {
     let is_suspicious = |cores: &Cores| *cores >= SUSPICIOUS && scenario.nodes.values().all(|pool| pool.cpu < *cores);
     let mut all = Vec::new();

@@ -129,7 +129,7 @@ struct Check<'a> {
     problems: Vec<Problem>,
     /// The number of known names that have been searched for "did you mean" suggestions.
     compared: usize,
-    /// The addresses of the services that other services call, once they are needed.
+    /// Pointers that identify the services which other services call. The set is computed on first use.
     called_by_services: OnceCell<BTreeSet<*const Service>>,
 }
 

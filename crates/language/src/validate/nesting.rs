@@ -1,7 +1,7 @@
 //! Detects requests that take a second connection or permit from a pool or lock while they hold the first.
 //!
-//! Such requests deadlock once the waiting ones hold all of it. With `t` concurrent requests that need `c` each, that is
-//! impossible from a size of `t × (c − 1) + 1` on: one request can then always finish.
+//! Such requests deadlock once waiting requests hold every connection or permit. With `t` concurrent requests that need
+//! `c` each, a size of at least `t × (c − 1) + 1` is safe: one request can then always finish.
 //!
 //! Not detected: nested use through a call to another endpoint, and cycles through several components.
 
@@ -13,7 +13,7 @@ use super::targets::replicas_max;
 use crate::schema::{Scenario, Step, walk};
 use crate::text::{Code, Problem, key};
 
-/// The nested use of a pool or lock.
+/// Describes a pool or lock from which one request holds several connections or permits at once, which can deadlock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct NestedUse {

@@ -7,7 +7,7 @@ use super::Check;
 use crate::schema::{Neighbour, NodePool, Pod, PoolScale, Reserved, Service, Spread};
 use crate::text::{Code, key};
 
-// Limits that guard against typos.
+// Generous upper limits, meant only to catch mistyped values.
 const NODES_MAX: u32 = 100_000;
 const POOLS_MAX: usize = 1_000;
 const CPU_MAX: Cores = Cores::milli(100_000_000);

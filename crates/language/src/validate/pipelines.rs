@@ -10,7 +10,7 @@ use super::Check;
 use crate::schema::{Pipeline, Team};
 use crate::text::{Code, key};
 
-// Limits that guard against typos.
+// Generous upper limits, meant only to catch mistakes in a scenario.
 const PIPELINES_MAX: usize = 100;
 const JOBS_MAX: usize = 200;
 const TEAMS_MAX: usize = 1_000;

@@ -18,7 +18,8 @@ pub(super) fn consumers(scenario: &Scenario) -> BTreeSet<Endpoint> {
     streams(scenario).map(|(_, consumer)| consumer).collect()
 }
 
-/// Returns the warnings, given the peak number of records in progress in each service.
+/// Warns about each stream consumer that needs more threads than Kafka's poll loops would give it. `in_progress` is
+/// each service's peak number of concurrently processed records.
 pub(super) fn warnings(scenario: &Scenario, in_progress: &[f64]) -> Vec<Problem> {
     let mut partitions = vec![Vec::new(); scenario.services.len()];
     streams(scenario).for_each(|(stream, (service, _))| partitions[service].push(stream.partitions));

@@ -52,7 +52,7 @@ impl Check<'_> {
 /// Finds the `RecordedWork` steps that an endpoint reaches, directly or through calls.
 struct Search<'a> {
     scenario: &'a Scenario,
-    /// The path of the first such step that is reached from an endpoint, if there is one.
+    /// Memoised results: for each endpoint, the path of the first `RecordedWork` step that it reaches, if any.
     known: BTreeMap<Endpoint, Option<String>>,
 }
 

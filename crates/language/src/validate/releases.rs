@@ -6,7 +6,7 @@ use super::Check;
 use crate::schema::{Release, Service, UnderLoad, Version, When};
 use crate::text::{Code, key};
 
-/// A limit that guards against typos.
+/// The maximum number of releases in a scenario. It is meant only to catch mistakes.
 const RELEASES_MAX: usize = 200;
 
 impl Check<'_> {

@@ -5,7 +5,7 @@ use sim_core::SimDuration;
 
 use super::Check;
 
-/// The operator action with which a search injects traffic surges.
+/// The name of the operator action that `gameday search` uses to inject traffic surges.
 const SURGE: &str = "Load";
 
 impl Check<'_> {

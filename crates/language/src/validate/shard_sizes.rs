@@ -52,7 +52,7 @@ fn writes(scenario: &Scenario, workload: &Workload, database: &str) -> bool {
     while let Some(to) = next.pop() {
         let Some((service, endpoint)) = scenario.resolve(to).filter(|found| seen.insert(*found)) else { continue };
         let steps = &scenario.services[service].endpoints[endpoint];
-        // Operation 0 of a database is the read.
+        // Any operation index above 0 writes to the database, because operation 0 is the read.
         if scenario.uses(steps, database).any(|usage| usage > 0) {
             return true;
         }

@@ -1,4 +1,4 @@
-//! Limits on memory that depend on several parts of a scenario, and on the number of errors.
+//! Bounds gameday's own memory use, by limiting prefilled cache entries and the number of reported errors.
 
 use std::collections::BTreeSet;
 
@@ -13,7 +13,7 @@ use crate::text::{Code, Problem, key};
 /// The most errors that are reported for one scenario. Each keeps a copy of its line, which can be the whole file.
 const ERRORS_MAX: usize = 200;
 
-/// The first [`ERRORS_MAX`] of `problems`, and one that counts the others.
+/// Keeps the first [`ERRORS_MAX`] problems. If there were more, appends an error that gives the total.
 pub(super) fn truncated(mut problems: Vec<Problem>) -> Vec<Problem> {
     let count = problems.len();
     if count > ERRORS_MAX {

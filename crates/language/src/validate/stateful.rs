@@ -1,4 +1,5 @@
-//! Validates StatefulSets, rejects the rollouts that they cannot have, and warns about releases that they hold back.
+//! Validates StatefulSets, rejects rollout strategies that they do not support, and warns about releases that would not
+//! reach all their pods.
 
 use models::amount::Amount;
 use models::rollout::Rollout;
@@ -10,7 +11,8 @@ use super::targets::replicas_max;
 use crate::schema::{Scenario, Service};
 use crate::text::{Code, Problem, key};
 
-/// Each local volume needs a scheduling class of its own, and the scheduler's work grows with their square.
+/// The maximum number of node-local volumes per StatefulSet. Each needs its own scheduling class, and the scheduler's
+/// work is quadratic in the number of classes.
 const LOCAL_VOLUMES_MAX: usize = 1_000;
 
 /// Returns a warning for each StatefulSet whose releases do not reach all its pods, and so prove little if they pass.

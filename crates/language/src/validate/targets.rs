@@ -211,7 +211,7 @@ pub(super) fn replicas_max(service: &Service) -> u32 {
     sizes_max(service).fold(0, u32::saturating_add)
 }
 
-/// The most pods that each of the service's sets has at a time.
+/// The maximum number of pods in each of the service's replica groups, allowing for autoscaling.
 fn sizes_max(service: &Service) -> impl Iterator<Item = u32> {
     service.all_groups().into_iter().map(|set| {
         let autoscaler = set.autoscaler.as_ref().unwrap_or(&service.autoscaler);

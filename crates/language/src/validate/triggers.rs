@@ -15,7 +15,8 @@ impl Check<'_> {
             scenario.injections().map(|injection| self.awaited_by(injection.when)).collect();
         for first in 0..awaited.len() {
             let next = |index: &usize| awaited[*index].filter(|next| *next != first);
-            // A trail that does not return to `first` either ends or enters another cycle, so its length is limited.
+            // Follow the chain of triggers from `first`. Cap its length, because it may enter a cycle that does not
+            // include `first`.
             let trail: Vec<usize> = std::iter::successors(Some(first), next).take(awaited.len()).collect();
             let last = trail.last().copied().unwrap_or(first);
             // Report each cycle once, at its first member.

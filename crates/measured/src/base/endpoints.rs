@@ -44,7 +44,8 @@ impl BaseEndpoint<'_> {
         format!("{}[{index}]", self.path)
     }
 
-    /// Whether the endpoint has one of the importer's placeholder names, which identify no route.
+    /// Whether the endpoint has one of the generic names that the importer gives when it knows no route, such as
+    /// `request`.
     pub(crate) fn is_generic(&self) -> bool {
         ["request", "other", "read", "write", "get", "publish", "fetch"].contains(&self.name)
     }
@@ -131,7 +132,8 @@ fn role(base: &Base<'_>, path: &str, steps: &[Step], has_calls: bool) -> Role {
                 has_time |= is_open || !matches!(step, Step::Sleep(_));
                 has_open_time |= is_open;
             }
-            // An earlier calibration has put the service time inside a lock or a branch.
+            // Also look in nested steps for a replaceable service time: an earlier calibration may have put it inside a
+            // lock or a branch.
             _ if is_open && !has_calls => {
                 walk("", std::slice::from_ref(step), &mut |_, inner| {
                     has_open_time |= matches!(inner, Step::Work(_) | Step::Sleep(_));
@@ -148,7 +150,8 @@ fn role(base: &Base<'_>, path: &str, steps: &[Step], has_calls: bool) -> Role {
     }
 }
 
-/// Whether a step decides on its calls in a way that traces cannot show, such as a cache or a quorum.
+/// Whether a step chooses its calls by logic that traces cannot reveal, such as a cache or a quorum, so that
+/// calibration must keep it.
 fn is_structure(base: &Base<'_>, step: &Step) -> bool {
     let mut has_calls = false;
     let mut is_special = false;

@@ -14,13 +14,14 @@ use crate::units::listed;
 
 #[derive(Default)]
 pub(crate) struct SharedLines {
-    /// The start and end offsets of each step that is not covered by the mark on its line.
+    /// The start and end offsets of each hand-written step that shares a line with another step's `// guess` or `//
+    /// measured:` comment.
     kept: BTreeMap<usize, usize>,
-    /// Descriptions of the covered steps, for the note to the user.
+    /// Descriptions of the steps to which a shared line's comment is taken to apply, for a note to the user.
     covered: Vec<String>,
 }
 
-/// A step on a marked line, with its "service/endpoint".
+/// A step on a line marked `// guess` or `// measured:`, with its "service/endpoint" name and its byte range.
 type Marked<'a> = (String, &'a Step, Range<usize>);
 
 impl SharedLines {
@@ -57,7 +58,8 @@ impl SharedLines {
         }
     }
 
-    /// Whether a value is such a kept step, or a part of one that ends on the same line.
+    /// Whether the text range `value` is exempt from the `// guess` or `// measured:` comment on its line, because it
+    /// lies in a hand-written step that ends on that line.
     pub(super) fn keeps(&self, value: &Range<usize>, text: &str) -> bool {
         let step = self.kept.range(..=value.start).next_back();
         step.is_some_and(|(_, end)| value.end <= *end && !text[value.end..*end].contains('\n'))

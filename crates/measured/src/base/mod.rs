@@ -1,7 +1,7 @@
 //! The scenario that calibration starts from: its settings, its text, and which of its values may be replaced.
 //!
-//! It comes from configuration, from `--into`, or is empty. A value may be replaced if its line is marked `// guess` or
-//! `// measured:`.
+//! This base scenario is imported from configuration, given with `--into`, or empty. A value may be replaced if its
+//! line is marked `// guess` or `// measured:`.
 
 mod endpoints;
 mod marks;
@@ -27,7 +27,7 @@ pub(crate) struct Base<'a> {
     pub(crate) scenario: &'a Scenario,
     outline: Outline<'a>,
     pub(crate) shared_lines: SharedLines,
-    /// By service and endpoint, in the order of the scenario.
+    /// The endpoints of the base scenario, indexed by service and then by endpoint, in the scenario's order.
     pub(crate) endpoints: Vec<Vec<BaseEndpoint<'a>>>,
 }
 
@@ -40,7 +40,7 @@ impl<'a> Base<'a> {
         Ok(base)
     }
 
-    /// The settings of a service; `None` for one that only the telemetry has.
+    /// The settings of a service in the base scenario, or `None` if the service appears only in the telemetry.
     pub(crate) fn service(&self, service: usize) -> Option<&'a Service> {
         self.scenario.services.get_index(service).map(|(_, settings)| settings)
     }
@@ -81,7 +81,8 @@ impl<'a> Base<'a> {
         self.source.text()[..offset].rsplit('\n').next().unwrap_or_default()
     }
 
-    /// The rest of the line on which a value ends; empty if the mark there is for another step.
+    /// Returns the rest of the line after `span`, which may hold a `// guess` or `// measured:` comment. Empty if that
+    /// comment belongs to another step on the line.
     pub(crate) fn marked_rest(&self, span: &Range<usize>) -> &'a str {
         if self.shared_lines.keeps(span, self.source.text()) { "" } else { self.line_after(span.end) }
     }
@@ -96,13 +97,14 @@ impl<'a> Base<'a> {
         self.is_guess(path) || self.span(path).is_some_and(|span| self.marked_rest(&span).contains(MEASURED))
     }
 
-    /// Whether a step is a `Branch` whose shares are guesses, such as those of a gateway's paths.
+    /// Whether a step is a `Branch` with guessed weights, such as the traffic split between a gateway's paths.
     pub(crate) fn is_guessed_branch(&self, path: &str) -> bool {
         let weight = format!("{path}[0].weight");
         self.span(&weight).is_some() && (self.is_open(path) || self.is_unknown(&weight))
     }
 
-    /// Whether a limit is missing, or is marked on a line of its own. On a shared line the mark is for another value.
+    /// Whether the setting at `path` is omitted, or is marked as guessed or measured. The marker counts only if the
+    /// setting has its own line, since it could otherwise refer to another value.
     pub(crate) fn is_unknown(&self, path: &str) -> bool {
         let is_alone = |span: Range<usize>| !self.line_before(span.start).contains(['(', ',']);
         self.span(path).is_none_or(|span| is_alone(span) && self.is_open(path))

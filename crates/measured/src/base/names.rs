@@ -7,7 +7,8 @@ use std::collections::BTreeMap;
 
 use language::schema::Scenario;
 
-/// The services of the base scenario, followed by those that only the telemetry has.
+/// An index of service names and aliases: the base scenario's services, followed by services found only in the
+/// telemetry.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Names {
     services: Vec<String>,
@@ -57,7 +58,7 @@ impl Names {
         })
     }
 
-    /// The service with this name, which is added if it is new.
+    /// Returns the index of the service with this name, adding the service if it is unknown.
     pub(crate) fn find_or_add(&mut self, name: &str) -> usize {
         let own = new_name(name);
         let service = self.find(name).or_else(|| self.find(&own)).unwrap_or_else(|| self.push(own));
@@ -93,7 +94,7 @@ fn canonical(name: &str) -> String {
     name.trim().to_lowercase().replace(['_', ' '], "-")
 }
 
-/// The name in the scenario of a service that only the telemetry has.
+/// Derives a valid scenario name for a service that appears only in the telemetry.
 fn new_name(name: &str) -> String {
     let name = if name.contains(".svc") { name.split('.').next().unwrap_or(name) } else { name };
     let name: String =
@@ -133,13 +134,13 @@ mod tests {
     }
 
     #[test]
-    fn different_names_are_different_services() {
+    fn new_services_get_distinct_sanitised_names() {
         let names = names(&["Shop.Web", "Shop.Orders", "Cart Service", "a/b", "db.prod.svc.cluster.local"]);
         assert_eq!(names.all(), ["Shop.Web", "Shop.Orders", "Cart Service", "a-b", "db"]);
     }
 
     #[test]
-    fn a_similar_name_must_be_unambiguous() {
+    fn fuzzy_name_lookup_matches_only_if_one_service_fits() {
         let names = names(&["cart", "eu-web", "us-web"]);
         assert_eq!(names.similar("cartservice", &[0, 1, 2]), Some(0));
         assert_eq!(names.similar("Shop.Cart", &[0, 1, 2]), Some(0));

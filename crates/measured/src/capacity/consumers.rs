@@ -60,7 +60,8 @@ pub(super) fn infer(subject: &Subject<'_>, base: &Base<'_>, model: &mut Model) {
         if prefetch.is_none_or(|prefetch| (1..limit as u32).contains(&prefetch)) {
             model.queues[queue].prefetch = Some((limit, mark.clone()));
         }
-        // A worker also fetches and acknowledges each message, outside its span.
+        // Add the measured gap between messages to the service time: a worker fetches and acknowledges each message
+        // outside its span.
         let time = model.endpoints[model.queues[queue].consumer].time.as_mut();
         if let Some((time, ceiling)) = time.zip(ceiling) {
             time.measured = time.measured.moved(1.0, time.measured.mean() + ceiling.delay);

@@ -15,7 +15,8 @@ use crate::units::{count, significant};
 
 /// A service is CPU-bound if its CPU usage exceeds this fraction of its busy time.
 const CPU_BOUND_SHARE: f64 = 0.5;
-/// A lock with one holder per core stands for the CPU if it covers more than this fraction of the own time.
+/// An inferred lock with one holder per core is interpreted as CPU saturation if it covers more than this fraction of a
+/// request's time outside calls.
 const CORE_LOCK_SHARE: f64 = 0.7;
 
 pub(super) fn infer(subject: &Subject<'_>, base: &Base<'_>, model: &mut Model) {
@@ -65,7 +66,8 @@ pub(super) fn infer(subject: &Subject<'_>, base: &Base<'_>, model: &mut Model) {
     service.cpu = cpu;
 }
 
-/// Reports a slowdown that either a lock or a busy machine can cause.
+/// Warns that overlapping requests are slightly slower, and that the traces cannot tell whether a lock or a busy
+/// machine is the cause.
 fn report_uncertain(subject: &Subject<'_>, lock: &Serialisation, model: &mut Model) {
     let rate = subject.requests.len() as f64 / (subject.traced.period.end - subject.traced.period.start);
     let limit = format!(
@@ -76,7 +78,8 @@ fn report_uncertain(subject: &Subject<'_>, lock: &Serialisation, model: &mut Mod
     model.add_doubt(&model.services[subject.service].name.clone(), limit, "record unsampled traces at a higher load");
 }
 
-/// Whether a dependency is outside the system, or is a cache or broker, whose commands take microseconds of CPU time.
+/// Whether a dependency's latency can be assumed to use little CPU: it is external, or is a cache or broker, whose
+/// commands take microseconds.
 fn is_mostly_network(subject: &Subject<'_>, base: &Base<'_>) -> bool {
     let protocol = &subject.traced.operation(subject.traced.requests[subject.requests[0]].operation).protocol;
     let has_no_cores = base.service(subject.service).is_none_or(|settings| settings.usable_cores().is_none());

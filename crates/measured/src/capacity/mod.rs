@@ -1,6 +1,8 @@
-//! Infers the capacity of each service: its workers, cores, locks, pools and consumers, and its share of CPU time.
+//! Infers the capacity of each service: its workers, cores, locks, pools and consumers, and how much of its service
+//! time is CPU time.
 //!
-//! The configuration gives these limits. The overlap of spans bounds them, and shows those that the recording reached.
+//! These limits normally come from configuration. The number of concurrent spans gives a lower bound on each limit, and
+//! reveals a limit that was reached during the recording.
 
 mod consumers;
 mod contention;
@@ -21,7 +23,7 @@ use crate::shape::Shape;
 use crate::structure::{Timeline, Traced};
 use crate::units::{count, listed};
 
-/// Fewer missing server spans than this are not reported.
+/// Missing server spans are reported only if a service lacks at least this many.
 const MISSING_SPANS_MIN: usize = 10;
 /// Missing server spans are reported if more than one in this many calls lacks one.
 const MISSING_SPANS_ONE_IN: usize = 10;
@@ -29,7 +31,7 @@ const MISSING_SPANS_ONE_IN: usize = 10;
 /// A start and an end, in nanoseconds.
 type Times = (u64, u64);
 
-/// One service, and its traced requests.
+/// The service whose capacity is being inferred, with its traced requests.
 struct Subject<'a> {
     service: usize,
     endpoints: &'a [usize],
@@ -39,14 +41,14 @@ struct Subject<'a> {
     requests: Vec<usize>,
     is_dependency: bool,
     replicas: usize,
-    /// The number of processes that reported at the same time; 1 if the spans do not tell them apart.
+    /// The peak number of processes that emitted spans concurrently, or 1 if the spans do not identify their process.
     processes: usize,
-    /// Whether every request has a trace, so that the overlap of the spans is the real one.
+    /// Whether every request has a trace (no sampling), so that overlapping spans show the true concurrency.
     is_complete: bool,
 }
 
 impl Subject<'_> {
-    /// The periods that `times_of` returns for each request, grouped by process.
+    /// Collects the time intervals that `times_of` returns for each of the service's requests, grouped by process.
     fn groups(&self, times_of: &dyn Fn(usize, &Request) -> Vec<Times>) -> Vec<Group> {
         let periods = self.requests.iter().flat_map(|index| {
             let request = &self.traced.requests[*index];
@@ -82,7 +84,8 @@ pub(crate) fn infer(traced: &Traced<'_>, timelines: &[Timeline], cpu: &[CpuUsage
             report_missing_spans(all.clone().map(|index| &traced.requests[index]).collect(), service, model);
         }
         let requests: Vec<usize> = all.filter(|index| traced.requests[*index].is_dependency != has_spans).collect();
-        // Some systems report a database's spans under its own name, but from the caller's process.
+        // Treat a service with only client spans as an untraced dependency: some systems emit a database's spans from
+        // the caller's process, under the database's name.
         let is_client =
             |index: &usize| traced.operation(traced.requests[*index].operation).kind == telemetry::traces::Kind::Client;
         let is_dependency = !has_spans || requests.iter().all(is_client);
@@ -113,7 +116,8 @@ pub(crate) fn infer(traced: &Traced<'_>, timelines: &[Timeline], cpu: &[CpuUsage
     pools::remove_double_limits(base, model);
 }
 
-/// Reports a traced service that has no span for many of the calls that it answered.
+/// Warns if many successful calls to a traced service have no server span, which suggests that some of its processes
+/// are not traced.
 fn report_missing_spans(requests: Vec<&Request>, service: usize, model: &mut Model) {
     let missing = requests.iter().filter(|request| request.is_dependency && request.is_ok()).count();
     if missing >= MISSING_SPANS_MIN && MISSING_SPANS_ONE_IN * missing > requests.len() {

@@ -1,7 +1,7 @@
-//! Finds limits on concurrency from how periods of work overlap.
+//! Infers concurrency limits from how traced periods of work, such as spans, overlap in time.
 //!
-//! If the wait for a limit is outside the spans, their overlap stops at a ceiling, and a span begins as soon as another
-//! ends. A wait inside them is found by [`super::slowdown`].
+//! If requests queue before their spans start, concurrency never exceeds the limit, and a span begins as soon as
+//! another ends (a handover). [`super::slowdown`] detects queueing inside spans.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BinaryHeap};
@@ -9,39 +9,44 @@ use std::collections::{BTreeMap, BinaryHeap};
 use crate::normalise::{resolution, seconds};
 use crate::samples::median;
 
-/// A ceiling is accepted only if random arrivals would have exceeded it this many times on average. The probability
-/// that they never do is then 0.03%.
+/// A concurrency limit is inferred only if unrestricted random arrivals would be expected to exceed it at least this
+/// many times. The probability that they never do is then 0.03%.
 const EXCEEDED_MIN: f64 = 8.0;
-/// The end of a period is uncertain by at least its length divided by this.
+/// To allow for inexact timestamps, a span's end is moved earlier by at least its duration divided by this value.
 const END_MARGIN_DIVISOR: u64 = 100;
-/// A period takes over a slot if it starts within this fraction of the mean length after another ends.
+/// A span counts as a handover (it waited for a free slot) if it starts within this fraction of the mean duration after
+/// another span ends.
 const HANDOVER_SHARE: f64 = 0.05;
-/// The window for taking over a slot is at least this many seconds.
+/// A span that starts within this many seconds after another ends is always soon enough to count as having waited for
+/// its slot.
 const HANDOVER_MIN_S: f64 = 0.004;
-/// A concurrency level is trusted once it was reached this many times.
+/// A concurrency level counts as the usual peak only if it was reached at least this many times.
 const PEAK_STARTS_MIN: f64 = 5.0;
-/// A limit holds if it is exceeded at most this fraction as often as random arrivals would exceed it.
+/// An inferred concurrency limit may be exceeded at most this fraction as often as unrestricted random arrivals would
+/// exceed it.
 const VIOLATIONS_MAX: f64 = 0.05;
-/// A limit needs handovers for this fraction of the arrivals that are expected to meet it.
+/// To infer a concurrency limit, at least this fraction of the arrivals expected to hit it must start right after
+/// another span ends.
 const HANDOVERS_MIN: f64 = 0.4;
-/// Handovers must exceed those expected by chance by this many standard deviations.
+/// To infer a concurrency limit, the number of spans that start right after another ends must exceed chance by this
+/// many standard deviations.
 const HANDOVER_SIGMAS: f64 = 4.0;
 /// Clients are closed-loop if the concurrency stays at one level for more than this fraction of the time.
 const CLOSED_LOOP_SHARE: f64 = 0.85;
 
-/// A period of work. Times are in nanoseconds.
+/// A time interval in which a request uses a resource, such as a worker or connection. Times are in nanoseconds.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Period {
     pub(super) start: u64,
     pub(super) end: u64,
     pub(super) trace: u64,
-    /// The periods of one class have the same distribution of lengths.
+    /// The request's endpoint. Periods of the same class are assumed to have the same distribution of durations.
     pub(super) class: u32,
     /// The index of the request that the period belongs to.
     pub(super) request: u32,
 }
 
-/// Periods that compete for the same resource, such as those of one process, in the order of their starts.
+/// Periods of work that compete for the same resource, such as the workers of one process, sorted by start time.
 pub(super) type Group = Vec<Period>;
 
 impl Period {
@@ -71,12 +76,13 @@ struct Level {
     /// The number of starts at this level that random arrivals would give, and the observed number.
     expected: f64,
     starts: f64,
-    /// The delay of each start that directly followed an end, and the number of such handovers expected by chance.
+    /// The delay of each span that started right after another ended (a handover), and the number of handovers expected
+    /// by chance.
     handovers: Vec<f64>,
     by_chance: f64,
 }
 
-/// How the periods of some groups overlap.
+/// Concurrency statistics of traced periods of work, with one entry per concurrency level.
 pub(super) struct Overlap {
     levels: Vec<Level>,
 }
@@ -84,7 +90,7 @@ pub(super) struct Overlap {
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) struct Ceiling {
     pub(super) limit: usize,
-    /// The number of periods that began as another ended, and the usual delay between the two.
+    /// The number of spans that started right after another ended, and the typical delay between that end and start.
     pub(super) handovers: usize,
     pub(super) delay: f64,
 }
@@ -97,7 +103,7 @@ impl Overlap {
     }
 
     fn add(&mut self, group: &Group) {
-        // The periods of one trace are not independent arrivals.
+        // Compute the arrival rate from distinct traces, because spans of the same trace do not arrive independently.
         let traces = group.iter().map(|period| period.trace).collect::<std::collections::BTreeSet<_>>().len();
         let rate = traces as f64 / seconds(group[0].start, group[group.len() - 1].end).max(1e-9);
         let soon =
@@ -125,7 +131,7 @@ impl Overlap {
         }
     }
 
-    /// The most periods in progress at once.
+    /// The highest observed concurrency.
     pub(super) fn peak(&self) -> usize {
         self.levels.len() - 1
     }
@@ -138,7 +144,8 @@ impl Overlap {
             .map_or(self.peak().min(1), |level| level + 1)
     }
 
-    /// The concurrency limit, if periods evidently waited for a free slot before they began.
+    /// Returns the concurrency limit, if there is evidence that requests waited for a free slot before their spans
+    /// began.
     pub(super) fn ceiling(&self) -> Option<Ceiling> {
         let all: f64 = self.levels.iter().map(|level| level.expected).sum();
         (1..self.levels.len()).find_map(|limit| {
@@ -211,7 +218,7 @@ mod tests {
     }
 
     #[test]
-    fn unlimited_concurrency_shows_no_ceiling_or_lock() {
+    fn unlimited_concurrency_infers_no_limit_or_lock() {
         for rate in [1.0, 10.0, 100.0] {
             let groups = queue(rate, 100, true);
             assert_eq!((Overlap::new(&groups).ceiling(), lock(&groups)), (None, None), "{rate}");

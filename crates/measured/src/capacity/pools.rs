@@ -1,4 +1,4 @@
-//! Finds the size of a service's connection pools from the overlap of its held connections.
+//! Infers the size of a service's connection pools from how many connections its traced requests hold at once.
 
 use std::collections::BTreeSet;
 
@@ -10,10 +10,12 @@ use crate::base::{Base, component_path};
 use crate::model::{Mark, Model, Pool};
 use crate::units::{count, percent};
 
-/// Calls between two queries are reported if at least this fraction of requests makes them.
+/// A warning is given if at least this fraction of requests make another call between two database queries, and so may
+/// hold a connection during it.
 const INTERRUPTED_MIN: f64 = 0.01;
 
-/// The pool of the base scenario through which one service calls another: its name, its size, and if that is known.
+/// Finds the base scenario's pool through which `caller` calls `callee`. Returns its name, its size, and whether that
+/// size is known rather than guessed.
 fn configured<'a>(base: &Base<'a>, (caller, callee): (usize, usize)) -> Option<(&'a str, usize, bool)> {
     let mut sites = base.endpoints_of(caller).iter().flat_map(|endpoint| &endpoint.sites);
     let name = sites.find_map(|site| site.pool.filter(|_| site.service == callee))?;
@@ -39,7 +41,8 @@ pub(super) fn infer(subject: &Subject<'_>, base: &Base<'_>, model: &mut Model) {
         let holds = |index: usize| subject.timelines[index].holds.iter().filter(move |hold| hold.0 == callee);
         let overlap = Overlap::new(&subject.groups(&|index, _| holds(index).map(|hold| (hold.1, hold.2)).collect()));
         let peak = subject.per_replica(overlap.peak());
-        // A pool that is as large as the number of workers never limits them.
+        // Ignore a concurrency limit that equals the worker count: the workers explain it, so it is no evidence of a
+        // pool.
         let workers = base.service(subject.service).and_then(|settings| settings.workers);
         let ceiling = overlap
             .ceiling()
@@ -64,7 +67,8 @@ pub(super) fn infer(subject: &Subject<'_>, base: &Base<'_>, model: &mut Model) {
                 "{name} had {before} connections per replica, but the traces show {size}, which are used"
             ));
         }
-        // A service without any configuration is reported as a whole.
+        // Warn about an unknown pool size only for a configured service. An unconfigured service gets one general
+        // warning instead.
         let is_unknown = configured.is_none_or(|pool| !pool.2) && base.service(subject.service).is_some();
         if databases.contains(&callee) && ceiling.is_none() && is_unknown {
             let assumed = configured.map_or("no limit is".to_owned(), |pool| format!("{} are", pool.1.max(peak)));
@@ -87,7 +91,8 @@ pub(super) fn infer(subject: &Subject<'_>, base: &Base<'_>, model: &mut Model) {
     }
 }
 
-/// Reports calls between two queries, during which a request may keep its connection.
+/// Warns if requests make another call between two database queries, since traces cannot show whether they hold the
+/// connection meanwhile.
 fn report_interrupted(subject: &Subject<'_>, database: usize, pool: Option<&String>, model: &mut Model) {
     let requests = subject.requests.iter().filter(|index| subject.timelines[**index].interrupted == Some(database));
     let share = requests.count() as f64 / subject.requests.len() as f64;
@@ -104,7 +109,8 @@ fn report_interrupted(subject: &Subject<'_>, database: usize, pool: Option<&Stri
     }
 }
 
-/// Removes the lock of a database whose callers' pools have as many connections, and whose spans include that wait.
+/// Removes a database's inferred lock if its size equals the total size of the callers' pools. The spans then show the
+/// wait for those pools, which is already modelled.
 pub(super) fn remove_double_limits(base: &Base<'_>, model: &mut Model) {
     for callee in 0..model.services.len() {
         let connections = |link: &(usize, usize)| {

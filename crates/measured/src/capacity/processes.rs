@@ -1,4 +1,5 @@
-//! Counts the processes of a service, and takes its cores from their runtime if the configuration does not give them.
+//! Counts the processes of a service. If its cores are not configured, infers them from the language runtime, such as
+//! one core per Node.js process.
 
 use std::collections::BTreeMap;
 
@@ -9,11 +10,11 @@ use crate::normalise::Request;
 use crate::structure::Traced;
 use crate::units::counted;
 
-/// The instrumentations of Python's asynchronous servers.
+/// Substrings of the instrumentation scope names that identify an asynchronous Python server.
 const ASYNC_SCOPES: [&str; 6] = ["asgi", "fastapi", "starlette", "aiohttp", "tornado", "aio_pika"];
 /// With this many traced requests per replica, every replica is expected to appear.
 const REQUESTS_PER_REPLICA_MIN: usize = 20;
-/// The peak number of processes is looked for at no more than this many process starts.
+/// To bound the cost of finding the peak number of live processes, at most this many process start times are checked.
 const STARTS_CHECKED_MAX: usize = 2_000;
 
 /// The identifier that distinguishes the process of a request from the other processes of its service.
@@ -22,7 +23,8 @@ pub(super) fn instance<'a>(traced: &Traced<'a>, request: &Request) -> &'a str {
     if process.instance.is_empty() { &process.replica } else { &process.instance }
 }
 
-/// `reported` is the number of replicas that have CPU metrics.
+/// Infers a service's process count, replica count and cores. `reported` is the number of replicas that have CPU
+/// metrics.
 pub(super) fn infer(subject: &mut Subject<'_>, reported: Option<f64>, base: &Base<'_>, model: &mut Model) {
     let settings = base.service(subject.service);
     let traced = subject.traced;
@@ -40,7 +42,8 @@ pub(super) fn infer(subject: &mut Subject<'_>, reported: Option<f64>, base: &Bas
         None if has_hosts || pods > 1 || reported.is_some() => seen,
         None => subject.processes,
     };
-    // Replicas on one host can have the same name, but then each has as many processes.
+    // Replicas on one host can report the same name. Suspect a wrong replica count only if the processes do not divide
+    // evenly among the replicas.
     let is_uneven = has_hosts && !subject.processes.is_multiple_of(subject.replicas);
     match settings {
         None if subject.replicas > 1 => {
@@ -48,7 +51,8 @@ pub(super) fn infer(subject: &mut Subject<'_>, reported: Option<f64>, base: &Bas
             model.services[subject.service].settings.push(("replicas", subject.replicas.to_string(), mark));
         }
         Some(settings) if seen != subject.replicas && (seen > 1 || reported.is_some() || is_uneven) => {
-            // A few traces can miss a replica by chance.
+            // Trust the observed replica count only with CPU metrics or enough requests, since a few traces can miss a
+            // replica by chance.
             let is_certain =
                 reported.is_some() || subject.requests.len() >= REQUESTS_PER_REPLICA_MIN * subject.replicas;
             report_replicas(subject, seen, (base.scenario.is_scaled(settings), is_certain), model);
@@ -107,7 +111,8 @@ fn concurrent<'a>(subject: &Subject<'a>, key: &dyn Fn(&Request) -> &'a str) -> u
     lives.values().take(STARTS_CHECKED_MAX).map(|(start, _)| alive(*start)).max().unwrap_or(1)
 }
 
-/// The runtime of a service that runs on one core per process, and whether it is an event loop.
+/// If the service's language runtime uses only one core per process, returns the runtime's name and whether it runs an
+/// event loop.
 fn single_threaded(subject: &Subject<'_>) -> Option<(&'static str, bool)> {
     let request = &subject.traced.requests[*subject.requests.first()?];
     let scope = &subject.traced.operation(request.operation).scope;

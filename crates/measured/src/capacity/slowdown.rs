@@ -1,4 +1,4 @@
-//! Finds whether periods of work take longer when they overlap.
+//! Detects locks and CPU contention by testing whether traced periods of work take longer when they overlap.
 //!
 //! If requests wait inside their spans, as for a mutex, each span is longer by the remaining work of the requests ahead
 //! of it.
@@ -10,43 +10,48 @@ use super::overlap::{Group, Period};
 use crate::normalise::seconds;
 use crate::samples::{mean, median};
 
-/// The approximate number of periods, over all groups, that the search for a lock examines.
+/// Lock detection examines about this many spans in total, over all processes.
 const SEARCHED_MAX: usize = 4_000;
 const HOLDERS_MAX: usize = 32;
-/// A lock that explains less of the variance is uncertain. Any busy machine makes overlapping requests a little slower.
+/// An inferred lock is certain only if it explains at least this fraction of the variance in durations. Any busy
+/// machine makes overlapping requests a little slower.
 const EXPLAINED_MIN: f64 = 0.1;
-/// The search for a lock may use this many periods of each group, however many groups there are.
+/// The lower bound on the number of spans per process that lock detection may examine, however many processes there
+/// are.
 const GROUP_PERIODS_MIN: usize = 200;
-/// The search for a lock uses at most this many groups.
+/// Lock detection examines the spans of at most this many processes.
 const GROUPS_MAX: usize = 50;
-/// The fractions of a period under the lock that are tried.
+/// The candidate values for the fraction of its work during which a request holds the lock.
 const LOCK_SHARES: [f64; 6] = [1.0, 0.8, 0.6, 0.45, 0.3, 0.2];
 /// A lock is significant if the variance that it explains has a larger F statistic than this.
 const F_STATISTIC_MIN: f64 = 30.0;
-/// A lock is accepted only above this utilisation.
+/// A lock is inferred only if its utilisation exceeds this fraction.
 const UTILISATION_MIN: f64 = 0.05;
-/// A period clearly waited if its wait exceeds this fraction of the usual length.
+/// A request counts as contended if its computed lock wait exceeds this fraction of the mean uncontended duration.
 const CLEAR_WAIT: f64 = 0.1;
-/// A wait is impossible if it exceeds its period by more than this fraction of the usual length.
+/// A computed lock wait is impossible if it exceeds the request's whole duration by more than this fraction of the mean
+/// uncontended duration.
 const WAIT_EXCESS_MAX: f64 = 0.02;
-/// Without their waits, contended periods must match the others within this fraction, plus sampling error.
+/// After subtracting lock waits, the durations of contended requests must match uncontended ones within this fraction,
+/// plus sampling error.
 const LENGTH_TOLERANCE: f64 = 0.15;
-/// A lock needs this many periods that clearly waited.
+/// A lock is inferred only if at least this many requests clearly waited for it.
 const CONTENDED_MIN: usize = 10;
-/// A lock is rejected if more than one in this many waits is impossible.
+/// A candidate lock is rejected if more than one in this many computed waits is longer than the request itself.
 const IMPOSSIBLE_ONE_IN: usize = 30;
-/// It takes this many overlapping periods to show that they do not compete for cores.
+/// The minimum number of overlapping requests needed to conclude that requests do not compete for cores.
 const CROWDED_MIN: usize = 15;
-/// Periods overlap freely if they slow down by less than this fraction, divided by the number of cores.
+/// Requests are taken not to compete for cores if overlapping slows them by less than this fraction divided by the
+/// number of cores.
 const FREE_SLOWDOWN_MAX: f64 = 0.25;
 
-/// A lock that periods wait for after they have begun.
+/// An inferred lock (mutex or semaphore) that requests wait for inside their spans.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Serialisation {
     pub(super) holders: usize,
-    /// The fraction of a period's length, excluding its wait, for which it holds the lock.
+    /// The fraction of a request's work, excluding the lock wait, during which it holds the lock.
     pub(super) share: f64,
-    /// The number of periods that waited.
+    /// The number of requests that waited for the lock.
     pub(super) contended: usize,
     /// The fraction of the time for which the lock was held.
     pub(super) utilisation: f64,
@@ -54,7 +59,8 @@ pub(super) struct Serialisation {
 }
 
 impl Serialisation {
-    /// The wait of each period of a group, if the lock is granted in the order of arrival.
+    /// Computes how many seconds each period of work in `group` would wait for this lock if it is granted in FIFO
+    /// order.
     pub(super) fn waits(&self, group: &[Period]) -> Vec<f64> {
         let mut releases: BinaryHeap<Reverse<u64>> = vec![Reverse(0); self.holders].into();
         let wait = |period: &Period| {
@@ -65,8 +71,8 @@ impl Serialisation {
         group.iter().map(wait).collect()
     }
 
-    /// Finds the lock that explains the most variance in the lengths of the periods. It is accepted only if the periods
-    /// that waited for it otherwise resemble the rest.
+    /// Finds the lock that explains the most variance in the durations of the periods of work. It is accepted only if
+    /// contended durations, minus their waits, resemble uncontended ones.
     pub(super) fn find(groups: &[Group], peak: usize) -> Option<Serialisation> {
         let each = (SEARCHED_MAX / groups.len().max(1)).max(GROUP_PERIODS_MIN);
         let groups: Vec<&[Period]> =
@@ -106,7 +112,7 @@ impl Serialisation {
     }
 }
 
-/// The mean of the values of each class.
+/// Averages the values by the class (endpoint) of their period.
 fn class_means<'a>(pairs: impl Iterator<Item = (&'a Period, f64)>) -> BTreeMap<u32, f64> {
     let mut sums: BTreeMap<u32, (f64, f64)> = BTreeMap::new();
     for (period, value) in pairs {
@@ -116,7 +122,7 @@ fn class_means<'a>(pairs: impl Iterator<Item = (&'a Period, f64)>) -> BTreeMap<u
     sums.into_iter().map(|(class, (sum, count))| (class, (sum / count).max(1e-9))).collect()
 }
 
-/// The sum of the squared differences from the means of the classes.
+/// The sum of the squared differences between each value and the mean for its class (endpoint).
 fn squares(periods: &[Period], values: &[f64]) -> f64 {
     let means = class_means(periods.iter().zip(values.iter().copied()));
     periods
@@ -126,8 +132,8 @@ fn squares(periods: &[Period], values: &[f64]) -> f64 {
         .sum()
 }
 
-/// The number of periods that clearly waited. `None` unless their length without the wait matches that of the other
-/// periods.
+/// Counts the periods of work that clearly waited for the lock. Returns `None` unless their durations, minus the waits,
+/// match those of uncontended periods.
 fn contended(periods: &[Period], waits: &[f64]) -> Option<usize> {
     let free =
         || periods.iter().zip(waits).filter(|(_, wait)| **wait == 0.0).map(|(period, _)| (period, period.seconds()));
@@ -146,8 +152,8 @@ fn contended(periods: &[Period], waits: &[f64]) -> Option<usize> {
     (count >= CONTENDED_MIN && IMPOSSIBLE_ONE_IN * impossible <= count && is_alike).then_some(count)
 }
 
-/// Whether periods that begin while `cores` others are in progress take no longer than the rest, so that they do not
-/// compete for these cores.
+/// Whether requests do not compete for CPU: those that start while `cores` others are in progress take no longer than
+/// the rest.
 pub(super) fn overlap_freely(groups: &[Group], cores: usize) -> bool {
     let mut crowded = Vec::new();
     let mut free = Vec::new();
@@ -164,6 +170,7 @@ pub(super) fn overlap_freely(groups: &[Group], cores: usize) -> bool {
     let usual = class_means(free.iter().copied());
     let ratios: Vec<f64> =
         crowded.iter().filter_map(|(period, length)| Some(length / usual.get(&period.class)?)).collect();
-    // Sharing the cores with one more request would add about `0.5 / cores`. The threshold is half of that.
+    // Sharing the cores with one more request would slow each by a fraction of about `0.5 / cores`. Accept less than
+    // half of that slowdown.
     ratios.len() >= CROWDED_MIN && mean(&ratios) < 1.0 + FREE_SLOWDOWN_MAX / cores as f64
 }

@@ -1,4 +1,4 @@
-//! Bounds the workers of a service by the overlap of its server spans.
+//! Infers a service's worker count, or a lower bound on it, from the concurrency of its server spans.
 
 use super::Subject;
 use super::overlap::Overlap;
@@ -26,7 +26,8 @@ pub(super) fn infer(subject: &Subject<'_>, base: &Base<'_>, model: &mut Model) {
     let ceiling = overlap.ceiling().filter(|_| subject.is_complete);
     tracing::debug!(configured, is_guess, peak = overlap.peak(), ?ceiling, "evidence on workers");
     let (workers, mark) = match ceiling {
-        // The spans of a CPU-bound event loop that makes no calls never overlap, so this is no worker limit.
+        // Do not infer a worker limit of 1 for an event loop: if it is CPU-bound and makes no calls, its spans never
+        // overlap anyway.
         Some(ceiling)
             if service.is_event_loop
                 && ceiling.limit == 1
@@ -42,7 +43,8 @@ pub(super) fn infer(subject: &Subject<'_>, base: &Base<'_>, model: &mut Model) {
             (subject.per_replica(ceiling.limit), Mark::Measured(evidence))
         }
         None => {
-            // Processes do not all reach their peaks together, but each has its own workers.
+            // Assume that every process has enough workers for the peak of any one process, even though their peaks do
+            // not coincide.
             let least = subject.per_replica(overlap.usual_peak());
             if configured.is_none_or(|workers| workers >= least) {
                 if settings.is_none() {
@@ -75,7 +77,8 @@ pub(super) fn infer(subject: &Subject<'_>, base: &Base<'_>, model: &mut Model) {
     }
     service.settings.retain(|(field, ..)| *field != "workers");
     service.settings.push(("workers", workers.to_string(), mark.clone()));
-    // Without `cores` each worker has a core, and more requests at once are no evidence of more cores.
+    // When raising `workers`, pin `cores` to the old count. Otherwise each new worker would get a core, for which there
+    // is no evidence.
     let has_cores = settings.is_some_and(|settings| settings.shared_cores().is_some())
         || service.settings.iter().any(|(field, ..)| *field == "cores");
     if let Some(before) = configured.filter(|before| *before < workers && !has_cores) {

@@ -1,13 +1,13 @@
 //! Decides how much of each endpoint's time is CPU time.
 //!
-//! Measured CPU usage is divided among a service's endpoints in proportion to their own times. What is left over is
-//! spent around the spans, and is the same for every request.
+//! Measured CPU usage is divided among a service's endpoints in proportion to their own times (time outside calls). Any
+//! remainder is taken to be spent outside the spans, and is divided equally among requests.
 
 use super::CHANGE_BASE_MIN_S;
 use crate::model::{Body, Cpu, Model};
 
-/// Without CPU evidence, own time counts as CPU time up to this utilisation, because the recording is assumed to be
-/// free of overload.
+/// Without CPU measurements, time outside calls is assumed to be CPU time, but only up to this utilisation, because the
+/// recorded system is assumed not to be overloaded.
 const UTILISATION_MAX: f64 = 0.5;
 /// Two upper limits on the CPU time of a request that mostly waits: in seconds, and as a fraction of its own time.
 const WAITING: (f64, f64) = (5e-4, 0.1);
@@ -18,7 +18,8 @@ const UNSEEN: f64 = 0.25;
 const CHANGE_MIN: f64 = 0.004;
 /// A change in CPU time is divided by this in the test for convergence.
 const CHANGE_DISCOUNT: f64 = 2.0;
-/// The CPU seconds that a call may use outside its spans without a measured transit to show it.
+/// The CPU time, in seconds, that a call may be assumed to use outside its spans without evidence from a gap between
+/// client and server spans.
 const CALL_OVERHEAD_S: f64 = 1e-3;
 
 /// Sets the CPU time of each endpoint, given their rates. Returns the largest relative change.
@@ -27,7 +28,7 @@ pub(super) fn allocate(model: &mut Model, rates: &[f64], is_loaded: bool) -> f64
     for (service, endpoints) in model.by_service().into_iter().enumerate() {
         let timed: Vec<usize> = endpoints.into_iter().filter(|index| model.endpoints[*index].time.is_some()).collect();
         let times: Vec<f64> = timed.iter().map(|index| own_time(model, *index)).collect();
-        // A failure with a time of its own skips the usual steps.
+        // Exclude failures that have their own duration from the rate, because they skip the endpoint's normal work.
         let working = |index: &usize| {
             let failure = model.endpoints[*index].failure.as_ref().filter(|failure| failure.time.is_some());
             rates[*index] * (1.0 - failure.map_or(0.0, |failure| failure.share))
@@ -65,7 +66,8 @@ pub(super) fn allocate(model: &mut Model, rates: &[f64], is_loaded: bool) -> f64
     change
 }
 
-/// The time of a request that can be CPU time.
+/// The mean time that a request spends in the service itself, including while holding connections, which may be
+/// attributed to the CPU.
 fn own_time(model: &Model, endpoint: usize) -> f64 {
     let is_event_loop = model.services[model.endpoints[endpoint].service].is_event_loop;
     let time =
@@ -76,7 +78,7 @@ fn own_time(model: &Model, endpoint: usize) -> f64 {
     time + model.held_time(endpoint)
 }
 
-/// The CPU time that a request can have outside its own time.
+/// The maximum CPU time that can be attributed to a request on top of `own`, its measured time in the service.
 fn room(model: &Model, index: usize, own: f64) -> f64 {
     let endpoint = &model.endpoints[index];
     let transit = |index: usize| model.endpoints[index].transit.measured.unwrap_or(0.0);
@@ -88,7 +90,7 @@ fn room(model: &Model, index: usize, own: f64) -> f64 {
         {
             f64::MAX
         }
-        // A client library's work is inside the span of its call.
+        // Allow CPU time for each outgoing call too, because a client library's work is hidden inside the call's span.
         _ => {
             UNSEEN * own
                 + endpoint.transit.measured.unwrap_or(CALL_OVERHEAD_S)

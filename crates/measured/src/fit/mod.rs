@@ -1,7 +1,8 @@
 //! Removes the queueing from measured times, and divides them into CPU time and waiting.
 //!
-//! The scenario is run at the recorded rates. Whatever waiting the run adds to an endpoint was also in its measurement,
-//! so it is taken off, and the run is repeated until nothing changes. Without a known rate, the queueing stays.
+//! The scenario is simulated at the recorded rates. Any queueing that appears in the simulation was also part of the
+//! measured time, so it is subtracted, and this repeats until the times converge. Without a known rate, queueing cannot
+//! be removed.
 
 mod cpu;
 mod simulate;
@@ -19,13 +20,15 @@ use crate::write;
 const RUNS_MAX: usize = 14;
 /// Fitting stops when no value changes by more than this fraction in one iteration.
 const TOLERANCE: f64 = 0.005;
-/// The factor on the times that include queueing, after a run that was too saturated to finish.
+/// If a simulation is too saturated to finish, the service times that include queueing are multiplied by this factor.
 const SATURATED_FACTOR: f64 = 0.6;
-/// A change in a time is taken relative to at least this many seconds.
+/// The minimum denominator, in seconds, for the relative change in a time, so that tiny times do not prevent
+/// convergence.
 const CHANGE_BASE_MIN_S: f64 = 2e-3;
 /// An error rate is adjusted if it is off by more than this many standard errors.
 const FAILURE_SIGMAS: f64 = 2.5;
-/// The calls to a service are adjusted if its rate is off by more than this fraction.
+/// The number of calls to a service is rescaled if its simulated and measured request rates differ by more than this
+/// fraction.
 const CALL_RATE_TOLERANCE: f64 = 0.05;
 /// The smallest factor by which the calls to a service are scaled.
 const CALL_FACTOR_MIN: f64 = 0.001;
@@ -84,7 +87,8 @@ fn shorten(model: &mut Model) -> f64 {
     times.map(|time| (time.mean, time.cpu) = (time.mean * SATURATED_FACTOR, time.cpu * SATURATED_FACTOR)).count() as f64
 }
 
-/// Without traces, an endpoint's own failures are those that its calls do not cause.
+/// Adjusts each untraced endpoint's own error rate so that, together with errors from its calls, it matches the
+/// measured rate. Returns the largest change.
 fn adjust_failures(model: &mut Model, runs: &[Option<&Simulated>]) -> f64 {
     let mut change: f64 = 0.0;
     for (endpoint, run) in model.endpoints.iter_mut().zip(runs).filter(|(endpoint, _)| endpoint.body == Body::Kept) {
@@ -100,7 +104,8 @@ fn adjust_failures(model: &mut Model, runs: &[Option<&Simulated>]) -> f64 {
     change
 }
 
-/// Without traces, the rates of the services show how often they are called.
+/// Rescales the calls from untraced callers so that each service receives its measured request rate. Returns the
+/// largest relative change.
 fn adjust_calls(model: &mut Model, rates: &[f64]) -> f64 {
     let mut change: f64 = 0.0;
     for service in model.services.iter_mut().enumerate() {

@@ -43,7 +43,7 @@ pub(crate) struct Simulation {
     pub(crate) workloads: BTreeMap<String, Simulated>,
 }
 
-/// The attempts to one endpoint, or the requests of one workload.
+/// The simulated results of the attempts to one endpoint, or of the requests of one workload.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Simulated {
     pub(crate) attempts: f64,
@@ -51,10 +51,11 @@ pub(crate) struct Simulated {
     /// The latency of successful attempts. `after_queue` excludes the wait for a worker.
     pub(crate) latency: Histogram,
     pub(crate) after_queue: Histogram,
-    /// The wait for a worker and the own time of the calls that succeeded at the first attempt.
+    /// For calls that succeeded at the first attempt: the wait for a worker, and (`own`) the time in the service
+    /// outside downstream calls.
     pub(crate) queued: Moments,
     pub(crate) own: Moments,
-    /// The number of downstream calls that those successful calls made to each endpoint.
+    /// The number of downstream calls to each endpoint, counted for the calls that succeeded at the first attempt.
     pub(crate) calls: BTreeMap<String, f64>,
 }
 
@@ -95,7 +96,7 @@ impl Simulated {
 #[derive(Clone, Debug, Default)]
 struct OpenCall {
     number: u64,
-    /// The parent, with its number, since its ID can be reused.
+    /// The parent call's ID and sequence number. The number is needed because IDs are reused.
     parent: Option<(CallId, u64)>,
     attempts: u32,
     sent: u64,
@@ -133,7 +134,8 @@ impl Observer<World> for CallObserver<'_> {
             }
             Fact::Sent { call, .. } => {
                 if let Some(open) = self.open.get_mut(&call) {
-                    // The wait of the first attempt for a connection or a proxy is part of its latency.
+                    // Reset the send time only for retries. The first attempt's latency includes its wait for a
+                    // connection or a proxy.
                     (open.sent, open.attempts) = (if open.attempts == 0 { open.sent } else { now }, open.attempts + 1);
                 }
             }
@@ -239,7 +241,7 @@ fn prepared(scenario: &Scenario, model: &Model) -> Scenario {
     let mut pace = if requests > 0.0 && !is_recorded { size * REQUESTS / requests } else { 1.0 };
     match scenario.services.values().any(|service| scenario.is_scaled(service)) {
         true => pace = pace.max((size * REQUESTS_MAX / requests).min(1.0)).min(SCALED_SECONDS_MAX / seconds),
-        // Without faults, probes only cost time.
+        // Remove the probes: without faults they would only slow down the simulation.
         false => scenario.services.values_mut().for_each(|service| service.probes = Default::default()),
     }
     let is_plain = scenario.components.is_empty() && !scenario.has_cluster() && !is_recorded;

@@ -1,4 +1,5 @@
-//! Adjusts the own time and the transit of each endpoint after a run.
+//! After each fitting simulation, adjusts every endpoint's own time (time outside calls) and transit time (the gap
+//! between client and server spans).
 
 use super::{CHANGE_BASE_MIN_S, Simulated};
 use crate::model::{Body, Cpu, Model, OwnTime, Transit, Workload};
@@ -6,41 +7,49 @@ use crate::shape::SHORTEST;
 
 /// Fitting never reduces an endpoint's own time below this fraction of the measured value.
 const KEPT_MIN: f64 = 0.05;
-/// The largest relative change in one run.
+/// The largest relative change to an endpoint's time in one fitting iteration.
 const CHANGE_MAX: f64 = 0.4;
-/// The factor on the assumed CPU time of a service, after a run that refutes it.
+/// A service's assumed CPU time is multiplied by this factor when a simulation shows that it is too high.
 const REFUTED_FACTOR: f64 = 0.5;
 /// The step size is multiplied by this whenever the correction changes direction.
 const REVERSAL_DAMPING: f64 = 0.6;
-/// Queueing reduces a step by at most this factor.
+/// A fitting correction is divided by the ratio of simulated to configured time, capped at this value, because queueing
+/// amplifies changes.
 const STRETCH_MAX: f64 = 3.0;
-/// An endpoint queues if its simulated time exceeds this multiple of the planned time.
+/// An endpoint counts as queueing if its simulated time exceeds this multiple of the time configured in its steps.
 const QUEUEING_STRETCH: f64 = 1.1;
-/// An endpoint with fewer simulated requests is not adjusted.
+/// An endpoint's time is adjusted only if it had at least this many simulated requests.
 const SIMULATED_MIN: f64 = 10.0;
-/// A change in spread is divided by this in the test for convergence.
+/// A change in the standard deviation factor (`spread`) is divided by this value in the test for convergence.
 const SPREAD_DISCOUNT: f64 = 10.0;
-/// Below this spread, excess variance is attributed to queueing for the CPU.
+/// Once the standard deviation has been scaled below this factor, any remaining excess variance is attributed to
+/// queueing for the CPU.
 const NARROW_SPREAD: f64 = 0.35;
 /// Variances are compared once the mean latency matches within this fraction.
 const SETTLED_ERROR: f64 = 0.1;
-/// It takes this many measured and simulated requests to refute a CPU time.
+/// An assumed CPU time is rejected as too high only with at least this many measured and simulated requests.
 const REFUTING_REQUESTS_MIN: f64 = 100.0;
-/// A CPU time is refuted only if the simulated own time exceeds this multiple of the planned time.
+/// An assumed CPU time is rejected as too high only if the simulated time in the service exceeds this multiple of the
+/// configured time.
 const REFUTING_STRETCH: f64 = 1.05;
-/// A CPU time is refuted only if the simulated variance exceeds this multiple of the measured one.
+/// An assumed CPU time is rejected as too high only if the simulated latency variance exceeds this multiple of the
+/// measured variance.
 const REFUTING_VARIANCE: f64 = 1.3;
 /// A difference in mean time within this many standard errors is ignored.
 const NOISE_SIGMAS: f64 = 2.0;
-/// A span includes the queue if callers see less than this fraction of the queueing outside it.
+/// A server span is taken to include queueing if the gap between client and server spans is less than this fraction of
+/// the simulated queueing time.
 const QUEUE_OUTSIDE_MIN: f64 = 0.5;
-/// A traced time's spread is fitted if unexplained waiting exceeds this fraction of its mean.
+/// The variance of a traced service time is adjusted only if unexplained simulated waiting exceeds this fraction of its
+/// mean.
 const SPREAD_WAIT_MIN: f64 = 0.03;
-/// The median transit is used if queueing exceeds this fraction of the remaining gap to the mean.
+/// The median client-to-server overhead is used instead of the mean if simulated queueing exceeds this fraction of
+/// their difference after queueing is subtracted.
 const SKEW_EXPLAINED_MIN: f64 = 0.5;
 /// At most this fraction of a dependency's time is attributed to its caller's event loop.
 const CALLER_WAIT_MAX: f64 = 0.8;
-/// The spread is kept if the variance matches within this fraction, plus sampling error.
+/// A distribution's width is left unchanged if the simulated and measured variances match within this fraction, plus
+/// sampling error.
 const VARIANCE_TOLERANCE: f64 = 0.03;
 /// The relative sampling error of a variance is taken as this over the square root of the sample size.
 const VARIANCE_NOISE: f64 = 6.0;
@@ -143,7 +152,8 @@ fn latency_errors(model: &Model, runs: &[Option<&Simulated>]) -> std::collection
     runs.iter().enumerate().filter_map(error).collect()
 }
 
-/// Fits an endpoint of which only the whole latency is known. Its callees are corrected at the same time.
+/// Fits the service time of an endpoint for which only total latency was measured. Its callees' latency errors are
+/// excluded, because the same iteration corrects them.
 fn fit_latency(
     model: &mut Model,
     index: usize,
@@ -161,7 +171,7 @@ fn fit_latency(
     let variance = histogram_variance(simulated);
     let spread = time.spread;
     let stretch = (run.own.mean() + run.queued.mean()) / planned;
-    // Measured CPU time cannot be shortened, so too much queueing for it comes from too much variation.
+    // Detect excess queueing for measured CPU time. That time cannot be shortened, so its variance is reduced instead.
     let queues_for_cpu =
         has_cpu && *error < 0.0 && stretch > QUEUEING_STRETCH && time.cpu > (1.0 - CHANGE_MAX) * time.mean;
     if queues_for_cpu || error.abs() < SETTLED_ERROR * time.measured.mean() {
@@ -176,30 +186,32 @@ fn fit_latency(
     }
 }
 
-/// Fits an endpoint whose own time and transit are traced, so that they match the measurements once simulated waiting
-/// is added.
+/// Fits a traced endpoint's service time and client-to-server overhead (transit), so that they match the measurements
+/// once simulated waiting is added.
 fn fit_traced(model: &mut Model, before: &Model, index: usize, run: &Simulated, step: &mut Step) {
     let planned = before.planned_time(index);
     let carried = before.carried_transit(index);
     let is_event_loop = model.services[model.endpoints[index].service].is_event_loop;
     let endpoint = &mut model.endpoints[index];
     let Some(time) = &mut endpoint.time else { return };
-    // The mean of a run differs a little from the planned one by chance.
+    // Compute the simulated waiting inside the service, and ignore it if it is within sampling noise.
     let inside = run.own.mean() - planned - before.held_time(index);
     let inside = if inside > NOISE_SIGMAS * (run.own.variance() / run.own.count).sqrt() { inside } else { 0.0 };
     let mut unexplained = (inside - time.known_wait).max(0.0);
     let mut queued = run.queued.mean();
-    // An event loop makes a request wait before its span begins, and again in the span of each call.
+    // Split an event loop's waiting evenly: a request waits once before its span begins, and again in the span of each
+    // call.
     if is_event_loop {
         let at_start = unexplained / (1.0 + before.sum_over_calls(index, &|_| 1.0));
         (queued, unexplained) = (queued + at_start, unexplained - at_start);
     }
-    // CPU time beyond the spans is spent before and after them.
+    // CPU time that does not fit inside the spans must be spent outside them, so subtract it from the transit time.
     let outside = (time.cpu - time.measured.mean() - before.held_time(index) - carried).max(0.0);
     let fitted = (transit(endpoint.transit, queued) - outside).max(0.0);
     time.own_transit = fitted.min(endpoint.transit.own_max);
     endpoint.transit.fitted = fitted - time.own_transit;
-    // If callers see much less time outside the span than requests queue, the span includes the queue.
+    // If the gap between client and server spans is much shorter than the queueing time, the server span must include
+    // queueing, so subtract that too.
     let gap = endpoint.transit.measured.filter(|gap| *gap < QUEUE_OUTSIDE_MIN * queued && !is_event_loop);
     unexplained += gap.map_or(0.0, |gap| queued - gap);
     if is_event_loop {
@@ -216,7 +228,8 @@ fn fit_traced(model: &mut Model, before: &Model, index: usize, run: &Simulated, 
     }
 }
 
-/// The transit of a call without the `queued` time that a run adds to it.
+/// Returns the measured gap between client and server spans, minus the `queued` time that the simulation adds by
+/// itself.
 fn transit(transit: Transit, queued: f64) -> f64 {
     let rest = transit.measured.unwrap_or(0.0) - queued;
     // If queueing explains much of the gap between the mean and the median, treat the rest as noise and use the median.

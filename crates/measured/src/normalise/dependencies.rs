@@ -7,12 +7,14 @@ use telemetry::traces::{DatabaseAction, Kind, Operation, Protocol, StoreKind};
 use super::{Call, Cause, Request};
 use crate::base::{Base, Names, is_anonymous};
 
-/// A caller, and the operations of its client span and of the span that names the peer.
+/// Identifies a kind of outgoing call: the calling service, the client span's operation, and the operation of the span
+/// that names the peer.
 type Client = (u32, u32, u32);
 /// A host and a port.
 type Address<'a> = (&'a str, Option<u16>);
 
-/// The name of the endpoint that the import gives a store of this kind.
+/// The endpoint name that the importer uses for the cache, database or broker that `operation` calls. `None` for other
+/// operations.
 fn store_endpoint(operation: &Operation) -> Option<&'static str> {
     match operation.protocol {
         Protocol::Database { store: StoreKind::Cache, .. } => Some("get"),
@@ -22,7 +24,7 @@ fn store_endpoint(operation: &Operation) -> Option<&'static str> {
     }
 }
 
-/// The product of a database; empty if it is unknown.
+/// The name of the database product that `operation` calls, such as "postgresql". Empty if it is unknown.
 fn system(operation: &Operation) -> &str {
     match &operation.protocol {
         Protocol::Database { system, .. } if !matches!(system.as_str(), "sql" | "other_sql") => system,
@@ -53,7 +55,8 @@ pub(super) fn add(
                 return true;
             }
             let client = (requests[index].service, call.operation, call.peer);
-            // A call to a traced service lacks its server span if that was dropped, or the connection failed.
+            // Prefer the callee of a similar call that has a server span. This call's span may have been dropped, or
+            // its connection may have failed.
             let like = clients[&client].map(|example| &requests[example as usize]);
             let like = like.map(|example| (example.service, example.operation));
             let Some((service, operation)) = like.or(services.get(&client).map(|found| (*found, call.operation)))
@@ -91,14 +94,16 @@ fn dependency(caller: &Request, index: usize, call: &Call, (service, operation):
     }
 }
 
-/// The service that each client calls. A client span that names no peer and no protocol is the caller's own time.
+/// Maps each kind of outgoing call to the service that it reaches. A client span with no peer and no protocol is
+/// omitted, and counts as time in the caller.
 fn services(
     clients: &[Client],
     operations: &[Operation],
     (base, names): (&Base<'_>, &mut Names),
     notes: &mut Vec<String>,
 ) -> BTreeMap<Client, u32> {
-    // A database or a cluster is often named after the service that owns it.
+    // Ignore a data store's peer name if it matches the caller: a database is often named after the service that owns
+    // it.
     let without_caller = |client @ (caller, operation, peer): &Client| {
         let mut peer = operations[*peer as usize].clone();
         let is_store = store_endpoint(&operations[*operation as usize]).is_some();
@@ -159,7 +164,8 @@ fn services(
     found
 }
 
-/// The only store with this endpoint that the configuration has for `caller`.
+/// Finds the data store that `caller` calls in the base scenario and that has this `endpoint`. `None` unless there is
+/// exactly one.
 fn configured_store(base: &Base<'_>, caller: u32, endpoint: &str) -> Option<usize> {
     let sites = base.endpoints_of(caller as usize).iter().flat_map(|candidate| &candidate.sites);
     let is_store = |service: &usize| base.endpoints_of(*service).iter().any(|candidate| candidate.name == endpoint);
@@ -167,7 +173,8 @@ fn configured_store(base: &Base<'_>, caller: u32, endpoint: &str) -> Option<usiz
     stores.first().copied().filter(|_| stores.len() == 1)
 }
 
-/// The name of a dependency that the configuration lacks. `has_twins` says that its product alone would be ambiguous.
+/// Chooses a name for a dependency that is not in the configuration. `has_twins` is true if the product name alone,
+/// such as "redis", would be ambiguous.
 fn label(operation: &Operation, peer: &Operation, has_twins: bool) -> Option<String> {
     if !peer.peer_service.is_empty() {
         return Some(peer.peer_service.clone());

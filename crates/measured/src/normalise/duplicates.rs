@@ -1,11 +1,12 @@
-//! Finds calls that two instrumentations report.
+//! Merges duplicate client spans, which arise when two instrumentation libraries trace the same call.
 
 use telemetry::traces::{DatabaseAction, Operation, Protocol};
 
 use super::tree::names_peer;
 use super::{Call, resolution};
 
-/// A span without a scope duplicates an enclosing one if it covers more than this fraction of it.
+/// A span without an instrumentation scope counts as a duplicate of an enclosing span if it lasts more than this
+/// fraction of that span.
 const DUPLICATE_COVERAGE: f64 = 0.9;
 
 /// Removes the sibling spans that a second instrumentation writes for a call, as SQLAlchemy's and psycopg2's do, and
@@ -21,7 +22,8 @@ pub(super) fn merge_duplicates(calls: &mut Vec<Call>, operations: &[Operation]) 
             && is_checkout(first) == is_checkout(second);
         let is_same_peer = !names_peer(first) || !names_peer(second) || first.peer_host == second.peer_host;
         let is_inside = inner.end <= outer.end + resolution(inner.start);
-        // Parallel calls of one instrumentation differ in their lengths, or have the same name.
+        // Within one instrumentation scope, a duplicate must have a different name and nearly the same duration.
+        // Otherwise the spans are parallel calls.
         let is_second_view = match first.scope == second.scope {
             true => {
                 first.name != second.name

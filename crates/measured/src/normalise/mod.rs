@@ -1,4 +1,5 @@
-//! Turns spans into requests: what one service did for one caller, and the calls that it made meanwhile.
+//! Groups trace spans into requests. A request is one service's handling of one incoming call, with the outgoing calls
+//! that it made.
 //!
 //! Spans inside a service are flattened, and the spans of several instrumentations for one operation are merged.
 //! A call to a dependency without spans, such as a database, becomes a request to it with the client span's times.
@@ -15,9 +16,9 @@ use telemetry::traces::{Status, Traces};
 use crate::base::{Base, Names};
 use crate::model::Model;
 
-/// The error of a timestamp from a clock with whole milliseconds.
+/// The assumed maximum error of a span timestamp from a clock with millisecond resolution.
 const COARSE_CLOCK_ERROR_NS: u64 = 1_100_000;
-/// The error of any other timestamp.
+/// The assumed maximum error of a span timestamp from a clock finer than one millisecond.
 const FINE_CLOCK_ERROR_NS: u64 = 20_000;
 
 /// A request that a service handled. Times are in nanoseconds since 1970.
@@ -27,16 +28,16 @@ pub(crate) struct Request {
     pub(crate) start: u64,
     pub(crate) end: u64,
     pub(crate) service: u32,
-    /// The process that reported it, which for a dependency is the caller's.
+    /// The process that emitted the request's span. For an untraced dependency, this is the caller's process.
     pub(crate) process: u32,
     pub(crate) operation: u32,
-    /// Its endpoint in the model, once these are known.
+    /// The index of the request's endpoint in the model. It is set once the endpoints have been inferred.
     pub(crate) endpoint: u32,
     pub(crate) status: Status,
     pub(crate) source: Cause,
-    /// Whether it is known only from the caller's span.
+    /// Whether the request has no server span, and is known only from the caller's client span.
     pub(crate) is_dependency: bool,
-    /// The number of messages in its batch.
+    /// The number of messages that this request processes as one batch.
     pub(crate) messages: u16,
     pub(crate) partition: Option<u16>,
     /// The outgoing calls, sorted by start time.
@@ -52,7 +53,7 @@ pub(crate) enum Cause {
     MissingParent,
     /// A call from the request with this index.
     Call(u32),
-    /// A message, with the request to the broker that published it, if that is known.
+    /// A consumed message. Holds the index of the publish request to the broker, if known.
     Message(Option<u32>),
 }
 
@@ -99,7 +100,8 @@ pub(crate) fn seconds(start: u64, end: u64) -> f64 {
     end.saturating_sub(start) as f64 / 1e9
 }
 
-/// The error of a span's times in nanoseconds. The Node.js SDK takes its start from a clock with whole milliseconds.
+/// Estimates the timestamp error of a span from its start time, in nanoseconds. A whole millisecond suggests a coarse
+/// clock, as in the Node.js SDK.
 pub(crate) fn resolution(start: u64) -> u64 {
     if start.is_multiple_of(1_000_000) { COARSE_CLOCK_ERROR_NS } else { FINE_CLOCK_ERROR_NS }
 }

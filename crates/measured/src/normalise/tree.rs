@@ -12,18 +12,21 @@ use super::{Call, Cause, Request, resolution};
 use crate::model::Model;
 use crate::units::{count, counted};
 
-/// An awaited call may outlast its request by its own length divided by this.
+/// A call that ends after its parent request still counts as awaited if the excess is at most the call's duration
+/// divided by this value.
 const OVERHANG_DIVISOR: u64 = 10;
-/// Calls without a request count as missing data above one per this many other calls.
+/// Client spans with no parent request are reported as missing data if there is more than one for every this many calls
+/// that have a parent.
 const ORPHANS_ONE_IN: usize = 20;
 
-/// A request and the start of one of its calls, which identify the call while the list still changes.
+/// Identifies the call that published a message by its request's index and its start time. A call index would not be
+/// stable while calls are being added and sorted.
 pub(super) type Producer = (u32, u64);
 
 pub(super) struct Builder<'a> {
     operations: &'a [Operation],
     services: &'a [u32],
-    /// The services that have spans for processing messages, so that their other consumer spans are polls.
+    /// The services that emit spans for processing messages. Their other consumer spans are treated as polls.
     processing: BTreeSet<u32>,
     requests: Vec<Request>,
     producers: BTreeMap<Link, Producer>,
@@ -35,7 +38,7 @@ pub(super) struct Builder<'a> {
     orphans: (usize, u32),
 }
 
-/// Where a span belongs.
+/// The request and the outgoing call, if any, that enclose a span.
 #[derive(Clone, Copy, Debug, Default)]
 struct Position {
     request: Option<u32>,
@@ -98,7 +101,8 @@ impl<'a> Builder<'a> {
             let end = request.end;
             let is_ok = request.is_ok();
             for call in request.calls.iter_mut().filter(|_| is_ok) {
-                // A database's error that the request expects, such as a duplicate key, is a response like any other.
+                // Count a database error as a success if the request itself succeeded: it was an expected error, such
+                // as a duplicate key.
                 let protocol = &self.operations[call.operation as usize].protocol;
                 if call.status == Status::Error
                     && matches!(protocol, Protocol::Database { store: StoreKind::Database, .. })
@@ -112,7 +116,8 @@ impl<'a> Builder<'a> {
         }
     }
 
-    /// The requests, and the producer of each message that has one.
+    /// Returns all requests, and pairs each message-consuming request with the call that published its message, where
+    /// known.
     pub(super) fn finish(mut self, model: &mut Model) -> (Vec<Request>, Vec<(u32, Producer)>) {
         let linked = self.linked.iter().filter_map(|(consumer, link)| Some((*consumer, *self.producers.get(link)?)));
         self.consumers.extend(linked);
@@ -149,7 +154,8 @@ impl<'a> Builder<'a> {
         &self.operations[span.operation as usize]
     }
 
-    /// Whether `child` is one of several calls that the client span `outer` may only wrap, such as retries.
+    /// Whether `child` is a call nested in the client span `outer`, which may then be only a wrapper, for example
+    /// around retries.
     fn is_inner_call(&self, outer: &Span, child: &Span) -> bool {
         let outer_operation = self.operation(outer);
         let operation = self.operation(child);
@@ -169,7 +175,8 @@ impl<'a> Builder<'a> {
         let operation = self.operation(span);
         match action(operation) {
             Some(MessageAction::Process) => true,
-            // Some instrumentations have only this span, which then covers the handler.
+            // Count a receive span as processing only if the service emits no process spans. It then covers the message
+            // handler.
             Some(MessageAction::Receive) => {
                 operation.kind == Kind::Consumer
                     && !self.processing.contains(&self.services[span.process as usize])
@@ -193,13 +200,15 @@ impl<'a> Builder<'a> {
             return if is_nested { outer } else { self.consume(span, outer) };
         }
         if matches!(action(operation), Some(MessageAction::Receive | MessageAction::Settle)) {
-            // A poll is idle time, and its children are not part of the request that sent the message.
+            // Create no request or call for a poll or acknowledgement, which is idle time. Its children must not count
+            // as work of the request that sent the message.
             let is_passed_on = is_same_service || operation.kind == Kind::Consumer;
             return if is_passed_on { outer } else { Position::default() };
         }
         let Some(request) = outer.request else {
             let cause = if span.parent == 0 { Cause::Client } else { Cause::MissingParent };
-            // A client span without a request around it is a poll or a load generator's. Its callee is the root.
+            // Skip a client span with no enclosing request: it comes from a poll or a load generator, and its callee
+            // becomes the root request.
             return if is_call(operation) { Position::default() } else { self.begin(span, cause) };
         };
         if !is_same_service || (operation.kind == Kind::Server && outer.call.is_some()) {
@@ -222,7 +231,7 @@ impl<'a> Builder<'a> {
         if enclosing.is_some() && operation.protocol != Protocol::Unknown {
             self.merged += 1;
             let outer = &self.operations[calls[call].peer as usize];
-            // Some clients give the product as the peer, which says less than the host of the request inside.
+            // Prefer the nested span's host if the outer span names only the database product as its peer.
             let is_product =
                 matches!(&outer.protocol, Protocol::Database { system, .. } if *system == outer.peer_service);
             if !names_peer(outer) || is_product && outer.peer_host.is_empty() && !operation.peer_host.is_empty() {
@@ -235,7 +244,8 @@ impl<'a> Builder<'a> {
         Position { request: Some(request), call: Some(call) }
     }
 
-    /// Extends a message's request over its handler, which in Brave starts after the span of the poll has ended.
+    /// Extends a message-consuming request to the end of its handler span. In Zipkin's Brave library, the handler
+    /// starts after the poll span has ended.
     fn add_handler(&mut self, span: &Span, request: u32) {
         let request = &mut self.requests[request as usize];
         let is_poll = action(&self.operations[request.operation as usize]) == Some(MessageAction::Receive);
@@ -274,7 +284,8 @@ impl<'a> Builder<'a> {
         };
         match self.requests[caller as usize].calls[index].callee {
             None => self.requests[caller as usize].calls[index].callee = position.request,
-            // A proxy has retried, so the client span covers several attempts.
+            // A second server span under one client span means that a proxy retried. Record each attempt as a separate
+            // call.
             Some(earlier) => {
                 let Request { start, end, status, .. } = self.requests[earlier as usize];
                 let calls = &mut self.requests[caller as usize].calls;
@@ -296,7 +307,7 @@ impl<'a> Builder<'a> {
         let producer = &mut self.requests[request as usize];
         let start = outer.call.map_or(producer.end, |call| producer.calls[call].start);
         if outer.call.is_none() && !producer.calls.iter().rev().any(|call| call.start == start) {
-            // Without a producer span, the message is sent as its request ends.
+            // There is no producer span, so assume that the message was sent when the producing request ended.
             producer.calls.push(Call { start, end: start, status: Status::Ok, ..call(span, false) });
         }
         self.consumers.push((consumer, (request, start)));

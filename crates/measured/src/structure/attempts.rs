@@ -19,47 +19,50 @@ const ATTEMPTS_MAX: u32 = 10;
 const CENSORED: f64 = 1.3;
 /// At most this many failed calls of a request are tracked as candidates for a retry.
 const OPEN_FAILURES_MAX: usize = 100;
-/// The quantile that stands for the longest successful call.
+/// The duration quantile used as an outlier-resistant estimate of the slowest successful call.
 const LONGEST_QUANTILE: f64 = 0.99;
-/// The quantile that stands for the shortest failed call.
+/// The duration quantile used as an outlier-resistant estimate of the fastest failed call.
 const SHORT_ERROR_QUANTILE: f64 = 0.1;
-/// The quantile that stands for the longest failed call.
+/// The duration quantile used as an outlier-resistant estimate of the slowest failed call.
 const LONG_ERROR_QUANTILE: f64 = 0.9;
 /// It takes this many errors of equal duration to infer a timeout.
 const TIMEOUT_ERRORS_MIN: usize = 5;
 /// Errors have equal durations if they differ by less than this fraction, plus [`TIMER_JITTER_S`].
 const TIMEOUT_SPREAD: f64 = 0.03;
-/// The seconds by which calls that hit the same timeout may differ, however short it is.
+/// The absolute tolerance, in seconds, for differences in duration between calls that hit the same timeout.
 const TIMER_JITTER_S: f64 = 0.002;
-/// Errors within this many seconds are not taken for timeouts.
+/// Calls that fail within this many seconds are not interpreted as timeouts.
 const TIMEOUT_MIN_S: f64 = 0.01;
-/// Errors are taken for timeouts only if the longest success exceeds this fraction of their duration.
+/// Failed calls are interpreted as timeouts only if the slowest successful call took more than this fraction of their
+/// duration.
 const SUCCESS_REACH_MIN: f64 = 0.3;
-/// A call has reached a timeout if it lasts more than this fraction of it.
+/// A call counts as timed out if it lasts more than this fraction of the timeout.
 const NEAR_TIMEOUT: f64 = 0.95;
 /// The quantile of the timed-out calls that estimates the timeout.
 const TIMEOUT_QUANTILE: f64 = 0.25;
 /// A timeout is rounded if that changes it by less than this fraction, plus [`ROUNDING_S`].
 const ROUNDING_SHARE: f64 = 0.04;
-/// The seconds by which any timeout may be rounded.
+/// The absolute tolerance, in seconds, for rounding an inferred timeout to a round number.
 const ROUNDING_S: f64 = 0.001;
-/// A timeout below this fraction of the longest success is rejected.
+/// An inferred timeout must be at least this fraction of the slowest successful call's duration.
 const TIMEOUT_OF_LONGEST_MIN: f64 = 0.9;
 /// A retry policy is inferred if at least one in this many failed calls is retried.
 const RETRIED_ONE_IN: usize = 4;
-/// More attempts are assumed if calls exhaust their retries too rarely by this many standard deviations.
+/// The inferred attempt limit is raised if it predicts more exhausted retries than were observed, by this many standard
+/// deviations.
 const EXHAUSTED_SIGMAS: f64 = 3.0;
 /// Jitter and growth are inferred only for a backoff above this many seconds.
 const MEASURABLE_BACKOFF_S: f64 = 0.005;
 /// A backoff has jitter if its coefficient of variation exceeds this.
 const JITTER_CV_MIN: f64 = 0.35;
-/// It takes this many second retries to measure the growth of a backoff.
+/// The minimum number of third attempts needed to estimate the backoff multiplier.
 const SECOND_RETRIES_MIN: usize = 3;
-/// The growth of a backoff that cannot be measured.
+/// The backoff multiplier to assume if the traces have too little data to measure it.
 const DEFAULT_BACKOFF_FACTOR: f64 = 2.0;
 /// A retry in less than this many seconds counts as immediate.
 const BACKOFF_MIN_S: f64 = 0.002;
-/// Apparent retries are a loop if merging them leaves their requests short by more than this many calls.
+/// Repeated calls are a loop, not retries, if counting them as retries leaves their requests more than this many calls
+/// below other requests.
 const LOOP_CALL_DEFICIT: f64 = 0.5;
 
 /// A call with all its attempts.
@@ -78,7 +81,8 @@ impl LogicalCall<'_> {
     }
 }
 
-/// The calls of a request, without the checkouts of connections.
+/// Groups a request's outgoing attempts into calls, joining each retry to its failed attempt. Connection checkouts are
+/// skipped.
 pub(super) fn logical_calls<'a>(request: &'a Request, traced: &Traced<'_>, targets: &Targets) -> Vec<LogicalCall<'a>> {
     let mut calls: Vec<LogicalCall<'a>> = Vec::new();
     let mut failed: Vec<usize> = Vec::new();
@@ -99,12 +103,13 @@ pub(super) fn logical_calls<'a>(request: &'a Request, traced: &Traced<'_>, targe
     calls
 }
 
-/// The calls from one service to another.
+/// Statistics of the traced calls from one service to another, used to infer timeouts and retries.
 #[derive(Default)]
 struct History {
     calls: usize,
     successes: Vec<f64>,
-    /// The lengths of the attempts that are marked as timeouts, and of others that failed without a response.
+    /// The durations of the attempts marked as timeouts, and (`errors`) of other attempts that failed without a
+    /// response.
     timeouts: Vec<f64>,
     errors: Vec<f64>,
     failed_attempts: usize,
@@ -112,7 +117,7 @@ struct History {
     backoffs: [Vec<f64>; 2],
     retried_by_client: usize,
     most_attempts: u32,
-    /// The calls that failed in the end, by whether they were retried.
+    /// The number of calls whose final attempt failed: [not retried, retried].
     failed: [usize; 2],
     retried_methods: BTreeSet<String>,
 }
@@ -150,7 +155,8 @@ impl History {
             && high - low < TIMEOUT_SPREAD * low + TIMER_JITTER_S
             && low > TIMEOUT_MIN_S
             && longest > SUCCESS_REACH_MIN * low;
-        // Errors that take as long as a typical success come from a dependency with a constant latency.
+        // Require the errors to be slower than the median success. Otherwise their equal durations only show that the
+        // dependency has a constant latency.
         let are_timeouts = self.timeouts.is_empty() && are_alike && quantile(&successes, 0.5) < NEAR_TIMEOUT * low;
         let lengths = if are_timeouts { errors } else { sorted(self.timeouts.clone()) };
         let length = quantile(&lengths, TIMEOUT_QUANTILE);
@@ -160,7 +166,8 @@ impl History {
             length_min = TIMEOUT_OF_LONGEST_MIN * longest,
             "tested for a timeout"
         );
-        // Timers fire slightly late, and configured timeouts are usually round numbers.
+        // Round to one or two digits if that is close: timers fire slightly late, and configured timeouts are usually
+        // round numbers.
         let round = [1, 2].map(|digits| significant(length, digits));
         let round = round.into_iter().find(|round| (round - length).abs() < ROUNDING_SHARE * length + ROUNDING_S);
         (length > 0.0 && length >= TIMEOUT_OF_LONGEST_MIN * longest)
@@ -173,7 +180,8 @@ impl History {
         if retried == 0 || retried < self.failed[0] / RETRIED_ONE_IN {
             return None;
         }
-        // If retries fail less often than first attempts, the scenario needs more of them for the same error rate.
+        // Simulated attempts all fail at the same rate. If real retries fail less often, allow more attempts to
+        // reproduce the final error rate.
         let failure = self.failed_attempts as f64 / (self.failed_attempts + self.successes.len()) as f64;
         let exhausted = |attempts: u32| self.calls as f64 * libm::pow(failure, f64::from(attempts));
         let mut attempts = self.most_attempts.min(ATTEMPTS_MAX);
@@ -199,7 +207,8 @@ impl History {
 pub(super) fn infer(traced: &mut Traced<'_>, targets: &Targets, model: &mut Model) {
     traced.loops = loops(traced, targets);
     let mut histories: BTreeMap<(usize, usize), History> = BTreeMap::new();
-    // The calls that failed in the end, by whether their requests succeeded.
+    // For each pair of caller and callee endpoints, the number of failed calls: [parent request failed, parent request
+    // succeeded].
     let mut failures: BTreeMap<(usize, usize), [usize; 2]> = BTreeMap::new();
     for request in &traced.requests {
         for call in logical_calls(request, traced, targets) {
@@ -243,7 +252,8 @@ pub(super) fn infer(traced: &mut Traced<'_>, targets: &Targets, model: &mut Mode
 /// Finds calls that are made in a loop, which can look like retries after a failure. Unlike retries, they do not add to
 /// the request's number of calls.
 fn loops(traced: &Traced<'_>, targets: &Targets) -> BTreeSet<(usize, usize)> {
-    // The numbers of calls of the requests without an apparent retry, and of those with one.
+    // For each pair of caller and callee endpoints, the call count of each request: [without an apparent retry, with
+    // one].
     let mut counts: BTreeMap<(usize, usize), [Vec<f64>; 2]> = BTreeMap::new();
     for request in traced.requests.iter().filter(|request| request.is_ok()) {
         let mut own: BTreeMap<usize, (f64, bool)> = BTreeMap::new();

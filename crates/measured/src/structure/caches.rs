@@ -11,11 +11,13 @@ use crate::base::{Base, workload_path};
 use crate::model::{Body, Cache, Model, Node, Workload};
 use crate::units::{listed, percent};
 
-/// The number of keys of a workload that has none. It decides only how long an emptied cache takes to refill.
+/// The number of distinct keys to assume for a workload without `keys`. It affects only how long a flushed cache takes
+/// to refill.
 const KEYS: u64 = 10_000;
-/// A cache with more keys would take too long to fill in each run.
+/// The maximum number of keys of an inferred cache. A larger cache would take too long to fill in each run.
 const KEYS_MAX: u64 = 1_000_000;
-/// Lookups that are not modelled as a `Cache` are reported above this many per request.
+/// A warning is given if an endpoint makes more than this many cache lookups per request that are not modelled as a
+/// `Cache`.
 const LOOKUPS_MIN: f64 = 0.01;
 
 pub(super) fn infer(traced: &Traced<'_>, base: &Base<'_>, model: &mut Model) {
@@ -26,7 +28,7 @@ pub(super) fn infer(traced: &Traced<'_>, base: &Base<'_>, model: &mut Model) {
     let mut unmodelled: BTreeMap<usize, Vec<String>> = BTreeMap::new();
     for index in 0..model.endpoints.len() {
         let Body::Traced(mut flow) = model.endpoints[index].body.clone() else { continue };
-        // The lookups per request at each server that are not yet accounted for.
+        // For each cache server, the lookups per request that are not yet modelled by a `Cache` component.
         let mut lookups: BTreeMap<usize, f64> = BTreeMap::new();
         for (callee, times) in model.callees(index).into_iter().filter(|(callee, _)| is_lookup(*callee)) {
             *lookups.entry(model.endpoints[callee].service).or_default() += times;
@@ -73,7 +75,7 @@ pub(super) fn infer(traced: &Traced<'_>, base: &Base<'_>, model: &mut Model) {
     report_unmodelled(unmodelled, model);
 }
 
-/// Reports the endpoints whose lookups at each server are plain calls.
+/// Warns, for each cache server, about the endpoints whose lookups are modelled as plain calls instead of a `Cache`.
 fn report_unmodelled(unmodelled: BTreeMap<usize, Vec<String>>, model: &mut Model) {
     for (server, endpoints) in unmodelled {
         let limit = format!(
@@ -84,7 +86,8 @@ fn report_unmodelled(unmodelled: BTreeMap<usize, Vec<String>>, model: &mut Model
     }
 }
 
-/// Whether all workloads can have equally popular keys, so that a cache's size gives its hit ratio.
+/// Whether every workload has, or can be given, uniformly distributed keys. A cache's size then determines its hit
+/// ratio.
 fn has_uniform_keys(base: &Base<'_>) -> bool {
     base.scenario.workloads.iter().all(|(name, workload)| {
         let is_recorded = matches!(workload.arrivals, Arrivals::Times(_));
@@ -93,7 +96,7 @@ fn has_uniform_keys(base: &Base<'_>) -> bool {
     })
 }
 
-/// The number of keys that a workload gets if it has none, or a guessed one.
+/// The number of distinct keys to give a workload whose `keys` setting is missing or guessed.
 pub(crate) fn guessed_keys(base: &Base<'_>) -> u64 {
     let mut counts = base.scenario.workloads.values().filter_map(uniform_keys);
     counts.find(|keys| *keys <= KEYS_MAX).unwrap_or(KEYS)

@@ -10,9 +10,9 @@ use sim_core::strategy::CandidateChange;
 use crate::schema::{ConnectionUse, Scenario};
 use crate::text::key;
 
-/// The interval of a client that resolves names promptly.
+/// The DNS re-resolution interval to propose, short enough for a client to find new backends promptly.
 const RESOLVE_EVERY: SimDuration = SimDuration::from_secs(5);
-/// A connect timeout that allows for a handshake between continents.
+/// The connect timeout to propose. It is long enough for a handshake between continents.
 const CONNECT_TIMEOUT: SimDuration = SimDuration::from_secs(1);
 /// How much longer than its clients a server keeps idle connections. It must exceed a round trip.
 const IDLE_MARGIN: SimDuration = SimDuration::from_secs(5);
@@ -72,7 +72,8 @@ fn is_pinned(client: &ClientConnections) -> bool {
     client.balancing == BalancingLayer::L4 && client.keepalive != Some(0)
 }
 
-/// Makes a client close idle connections well before the server does, unless it does already.
+/// Proposes a client idle timeout of half the server's, so that the client closes idle connections first. Returns
+/// `None` if the client's timeout, `own`, is already that short.
 fn closes_first(from: &str, to: &str, own: Option<SimDuration>, server: &ServerConnections) -> Option<CandidateChange> {
     let half = server.idle_timeout? / 2;
     let about = format!("close idle connections from {from} to {to} after {half}, before the server does");

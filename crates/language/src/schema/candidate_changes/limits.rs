@@ -17,7 +17,7 @@ use crate::validate::nested_use;
 
 /// The factor by which most limits are raised.
 const FACTOR: u32 = 4;
-/// A preStop hook that outlasts the deregistration of a pod from a cloud load balancer.
+/// The preStop hook duration to propose. It outlasts the deregistration of a pod from a cloud load balancer.
 const PRE_STOP: SimDuration = SimDuration::from_secs(25);
 /// Envoy's default for `consecutive_5xx`.
 const EJECT_AFTER: u32 = 5;
@@ -82,8 +82,8 @@ impl Scenario {
         all
     }
 
-    /// Raises the replicas, workers, connections, CPU and memory of a service. All pods together have `requested`
-    /// millicores.
+    /// Proposes more replicas, workers, connections, CPU and memory for a service. `requested` is the total CPU request
+    /// of all pods in the scenario, in millicores.
     fn capacity_limits(&self, name: &str, service: &Service, requested: f64) -> Vec<Changes> {
         let mut all = vec![more_replicas(name, service, 2), more_replicas(name, service, FACTOR)];
         if !self.nodes.is_empty()
@@ -139,7 +139,8 @@ impl Scenario {
         if let Some(outliers) = service.outliers.as_ref().filter(|outliers| outliers.in_a_row == 0) {
             let about = format!("eject replicas of {name} after {EJECT_AFTER} consecutive 5xx errors");
             let mut changes = vec![change("outliers.in_a_row", &EJECT_AFTER.to_string(), about)];
-            // Gateway errors are 5xx errors too, so their own threshold is valid only if it is lower.
+            // Remove a gateway error threshold that is not below the new 5xx threshold. Gateway errors are 5xx errors
+            // too, so such a threshold would be invalid.
             if outliers.gateway_errors >= Some(EJECT_AFTER) {
                 changes.push(change(
                     "outliers.gateway_errors",
@@ -173,7 +174,7 @@ impl Scenario {
             let hook = PRE_STOP.max(termination.pre_stop * 2);
             let about = format!("lengthen the preStop hook of {name} to {hook}");
             let mut longer = vec![change("pod.termination.pre_stop", &hook.to_string(), about)];
-            // The hook counts towards the grace period.
+            // The preStop hook counts towards the grace period, so extend a grace period that the hook would use up.
             longer.extend((termination.grace_period <= hook).then(|| grace(termination.grace_period + hook)));
             all.extend([longer, vec![grace(termination.grace_period * 10)]]);
         }
@@ -210,7 +211,8 @@ impl Scenario {
                 queue.message_ttl.map(|ttl| lengthen("message_ttl", "message TTL", ttl)),
             ],
             Component::Stream(stream) => {
-                // A partition has only one consumer, so neither limit helps without the other.
+                // Raise partitions and consumer replicas together: a partition has only one consumer, so neither helps
+                // alone.
                 together.extend(consumer(&stream.to).map(|(name, service)| {
                     [vec![raise("partitions", "partitions", stream.partitions)], more_replicas(name, service, FACTOR)]
                         .concat()
@@ -249,7 +251,7 @@ fn requested_cpu(service: &Service) -> f64 {
 fn one_warm_replica(name: &str, service: &Service) -> Option<Changes> {
     service.autoscaler.limits().filter(|limits| limits.min == 0)?;
     let mut changes = vec![CandidateChange::new("min", 1, format!("keep at least 1 replica of {name}"))];
-    // A retention period is valid only with a minimum of 0.
+    // Also remove the scale-to-zero retention period, which is valid only with a minimum of 0 replicas.
     if matches!(&service.autoscaler, Autoscaler::Kpa(kpa) if kpa.retention > SimDuration::ZERO) {
         changes.push(CandidateChange::new("retention", "0s", "remove its retention period"));
     }

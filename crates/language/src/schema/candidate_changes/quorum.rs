@@ -16,7 +16,7 @@ impl Service {
     pub(super) fn could_lose_majority(&self, unavailable: Amount) -> bool {
         let count = self.replica_count();
         let (min, max) = self.autoscaler.limits().map_or((count, count), |limits| (limits.min, limits.max));
-        // The smallest set with a quorum is the first to lose it.
+        // Check the smallest replica count that has a quorum (at least 2), since that size loses its majority first.
         let pods = min.max(2);
         self.stateful.is_some() && pods <= max && unavailable.of_rounded_up(pods) >= pods.div_ceil(2)
     }

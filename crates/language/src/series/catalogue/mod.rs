@@ -5,7 +5,7 @@ mod requests;
 
 use super::Part;
 
-/// What exports a metric. A scrape supplies the same fields for all metrics of a request source.
+/// The exporter of a metric. All request metrics of one exporter build their labels from the same scraped fields.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Source {
@@ -15,9 +15,9 @@ pub enum Source {
     Http,
     /// The proxy in front of a service, for the rules that `monitoring.slos` generates.
     Slo,
-    /// Each process, for its responses.
+    /// Server-side instrumentation in each process, which measures the requests that the process handles.
     Server,
-    /// Each process, for its outgoing calls.
+    /// Client-side instrumentation in each process, which measures outgoing calls.
     Client,
     /// The OpenTelemetry Collector, for the server spans of all processes.
     Spans,
@@ -25,9 +25,9 @@ pub enum Source {
     Mesh,
     /// The ingress proxy, for the requests of workloads.
     Edge,
-    /// cAdvisor, under the job of the container's service.
+    /// cAdvisor, with the `job` label set to the container's service.
     CadvisorByService,
-    /// cAdvisor, under the job of the kubelet.
+    /// cAdvisor, with the `job` label set to the kubelet.
     Cadvisor,
     /// Each kubelet.
     Kubelet,
@@ -35,7 +35,7 @@ pub enum Source {
     State,
     /// The release controller.
     Releases,
-    /// Each component.
+    /// The scenario's components, such as caches and queues, which export their own metrics.
     Components,
 }
 
@@ -109,7 +109,7 @@ impl Group {
         Group { is_per_service: false, ..self }
     }
 
-    /// The requirement of `family`, which defaults to that of the group.
+    /// Returns what a scenario must have to export the metric `family`. It defaults to this group's requirement.
     pub(super) fn need(&self, family: &Family) -> Need {
         if family.need == Need::Nothing { self.need } else { family.need }
     }
@@ -123,7 +123,7 @@ pub(super) struct Family {
     pub(super) labels: &'static str,
     pub(super) about: &'static str,
     pub(super) buckets: Option<Buckets>,
-    /// Whether `--export openmetrics` writes it even if no rule asks for it.
+    /// Whether `--export openmetrics` writes this metric even if no rule queries it.
     pub(super) is_basic: bool,
     need: Need,
 }
@@ -156,7 +156,8 @@ impl Family {
         Family { is_basic: true, ..self }
     }
 
-    /// The family's parts, with the suffixes of their series names.
+    /// The kinds of series that this metric has, each with its name suffix: a single value, or a histogram's buckets,
+    /// sum and count.
     pub(super) fn parts(&self) -> &'static [(Part, &'static str)] {
         match self.buckets {
             None => &[(Part::Value, "")],

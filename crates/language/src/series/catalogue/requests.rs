@@ -6,7 +6,7 @@
 
 use super::{Group, Need, Source, metric};
 
-/// The default bounds of Prometheus' clients, extended at both ends.
+/// Latency bucket bounds in seconds: the defaults of the Prometheus client libraries, extended at both ends.
 const WIDE: &[f64] = &[0.001, 0.002, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1., 2.5, 5., 10., 30., 60., 120.];
 const PROMETHEUS: &[f64] = &[0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1., 2.5, 5., 10.];
 const OTEL_SECONDS: &[f64] = &[0.005, 0.01, 0.025, 0.05, 0.075, 0.1, 0.25, 0.5, 0.75, 1., 2.5, 5., 7.5, 10.];

@@ -17,7 +17,7 @@ fn overrides_do_not_shift_error_locations() {
 }
 
 #[test]
-fn problems_are_located_by_path() {
+fn validation_errors_point_to_the_source_line_of_their_field() {
     let source = Source::new("shop.ron", GOOD).set("services.shop.replicas=0").unwrap();
     let problems = [
         Problem::new(Code::UnknownReference, "workloads.crowd.to", "no endpoint `buy` in `shop`")

@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use super::*;
 
 #[test]
-fn unknown_and_missing_names_are_explained() {
+fn diagnostics_explain_unknown_and_missing_fields_and_variants() {
     let mut all = String::new();
     for (from, to) in [
         ("duration:", "duratoin:"),

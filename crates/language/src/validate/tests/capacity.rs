@@ -14,7 +14,7 @@ const MAIL: &str = r#"Scenario(name: "mail", duration: "10min",
     workloads: { "crowd": (to: "web/order", rate: "190/s", keys: Uniform(keys: 10)) },
 )"#;
 
-/// The warnings about MAIL with these changes.
+/// Returns the overload warnings for the `MAIL` scenario after applying these (from, to) text replacements.
 fn warnings(changes: &[(&str, &str)]) -> Vec<String> {
     let change = |text: String, (from, to): &(&str, &str)| {
         assert_eq!(text.matches(from).count(), 1, "{from} must be unique");
@@ -32,7 +32,7 @@ fn saturated_service_gets_a_warning() {
     let expected =
         "mailer is saturated: load 190 req/s, capacity 40 req/s; for 20% headroom, use 12 replicas instead of 2";
     assert_eq!(warnings(&[]), [expected]);
-    // The publisher does not wait for the consumer, but the consumer gets the same load.
+    // Replacing the call with a queue gives the same warning, because the mailer still receives the same load.
     assert_eq!(warnings(&[("Call(to: \"mailer\")", "Use(of: \"mails\")")]), [expected]);
     assert_eq!(warnings(&[("workers: 4", "workers: None, discipline: Sharing(cores: 1)")]), [expected]);
     // A limit of one core gives the capacity of one core, whatever the number of workers.
@@ -40,7 +40,7 @@ fn saturated_service_gets_a_warning() {
 }
 
 #[test]
-fn warning_gives_the_time_of_the_peak() {
+fn overload_warning_gives_the_time_of_peak_load() {
     let steps = "Steps([(\"0s\", \"30/s\"), (\"5min\", \"80/s\"), (\"6min\", \"20/s\")])";
     let expected =
         "mailer is saturated at 5min: load 80 req/s, capacity 40 req/s; for 20% headroom, use 5 replicas instead of 2";
@@ -78,7 +78,7 @@ fn no_warning_unless_saturation_is_certain() {
 }
 
 #[test]
-fn model_loads_add_up_only_on_shared_gpus() {
+fn inference_loads_of_two_models_add_up_only_if_they_share_gpus() {
     let warnings_with = |gpus: &str, on: &str| {
         let batcher = format!("Batcher(time: [(1, \"10ms\")]{on})");
         warnings(&[

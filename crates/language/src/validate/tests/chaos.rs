@@ -116,7 +116,7 @@ fn targets_must_suit_the_kind_of_fault() {
 }
 
 #[test]
-fn greedy_agents_require_valid_api_server_settings() {
+fn greedy_agents_fault_requires_valid_api_server_settings() {
     let fault = "(what: GreedyAgents(every: \"10s\"), when: At(\"1min\"), lasts: \"1min\"),";
     assert_rejected(fault, ".what", "the API server has unlimited capacity");
     let api = |text: &str| {
@@ -136,7 +136,7 @@ fn greedy_agents_require_valid_api_server_settings() {
 }
 
 #[test]
-fn lose_members_requires_a_raft_control_plane() {
+fn lose_members_fault_requires_a_raft_control_plane() {
     let fault = |rest: &str| format!("(what: LoseMembers, {rest}),");
     assert_rejected(
         &fault("when: At(\"1min\")"),

@@ -12,7 +12,7 @@ fn errors_for(workload: &str) -> String {
 }
 
 #[test]
-fn settings_that_conflict_with_clients_are_rejected() {
+fn workload_with_persistent_clients_rejects_conflicting_settings() {
     assert_eq!(errors_for("clients: (count: 9, wait: \"2s\", heartbeat: \"5s\")"), "");
     for (more, field) in [
         ("rate: \"5/s\"", "workloads.w.rate"),

@@ -82,7 +82,7 @@ fn invalid_components_and_uses_are_rejected() {
 }
 
 #[test]
-fn the_name_of_a_pool_does_not_change_the_path_of_its_error() {
+fn error_in_a_pool_named_tokens_points_to_the_invalid_field() {
     let text = GOOD.replace("\"connections\"", "\"tokens\"").replace("max: 8", r#"connect: "packers/pack""#);
     let errors = rendered_errors(&text).unwrap_or_default();
     assert!(errors.contains("at components.tokens.connect"), "{errors}");

@@ -42,9 +42,9 @@ fn errors_after(changes: &[(&str, &str)]) -> String {
 fn valid_scenarios_are_accepted() {
     assert_eq!(rendered_errors(GOOD), None);
     for (from, to) in [
-        // Kubernetes brings a replica count back within the autoscaler's limits.
+        // A replica count above the autoscaler's maximum is valid, because Kubernetes scales it back down.
         ("replicas: 4", "replicas: 400"),
-        // The group's own autoscaler overrides the service's, and scales from zero on queue length.
+        // Zero replicas are valid here, because the group's own autoscaler scales from zero on queue length.
         ("(replicas: 2, autoscaler", "(replicas: 0, autoscaler"),
         ("MinAvailable(\"80%\")", "MaxUnavailable(0)"),
     ] {

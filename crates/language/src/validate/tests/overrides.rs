@@ -23,7 +23,7 @@ fn overrides_create_missing_parent_structs() {
 }
 
 #[test]
-fn quantities_need_no_quotes() {
+fn cpu_quantities_in_overrides_need_no_quotes() {
     let cores = |argument: &str| set(argument).unwrap().services["shop"].pod.cpu.expect("a request").to_string();
     assert_eq!(cores("services.shop.pod.cpu=2"), "2");
     assert_eq!(cores("services.shop.pod.cpu=1.5"), "1500m");

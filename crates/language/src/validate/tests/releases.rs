@@ -62,7 +62,7 @@ fn reused_version_names_must_keep_their_settings() {
 }
 
 #[test]
-fn analyses_with_too_little_traffic_are_rejected() {
+fn rollout_analyses_with_too_little_traffic_are_rejected() {
     let rollout_errors = |rollout: &str| {
         let release = format!("(service: \"shop\", when: At(\"1min\"), version: (name: \"v2\"), rollout: {rollout})");
         rendered_errors(&with(&release)).unwrap_or_default()
@@ -94,7 +94,7 @@ fn analyses_with_too_little_traffic_are_rejected() {
         rollout_errors("Progressive(checks: [ErrorRate(max: \"2%\")], min_requests: 80)")
             .contains("10% of 10 req/s is 60 requests")
     );
-    // The sample size that an A/B test needs is known in advance.
+    // An A/B test with too little traffic is rejected too, because its required sample size is known in advance.
     let thin = rollout_errors("AbTest(effect: \"0.5%\")");
     assert!(
         thin.contains("50% of 10 req/s is 3000 requests in 10min") && thin.contains("increase `duration` to"),

@@ -111,7 +111,7 @@ fn invalid_autoscaler_metrics_are_rejected() {
 }
 
 #[test]
-fn unknown_names_in_signals_are_rejected() {
+fn autoscaler_signals_naming_unknown_services_or_workloads_are_rejected() {
     let output = errors_after(&[
         ("queue: \"shop\"", "queue: \"shpo\""),
         ("Waiting(\"stock\")", "Rate(\"stok\")"),

@@ -1,4 +1,4 @@
-//! Uses the counted rate of a service to correct how often untraced services call it.
+//! Uses a service's request rate from logs or metrics to correct how often untraced services call it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -6,8 +6,8 @@ use super::Counted;
 use crate::base::{Base, Role};
 use crate::model::{Body, Model};
 
-/// Marks the services whose counted rate decides how often untraced callers call them. `factor` corrects the
-/// rates for the gaps in the recording.
+/// Marks the services whose incoming calls from untraced callers must be scaled to match the rate in logs or metrics.
+/// `factor` corrects the rates for gaps in the recording.
 pub(in crate::structure) fn mark_callees(counted: &[Counted], factor: f64, base: &Base<'_>, model: &mut Model) {
     let mut callers: BTreeMap<usize, Vec<bool>> = BTreeMap::new();
     for endpoint in &model.endpoints {

@@ -1,4 +1,4 @@
-//! Checks that the services behind a proxy count the requests that it received.
+//! Checks that the request counters of a proxy's backends account for the requests that the proxy received.
 
 use telemetry::RequestStats;
 
@@ -8,7 +8,8 @@ use crate::units::count;
 /// The fraction of a proxy's requests that its backends must account for. The proxy serves some requests itself.
 const EXPLAINED_MIN: f64 = 0.8;
 
-/// Adds a doubt and returns `true` if there are other counters, and they fall short.
+/// Warns, and returns `true`, if the backends' counters add up to far fewer requests than the proxy received. This
+/// prevents validation.
 pub(super) fn report(all: &[RequestStats], model: &mut Model) -> bool {
     let total = |is_frontend: bool| {
         all.iter().filter(|stats| stats.is_frontend == is_frontend).map(|stats| stats.total).reduce(|a, b| a + b)

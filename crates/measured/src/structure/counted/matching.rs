@@ -13,7 +13,7 @@ use crate::structure::proxies::Proxies;
 use crate::structure::{Part, Traced, routes};
 use crate::units::{count, listed};
 
-/// A route with a smaller share of the requests gets no endpoint of its own.
+/// A route gets its own endpoint only if it has at least this fraction of the requests.
 const ROUTE_SHARE_MIN: f64 = 0.002;
 const ERRATIC: &str = "fall again and again, as when several processes answer one scrape target";
 
@@ -45,7 +45,7 @@ pub(in crate::structure) fn place(
     let mut placer = Placer { traced, proxies, names, model, ignored: Vec::new(), keeps_frontends: has_unexplained };
     let mut counted = placer.place(logs, logged.unwrap_or_default(), true);
     let from_metrics = placer.place(metrics, scraped.unwrap_or_default(), false);
-    // A log without durations leaves the latency to the metrics.
+    // If a service's log has no durations, use its metrics instead, provided that they include latency.
     let is_timed = |counts: &&Counted| counts.stats.latency.is_some();
     let timed: BTreeSet<usize> = counted.iter().filter(is_timed).map(|counts| counts.service).collect();
     let mut replaced: BTreeSet<usize> = from_metrics
@@ -71,7 +71,8 @@ pub(in crate::structure) fn place(
     counted
 }
 
-/// Leaves out the counters that several processes share, if traces can take their place.
+/// Drops erratic counters, which keep falling because several processes share one scrape target, for services that have
+/// traces to use instead.
 fn remove_erratic(counted: &mut Vec<Counted>, traced: &Traced<'_>, model: &mut Model) {
     let erratic: BTreeSet<usize> =
         counted.iter().filter(|counts| counts.stats.is_erratic).map(|counts| counts.service).collect();
@@ -121,7 +122,8 @@ struct Placer<'a, 'b, 'c> {
     names: &'a mut Names,
     model: &'a mut Model,
     ignored: Vec<String>,
-    /// Whether a proxy received requests that nothing behind it counts.
+    /// Whether to keep a proxy's own request counters, because its backends' counters do not account for all its
+    /// requests.
     keeps_frontends: bool,
 }
 
@@ -180,7 +182,8 @@ impl Placer<'_, '_, '_> {
         self.ignored.push(format!("{} ({})", format!("{name} {}", route(stats).label()).trim(), count(stats.total)));
     }
 
-    /// The services that requests can belong to. Those of a proxy, or without a known name, are for an entry point.
+    /// Lists the services that may have handled the requests in `stats`. Requests counted at a proxy, or under an
+    /// unknown name, are attributed to entry-point services.
     fn services(&mut self, stats: &RequestStats, is_empty: bool, can_be_entry: bool) -> Vec<usize> {
         let name = stats.service.as_ref().map(|(ServiceName::Known(name) | ServiceName::Unknown(name))| name.as_str());
         let all: Vec<usize> = (0..self.model.services.len()).collect();
