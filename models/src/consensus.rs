@@ -77,10 +77,10 @@ pub(crate) type GroupMember = (ConsensusGroupId, MemberId);
 /// election timeouts.
 const AGE: SimDuration = SimDuration::from_secs(600);
 
-/// What an injection does to a member.
+/// The effect of an injected fault on a Raft member.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum MemberFault {
-    /// The member is down, and has lost this part of its state.
+    /// The member is down. The value says how much of its state it has lost.
     Silence(Loss),
     /// The member's disk operations are slower by this factor.
     Disk(f64),
@@ -172,7 +172,7 @@ impl ConsensusGroup {
         (0..self.places.len() as u8).map(MemberId)
     }
 
-    /// Whether a member's machine runs.
+    /// Whether a member's machine is running.
     pub(crate) fn is_up(&self, id: MemberId) -> bool {
         self.group.hosts()[id.index()].is_up()
     }
@@ -228,7 +228,7 @@ impl ConsensusGroup {
         })
     }
 
-    /// Returns the first guarantee that was violated, if checks are enabled.
+    /// Returns the first Raft correctness rule that was violated, if checks are enabled.
     pub(crate) fn violation(&self) -> Option<Rule> {
         self.group.watch().as_ref()?.violation().map(|violation| violation.rule)
     }
@@ -349,7 +349,7 @@ impl ConsensusGroup {
         before != self.delays
     }
 
-    /// Sets the members that each member cannot reach. Returns whether that is a change.
+    /// Sets, for each member, the members that it cannot reach. Returns whether anything changed.
     fn cut(&mut self, cuts: Vec<Members>) -> bool {
         let has_changed = cuts != self.cuts;
         if has_changed {
@@ -419,8 +419,9 @@ impl World {
         members.filter(|(.., place)| zones.contains(&place.zone)).map(|(group_id, id, _)| (group_id, id)).collect()
     }
 
-    /// Selects up to `count` members that match `target`: running members with the leader first or, for `Hits::Seats`,
-    /// failed members first. With a cluster per region, it selects that many from each control plane in the target.
+    /// Selects up to `count` Raft members that match `target`: running members with the leader first or, when choosing
+    /// members to replace (`Hits::Seats`), failed members first. With one cluster per region, selects `count` members
+    /// from each targeted control plane.
     pub(crate) fn first_members(
         &mut self,
         cx: &mut Cx<'_, World>,
@@ -434,7 +435,7 @@ impl World {
         };
         let mut members = Vec::new();
         for id in ids {
-            // The leader may have changed since the group last ran.
+            // Advance the group first, because its leader may have changed since it was last simulated.
             self.advance_group(cx, id);
             let matching = self.consensus_group_mut(id).map_or_else(Vec::new, |group| match hits {
                 Hits::Seats => group.replacement_candidates(target),
@@ -550,7 +551,8 @@ impl World {
         let ids: Vec<ConsensusGroupId> = self.consensus_groups().map(|(id, _)| id).collect();
         for id in ids {
             self.advance_group(cx, id);
-            // Most faults do not affect the group, and must not change the timing of its elections.
+            // Advance the group again only if it changed, so that unrelated faults do not alter the timing of its
+            // elections.
             if self.consensus_group_mut(id).is_some_and(|group| change(id, group)) {
                 self.advance_group(cx, id);
             }

@@ -1,11 +1,11 @@
-//! How a component declares its kinds of harm: which of its metrics show them.
+//! Lets a component declare which of its metrics indicate harm: damage that fails no request, such as a backlog.
 //!
 //! The declarations only name [readings](super::Settings::readings). The rules that turn them into incidents are the
 //! same for all components; see docs/harm.md.
 
 use sim_core::harm::Harm;
 
-/// Names of readings whose values are added up.
+/// The names of component metrics (readings) whose values are summed.
 ///
 /// A name refers to a reading of the component or, if it has none of that name, of its shards. A reading that the
 /// component does not have counts as zero.
@@ -26,7 +26,7 @@ pub type Names = &'static [&'static str];
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum HarmSignal {
-    /// Every counted event is harm.
+    /// Every counted event is harmful, however rare.
     #[non_exhaustive]
     Every {
         /// The kind of harm.
@@ -43,11 +43,12 @@ pub enum HarmSignal {
         events: Names,
         /// The counters or durations of all operations, of which the events are a part.
         total: Names,
-        /// The counters of failures that are never normal if they repeat, such as expelled consumers. While they
-        /// repeat, any rate is harm.
+        /// The counters of failures that are never normal if they repeat, such as expelled consumers. While these
+        /// failures repeat, even a low rate of `events` counts as harm.
         failures: Names,
     },
-    /// Work waits for consumers: those of the first of [`Settings::calls`](super::Settings::calls), if there is one.
+    /// Unprocessed work accumulates. Its consumer is the first endpoint in [`Settings::calls`](super::Settings::calls),
+    /// if there is one.
     #[non_exhaustive]
     Backlog {
         /// The gauges of the items that are not yet processed.
@@ -57,10 +58,10 @@ pub enum HarmSignal {
         /// The duration from the arrival of an item until it is processed.
         delay: &'static str,
     },
-    /// The component degrades responses on purpose, even while nothing fails. These are not harm.
+    /// The component degrades responses on purpose, even while nothing fails, so these responses do not count as harm.
     #[non_exhaustive]
     DegradedByDesign {
-        /// The counters of the responses.
+        /// The counters of the deliberately degraded responses.
         events: Names,
     },
 }
@@ -71,7 +72,7 @@ impl HarmSignal {
         HarmSignal::Every { harm, events }
     }
 
-    /// Creates a [`Rate`](Self::Rate) signal without failures.
+    /// Creates a [`Rate`](Self::Rate) signal with no `failures` counters.
     pub const fn rate(harm: Harm, events: Names, total: Names) -> HarmSignal {
         HarmSignal::rate_with_failures(harm, events, total, &[])
     }

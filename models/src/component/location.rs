@@ -37,14 +37,14 @@ impl Location {
 pub struct Host {
     /// The region of the component's servers.
     pub region: RegionId,
-    /// The zones that each have a complete copy. If there are none, no zone outage affects the component.
+    /// The zones that each run a complete replica of the component. If empty, no zone outage affects the component.
     pub zones: Vec<ZoneId>,
-    /// Whether uses take the network's round trip even without faults.
+    /// Whether each request to the component incurs the network's round-trip time even when no fault is active.
     pub adds_distance: bool,
 }
 
 impl Host {
-    /// The place from which distances are measured.
+    /// Returns the location used to compute network latency to the component: its region and first zone.
     pub(crate) fn place(&self) -> Place {
         Place { region: self.region, zone: self.zones.first().copied().unwrap_or_default(), node: NodeId(u32::MAX) }
     }

@@ -75,7 +75,8 @@ impl Settings for Lock {
     forward_check!();
 
     fn levers(&self) -> Vec<CandidateChange> {
-        // A second holder would break the mutual exclusion, and the simulation would show no harm.
+        // Do not suggest more holders for a mutex. That would break mutual exclusion, which the simulation cannot
+        // detect.
         if self.holders == 1 {
             return Vec::new();
         }
@@ -100,7 +101,7 @@ impl Settings for Lock {
     }
 
     fn client_timeout(&self) -> Option<SimDuration> {
-        // A timeout of zero means "do not queue", and leaves the time for the round trip open.
+        // Do not use a zero timeout as the network timeout: it only means "do not queue for the lock".
         self.timeout.filter(|timeout| *timeout > SimDuration::ZERO)
     }
 
@@ -117,7 +118,7 @@ struct Locks {
     semaphores: BTreeMap<Option<ReplicaId>, Semaphore>,
     /// The releases of a shared lock that have not arrived yet, by timer number.
     releases: BTreeMap<u64, Release>,
-    /// The replicas whose process has ended without ending its session.
+    /// The replicas whose process exited without closing its lock session.
     dead: BTreeSet<ReplicaId>,
     /// The next timer number.
     next: u64,
@@ -203,7 +204,8 @@ impl ComponentModel for Locks {
     }
 
     fn leave(&mut self, env: &mut Env<'_, '_>, user: &AccessContext) {
-        // The lock stays held for a whole round trip: the grant's way to the holder, and the release's way back.
+        // Delay the release by a whole round trip, to account for the grant travelling to the holder and the release
+        // travelling back.
         let is_dead = self.dead.contains(&user.replica);
         let round_trip = if is_dead { None } else { env.round_trip(user) };
         if round_trip == Some(SimDuration::ZERO) {

@@ -139,14 +139,14 @@ pub trait Settings {
         None
     }
 
-    /// Returns the name of the component that hosts this one, such as shared GPUs. A task enters the host first, with
-    /// this component's index among the host's guests as [`AccessContext::does`].
+    /// Returns the name of the component that hosts this one, such as shared GPUs. A task enters the host first, and
+    /// [`AccessContext::does`] then holds this component's index among the hosted components.
     fn on(&self) -> Option<&str> {
         None
     }
 
-    /// Returns the metrics that this component records for each guest, after the guest's own. If there are none, it
-    /// cannot host other components.
+    /// Returns the metrics that this component records for each component that it hosts (a guest). They are indexed
+    /// after the guest's own metrics. If the list is empty, this component cannot host others.
     fn readings_of_guests(&self) -> &'static [Reading] {
         &[]
     }
@@ -358,8 +358,8 @@ pub trait ComponentModel: DynClone {
     /// Called on each lifecycle event of a replica's process, for the replicas of all services.
     fn changed(&mut self, _env: &mut Env<'_, '_>, _replica: ReplicaId, _event: ProcessEvent) {}
 
-    /// Called on a guest when the number of models that time-share a replica's GPUs changes. `models` includes this
-    /// one; 0 means that this model was unloaded.
+    /// Called on a model hosted on shared GPUs when the number of models that time-share a replica's GPUs changes.
+    /// `models` includes this model; 0 means that this model was unloaded.
     fn take_turns(&mut self, _env: &mut Env<'_, '_>, _replica: ReplicaId, _models: u32) {}
 
     /// Called when an operator starts resharding: empty shards must take their share of the data.
@@ -410,8 +410,8 @@ pub trait ComponentModel: DynClone {
         0
     }
 
-    /// Whether its calls with [`Env::call`] deliver messages. A consumer buffers those even if its request queue is
-    /// full, and rollout analysis counts them as requests.
+    /// Whether the calls that this component makes with [`Env::call`] deliver messages. A consumer buffers messages
+    /// even if its request queue is full, and rollout analysis counts them as requests.
     fn delivers_messages(&self) -> bool {
         false
     }
@@ -444,7 +444,7 @@ pub struct AccessContext {
     /// Whether the nested steps returned a silently wrong response. The simulated system cannot detect this, so a
     /// component that stores the response must serve it as wrong to later requests.
     pub is_wrong: bool,
-    /// The random stream for everything that follows from this use.
+    /// The random stream for all draws caused by this access to the component.
     pub seed: RequestRng,
     /// The identity of the original client request. It is the same for all attempts, whichever layer retries.
     pub(crate) request: RequestRng,

@@ -26,7 +26,7 @@ use crate::chaos::Target;
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Replacement {
     id: MemberId,
-    /// How long the new machine takes until it runs.
+    /// The boot time of the new machine.
     boot: SimDuration,
     step: Step,
 }

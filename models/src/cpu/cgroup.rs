@@ -11,11 +11,11 @@ use std::collections::{BinaryHeap, VecDeque};
 
 use sim_core::{SimDuration, Time};
 
-/// One core, in the unit of all CPU rates.
+/// The CPU rate of one core. Rates are measured in millionths of a core.
 pub(super) const CORE: u64 = 1_000_000;
-/// The virtual clock counts in 2^-32 ns.
+/// The number of fractional bits of a cgroup's virtual clock, which counts in units of 2^-32 ns.
 const FRACTION_BITS: u32 = 32;
-/// CPU time beyond the quota, so that rounding does not throttle a job that needs exactly the quota.
+/// A small allowance added to the quota, so that rounding does not throttle a job that needs exactly the quota.
 const SLACK: SimDuration = SimDuration::from_nanos(100);
 
 /// A CFS bandwidth limit.
@@ -40,10 +40,10 @@ pub(super) struct Counters {
     pub(super) starved: u128,
 }
 
-/// A runnable thread. The one that ends first is the greatest.
+/// A runnable thread. Ordered in reverse, so that a max-heap yields the thread that finishes first.
 #[derive(Clone, Copy, Debug)]
 struct Thread<J> {
-    /// The clock value at which its work is done.
+    /// The value of the cgroup's virtual clock at which this thread finishes its work.
     end: u128,
     /// Breaks ties in order of start.
     sequence: u64,
@@ -61,7 +61,8 @@ impl<J> PartialOrd for Thread<J> {
         Some(self.cmp(other))
     }
 
-    // The heap compares with this, and the default takes several times as many instructions.
+    // Override `le` for speed: `BinaryHeap` calls it, and the default implementation takes several times as many
+    // instructions.
     fn le(&self, other: &Self) -> bool {
         self.end > other.end || self.end == other.end && self.sequence >= other.sequence
     }
@@ -75,23 +76,25 @@ impl<J> PartialEq for Thread<J> {
 
 impl<J> Eq for Thread<J> {}
 
-/// A group is brought up to date only when its threads or its rate change, with [`Cgroup::advance`].
+/// The CPU control group of one container. Its state is updated lazily with [`Cgroup::advance`], only when its threads
+/// or its CPU rate change.
 #[derive(Clone, Debug)]
 pub(super) struct Cgroup<J> {
     pub(super) weight: u64,
-    /// The highest rate that its threads can use together.
+    /// The highest CPU rate that the cgroup's threads can use together.
     pub(super) max_rate: u64,
-    /// The most jobs that run at once: the number of event loops, or else unlimited.
+    /// The maximum number of jobs that run at once: the number of event loops, or unlimited for a threaded process.
     pub(super) threads_max: usize,
-    /// The rate that the group asks of its node.
+    /// The CPU rate that the cgroup currently demands from its node.
     pub(super) demand: u64,
-    /// The rate that the node gives the group.
+    /// The CPU rate that the node currently allocates to the cgroup.
     pub(super) rate: u64,
-    /// When a job ends, the quota is spent or the period ends, at that rate.
+    /// The time of the cgroup's next event at the current `rate`: a job ends, the quota runs out or the CFS period
+    /// ends.
     pub(super) due: Time,
-    /// Whether its threads were running below full speed at the latest [`Cgroup::report_delayed`].
+    /// Whether the cgroup's threads were running below full speed at the last call of [`Cgroup::report_delayed`].
     pub(super) is_slow: bool,
-    /// Whether it is in its scheduler's list of groups with jobs.
+    /// Whether the cgroup is in the scheduler's list of runnable cgroups.
     pub(super) is_runnable: bool,
     updated: Time,
     counters: Counters,
@@ -101,19 +104,19 @@ pub(super) struct Cgroup<J> {
     is_throttled: bool,
     clock: u128,
     threads: BinaryHeap<Thread<J>>,
-    /// The jobs that wait for an event loop, with their work.
+    /// The jobs waiting for a free event loop, each with the CPU time that it needs.
     waiting: VecDeque<(J, SimDuration)>,
     sequence: u64,
 }
 
 impl Quota {
-    /// The runtime in the unit of [`Counters::used`].
+    /// Returns the CPU time allowed per period, in the unit of [`Counters::used`].
     fn allowance(&self) -> u128 {
         u128::from((self.runtime + SLACK).as_nanos()) * u128::from(CORE)
     }
 }
 
-/// Converts a difference of clock values to time, rounding up.
+/// Converts an amount of work in virtual clock units to a duration, rounding up.
 #[inline]
 fn duration_of(work: u128) -> SimDuration {
     SimDuration::from_nanos(u64::try_from(work.div_ceil(1 << FRACTION_BITS)).unwrap_or(u64::MAX))
@@ -220,7 +223,7 @@ impl<J: Copy> Cgroup<J> {
         self.threads.len() as u64 * CORE
     }
 
-    /// The counters at `now`, if the rate has not changed.
+    /// Returns the usage counters extrapolated to `now` at the current CPU rate.
     pub(super) fn counters(&self, now: Time) -> Counters {
         let mut counters = self.counters;
         let nanos = u128::from(now.since(self.updated).as_nanos());
@@ -230,7 +233,7 @@ impl<J: Copy> Cgroup<J> {
         counters
     }
 
-    /// The counters at the group's latest change.
+    /// Returns the usage counters as of the cgroup's last update.
     pub(super) fn latest_counters(&self) -> &Counters {
         &self.counters
     }
@@ -256,7 +259,7 @@ impl<J: Copy> Cgroup<J> {
         }
     }
 
-    /// Enforces the quota, and updates the demand.
+    /// Enforces the CFS quota, and recomputes the CPU rate that the cgroup demands from its node.
     #[inline(always)]
     pub(super) fn update_demand(&mut self) {
         if let Some(quota) = &self.quota
@@ -275,7 +278,8 @@ impl<J: Copy> Cgroup<J> {
         if self.updated >= quota.period_end {
             let elapsed = self.updated.since(quota.period_end).as_nanos() / quota.period.as_nanos() + 1;
             quota.period_end = quota.period_end + quota.period * elapsed;
-            // The kernel's period timer stops only after a whole period without work, and counts that period too.
+            // Count at most two periods after an idle gap: the kernel's period timer stops after one whole period
+            // without work, and counts that period too.
             self.counters.periods += if self.counters.periods == 0 { 1 } else { elapsed.min(2) };
             (self.used_max, self.is_throttled) = (self.counters.used + quota.allowance(), false);
         } else if !self.is_throttled {
@@ -284,7 +288,7 @@ impl<J: Copy> Cgroup<J> {
         }
     }
 
-    /// Sets the rate, and with it the time at which the group is due.
+    /// Sets the cgroup's CPU rate, and recomputes the time of its next event.
     #[inline(always)]
     pub(super) fn set_rate(&mut self, rate: u64) {
         self.rate = rate;
@@ -313,8 +317,8 @@ impl<J: Copy> Cgroup<J> {
         }
     }
 
-    /// If the threads have just dropped below full speed, passes each to `delayed`, with the time at which it would
-    /// end at full speed.
+    /// If the threads have just dropped below full speed, calls `delayed` with each thread's job and the time at which
+    /// that job would end at full speed.
     #[inline(always)]
     pub(super) fn report_delayed(&mut self, mut delayed: impl FnMut(J, Time)) {
         let is_slow = self.rate < self.full_rate();

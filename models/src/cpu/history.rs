@@ -10,9 +10,9 @@ use super::cgroup::{CORE, Counters};
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 #[non_exhaustive]
 pub struct CpuUsage {
-    /// CFS periods of pods that have a CPU limit. Idle pods have none.
+    /// The number of CFS periods that elapsed in pods with a CPU limit. Periods in which a pod is idle are not counted.
     pub periods: u64,
-    /// The periods in which a pod spent its quota.
+    /// The number of CFS periods in which a pod used up its quota.
     pub throttled_periods: u64,
     /// CPU time used.
     pub used: f64,
@@ -20,14 +20,14 @@ pub struct CpuUsage {
     pub throttled: f64,
     /// CPU time that runnable threads did not get because their node was saturated.
     pub starved: f64,
-    /// CPU time that requests needed in addition because their process was still warming up.
+    /// The extra CPU time that requests needed because their process was still warming up.
     pub warm_up: f64,
-    /// The other service that used the most CPU on the node of the most starved pod.
+    /// The noisy neighbour: the other service that used the most CPU on the node of the most CPU-starved pod.
     pub neighbour: Option<ServiceId>,
 }
 
 impl CpuUsage {
-    /// The difference between two readings of a group's counters.
+    /// Computes the CPU usage between two snapshots of a cgroup's counters.
     pub(super) fn between(earlier: &Counters, later: &Counters) -> CpuUsage {
         let seconds = |time: u128| time as f64 / (CORE as f64 * 1e9);
         CpuUsage {
@@ -40,7 +40,8 @@ impl CpuUsage {
         }
     }
 
-    /// Adds the statistics of other pods or of another interval. The neighbour is that of the more starved part.
+    /// Adds the statistics of other pods or of another interval. Keeps the `neighbour` of the operand with more
+    /// `starved` time.
     #[must_use]
     pub fn plus(self, other: CpuUsage) -> CpuUsage {
         let (first, second) = if other.starved > self.starved { (other, self) } else { (self, other) };
@@ -69,7 +70,7 @@ impl History {
         self.open[service.index()] = self.open[service.index()].plus(usage);
     }
 
-    /// Ends the interval at `now`.
+    /// Ends the current sampling interval at `now`, and stores each service's usage as a sample.
     pub(super) fn close(&mut self, now: Time) {
         let all = (0..).map(ServiceId).zip(self.open.drain(..)).filter(|(_, usage)| *usage != CpuUsage::default());
         self.samples.extend(all.map(|(service, usage)| (now, service, usage)));

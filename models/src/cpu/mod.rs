@@ -62,10 +62,10 @@ pub(crate) struct CgroupId {
     slot: Slot,
 }
 
-/// What a control group is created with.
+/// The parameters for creating a control group.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct CgroupSpec {
-    /// The node that the pod shares with others, and its cores.
+    /// The pod's node and that node's CPU capacity, if the pod shares a node with other pods.
     pub(crate) node: Option<(NodeId, Cores)>,
     pub(crate) request: Cores,
     pub(crate) limit: Option<Cores>,
@@ -73,9 +73,11 @@ pub(crate) struct CgroupSpec {
     pub(crate) cores: Option<u32>,
     /// Whether jobs beyond `cores` wait their turn, instead of sharing the cores.
     pub(crate) is_event_loop: bool,
-    /// A random number. The kernel starts the periods of each group at a random offset.
+    /// A random number that sets the offset of the CFS periods, because the kernel starts each cgroup's periods at a
+    /// random offset.
     pub(crate) phase: u64,
-    /// Whether it is another container of the replica's pod. Its usage is then not the replica's.
+    /// Whether this cgroup belongs to a sidecar or init container, whose CPU usage does not count towards the
+    /// replica's.
     pub(crate) is_sidecar: bool,
 }
 
@@ -87,9 +89,9 @@ struct Member {
     replica: ReplicaId,
     service: ServiceId,
     spec: CgroupSpec,
-    /// The event of the node's timer when this group is due.
+    /// The event to schedule when this cgroup is the next on its node to need an update.
     timer: Event,
-    /// The counters at the latest sample.
+    /// The cgroup's usage counters at the last metrics sample.
     sampled: Counters,
 }
 
@@ -98,7 +100,7 @@ struct Host {
     scheduler: Scheduler<Job>,
     /// The owner of each control group, indexed by its slot in the scheduler.
     members: Vec<Option<Member>>,
-    /// The pending event, and the time and group that it is for.
+    /// The node's pending timer, with its time and the cgroup that it updates.
     timer: Option<(EventHandle, (Time, Slot))>,
 }
 
@@ -107,7 +109,7 @@ struct Host {
 pub(crate) struct Cpus {
     hosts: Vec<Host>,
     free: Vec<u32>,
-    /// The host of each shared node that has pods.
+    /// The index into `hosts` of each shared node that has pods, by node id.
     by_node: Vec<Option<u32>>,
     history: History,
     /// Tasks whose threads have dropped below full speed, each with the time at which it would otherwise be done.
@@ -129,11 +131,12 @@ impl Host {
 }
 
 impl CgroupSpec {
-    /// The highest rate and the quota when a fault leaves the fraction `left` of the CPU.
+    /// Returns the cgroup's maximum CPU rate and CFS quota while a fault leaves it only the fraction `left` of its CPU.
     fn limits(&self, left: f64) -> (u64, Option<SimDuration>) {
         let milli = |cores: u32| (f64::from(cores) * 1_000.0 * left).ceil() as u64;
         let max_rate = self.cores.map_or(if left > 0.0 { u64::MAX } else { 0 }, |cores| milli(cores) * (CORE / 1_000));
-        // Without shared cores, a fault slows each thread down instead, which already spends the quota faster.
+        // Reduce the quota only if `cores` is set. Otherwise the fault slows each thread down, which already spends the
+        // quota faster.
         let left = if self.cores.is_some() && left > 0.0 { left } else { 1.0 };
         (max_rate, self.limit.map(|limit| PERIOD.scale(limit.as_milli() as f64 / 1e3 * left).max(QUOTA_MIN)))
     }
@@ -224,8 +227,8 @@ impl Cpus {
         has_threads
     }
 
-    /// Leaves a group the fraction `left` of its CPU; 0 pauses it. Returns whether that is a change; if so, call
-    /// [`Cpus::reschedule`].
+    /// Restricts a cgroup to the fraction `left` of its CPU; 0 pauses it. Returns whether its limits changed; if so,
+    /// call [`Cpus::reschedule`].
     pub(crate) fn restrict(&mut self, now: Time, id: CgroupId, left: f64) -> bool {
         let (max_rate, runtime) = self.spec(id).limits(left);
         let scheduler = &mut self.hosts[id.host as usize].scheduler;
@@ -239,8 +242,8 @@ impl Cpus {
         is_changed
     }
 
-    /// Handles the timer of a group's node. Returns the group that was due, and its job that has ended, if one has.
-    /// Call [`Cpus::reschedule`] for that group afterwards.
+    /// Handles the CPU timer of the node that hosts cgroup `id`. Returns the cgroup that the timer was set for, and the
+    /// job that has finished in it, if any. Call [`Cpus::reschedule`] for the returned cgroup afterwards.
     #[inline(always)]
     pub(crate) fn finish(&mut self, now: Time, id: CgroupId) -> (CgroupId, Option<Job>) {
         let Host { scheduler, timer, .. } = &mut self.hosts[id.host as usize];
@@ -263,7 +266,8 @@ impl Cpus {
                         self.delayed.push((task, on_time));
                     }
                 });
-                // A core that the pod shares with a CPU stressor counts as fully used.
+                // Round the usage up to whole cores if a CPU stress fault caps the pod's rate: the stressor uses the
+                // rest of the core.
                 let usage = match (group.rate / CORE, (group.rate % CORE) as u32) {
                     (cores, 1..) if group.rate == group.max_rate => (cores + 1, 0),
                     usage => usage,
@@ -277,13 +281,15 @@ impl Cpus {
         host.set_timer(cx, host.scheduler.next());
     }
 
-    /// Removes a task whose thread has dropped below full speed, with the time at which it would otherwise be done.
+    /// Pops the next task whose thread has dropped below full speed, with the time at which it would have finished at
+    /// full speed.
     #[inline]
     pub(crate) fn pop_delayed(&mut self) -> Option<(TaskId, Time)> {
         self.delayed.pop()
     }
 
-    /// Makes a node's timer due at once if there are delayed tasks, for a caller that cannot handle them itself.
+    /// Fires the node's timer immediately if any slowed tasks are waiting to be reported. Used by callers that cannot
+    /// call `pop_delayed` themselves.
     pub(crate) fn wake_for_delayed(&mut self, cx: &mut Cx<'_, World>, id: CgroupId) {
         let host = &mut self.hosts[id.host as usize];
         if let Some((_, slot)) = host.scheduler.next().filter(|_| !self.delayed.is_empty()) {
@@ -302,24 +308,25 @@ impl Cpus {
         spec.cores.is_some() || spec.limit.is_some() || group.rate < group.demand
     }
 
-    /// The statistics of a group from its creation to its latest change.
+    /// Returns a cgroup's CPU usage from its creation to its last update.
     pub(crate) fn usage(&self, id: CgroupId) -> CpuUsage {
         CpuUsage::between(&Counters::default(), self.hosts[id.host as usize].scheduler.group(id.slot).latest_counters())
     }
 
-    /// The statistics of a group from its creation to `now`.
+    /// Returns a cgroup's CPU usage from its creation to `now`.
     pub(crate) fn usage_at(&self, now: Time, id: CgroupId) -> CpuUsage {
         CpuUsage::between(&Counters::default(), &self.hosts[id.host as usize].scheduler.group(id.slot).counters(now))
     }
 
-    /// The sidecar's group that a [`Subsystem::SidecarCpu`] timer is for, and the replica of its pod.
+    /// Returns the sidecar cgroup that a [`Subsystem::SidecarCpu`] timer was set for, and the replica in whose pod the
+    /// sidecar runs.
     pub(crate) fn due_sidecar(&self, token: u64) -> (CgroupId, ReplicaId) {
         let Host { members, timer, .. } = &self.hosts[token as usize];
         let (_, (_, slot)) = timer.expect("a node's timer is pending until it is handled");
         (CgroupId { host: token as u32, slot }, member(members, slot).replica)
     }
 
-    /// Counts CPU time that a request needs in addition because its process is warming up.
+    /// Records the extra CPU time that a request needs because its process is warming up.
     pub(crate) fn count_warm_up(&mut self, service: ServiceId, extra: SimDuration) {
         self.history.add(service, CpuUsage { warm_up: extra.as_secs_f64(), ..CpuUsage::default() });
     }

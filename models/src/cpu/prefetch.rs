@@ -1,4 +1,5 @@
-//! Prefetches a control group in three steps. Each reads only what the one before has prefetched.
+//! Prefetches a control group's data into the host's CPU cache in three steps: node, cgroup and threads. Each step
+//! reads only memory that the previous step prefetched.
 
 use gameday_algorithms::ids::TaskId;
 use sim_core::prefetch;
@@ -26,7 +27,7 @@ impl Cpus {
         self.hosts[id.host as usize].scheduler.group(id.slot).prefetch_threads();
     }
 
-    /// The task whose work ends next in a group.
+    /// Returns the task that finishes its CPU work next in a cgroup.
     #[inline(always)]
     pub(crate) fn next_task(&self, id: CgroupId) -> Option<TaskId> {
         let job = self.hosts[id.host as usize].scheduler.group(id.slot).first_job()?;

@@ -8,18 +8,18 @@ use sim_core::{Time, prefetch};
 
 use super::cgroup::Cgroup;
 
-/// The index of a group on its node.
+/// The index of a cgroup on its node.
 pub(super) type Slot = u32;
 
 #[derive(Clone, Debug)]
 pub(super) struct Scheduler<J> {
-    /// The node's cores as a CPU rate.
+    /// The node's CPU capacity, in millionths of a core.
     capacity: u64,
     groups: Vec<Cgroup<J>>,
     free: Vec<Slot>,
     /// The groups that had jobs at their latest [`Scheduler::plan`].
     runnable: Vec<Slot>,
-    /// The sum of the groups' demands.
+    /// The total CPU rate that the node's cgroups demand.
     demand: u64,
     next: Option<(Time, Slot)>,
 }
@@ -31,7 +31,8 @@ impl<J: Copy> Scheduler<J> {
 
     pub(super) fn add(&mut self, group: Cgroup<J>) -> Slot {
         let Some(slot) = self.free.pop() else {
-            // Most nodes have one group. Room for four would spread a large cluster over more pages of memory.
+            // Allocate space for exactly one cgroup at first, because most nodes have only one. `Vec`'s default of four
+            // would spread a large cluster over more memory pages.
             self.groups.reserve_exact(usize::from(self.groups.is_empty()));
             self.groups.push(group);
             return self.groups.len() as Slot - 1;
@@ -40,7 +41,7 @@ impl<J: Copy> Scheduler<J> {
         slot
     }
 
-    /// Removes a group that has no jobs. Returns whether it was the last.
+    /// Removes a cgroup that has no jobs. Returns whether the node now has no cgroups.
     pub(super) fn remove(&mut self, slot: Slot) -> bool {
         assert!(!self.runnable.contains(&slot), "a control group is removed only after its processes have ended");
         self.free.push(slot);
@@ -57,7 +58,7 @@ impl<J: Copy> Scheduler<J> {
         self.runnable.first().into_iter().for_each(prefetch);
     }
 
-    /// A group, to be changed at `now`. Call [`Scheduler::plan`] for it afterwards.
+    /// Advances a cgroup to `now` and returns it for modification. Call [`Scheduler::plan`] for it afterwards.
     #[inline(always)]
     pub(super) fn change(&mut self, now: Time, slot: Slot) -> &mut Cgroup<J> {
         let group = &mut self.groups[slot as usize];
@@ -93,7 +94,8 @@ impl<J: Copy> Scheduler<J> {
         }
     }
 
-    /// The group that is due first, and when. Change and plan it at that time.
+    /// Returns the time and cgroup of the node's next event. At that time, call `change` and then `plan` for the
+    /// cgroup.
     #[inline]
     pub(super) fn next(&self) -> Option<(Time, Slot)> {
         self.next

@@ -32,7 +32,8 @@ impl ProcessWarmUp {
         }
     }
 
-    /// The slowdown at `now` of a process that has listened since `started`. `None` once it is warm.
+    /// Returns the slowdown factor at `now` of a process that began listening at `started`, or `None` after its
+    /// warm-up.
     pub(crate) fn factor(&self, started: Time, now: Time) -> Option<f64> {
         let left = 1.0 - now.since(started).as_secs_f64() / self.duration.as_secs_f64();
         (left > 0.0).then_some(1.0 + (self.slowdown - 1.0) * left)
@@ -45,10 +46,11 @@ impl ProcessWarmUp {
 pub struct CpuSettings {
     /// The CPU limit, which is enforced as a CFS quota.
     pub limit: Option<Cores>,
-    /// The cores that the requests of a pod share. `None` leaves that to the service's discipline.
+    /// The number of cores that a pod's requests share. With `None`, the service's queueing discipline decides it.
     pub cores: Option<u32>,
-    /// Whether each core is an event loop, which runs one piece of work to completion. There is one by default.
+    /// Whether each core runs an event loop, which completes one piece of work at a time. Without `cores`, there is one
+    /// loop.
     pub event_loop: bool,
-    /// The slowdown after each start.
+    /// The temporary slowdown of a process after each start.
     pub warm_up: Option<ProcessWarmUp>,
 }

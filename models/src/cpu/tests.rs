@@ -7,14 +7,15 @@ use super::scheduler::Scheduler;
 
 /// A group's weight, the threads that it can run at once, and its quota and period in milliseconds.
 type Group = (u64, u64, Option<(u64, u64)>);
-/// A job's start, group and work. Times are in milliseconds.
+/// A job's start time, cgroup index and CPU time needed. Times are in milliseconds.
 type Job = (u64, u32, f64);
 
 fn at(millis: u64) -> Time {
     Time::ZERO + SimDuration::from_millis(millis)
 }
 
-/// Returns when each job ends, in milliseconds, and the scheduler after the last one. Jobs are in order of start.
+/// Runs `jobs`, which must be sorted by start time. Returns each job's end time in milliseconds, and the scheduler's
+/// final state.
 fn simulate(cores: u64, groups: &[Group], jobs: &[Job]) -> (Vec<f64>, Scheduler<usize>) {
     let mut scheduler = Scheduler::new(cores * CORE);
     for &(weight, threads, quota) in groups {
@@ -94,7 +95,7 @@ fn simulate_naively(cores: u64, groups: &[Group], jobs: &[Job]) -> Vec<f64> {
                 ends[job] = (tick + 1) as f64 / TICKS as f64;
             }
         }
-        // As in CFS, a group cannot save up more than a little of the time that it did not use.
+        // Cap the credit that a cgroup builds up while it is not running, as CFS does.
         let floor = least.map_or(0.0, |least| least - 4.0);
         runtime.iter_mut().for_each(|runtime: &mut f64| *runtime = runtime.max(floor));
     }
@@ -126,7 +127,7 @@ fn threads_run_at_full_speed_until_they_have_spent_the_quota_together() {
 }
 
 #[test]
-fn a_group_that_needs_less_than_its_share_leaves_the_rest_to_the_others() {
+fn cpu_unused_by_one_cgroup_goes_to_the_others_by_weight() {
     let jobs: Vec<Job> = [(0, 0, 300.0)].into_iter().chain([(0, 1, 150.0); 4]).chain([(0, 2, 75.0); 4]).collect();
     let (ends, _) = simulate(4, &[(100, 8, None), (2, 8, None), (1, 8, None)], &jobs);
     assert!(ends.iter().all(|end| (end - 300.0).abs() < 0.01), "{ends:?}");
@@ -164,7 +165,8 @@ fn random_workloads_match_a_naive_scheduler() {
         let differ = |(end, naive): &(f64, f64)| end.is_nan() || (end - naive).abs() > 0.5;
         different.extend(ends.into_iter().zip(naive).filter(differ).map(|ends| (seed, ends)));
     }
-    // A job that needs one tick more than the rest of a quota ends a whole period later.
+    // Allow 1% of the jobs to differ, by less than one CFS period: a job that exceeds the remaining quota by one tick
+    // ends a whole period later.
     assert!(different.len() * 100 <= compared, "{different:?}");
     assert!(different.iter().all(|(_, (end, naive))| (end - naive).abs() < 20.0), "{different:?}");
 }

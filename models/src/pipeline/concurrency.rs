@@ -1,8 +1,8 @@
 //! Concurrency groups: at most one run or job of a group is in progress at a time.
 //!
-//! Follows GitHub Actions. By default one more can be pending, and a newer one replaces it, even without
-//! `cancel_in_progress`: of eight pushes in quick succession, only the first and the last are deployed. With
-//! `queue: Max`, up to 100 wait in FIFO order, and one that finds the queue at its limit is cancelled.
+//! Follows GitHub Actions. By default, one further run can be pending, and a newer run replaces it even without
+//! `cancel_in_progress`: of eight pushes in quick succession, only the first and the last are deployed. With `queue:
+//! Max`, up to 100 runs wait in FIFO order, and a run that arrives at a full queue is cancelled.
 
 use std::collections::VecDeque;
 
@@ -80,8 +80,8 @@ impl<T> Default for Group<T> {
 }
 
 impl<T: Copy + PartialEq> Group<T> {
-    /// Adds a run or job, and returns those to cancel as a result. One that is cancelled while in progress must still
-    /// [leave](Group::leave).
+    /// Adds a run or job to the group, and returns the entries to cancel as a result. An entry that is cancelled while
+    /// in progress must still [leave](Group::leave).
     pub fn enter(&mut self, entry: T, settings: &Concurrency) -> Vec<T> {
         let Some(busy) = self.in_progress else {
             self.in_progress = Some(entry);

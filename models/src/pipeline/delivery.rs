@@ -62,7 +62,8 @@ pub struct Pipeline {
     /// The runs in progress, by number.
     runs: BTreeMap<u32, ActiveRun>,
     pushes: u32,
-    /// The undetected defects in the branch, newest last. A run has the behaviour of the newest.
+    /// The releases whose defects are in the branch and still undetected, newest last. Every run builds a version that
+    /// behaves like the newest of these releases.
     faults: Vec<ReleaseId>,
     /// The pushes that have not reached production yet.
     undelivered: Vec<(u32, ReleaseId)>,
@@ -152,7 +153,7 @@ struct Contender {
     job: Option<JobId>,
 }
 
-/// All pipelines of a world, and the groups that they share.
+/// All CI/CD pipelines of the simulation, and the concurrency groups that they share.
 #[derive(Clone, Default)]
 pub(crate) struct Pipelines {
     all: Table<PipelineId, Pipeline>,
@@ -193,7 +194,8 @@ impl Pipeline {
         }
     }
 
-    /// Makes the team with this index correct its defective changes. That `takes` time, and results in one of `changes`.
+    /// Enables rework for a team: when one of its changes is found defective, the team pushes a correction after a
+    /// delay drawn from `takes`. The correction is drawn from `changes`.
     pub fn set_rework(&mut self, team: u16, takes: Sampler, changes: Shares<Change>, rng: Rng) {
         self.rework.set(team, takes, changes, rng);
     }
@@ -242,12 +244,12 @@ impl World {
         self.start_run(cx, (id, team_index), (change, rng), None);
     }
 
-    /// The pushes so far that corrected an earlier one.
+    /// Returns the pushes so far that corrected an earlier defective push.
     pub fn reworked_pushes(&self) -> &[Reworked] {
         &self.pipelines.reworked
     }
 
-    /// Handles the timer of a team that has finished its rework.
+    /// Pushes a team's correction of a defective change when its rework timer fires.
     pub(crate) fn push_correction(&mut self, cx: &mut Cx<'_, World>, token: u64) {
         let (id, team, original) = Rework::decode(token);
         let pipeline = &mut self.pipelines.all[id];
@@ -256,7 +258,8 @@ impl World {
         self.start_run(cx, (id, team), correction, Some(original));
     }
 
-    /// Adds a team's change to the branch, and starts its run. `original` is the push that it corrects.
+    /// Adds a team's change to the branch, and starts a pipeline run. If the change is a correction, `original` is the
+    /// defective push.
     fn start_run(
         &mut self,
         cx: &mut Cx<'_, World>,
@@ -475,7 +478,8 @@ impl World {
     ) {
         for id in self.pipelines.all.ids() {
             let Some(production) = self.pipelines.all[id].production else { continue };
-            // Until its commit is applied, these are the phases of an earlier deployment.
+            // Ignore the phase until GitOps has applied the deployment's commit, because it belongs to an earlier
+            // deployment.
             if self.awaits_poll(production.release) {
                 continue;
             }

@@ -10,7 +10,7 @@ use super::Change;
 use crate::requests::workload::Shares;
 use crate::world::{Subsystem, World};
 
-/// The shortest rework, so that repeated corrections advance the time.
+/// The minimum time to correct a change, so that repeated corrections cannot loop without advancing simulated time.
 const TAKES_MIN: SimDuration = SimDuration::from_secs(1);
 
 /// A push that corrects an earlier one. Pushes are numbered within their pipeline.
@@ -21,7 +21,7 @@ pub struct Reworked {
     pub pipeline: PipelineId,
     /// The push with the correction.
     pub push: u32,
-    /// The first push of the change.
+    /// The push that first introduced the change being corrected.
     pub original: u32,
 }
 
@@ -32,7 +32,7 @@ struct Team {
     rng: Rng,
 }
 
-/// A defective push of a team that reworks its changes.
+/// A defective push that its team will correct once the defect is found.
 #[derive(Clone, Copy)]
 struct Defect {
     team: u16,
@@ -40,7 +40,7 @@ struct Defect {
     release: ReleaseId,
 }
 
-/// The rework of one pipeline.
+/// The teams of one pipeline that correct their defective changes, and the defects not yet found.
 #[derive(Clone, Default)]
 pub(super) struct Rework {
     teams: Vec<Option<Team>>,
@@ -61,7 +61,7 @@ impl Rework {
         }
     }
 
-    /// Starts the rework of every defect that was removed from the branch.
+    /// Schedules a correction for every push of the defective `release`, which has just been removed from the branch.
     pub(super) fn start(&mut self, cx: &mut Cx<'_, World>, pipeline: PipelineId, release: ReleaseId) {
         for Defect { team, original, .. } in self.unnoticed.extract_if(.., |defect| defect.release == release) {
             let Team { takes, rng, .. } = self.teams[usize::from(team)].as_mut().expect("the team has rework");
@@ -70,12 +70,12 @@ impl Rework {
         }
     }
 
-    /// Returns the pipeline, team and original push of a timer.
+    /// Decodes a rework timer's token into the pipeline, the team and the push being corrected.
     pub(super) fn decode(token: u64) -> (PipelineId, u16, u32) {
         (PipelineId((token >> 48) as u16), (token >> 32) as u16, token as u32)
     }
 
-    /// Draws the corrected change of a team, and the random numbers of its run.
+    /// Draws the change that a team pushes as its correction, and the random stream for the resulting pipeline run.
     pub(super) fn correction(&mut self, team: u16) -> (Change, RequestRng) {
         let Team { changes, rng, .. } = self.teams[usize::from(team)].as_mut().expect("the team has rework");
         let change = changes.pick(&mut RequestRng::new(rng.next_u64()));

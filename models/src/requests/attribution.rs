@@ -75,7 +75,7 @@ labelled! {
     }
 }
 
-/// Where something went wrong.
+/// The service or component at which a request failed or was delayed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Part {
     /// At a service, or on the way there.

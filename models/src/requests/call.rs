@@ -47,19 +47,22 @@ pub(crate) struct CallRecord {
     pub(crate) request: RequestRng,
     /// The random number generator of the call's policies and balancer.
     pub(crate) rng: RequestRng,
-    /// The number of policy layers entered and not yet settled. For a fork, this includes the layers above it.
+    /// The number of policy layers that the call has entered and not yet left. For a fork (a parallel attempt, such as
+    /// a hedge), this includes the parent call's outer layers.
     pub(crate) open: u8,
-    /// For a fork, the number of outer layers that belong to the parent call. Otherwise 0.
+    /// For a fork (a parallel attempt, such as a hedge), the number of outer policy layers that belong to the parent
+    /// call. Otherwise 0.
     pub(crate) floor: u8,
-    /// The number of forks that the original call has had, or 0 if this call has not forked.
+    /// The number of forks (parallel attempts, such as hedges) started for the original call, or 0 if this call has not
+    /// forked.
     pub(crate) forks: u16,
-    /// The index of the service's upstream that the call goes to.
+    /// The index of the upstream (the replicas of one shard and version) that the call is routed to.
     pub(crate) upstream: u16,
     /// Whether the traffic split has already assigned the call to a version.
     pub(crate) version_chosen: bool,
     /// How a release was involved in the call's attempts.
     pub(crate) blame: Blame,
-    /// Attempts so far.
+    /// The number of attempts made so far.
     pub(crate) attempts: u32,
     /// Where the last attempt was sent, if there was one.
     pub(crate) picked: Option<Picked>,
@@ -73,9 +76,10 @@ pub(crate) struct CallRecord {
     pub(crate) is_queued: bool,
     /// Whether the next attempt goes to the same backend as the last.
     pub(crate) same_backend: bool,
-    /// The confidence of the inference model that responds, up to `u8::MAX`, which is also the default.
+    /// The confidence of the inference model that responded, scaled to `0..=u8::MAX`. Defaults to `u8::MAX`.
     pub(crate) confidence: u8,
-    /// Whether the attribution trail in this slot belongs to this call, and not to an earlier one.
+    /// Whether this call has a record of delays and failures in `Requests::trails`. If not, the record in its slot is
+    /// left over from an earlier call.
     pub(crate) has_trail: bool,
 }
 
@@ -96,13 +100,14 @@ pub(crate) enum Blame {
 pub(crate) enum Origin {
     /// A client of this workload.
     Workload(WorkloadId),
-    /// A task, at this step.
+    /// A task that makes a downstream call, and the position of the step that makes it.
     Task(TaskId, Position),
     /// The kubelet, which probes a pod.
     Probe(PodId, u8),
     /// A copy whose outcome is discarded, such as shadow traffic for a new version.
     Mirror,
-    /// A component, which has chosen the replica. A local call does not cross the network.
+    /// A component, such as a queue, that calls the replica `to` directly. With `is_local`, the call does not cross the
+    /// network.
     Component { component: ComponentId, to: ReplicaId, number: u32, is_local: bool },
     /// A policy layer of another call, which sent this one as a parallel attempt.
     Fork(CallId, u8),
@@ -116,7 +121,7 @@ pub(crate) struct Layer {
 }
 
 impl World {
-    /// Takes a call down its policies from `layer` on, and sends it if they let it.
+    /// Passes a call through its policies, starting at `layer`, and sends it if they all admit it.
     pub(crate) fn admit(&mut self, cx: &mut Cx<'_, World>, id: CallId, layer: u8) {
         let Some(call) = self.requests.calls.get_mut(id) else { return };
         let site = &mut self.requests.plan.sites[call.site];
@@ -206,7 +211,8 @@ impl World {
             service.attempts += 1;
             let tried = self.requests.tried.get(call.tried);
             let choice = Choice::new(call.key, call.from.region, tried, &mut call.rng).for_request(call.request);
-            // A database also lists in `tried` the replicas that must not respond.
+            // For a database, never fall back to a replica in `tried`, because that list also holds the replicas that
+            // must not serve this call.
             let mut choice = choice.in_zone(call.from.zone).repeatable(service.data.is_none());
             let pool = &mut service.upstreams[usize::from(call.upstream)].pool;
             let picked = match chosen {
@@ -236,11 +242,11 @@ impl World {
         if connects { self.dispatch_on_channel(cx, id, replica) } else { self.dispatch(cx, id, replica) }
     }
 
-    /// Sends an attempt to the backend of the previous one, even if the balancer would not pick it.
+    /// Sends an attempt to the same backend as the previous attempt, even if the balancer would not pick it.
     #[cold]
     fn send_to_same_backend(&mut self, cx: &mut Cx<'_, World>, id: CallId) {
         if self.requests.borrowed_connection(id).is_none() && self.bypasses_balancer(id) {
-            // The client can choose a connection, but not the replica behind it.
+            // Send normally instead: this client can choose a connection, but not the replica behind it.
             self.requests.calls[id].same_backend = false;
             return self.send(cx, id);
         }
@@ -305,7 +311,7 @@ impl World {
         }
     }
 
-    /// Delivers the outcome of an attempt, if its call still waits for it.
+    /// Delivers the outcome of an attempt to its call, unless the call has stopped waiting for that attempt.
     #[inline(always)]
     pub(crate) fn reply(&mut self, cx: &mut Cx<'_, World>, id: CallId, attempt: u32, outcome: Outcome) {
         if !self.requests.calls.get(id).is_some_and(|call| call.awaits(attempt)) {
@@ -316,7 +322,7 @@ impl World {
         }
     }
 
-    /// Delivers the outcome of the attempt that a call waits for.
+    /// Delivers the outcome of a call's current attempt without using the fast path.
     #[inline(never)]
     pub(super) fn reply_general(&mut self, cx: &mut Cx<'_, World>, id: CallId, mut outcome: Outcome) {
         if self.requests.connections.has_stream(id) {
@@ -330,7 +336,8 @@ impl World {
         self.settle(cx, id, outcome);
     }
 
-    /// Resends a request that the server refused before processing it, unseen by the call's policies (gRFC A6).
+    /// Performs gRPC's transparent retry (gRFC A6): resends a request that the server refused before processing it,
+    /// without involving the call's policies.
     #[cold]
     fn resend_refused(&mut self, cx: &mut Cx<'_, World>, id: CallId) {
         self.end_attempt(cx, id, Outcome::Cancelled);
@@ -339,7 +346,8 @@ impl World {
         self.send(cx, id);
     }
 
-    /// Passes an outcome out through the open policies, until one retries or the call ends.
+    /// Passes an attempt's outcome back through the call's policies, innermost first, until a policy retries or the
+    /// call ends.
     pub(super) fn settle(&mut self, cx: &mut Cx<'_, World>, id: CallId, mut outcome: Outcome) {
         let mut detail = None;
         if outcome.is_failure() {
@@ -435,9 +443,10 @@ impl World {
         self.admit(cx, id, layer);
     }
 
-    /// Releases a call held at `layer`. It proceeds, or fails with `refused` if that is given.
+    /// Releases a call that the policy at `layer` has queued. The call proceeds, or fails with `refused` if that is
+    /// set.
     pub(crate) fn free(&mut self, cx: &mut Cx<'_, World>, id: CallId, layer: u8, refused: Option<Outcome>) {
-        // The call may have ended in the meantime.
+        // Do nothing if the call has ended or is no longer held at this layer.
         if self.requests.calls.get(id).is_none_or(|call| call.open != layer + 1) {
             return;
         }
@@ -471,7 +480,7 @@ impl World {
         }
     }
 
-    /// Tells its service's balancer that the attempt in flight, if there is one, has ended.
+    /// Tells the target service's load balancer that the call's in-flight attempt, if any, has ended.
     #[inline(always)]
     fn end_attempt(&mut self, cx: &mut Cx<'_, World>, id: CallId, outcome: Outcome) {
         if self.requests.meter.is_some() {
@@ -613,11 +622,12 @@ impl CallRecord {
         components[component].delivers_messages().then_some(to)
     }
 
-    /// Reports the current attempt if it is not the first, and returns its seed.
+    /// Returns the random seed of the current attempt, and reports the attempt if it is a retry or hedge.
     #[inline(always)]
     pub(super) fn start_attempt(&self, cx: &mut Cx<'_, World>) -> RequestRng {
         if self.attempts == 1 {
-            // With a constant, half of the mixing is done at compile time.
+            // Special-case the first attempt for speed: with a constant argument, half of the seed hashing is done at
+            // compile time.
             return self.seed.branch(1);
         }
         if self.attempts > 1 {
@@ -653,7 +663,7 @@ fn policy_context<'a>(
     }
 }
 
-/// Queues the effects of a policy's decision on other calls, if it has any.
+/// Queues any effects that a policy's decision has beyond the current call, such as releasing a waiting call.
 #[inline(always)]
 fn apply_effects(agenda: &mut VecDeque<Due>, effects: &mut Vec<Effect>, policy: PolicyId) {
     if !effects.is_empty() {
@@ -677,7 +687,7 @@ fn stop_timer(cx: &mut Cx<'_, World>, layer: &mut Layer) {
 }
 
 impl Requests {
-    /// Reports the end of a call to the failover of the step that made it.
+    /// Reports a call's outcome to the failover state of the step that made it, which chooses that step's next call.
     #[cold]
     fn settle_failover(&mut self, now: Time, id: CallId, outcome: Outcome, detail: Option<ErrorDetail>) {
         let CallRecord { origin, site, began, .. } = self.calls[id];
@@ -686,7 +696,8 @@ impl Requests {
         self.plan.failovers.settle(now, (task, call), (outcome, now.since(began)), detail);
     }
 
-    /// Begins a call, which then has to be [admitted](World::admit). A copy of another call does not get its trail.
+    /// Creates a call, which must then be [admitted](World::admit). It starts with no recorded delays or failures, even
+    /// if it is a copy of another call.
     #[inline(always)]
     pub(crate) fn begin(&mut self, cx: &mut Cx<'_, World>, make: impl FnOnce() -> CallRecord) -> CallId {
         self.make_room_for_call(cx);
@@ -712,7 +723,8 @@ impl Requests {
 }
 
 impl CallSite {
-    /// Takes a new call through policies that all have a [`FastPathHint`], and returns their number.
+    /// Admits a new call without invoking its policies, which must all have a [`FastPathHint`]. Starts their timers,
+    /// and returns the number of policies.
     #[inline(always)]
     pub(super) fn pass_by_hints(&self, cx: &mut Cx<'_, World>, id: CallId, layers: &mut [Layer]) -> u8 {
         let mut layer = 0;

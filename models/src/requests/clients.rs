@@ -1,4 +1,4 @@
-//! Clients with persistent connections: which of them are connected, and when the others try again.
+//! Tracks clients with persistent connections: which are connected, and when the disconnected clients reconnect.
 //!
 //! A connection starts as an ordinary request: the balancer picks a replica, and the endpoint's steps model the cost of
 //! connecting, such as a login. On success, the client stays on that replica until its process exits or the connection
@@ -22,7 +22,8 @@ use super::Requests;
 use super::call::CallRecord;
 use crate::world::{Event, Fact, World};
 
-/// The metrics of [`Clients`](gameday_algorithms::traffic::Clients::READINGS), in their order.
+/// The metrics of persistent [`Clients`](gameday_algorithms::traffic::Clients::READINGS), in the order in which
+/// `READINGS` declares them.
 #[derive(Clone, Copy)]
 enum ClientMetric {
     Connected,
@@ -42,7 +43,7 @@ impl ClientMetric {
 pub struct Clients {
     wait: Sampler,
     heartbeat: SimDuration,
-    /// For each client without a connection, the time at which it lost it.
+    /// The time at which each client lost its connection, or `None` while it is connected.
     away_since: Vec<Option<Time>>,
     /// The number of clients on each replica.
     per_replica: BTreeMap<ReplicaId, u32>,

@@ -63,8 +63,8 @@ impl World {
         connections.routes.push(ClientRoute { service, settings, initial: Arc::default() });
     }
 
-    /// Returns the statistics of the connections to each service in each sampling interval, with the end of that
-    /// interval. They cover the services that have connection settings, or callers with them.
+    /// Returns the connection statistics of each service in each sampling interval, with the interval's end time. A
+    /// service is included only if it or one of its callers has connection settings.
     pub fn connection_history(&self) -> &[(Time, ServiceId, ConnectionStats)] {
         &self.requests.connections.history
     }
@@ -111,14 +111,15 @@ impl World {
         self.run_connection_actions(cx);
     }
 
-    /// Whether the channel of a call selects replicas without asking the service's balancer for each request.
+    /// Whether a call's channel (its client's connections to the service) chooses the replica itself, instead of using
+    /// the service's load balancer for each request.
     pub(super) fn bypasses_balancer(&self, id: CallId) -> bool {
         let channel = self.requests.channel_of(id, &self.servers);
         channel.is_some_and(|channel| !self.requests.connections.route(channel).settings.is_balanced_per_request())
     }
 
-    /// Starts an attempt on its channel, if that [bypasses the balancer](World::bypasses_balancer). Returns whether it
-    /// does.
+    /// Sends an attempt over its client's connections if they [bypass the balancer](World::bypasses_balancer).
+    /// Otherwise returns false, and the caller must pick a replica.
     #[inline(never)]
     pub(super) fn send_on_channel(&mut self, cx: &mut Cx<'_, World>, id: CallId) -> bool {
         let Some(channel) = self.requests.channel_of(id, &self.servers) else { return false };
@@ -129,7 +130,8 @@ impl World {
         if let Some(subset) = self.servers[service].versions.as_ref().and_then(|versions| versions.mirror()) {
             self.mirror(cx, id, u16::from(subset));
         }
-        // The channel looks up the name only when it needs an address.
+        // Check for faults that fail the call at once, except DNS faults: the channel resolves the name only when it
+        // needs an address.
         if self.chaos.links().are_disturbed()
             && let Some(outcome) = self.fails_at_once(cx, id, false)
         {
@@ -146,7 +148,8 @@ impl World {
         true
     }
 
-    /// Sends an attempt to the replica that the balancer has picked, on a connection if its caller keeps any.
+    /// Sends an attempt to the replica that the load balancer picked. If the caller has connection settings, the
+    /// attempt first needs a connection.
     #[inline(never)]
     pub(super) fn dispatch_on_channel(&mut self, cx: &mut Cx<'_, World>, id: CallId, replica: ReplicaId) {
         let channel = self.requests.channel_of(id, &self.servers);
@@ -176,20 +179,22 @@ impl World {
         }
     }
 
-    /// Releases the stream of an attempt that has its outcome. Returns the outcome as the client sees it, or `None` if
-    /// the client resends the request by itself.
+    /// Frees the connection stream used by a completed attempt. Returns the outcome as the client sees it, or `None` if
+    /// the client transparently retries the request.
     #[inline(never)]
     pub(super) fn complete_stream(&mut self, cx: &mut Cx<'_, World>, id: CallId, outcome: Outcome) -> Option<Outcome> {
         self.connections(cx).complete(id, outcome)
     }
 
-    /// Releases the stream of an attempt that its caller gives up. Returns false if the request was never sent.
+    /// Frees the connection stream of an attempt that its caller has abandoned. Returns false if the request was never
+    /// sent.
     pub(super) fn abandon_stream(&mut self, cx: &mut Cx<'_, World>, id: CallId) -> bool {
         self.requests.give_up(id);
         !self.requests.connections.has_stream(id) || self.connections(cx).abandon(id)
     }
 
-    /// Lets an arriving request share the slot of its connection, if the replica has a connection limit.
+    /// Makes an arriving request and its connection count once, not twice, towards the replica's connection limit, if
+    /// there is a limit.
     #[inline]
     pub(super) fn share_connection_slot(&mut self, id: TaskId) {
         let task = &self.requests.tasks[id];
@@ -203,7 +208,8 @@ impl World {
         }
     }
 
-    /// Returns the slot of a request that ends to its connection.
+    /// When a request ends, makes its connection count towards the replica's connection limit again in the request's
+    /// place.
     #[inline]
     pub(super) fn return_connection_slot(&mut self, id: TaskId) {
         if let Some(replica) = self.requests.connections.table.unshare_slot(id) {
@@ -233,7 +239,7 @@ impl World {
         }
     }
 
-    /// The replica that the balancer selects for a request, which is not sent.
+    /// Returns the replica that the load balancer selects for a call, without sending the call.
     fn place(&mut self, cx: &mut Cx<'_, World>, id: CallId) -> Option<ReplicaId> {
         let service = self.requests.target(self.requests.calls[id].site).1;
         let chosen = if self.servers[service].is_routed() { self.find_upstream(cx, id) } else { None };
@@ -242,7 +248,7 @@ impl World {
         self.servers[service].place(cx.now, *upstream, chosen, &mut choice)
     }
 
-    /// Ends a persistent client's request for a connection. `at` is the replica that it was sent to.
+    /// Handles the outcome of a persistent client's connection request, which was sent to the replica `at`.
     pub(crate) fn connection_answered(
         &mut self,
         cx: &mut Cx<'_, World>,
@@ -254,13 +260,15 @@ impl World {
         self.connections(cx).connect_client(id, client.user(), at.filter(|_| outcome.is_ok()), extra);
     }
 
-    /// Closes a replica's connections from pools and channels gracefully, as at SIGTERM. Persistent clients stay.
+    /// Gracefully closes the connections that pools and client channels have to a replica, as on SIGTERM. Persistent
+    /// clients stay connected.
     pub(crate) fn cut_connections(&mut self, cx: &mut Cx<'_, World>, replica: ReplicaId) {
         self.connections(cx).close_inbound(replica, Closure::Graceful);
         self.run_connection_actions(cx);
     }
 
-    /// Closes all connections of a replica whose process has ended. On a lost node, this happens `silently`.
+    /// Closes all connections of a replica whose process has ended. With `silently`, as on a lost node, clients are not
+    /// notified.
     pub(crate) fn cut_clients(&mut self, cx: &mut Cx<'_, World>, replica: ReplicaId, silently: bool) {
         self.connections(cx).close_outbound(replica);
         self.drop_inbound(cx, replica, silently);

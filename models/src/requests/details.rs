@@ -12,16 +12,16 @@ use super::call::Origin;
 use crate::chaos::Chaos;
 use crate::service::{Effect, Servers};
 
-/// Separates the draw that attributes an error to a fault from the task's other draws.
+/// The branch of a task's random stream that chooses which fault an injected error is attributed to.
 const ATTRIBUTION: u64 = 1 << 43;
 
 /// The details of failures that have not reached their callers yet, by the call's slot.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Details {
     pending: Vec<Option<(CallId, Outcome, ErrorDetail)>>,
-    /// The detail of a fork that has just ended, until the call that sent it takes it.
+    /// The error detail of a hedged attempt (fork) that has just ended, held until its parent call reads it.
     from_fork: Option<ErrorDetail>,
-    /// The status of the errors that each fault injects, if it gives one.
+    /// The HTTP status of the errors injected by each fault that specifies a status.
     injected: Vec<(FaultId, u16)>,
 }
 
@@ -30,7 +30,7 @@ impl Details {
         self.injected.push((fault, status));
     }
 
-    /// Sets the detail of the call's current attempt. It applies only if the attempt ends with `outcome`.
+    /// Sets the error detail of a call's current attempt. The detail applies only if the attempt ends with `outcome`.
     #[inline]
     pub(crate) fn set(&mut self, id: CallId, outcome: Outcome, detail: ErrorDetail) {
         if self.pending.len() <= id.index() {
@@ -45,13 +45,13 @@ impl Details {
         (call == id && expected == outcome).then_some(detail)
     }
 
-    /// Returns the detail of an attempt that ends with `outcome`, or `None` if that is not a failure.
+    /// Returns the error detail of an attempt that ends with `outcome`, or `None` if `outcome` is not a failure.
     #[inline]
     pub(crate) fn get(&self, id: CallId, outcome: Outcome) -> Option<ErrorDetail> {
         if outcome == Outcome::Ok { None } else { self.pending(id, outcome).or(ErrorDetail::of(outcome)) }
     }
 
-    /// As [`get`](Self::get), and clears the detail for the next attempt.
+    /// Returns an attempt's error detail, like [`get`](Self::get), and clears it for the next attempt.
     #[inline]
     pub(crate) fn take(&mut self, id: CallId, outcome: Outcome) -> Option<ErrorDetail> {
         let detail = self.get(id, outcome);
@@ -59,7 +59,7 @@ impl Details {
         detail
     }
 
-    /// Returns the detail of the fork that has just ended with `outcome`.
+    /// Takes the error detail of the hedged attempt (fork) that has just ended with `outcome`.
     pub(super) fn take_from_fork(&mut self, outcome: Outcome) -> Option<ErrorDetail> {
         self.from_fork.take().or(ErrorDetail::of(outcome))
     }
@@ -72,7 +72,8 @@ impl Details {
 }
 
 impl Requests {
-    /// The call that still waits for a task, and the statuses of the task's service.
+    /// Returns the call that is waiting for a task's response, if any, and the HTTP error statuses configured for the
+    /// task's service.
     #[inline(always)]
     fn responding(&self, id: TaskId) -> Option<(CallId, ErrorStatuses)> {
         let task = self.tasks.get(id)?;
@@ -80,7 +81,7 @@ impl Requests {
         Some((task.call, self.plan.statuses(self.plan.sites[call.site].service)))
     }
 
-    /// Sets the status of a task's response, if it fails with `outcome`.
+    /// Sets the HTTP status to use if the task fails with `outcome`.
     #[cold]
     pub(super) fn set_status(&mut self, id: TaskId, outcome: Outcome, status: u16) {
         if let Some((call, _)) = self.responding(id) {
@@ -88,7 +89,7 @@ impl Requests {
         }
     }
 
-    /// Gives a failed response its service's status for `outcome`, unless it already has a status.
+    /// Sets a failed response's HTTP status to the service's default for `outcome`, unless a status is already set.
     #[inline(never)]
     pub(super) fn default_status(&mut self, id: TaskId, outcome: Outcome) {
         let (Some((call, statuses)), Some(detail)) = (self.responding(id), ErrorDetail::of(outcome)) else { return };
@@ -98,7 +99,8 @@ impl Requests {
         let status = match outcome {
             Outcome::Error => statuses.error,
             Outcome::QueueFull | Outcome::Shed => statuses.overload,
-            // A task that fails at a component ends with the component's outcome, such as `Timeout`.
+            // Treat any other outcome, such as `Timeout`, as a dependency failure: it comes from a component that the
+            // task used.
             _ => statuses.dependency.translate(detail),
         };
         self.details.set(call, outcome, ErrorDetail::Status(status));
@@ -112,7 +114,7 @@ impl Requests {
         }
     }
 
-    /// Gives a task's error the status of the fault that caused it, if that has one.
+    /// Sets the HTTP status of a task's injected error, if the fault that caused the error specifies a status.
     #[cold]
     pub(super) fn set_injected_status(&mut self, id: TaskId, servers: &Servers, chaos: &Chaos) {
         let task = &self.tasks[id];
@@ -141,7 +143,7 @@ impl Requests {
     }
 }
 
-/// The injection that caused an error, or `None` for the replica's own `error_rate`.
+/// Returns the fault injection that caused an error, or `None` if the replica's own `error_rate` caused it.
 ///
 /// One draw decides whether a response fails at the combined rate. `unit`, from 0 to 1, then picks a cause as if the
 /// injections were applied in turn.

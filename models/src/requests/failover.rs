@@ -1,4 +1,4 @@
-//! Selects the next call of a step that makes one call at a time, by the error of the previous one.
+//! Failover within an endpoint step: chooses which call to try next, based on the previous call's error.
 //!
 //! A fallback can be restricted to some classes of errors, as with nginx's `error_page`. A balanced step picks each
 //! call from a [`ServerGroup`], and tries another on the errors of `proxy_next_upstream`.
@@ -21,15 +21,15 @@ pub struct Failover {
 }
 
 impl Failover {
-    /// Makes the calls in order while they fail with an error in `on`. With `or_default`, such an error of the last
-    /// call results in a default response.
+    /// Creates a failover that tries the calls in order for as long as they fail with an error in `on`. With
+    /// `or_default`, the step returns a default response if the last call also fails with such an error.
     pub fn in_order(on: &[ErrorClass], or_default: bool) -> Failover {
         let default_on = if or_default { on.to_vec() } else { Vec::new() };
         Failover { group: None, attempts: usize::MAX, retry_on: on.to_vec(), default_on }
     }
 
-    /// Balances the calls, and makes up to `attempts` of them while they fail with an error in `retry_on`. A final
-    /// error in `default_on` results in a default response.
+    /// Creates a failover that load-balances over `group`, and tries up to `attempts` calls for as long as they fail
+    /// with an error in `retry_on`. If the final error is in `default_on`, the step returns a default response.
     pub fn balanced(group: ServerGroup, attempts: u32, retry_on: &[ErrorClass], default_on: &[ErrorClass]) -> Failover {
         let retry_on = retry_on.to_vec();
         let default_on = default_on.to_vec();
@@ -59,7 +59,7 @@ pub(super) struct FailoverCall {
 #[derive(Clone)]
 struct Rules {
     failover: Failover,
-    /// The index of its group's state.
+    /// The index into `Failovers::groups` of the step's server group, if the step is load-balanced.
     group: Option<usize>,
 }
 
@@ -67,7 +67,8 @@ struct Rules {
 #[derive(Clone, Debug, Default)]
 struct Progress {
     tried: Vec<BackendId>,
-    /// How many of them were skipped, which does not use up an attempt.
+    /// The number of calls in `tried` that were skipped because their service had no replica. These do not count
+    /// towards the attempt limit.
     skipped: usize,
     error: Option<ErrorDetail>,
 }
@@ -76,14 +77,14 @@ struct Progress {
 #[derive(Clone, Default)]
 pub(super) struct Failovers {
     steps: Vec<Rules>,
-    /// Each group with the calling service followed by the called ones.
+    /// The state of each server group, keyed by a list of the calling service and then the called services.
     groups: Vec<(Vec<ServiceId>, GroupState)>,
     /// The progress of each task, indexed by its slot.
     progress: Vec<Progress>,
 }
 
 impl Failovers {
-    /// Adds a step and returns its number. `services` are its own service and the target of each call.
+    /// Registers a step and returns its index. `services` lists the step's own service, then the target of each call.
     ///
     /// Steps with the same services and group share their state, as do the locations that use one nginx upstream.
     pub(super) fn add(&mut self, mut failover: Failover, services: Vec<ServiceId>) -> u32 {
@@ -99,7 +100,8 @@ impl Failovers {
         self.steps.len() as u32 - 1
     }
 
-    /// Decides how a task continues after `failed` calls of a step. `key` and `rng` are for the balancer.
+    /// Decides what a task does next after `failed` of its step's calls have failed. `key` and `rng` are passed to the
+    /// load balancer.
     #[cold]
     pub(super) fn next(
         &mut self,
@@ -136,7 +138,7 @@ impl Failovers {
         Next::Call(server.index())
     }
 
-    /// Records the end of a call. `task` is the task that made it, if that still waits for it.
+    /// Records the outcome of a call. `task` is the calling task, or `None` if that task no longer waits for the call.
     #[cold]
     pub(super) fn settle(
         &mut self,
@@ -148,7 +150,8 @@ impl Failovers {
         let Rules { failover, group } = &self.steps[call.step as usize];
         let has_no_replica = group.is_some() && outcome == Outcome::NoBackend;
         let is_skipped = has_no_replica && failover.retry_on.contains(&ErrorClass::NoReplica);
-        // To a proxy that only has the address of a service, a service without replicas refuses the connection.
+        // Report a service without replicas as a refused connection, which is what a proxy that knows only the
+        // service's address sees.
         if has_no_replica && !is_skipped {
             (outcome, detail) = (Outcome::Refused, Some(ErrorDetail::ConnectFailure));
         }

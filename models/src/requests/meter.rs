@@ -24,7 +24,7 @@ pub enum Viewpoint {
     Attempt(SiteId),
     /// At this call site: each call, after its retries.
     Call(SiteId),
-    /// As `Call`, for a call that failed before it reached the service, because of DNS or a certificate.
+    /// At this call site: each call that failed before it reached the service, because of DNS or a certificate.
     Unsent(SiteId),
 }
 
@@ -32,7 +32,8 @@ pub enum Viewpoint {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
 pub struct MeterKey {
-    /// The replica whose current process counted them. `None` if that process has exited, or there is none.
+    /// The replica whose current process counted the requests. `None` if that process has exited, or if no process
+    /// counted them.
     pub process: Option<ReplicaId>,
     /// Where the requests were counted.
     pub viewpoint: Viewpoint,
@@ -45,7 +46,7 @@ pub struct MeterKey {
 }
 
 impl MeterKey {
-    /// The key of a server's responses that have no status of their own.
+    /// Creates the key for responses that are counted in the server and have no explicit HTTP status.
     pub fn server(process: Option<ReplicaId>, endpoint: EndpointId, outcome: Outcome) -> MeterKey {
         MeterKey { process, viewpoint: Viewpoint::Server, endpoint, outcome, status: None }
     }
@@ -93,7 +94,8 @@ impl RequestMeter {
         counts.sum_nanos += u128::from(latency.as_nanos());
     }
 
-    /// Resets the counters of a replica whose process starts. Their counts stay in the totals, without a process.
+    /// Resets a replica's counters when its process restarts. The old counts move to `process: None`, so totals are
+    /// preserved.
     pub fn restart(&mut self, replica: ReplicaId) {
         let first = MeterKey::server(Some(replica), EndpointId(0), Outcome::Ok);
         while let Some((&key, _)) = self.counts.range(first..).next().filter(|(key, _)| key.process == first.process) {
@@ -124,7 +126,7 @@ impl Requests {
         if status.is_none() && matches!(outcome, Outcome::Refused | Outcome::Reset) || task.reached() > now {
             return;
         }
-        // Once its call has ended, only the task's position tells which endpoint it runs.
+        // If the call has already ended, find the endpoint from the task's position in the list of compiled operations.
         let running = || {
             let earlier = self.plan.endpoints.entries().filter(|(_, endpoint)| endpoint.start <= task.position());
             earlier.max_by_key(|(_, endpoint)| endpoint.start).map(|(id, _)| id)
@@ -134,7 +136,7 @@ impl Requests {
         self.record(key, now.since(task.reached()));
     }
 
-    /// Counts the attempt that a call has in flight, if any, and which ends now.
+    /// Counts a call's in-flight attempt, if there is one, as ending now.
     #[cold]
     pub(super) fn meter_attempt(&mut self, now: Time, id: CallId, outcome: Outcome) {
         let call = &self.calls[id];

@@ -66,13 +66,13 @@ pub(crate) struct Requests {
     begun_at_last_sample: u64,
     /// The statuses and transport errors of attempts that are failing.
     pub(crate) details: Details,
-    /// Why replicas did not serve, over time.
+    /// The history of why replicas were not serving traffic.
     states: StateLog,
     /// The number of new keys that clients have created, across all workloads.
     new_keys: u64,
     /// The connections of channels, pools and persistent clients.
     pub(crate) connections: Connections,
-    /// The counters that monitoring reads, if it needs any.
+    /// The request counters that simulated monitoring reads, or `None` if monitoring does not need them.
     pub(crate) meter: Option<Box<RequestMeter>>,
 }
 
@@ -87,12 +87,12 @@ impl Requests {
         &self.calls
     }
 
-    /// The attempts that are in transit to a replica, or on one.
+    /// Returns all tasks: the attempts that are in transit to a replica, queued there or running there.
     pub(crate) fn tasks(&self) -> &Slots<TaskRecord, Task> {
         &self.tasks
     }
 
-    /// The abandoned attempts that still hold a slot at their replica.
+    /// Returns the attempts that callers have abandoned but that still occupy a connection slot at their replica.
     pub(crate) fn abandoned(&self) -> impl Iterator<Item = (ReplicaId, Picked)> {
         self.abandoned.values().copied()
     }
@@ -114,7 +114,8 @@ impl Requests {
         (site.target, site.service)
     }
 
-    /// Makes calls to a service check the egress sidecars of their caller.
+    /// Marks all call sites that target `service`, so that their calls check whether the caller's egress sidecar can
+    /// forward them.
     pub(crate) fn route_through_sidecars(&mut self, service: ServiceId) {
         for site in self.plan.sites.ids() {
             let site = &mut self.plan.sites[site];

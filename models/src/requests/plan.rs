@@ -130,7 +130,8 @@ pub(crate) enum Op {
     },
     // A call that the task does not wait for, and its number among the endpoint's calls.
     Mirror(SiteId, u32),
-    // The number is that of the endpoint's earlier predictions and branches, and selects the random stream.
+    // A model prediction. The `u32` counts the endpoint's earlier predictions and branches, and selects the random
+    // stream.
     Predict(Skill, u32),
     Answer(Outcome),
     // An error response with this HTTP status.
@@ -152,7 +153,7 @@ pub(crate) enum Op {
     End,
 }
 
-/// A place from which calls go to an endpoint, with its policies.
+/// A point in an endpoint or workload that calls an endpoint, with the policies applied to those calls.
 #[derive(Clone)]
 pub(crate) struct CallSite {
     pub(crate) target: EndpointId,
@@ -160,22 +161,23 @@ pub(crate) struct CallSite {
     pub(crate) service: ServiceId,
     /// The policies, outermost first.
     pub(crate) policies: Vec<SitePolicy>,
-    /// Whether calls can take the fast path: all policies have a hint, and no connections or failover are involved.
+    /// Whether calls can take the fast path, which requires a `FastPathHint` on every policy, and no connections or
+    /// failover.
     pub(crate) allows_fast_path: bool,
-    /// Whether its calls can use or open connections.
+    /// Whether calls from this site can use or open connections.
     pub(super) connects: bool,
-    /// Whether some pods call its service through a sidecar.
+    /// Whether any pod calls the target service through an egress sidecar.
     pub(super) has_egress: bool,
-    /// The key or shard that its calls request.
+    /// The key or shard that calls from this site request.
     pub(crate) asks: Asks,
-    /// Its place in a step that has a [`Failover`].
+    /// This site's step and its index within that step, if the step has a [`Failover`].
     pub(super) failover: Option<FailoverCall>,
 }
 
 /// The key or shard that a call requests.
 #[derive(Clone, Copy, Debug, Default)]
 pub enum Asks {
-    /// The key of the request that it is part of.
+    /// The call uses the same key as the request that it is part of.
     #[default]
     Own,
     /// A different key, sampled for each call.
@@ -188,7 +190,7 @@ pub enum Asks {
 const KEYS: u64 = 1 << 35;
 
 impl Asks {
-    /// The key of a call made for a request whose key is `own`.
+    /// Returns the key for a downstream call, given the key `own` of the request that makes it.
     #[inline]
     pub(crate) fn key(&self, own: u64, seed: RequestRng, new: &mut u64) -> u64 {
         match self {
@@ -199,7 +201,7 @@ impl Asks {
 }
 
 impl CallSite {
-    /// Takes its calls off the fast path, because they can use or open connections.
+    /// Marks this site's calls as using connections, which takes them off the fast path.
     pub(super) fn keep_connected(&mut self) {
         (self.connects, self.allows_fast_path) = (true, false);
     }
@@ -209,7 +211,7 @@ impl CallSite {
 #[derive(Clone)]
 pub(crate) struct SitePolicy {
     pub(crate) policy: Box<dyn Policy>,
-    /// How the policy treats successful calls.
+    /// A summary of how the policy treats successful calls, which lets the fast path avoid invoking it.
     pub(crate) hint: FastPathHint,
 }
 
@@ -235,13 +237,14 @@ pub struct Plan {
     pub(crate) ops: Vec<Op>,
     pub(crate) endpoints: Table<EndpointId, Endpoint>,
     pub(crate) sites: Table<SiteId, CallSite>,
-    /// For each operation, the start of the innermost component use that contains it. Empty without components.
+    /// For each operation, the position of the `Enter` of the innermost component use that contains it. Empty if no
+    /// endpoint uses a component.
     entered: Vec<Option<Position>>,
     /// Counters for the endpoint being defined: its calls, its component uses, and its predictions and branches.
     calls: u32,
     uses: u32,
     judgements: u32,
-    /// The error statuses, indexed by service. Services beyond the end have the defaults.
+    /// The HTTP error statuses of each service, by service id. A service without an entry uses the defaults.
     statuses: Vec<ErrorStatuses>,
     pub(super) failovers: Failovers,
 }
@@ -274,7 +277,8 @@ impl Plan {
         self.sites[site].asks = asks;
     }
 
-    /// Reconfigures a policy at a call site. A policy that does not support this is first wrapped in one that does.
+    /// Reconfigures a policy at a call site with `exchange`. If the policy cannot be reconfigured, `wrap` first wraps
+    /// it in a policy that can.
     pub(crate) fn exchange_policy(
         &mut self,
         site: SiteId,
@@ -342,8 +346,8 @@ impl Plan {
         self.statuses.get(usize::from(service.0)).copied().unwrap_or_default()
     }
 
-    /// Maps a task's start position on a replica that substitutes endpoints. `instead` pairs each original with its
-    /// substitute.
+    /// Returns where a task starts on a replica whose version replaces some endpoints. `instead` pairs each original
+    /// endpoint with its replacement.
     pub(crate) fn substitute_start(&self, start: Position, instead: &[(EndpointId, EndpointId)]) -> Position {
         let found = instead.iter().find(|(original, _)| self.endpoints[*original].start == start);
         found.map_or(start, |(_, other)| self.endpoints[*other].start)
@@ -398,12 +402,12 @@ impl Plan {
         self.append(steps);
         self.ops.push(Op::Leave);
         self.ops[enter + 1] = Op::AwaitAdmission { behind: self.position() };
-        // Operations in a nested use are already marked, and keep that mark.
+        // Record this component use for the operations inside it, except those that already belong to a nested use.
         self.entered.resize(self.ops.len(), None);
         self.entered[enter + 1..].iter_mut().for_each(|inside| _ = inside.get_or_insert(enter as Position));
     }
 
-    /// The innermost use of a component that an operation is inside of.
+    /// Returns the position of the innermost component use that contains the operation at `at`.
     #[inline]
     pub(crate) fn entered(&self, at: Position) -> Option<Position> {
         self.entered.get(at as usize).copied().flatten()

@@ -14,10 +14,10 @@ use crate::cpu::CgroupId;
 use crate::service::Servers;
 use crate::world::Event;
 
-/// More ids of one kind than this would push each other out of the first-level cache.
+/// The maximum number of records of one kind to prefetch. More would evict each other from the L1 cache.
 const IDS_MAX: usize = 96;
 
-/// A short list on the stack. Further ids are dropped.
+/// A fixed-capacity list of ids on the stack. Ids pushed beyond `IDS_MAX` are ignored.
 struct Ids<T> {
     ids: [T; IDS_MAX],
     len: usize,
@@ -46,7 +46,8 @@ impl Requests {
     pub(crate) fn preload(&self, events: &[Event], queue: &Queue<Event>, servers: &Servers) {
         let mut tasks = Ids::new(TaskId::from_word(0));
         let mut calls = Ids::new(CallId::from_word(0));
-        // The tasks that may use their trails, and the replicas whose CPU timers are due.
+        // Collect the tasks that may read their delay records (`continuing`), and the replicas whose CPU timers are due
+        // (`timers`).
         let mut continuing = Ids::new(TaskId::from_word(0));
         let mut timers = Ids::new(ReplicaId::default());
         for event in events {

@@ -30,10 +30,11 @@ const IN_TRANSIT: Time = Time::MAX;
 const ENDPOINT: Position = Position::MAX;
 /// Separates the random stream for a request's difficulty from its other streams.
 const DIFFICULTY: u64 = 1 << 37;
-/// Separates the random stream for correctness from that for work, so that a model's accuracy does not change later
-/// work.
+/// The base index of the random streams for predictions and branches. They are separate from the stream for work, so
+/// that a model's accuracy does not change later service times.
 const JUDGEMENT: u64 = 1 << 38;
-/// The number of queued tasks that may start inside each other before the next one goes through the agenda.
+/// The maximum recursion depth when a finishing task starts the next queued task. At this depth, the next start is
+/// deferred to the agenda to avoid a stack overflow.
 const NESTED_STARTS_MAX: u16 = 128;
 
 /// An attempt on a replica, waiting or in service.
@@ -46,7 +47,7 @@ pub(crate) struct TaskRecord {
     at: Position,
     /// The state of the downstream calls of the current step.
     join: JoinState,
-    /// Whether the task is running on its worker's own core.
+    /// Whether the task is doing CPU work on a core dedicated to its worker, outside any cgroup.
     working: bool,
     /// Whether the task is queued for a worker.
     is_queued: bool,
@@ -54,7 +55,8 @@ pub(crate) struct TaskRecord {
     quality: Outcome,
     /// The last step that produced a wrong response, or 0 if none has.
     wrong_at: Position,
-    /// For a task that runs only one component use, the start of that use. Otherwise [`ENDPOINT`].
+    /// For a background task that runs only the steps nested in one component use, the position of that use. Otherwise
+    /// [`ENDPOINT`].
     use_start: Position,
     client: RequestClient,
     home: RegionId,
@@ -124,7 +126,7 @@ impl TaskRecord {
         self.seed.branch(JUDGEMENT | u64::from(number))
     }
 
-    /// The replica that it has reached.
+    /// Returns the task's replica, or `None` while the task is still in transit.
     pub(crate) fn held_by(&self) -> Option<ReplicaId> {
         (self.reached != IN_TRANSIT).then_some(self.replica)
     }
@@ -134,7 +136,7 @@ impl TaskRecord {
         self.reached != IN_TRANSIT && !self.is_queued
     }
 
-    /// Whether it waits for the calls of this step.
+    /// Whether the task is waiting for the downstream calls of `step`.
     pub(super) fn is_at(&self, step: Position) -> bool {
         self.at == step && self.join.pending > 0
     }
@@ -154,22 +156,22 @@ impl TaskRecord {
         self.at
     }
 
-    /// When it reached its replica.
+    /// Returns when the task arrived at its replica.
     pub(crate) fn reached(&self) -> Time {
         self.reached
     }
 
-    /// The replica that it is on, or on its way to.
+    /// Returns the replica that the task is on or is travelling to.
     pub(crate) fn replica(&self) -> ReplicaId {
         self.replica
     }
 
-    /// Whether it uses a worker's own core on this replica.
+    /// Whether the task is doing CPU work on `replica`, on a core dedicated to its worker.
     pub(crate) fn is_at_work(&self, replica: ReplicaId) -> bool {
         self.working && self.replica == replica
     }
 
-    /// Whether it is on this replica, or on its way there.
+    /// Whether the task is on `replica` or is travelling to it.
     pub(crate) fn is_on(&self, replica: ReplicaId) -> bool {
         self.replica == replica
     }
@@ -201,7 +203,7 @@ impl World {
         if replica.is_proxied { self.pass_proxies(cx, id, MAIN) } else { self.accept(cx, id, replica.reachability) }
     }
 
-    /// Records that a proxy sidecar has an attempt, which counts as delayed from `on_time`.
+    /// Records that a proxy sidecar is processing an attempt. Time after `on_time` counts as a contention delay.
     pub(crate) fn hold_in_proxy(&mut self, id: TaskId, on_time: Time) {
         self.requests.tasks[id].reached = IN_TRANSIT;
         self.note(id, WaitOrFailure::Wait(Kind::Contention, on_time), None);
@@ -238,7 +240,8 @@ impl World {
             return self.run(cx, id);
         }
         task.is_queued = true;
-        // A consumer's client library buffers all the messages that it has prefetched.
+        // Never reject a message delivery because the queue is full: a consumer's client library buffers all prefetched
+        // messages.
         let is_message = |call: &CallRecord| call.consumer(&self.components).is_some();
         if replica.wait_queue.len() >= replica.room() && !self.requests.calls.get(task.call).is_some_and(is_message) {
             let least = match replica.wait_queue.make_room(task.client.priority) {
@@ -286,14 +289,15 @@ impl World {
         self.nested_starts -= 1;
     }
 
-    /// Continues a task from the agenda, unless its replica has failed in the meantime.
+    /// Runs a task whose start was deferred to the agenda, unless its replica has failed in the meantime.
     pub(crate) fn continue_task(&mut self, cx: &mut Cx<'_, World>, id: TaskId) {
         if self.requests.tasks.get(id).is_some() {
             self.run(cx, id);
         }
     }
 
-    /// Ends a task and gives its worker the next one, unless an enclosing component recovers from the task's failure.
+    /// Ends a task and starts the next queued task on its worker. If the task failed and an enclosing component
+    /// provides a fallback, the task continues instead.
     fn finish_task(&mut self, cx: &mut Cx<'_, World>, id: TaskId, outcome: Outcome) {
         if !outcome.is_ok() {
             if self.fall_back_on_components(cx, id, outcome) {
@@ -305,7 +309,8 @@ impl World {
         let replica_id = self.requests.tasks[id].replica;
         self.send_response(cx, id, outcome);
         let replica = &mut self.servers[replica_id];
-        // The response may have stopped the replica, as a failed probe can. Its workers are then already released.
+        // Return early if the response stopped the replica, as a failed probe can, because its workers are then already
+        // released.
         if replica.busy == 0 {
             return;
         }
@@ -350,9 +355,10 @@ impl World {
         false
     }
 
-    /// Reads the gauges, and the CPU for balancers that look at it.
+    /// Takes the periodic metrics sample, including the CPU utilisation that load-aware balancers use.
     pub(crate) fn sample(&mut self, cx: &mut Cx<'_, World>) {
-        // Emit the counters first: they belong to the interval that the gauges close.
+        // Emit the counters before the gauges, because emitting the gauges ends the sampling interval that the counters
+        // belong to.
         self.reports().for_each(|fact| cx.emit(fact));
         self.sample_holders(cx);
         self.servers.update_cpu_gauges(cx.now);

@@ -20,7 +20,8 @@ use crate::chaos::{Fate, Side, Transmission};
 use crate::component::{AccessContext, Admission, ComponentModel, Host};
 use crate::world::Subsystem;
 
-/// Separates the random draws of the network from those of the component.
+/// The branch of a request's random stream that is reserved for the network, so that network draws do not change the
+/// component's draws.
 const NETWORK_RNG_BRANCH: u64 = 1 << 48;
 
 /// The requests that have not reached their components yet.
@@ -28,9 +29,9 @@ const NETWORK_RNG_BRANCH: u64 = 1 << 48;
 pub(crate) struct Transits {
     /// The requests in transit, by task id.
     pending: BTreeMap<u64, Transit>,
-    /// How long the clients of each component wait.
+    /// The client timeout of each remote component.
     timeouts: BTreeMap<ComponentId, SimDuration>,
-    /// The time in transit of the request that a component is handling.
+    /// How long the request that is currently being delivered to a component spent in transit.
     elapsed: SimDuration,
 }
 
@@ -39,7 +40,7 @@ impl Transits {
         self.timeouts.insert(id, timeout);
     }
 
-    /// The component to which a task's request is on its way, if it is.
+    /// Returns the component that the task's request is travelling to, or `None` if the request is not in transit.
     pub(crate) fn destination(&self, task: TaskId) -> Option<ComponentId> {
         self.pending.get(&task.word()).map(|transit| transit.component)
     }
@@ -106,7 +107,7 @@ impl Env<'_, '_> {
     pub fn round_trip(&mut self, user: &AccessContext) -> Option<SimDuration> {
         let Some(server) = self.server().filter(|_| !self.is_direct()) else { return Some(SimDuration::ZERO) };
         match self.trip(&AccessContext { seed: user.seed.branch(NETWORK_RNG_BRANCH), ..*user }, server) {
-            // A client repeats a message that is answered with an error.
+            // Treat an error response as a delivery, because the client would resend the message.
             Trip::Takes(time) | Trip::Fails(time, Outcome::Error) => Some(time),
             Trip::Fails(..) | Trip::Blocked => None,
         }
@@ -118,7 +119,7 @@ impl Env<'_, '_> {
         self.transits.elapsed
     }
 
-    /// Sends a task's request to the component, which it enters on arrival.
+    /// Sends a task's request to the component. The task enters the component when the request arrives.
     #[inline]
     pub(crate) fn admit(&mut self, model: &mut dyn ComponentModel, user: &AccessContext) -> Admission {
         if self.is_direct() { model.enter(self, user) } else { self.transmit(model, user, self.now) }
@@ -173,8 +174,8 @@ impl Env<'_, '_> {
         self.hosts.side(self.id).zip(self.hosts.get(self.id).map(Host::place))
     }
 
-    /// The member of a store to which a client sends its requests. The store itself handles members that are down or
-    /// partitioned, so this is `None` if the client reaches none.
+    /// Returns the nearest member of a Raft-replicated store that `client` can reach. Returns `None` if no member is
+    /// reachable, which leaves the store to handle the failure.
     fn nearest_member(&self, model: &dyn ComponentModel, client: ReplicaId) -> Option<(Side, Place)> {
         let group = model.council()?;
         let usable = group.ids().filter(|id| group.is_up(*id) && self.reaches(client, *id, group.place(*id)));

@@ -135,7 +135,7 @@ impl Settings for Batcher {
 
     fn capacity(&self, _: (f64, f64)) -> Option<(f64, f64)> {
         let rate = |size: u32| f64::from(size) / look_up(&self.time, size).as_secs_f64();
-        // Throughput is monotonic between two points of the table, so its maximum is at one of the points.
+        // Evaluate only the batch sizes in the table: throughput is monotonic between them, so it peaks at one of them.
         let largest = self.largest();
         let sizes = self.time.iter().map(|(size, _)| (*size).min(largest)).chain([largest]);
         let most = sizes.map(rate).fold(0.0, f64::max);
@@ -147,7 +147,7 @@ impl Settings for Batcher {
     }
 }
 
-/// The batches of one server.
+/// The request queue and running batches of one inference server.
 #[derive(Clone, Debug)]
 pub struct Batches {
     settings: Batcher,
@@ -182,7 +182,8 @@ impl Batches {
         let largest = self.settings.largest() as usize;
         let available = self.waiting.len().min(largest);
         let preferred = preferred_batch_size.iter().map(|size| *size as usize).filter(|size| *size <= available);
-        // Without a delay a batch is closed as soon as it has a preferred size, though its instance is busy still.
+        // Without a queue delay, pick the smallest preferred size: a batch closes as soon as it reaches a preferred
+        // size, even while the model instance is still busy.
         let preferred = if *delay == SimDuration::ZERO { preferred.min() } else { preferred.max() };
         let is_late = *first + *delay <= now;
         match preferred {
@@ -200,7 +201,7 @@ impl InferenceServer for Batches {
 
     fn remove(&mut self, _now: Time, id: u64) {
         self.waiting.retain(|(other, _)| *other != id);
-        // Removing a request does not shorten its batch.
+        // Keep the batch's end time: removing a request does not make a running batch finish sooner.
         self.running.iter_mut().for_each(|(_, batch)| batch.retain(|other| *other != id));
     }
 

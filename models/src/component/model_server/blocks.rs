@@ -37,10 +37,10 @@ struct Block {
     holds: Option<(BlockKey, u64)>,
 }
 
-/// All blocks of a server.
+/// All KV cache blocks of one inference server.
 #[derive(Clone, Debug)]
 pub(super) struct Blocks {
-    /// The blocks that have been taken so far, and the next one. The others are created when they are needed.
+    /// The blocks that have ever been allocated, plus one spare. Further blocks are created on demand.
     all: Vec<Block>,
     count: usize,
     free: usize,
@@ -99,7 +99,8 @@ impl Blocks {
         if id as usize + 1 == self.all.len() && self.all.len() < self.count {
             self.all.push(Block::default());
             self.link_free(id + 1, id);
-            // The new block was already counted as free before it was created.
+            // Undo the increment in `link_free`, because `free` already counts the blocks that have not been created
+            // yet.
             self.free -= 1;
         }
         self.unlink_free(id);

@@ -13,7 +13,7 @@ use sim_core::{SimDuration, Time};
 use super::hardware::{Hardware, Speed, preparation};
 use super::scheduler::{Limits, Request, Scheduler, Step};
 
-/// The interval after which planned steps are cut short, so that progress is reported.
+/// A run of engine steps that are planned together ends after this long, so that progress is reported regularly.
 const REPORT_INTERVAL: SimDuration = SimDuration::from_secs(1);
 
 /// An event that the engine reports.

@@ -107,7 +107,8 @@ impl Settings for Gpus {
 
     fn readings(&self) -> &'static [Reading] {
         &[
-            // The time that a request waits for its model to load, including requests that do not wait.
+            // The time that a request waits for its model to load. Requests whose model is already loaded count as
+            // zero.
             Reading { name: "wait", kind: Kind::Span, better: Better::Lower },
             Reading { name: "waiting", kind: Kind::Level("requests"), better: Better::Lower },
         ]
@@ -117,7 +118,7 @@ impl Settings for Gpus {
         &[
             // The number of replicas on which the model is loaded.
             Reading { name: "loaded", kind: Kind::Level("servers"), better: Better::Neither },
-            // Includes loads that were cancelled.
+            // The number of model loads started, including cancelled loads.
             Reading { name: "loads", kind: Kind::Count("loads"), better: Better::Lower },
         ]
     }
@@ -148,7 +149,7 @@ struct Server {
     timer: Timer,
     /// How many models are in use.
     computing: u32,
-    /// How many requests wait.
+    /// The number of requests waiting for a model to load.
     waiting: u64,
 }
 
@@ -223,7 +224,7 @@ impl ComponentModel for SharedGpus {
     }
 
     fn abandon(&mut self, env: &mut Env<'_, '_>, user: &AccessContext, waited: bool) {
-        // The entry is missing if the process has exited, which unloaded all its models.
+        // Do nothing if the replica has no entry: its process has exited, which unloaded all its models.
         if let Some(server) = self.servers.get_mut(&user.replica) {
             assert!(!waited, "a request waiting for a model ends only with its process");
             server.runners.leave(env.now, usize::from(user.does));

@@ -301,7 +301,7 @@ impl Speed {
     }
 }
 
-/// The GPUs of one server, with a model.
+/// The GPUs of one server and the language model that they run.
 #[derive(Clone, Debug)]
 pub struct Hardware {
     gpu: Gpu,
@@ -393,7 +393,8 @@ mod tests {
 
     #[test]
     fn estimated_kv_cache_size_matches_real_servers() {
-        // inference-sim's measured servers, all at 90 %: model, GPUs, blocks.
+        // Each row is a server that inference-sim measured at 90% GPU memory utilisation: the model, the number of GPUs
+        // and the number of KV cache blocks.
         for (model, gpus, reported) in [
             ("meta-llama/Llama-2-7b-hf", 1, 7_463.0),
             ("mistralai/Mistral-Nemo-Instruct-2407", 2, 48_009.0),

@@ -116,7 +116,7 @@ impl Llm {
         let hardware = Hardware::new(self.gpu, self.tensor_parallel_size, model, self.step_time.clone());
         let room = || hardware.blocks(self.gpu_memory_utilization.fraction(), BLOCK_SIZE);
         let blocks = self.num_gpu_blocks.unwrap_or_else(room);
-        // One block is never used.
+        // Subtract one block from the KV cache capacity, because it is reserved and never allocated.
         let room = blocks.saturating_sub(1).saturating_mul(BLOCK_SIZE);
         let max_context = self.max_model_len.unwrap_or(model.max_position_embeddings.min(room));
         let (tokens, requests) = self.gpu.default_limits();
@@ -136,7 +136,7 @@ impl Llm {
     }
 }
 
-/// The maximum number of blocks per replica, chosen so that their token count fits in 32 bits.
+/// The maximum number of KV cache blocks per replica, chosen so that their token count fits in 32 bits.
 const BLOCKS_MAX: u32 = 1 << 24;
 
 impl Settings for Llm {
@@ -266,7 +266,7 @@ impl Settings for Llm {
             (time + SimDuration::from_nanos(context * look / 1_000)).as_secs_f64()
         };
         let tokens = limits.max_num_batched_tokens;
-        // The shared prefix is computed only once, so it is left out.
+        // Exclude the shared prefix from the prompt length, because it is computed once and then cached.
         let read = (prompt - f64::from(self.prefix)).max(1.0);
         let reading = read * step_seconds(tokens, 0, 0) / f64::from(tokens);
         let writing = output * step_seconds(0, running, context) / f64::from(running);

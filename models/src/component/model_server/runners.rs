@@ -67,7 +67,7 @@ struct Pending {
     since: Time,
 }
 
-/// The models of one server.
+/// Tracks which models are loaded on one replica's GPUs, and which requests wait for a model.
 #[derive(Clone, Debug)]
 pub(super) struct Runners {
     /// The models, sorted by name.

@@ -28,7 +28,7 @@ pub enum Policy {
     Priority,
 }
 
-/// The limits that a scheduler keeps to.
+/// The resource limits and options of the LLM scheduler.
 #[derive(Clone, Copy, Debug)]
 pub struct Limits {
     /// The total number of KV cache blocks. One of them is reserved and never used.
@@ -41,7 +41,7 @@ pub struct Limits {
     pub max_num_batched_tokens: u32,
     /// The maximum number of tokens of one request per step while other requests are present; 0 for no limit.
     pub long_prefill_token_threshold: u32,
-    /// Whether full blocks are cached.
+    /// Whether full KV cache blocks are kept for reuse by prompts with the same prefix.
     pub enable_prefix_caching: bool,
     /// Whether a prompt that does not fit in one step is split over several.
     pub enable_chunked_prefill: bool,
@@ -109,7 +109,7 @@ impl Sequence {
     }
 }
 
-/// What a step computes.
+/// The amount of work in one engine step.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Step {
     /// The number of prompt tokens, plus tokens that are recomputed after preemption.
@@ -291,7 +291,8 @@ impl Scheduler {
         while budget > 0 && self.running.len() < max_num_seqs {
             let Some(sequence) = self.waiting.front_mut() else { break };
             let tokens = sequence.tokens();
-            // The last token is always computed, because the next token is sampled from its output.
+            // Exclude the last token from the prefix cache lookup. It must be computed, because the next token is
+            // sampled from its output.
             let cached = (0..(tokens - 1) / block_size).map_while(|index| {
                 self.limits.enable_prefix_caching.then(|| self.blocks.find(sequence.block_key(index, block_size)))?
             });

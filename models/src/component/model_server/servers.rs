@@ -107,7 +107,7 @@ impl<M: InferenceServer> Servers<M> {
     /// Sets the timer for a server's next event, and emits the gauges that have changed.
     fn settle(&mut self, env: &mut Env<'_, '_>, replica: ReplicaId) {
         let Some(server) = self.all.get_mut(&replica) else { return };
-        // A paused process has no timer. The timer is set again when the process resumes.
+        // Set no timer while the process is paused. The timer is set again when the process resumes.
         let next = server.inference.next(env.now).filter(|_| !env.is_paused(replica)).map(|at| at.max(env.now));
         server.timer.set(env, next, u64::from(replica.0));
         let levels = server.inference.levels();
@@ -147,7 +147,7 @@ impl<M: InferenceServer> ComponentModel for Servers<M> {
         let replica = ReplicaId(number as u32);
         let server = self.all.get_mut(&replica).expect("a removed server has no timer");
         server.timer.mark_fired();
-        // A caller that has given up has closed its connection, which cancels the request.
+        // Cancel the requests whose callers have stopped waiting, because those callers have closed their connections.
         for id in server.inference.cancellable_requests() {
             let task = TaskId::from_word(id);
             if !env.is_awaited(task) {

@@ -27,13 +27,14 @@ const PAUSE: SimDuration = SimDuration::from_millis(30);
 /// The delay before a failed connection attempt is retried. It doubles after each failure.
 const BACKOFF: SimDuration = SimDuration::from_millis(10);
 const BACKOFF_MAX: SimDuration = SimDuration::from_secs(5);
-/// The longest backoff with `fail_fast`, where a new request must not wait for the next attempt.
+/// The maximum backoff between connection attempts with `fail_fast`. It is short so that a new request does not wait
+/// long for the next attempt.
 const FAIL_FAST_BACKOFF_MAX: SimDuration = SimDuration::from_millis(80);
-/// A connection that was used this recently is assumed to be alive.
+/// A connection that was used within this period is assumed to be alive, and is lent without validation.
 const ALIVE: SimDuration = SimDuration::from_millis(500);
 /// The maximum fraction by which jitter shortens a connection's lifetime.
 const LIFETIME_JITTER: f64 = 1.0 / 40.0;
-/// Lifetimes up to this length get no jitter.
+/// Jitter is applied only to connection lifetimes longer than this.
 const JITTER_THRESHOLD: SimDuration = SimDuration::from_secs(10);
 
 /// The state machine of a HikariCP pool.
@@ -155,7 +156,8 @@ impl HikariCp {
         self.fill();
     }
 
-    /// Fails the request for which a connection was being opened, or all of them if no connection can be returned.
+    /// Fails the oldest waiting request after a connection attempt has failed. If the pool has no open connection to
+    /// wait for, fails all waiting requests.
     fn fail_waiting(&mut self) {
         self.backoff = self.backoff.min(FAIL_FAST_BACKOFF_MAX);
         if self.state.len() == 0 {

@@ -408,7 +408,7 @@ fn check_max(max: u32) -> Result<(), SettingsError> {
 }
 
 fn other_sizes(max: u32) -> Vec<CandidateChange> {
-    // A smaller pool can help too, by protecting an overloaded database.
+    // Suggest halving the pool as well as doubling it, because a smaller pool can protect an overloaded database.
     [max.saturating_mul(2), (max / 2).max(1)]
         .map(|max| CandidateChange::new("max", max, format!("a pool size of {max}")))
         .to_vec()

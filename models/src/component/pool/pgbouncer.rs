@@ -61,7 +61,7 @@ pub struct Bouncer {
 }
 
 impl Bouncer {
-    /// A pool without connections and clients.
+    /// Creates a pool with no connections or clients.
     pub fn new(settings: &PgBouncer) -> Bouncer {
         Bouncer {
             settings: settings.clone(),
@@ -185,7 +185,8 @@ impl Rules for Bouncer {
             Event::Asks { client, .. } if self.exceeds_client_limit(client) => {
                 self.state.push_action(Act::TurnAway(client))
             }
-            // "Server login has been failing": with no open connection to wait for, clients are rejected at once.
+            // Reject the client at once if the last login failed and there is no open connection to wait for. PgBouncer
+            // reports "Server login has been failing".
             Event::Asks { client, .. } if self.has_failed && self.state.len() == 0 => {
                 self.open(now);
                 self.state.push_action(Act::TurnAway(client));

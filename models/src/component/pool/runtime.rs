@@ -23,7 +23,7 @@ const OPENED: u8 = 5;
 const SESSION: u8 = 2;
 const TRANSACTION: u8 = 0;
 
-/// The bit position at which a client id stores its nesting depth within the task.
+/// The bit offset within a client id of the nesting depth, which distinguishes nested uses of the pool by one task.
 const DEPTH: u32 = 56;
 
 /// The configuration shared by all pools of a component.
@@ -45,7 +45,7 @@ pub(super) struct PoolConfig {
     users: Vec<ServiceId>,
     /// The seed of the pools' random streams.
     seed: RequestRng,
-    /// Whether an idle connection is tested before it is lent, which also finds those to a lost node.
+    /// Whether an idle connection is tested before it is lent. The test also detects connections to a lost node.
     validates: bool,
 }
 
@@ -76,7 +76,7 @@ impl PoolConfig {
     }
 }
 
-/// The pools of a component.
+/// All running pools of one component: one per replica, or a single shared pool.
 #[derive(Clone)]
 pub(super) struct Pools<R> {
     /// The initial state, which is cloned for each new pool.
@@ -91,11 +91,11 @@ pub(super) struct Pools<R> {
 struct Common {
     config: PoolConfig,
     clients: BTreeMap<u64, Client>,
-    /// The result for the request that is currently entering, if it was decided without waiting.
+    /// The result of the current `enter` call, if the request got a connection or was rejected without waiting.
     answer: Option<Admission>,
     /// The deepest nesting of pool uses within one task so far.
     depth: u64,
-    /// The owner of each connection attempt in progress, by attempt number.
+    /// The replica whose pool started each pending connection attempt (`None` for a shared pool), by attempt number.
     openings: BTreeMap<u32, Option<ReplicaId>>,
     opening: u32,
     /// The numbers of active connections, idle connections and waiting clients, summed over all pools.
@@ -152,7 +152,8 @@ impl<R: Rules> Pool<R> {
         self.act(env, common, None);
     }
 
-    /// Performs the pending actions. `failure` is why a connection has just failed to open, if the server is to blame.
+    /// Performs the actions that the pool's state machine has queued. `failure` holds the reason if the server has just
+    /// caused a connection attempt to fail.
     fn act(&mut self, env: &mut Env<'_, '_>, common: &mut Common, mut failure: Option<Kind>) {
         while let Some(act) = self.rules.shelf().next_act() {
             match act {
@@ -241,7 +242,7 @@ impl<R: Rules> Pool<R> {
         }
     }
 
-    /// Opens a connection to a reachable replica. The error is why it is refused.
+    /// Opens a connection to a reachable replica. If the connection is refused, returns the reason.
     fn open(&mut self, env: &mut Env<'_, '_>, common: &mut Common, to: ReplicaId) -> Result<(), Kind> {
         if !env.accepts_connections(self.at, to) {
             return Err(Kind::Refused);
@@ -261,7 +262,8 @@ impl<R: Rules> Pool<R> {
     /// Starts to open a connection. Fails if the service has no replica to connect to.
     fn begin_opening(&mut self, env: &mut Env<'_, '_>, common: &mut Common) -> Result<(), Kind> {
         let to = self.choose(env, common).ok_or(Kind::NoBackend)?;
-        // A shared pool runs in its own process, which network faults cannot target.
+        // Check connectivity from the owning replica. A shared pool has no owner: it runs in its own process, which
+        // network faults cannot target.
         let is_reachable = env.are_connected(self.owner, to);
         let round_trip = env.travel(env.place(self.at), env.place(to)) * 2;
         let delay = if is_reachable {
@@ -415,7 +417,7 @@ impl<R: Rules + 'static> ComponentModel for Pools<R> {
     fn leave(&mut self, env: &mut Env<'_, '_>, user: &AccessContext) {
         let Pools { pools, common, .. } = self;
         let Some(pool) = pools.get_mut(&common.key(user.replica)) else {
-            // The pool was closed when its process exited, and the process's tasks are now being ended.
+            // The pool was closed when its process exited, so only this task's client entries remain to be removed.
             return (0..=common.depth).for_each(|depth| _ = common.clients.remove(&client(user.task, depth)));
         };
         let (id, lent) = pool.client_of(common, user.task).expect("the task is a client of the pool");
@@ -423,13 +425,13 @@ impl<R: Rules + 'static> ComponentModel for Pools<R> {
         if let Some(client) = common.clients.get_mut(&id).filter(|client| client.sessions > 0) {
             let nesting = if user.does == SESSION { &mut client.sessions } else { &mut client.uses };
             *nesting -= 1;
-            // A client that is still waiting has no connection to return.
+            // Return no connection if an outer use is still active, or if the client is still waiting and so has none.
             if *nesting > 0 || client.waiting_since.is_some() && user.does != SESSION {
                 return;
             }
             stays = user.does != SESSION;
         }
-        // A former primary closes its connections when it becomes a follower.
+        // Do not reuse a connection to a former primary, which closes its connections when it becomes a follower.
         let primary = env.primary(common.config.to);
         let is_reusable =
             lent.is_none_or(|(id, to)| env.connections().take_back(id) && primary.is_none_or(|leader| leader == to));
@@ -440,7 +442,8 @@ impl<R: Rules + 'static> ComponentModel for Pools<R> {
         pool.handle(env, common, Event::Leaves { client: id, is_sound: is_reusable });
     }
 
-    /// A task that was still waiting has no connection to return. If it is in a session, the session ends next.
+    /// Handles an abandoned task like one that leaves normally. A task that was still waiting has no connection to
+    /// return, and its session, if any, ends next.
     fn abandon(&mut self, env: &mut Env<'_, '_>, user: &AccessContext, _waited: bool) {
         self.leave(env, user);
     }
@@ -454,7 +457,7 @@ impl<R: Rules + 'static> ComponentModel for Pools<R> {
         let Pools { pools, common, .. } = self;
         if number & 1 == 1 {
             let opening = (number >> 1) as u32;
-            // A pool that has ended opens nothing.
+            // Ignore the timer if the pool was closed while the connection was being opened.
             let Some(pool) = common.openings.get(&opening).and_then(|owner| pools.get_mut(owner)) else { return };
             let (to, is_reachable) = pool.opening.expect("a connection is being opened");
             if let Some(login) = common.config.login.filter(|_| is_reachable) {
@@ -508,7 +511,7 @@ impl<R: Rules + 'static> ComponentModel for Pools<R> {
     }
 }
 
-/// Returns the timer number of a pool.
+/// Returns the number that identifies the timer of `owner`'s pool in `wake`.
 fn timer_number(owner: Option<ReplicaId>) -> u64 {
     owner.map_or(0, |replica| (u64::from(replica.number()) + 1) << 1)
 }

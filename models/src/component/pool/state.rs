@@ -38,7 +38,7 @@ pub struct PoolState {
     actions: VecDeque<Act>,
 }
 
-/// A connection as its pool sees it.
+/// A pool's record of one open connection.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Connection {
     /// The connection's number, counted from 1 in the order of opening.
@@ -93,7 +93,7 @@ impl PoolState {
         self.ends.first().map(|(ends, _)| *ends)
     }
 
-    /// Returns a connection whose lifetime has ended. Each is returned only once.
+    /// Returns a connection whose lifetime has ended. Each connection is reported only once.
     pub(super) fn pop_expired(&mut self, now: Time) -> Option<u32> {
         let (_, number) = *self.ends.first().filter(|(ends, _)| *ends <= now)?;
         self.ends.pop_first();

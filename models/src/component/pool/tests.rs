@@ -1,5 +1,5 @@
-//! Tests of cases that the recordings do not cover: failed connection attempts, lost connections and simultaneous
-//! expiry.
+//! Connection pool tests for cases missing from the recordings of real HikariCP and PgBouncer: failed connection
+//! attempts, lost connections and simultaneous expiry.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -109,7 +109,8 @@ fn give_back(client: u64, is_sound: bool) -> Event {
 
 const OPENED: Event = Event::Opened { luck: 0.0 };
 
-/// "Server login has been failing, try again later": recorded from PgBouncer 1.18 with its database down.
+/// With its database down, a real PgBouncer 1.18 rejected clients with "Server login has been failing, try again
+/// later".
 #[test]
 fn pgbouncer_rejects_new_clients_while_logins_fail() {
     let mut pool = bouncer("max: 2");

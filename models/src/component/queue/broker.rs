@@ -133,7 +133,8 @@ impl Broker {
         self.publish_to_group(now, 0, priority, ttl)
     }
 
-    /// As [`publish`](Broker::publish), with a message group. Only a `fifo` queue uses the group.
+    /// Publishes a message like [`publish`](Broker::publish), and assigns it to a message group. Only a `fifo` queue
+    /// uses the group.
     pub fn publish_to_group(&mut self, now: Time, group: u64, priority: u8, ttl: Option<SimDuration>) -> Option<u32> {
         let is_full = self.settings.max_length.is_some_and(|max| self.waiting.len() >= max as usize);
         if is_full && self.settings.overflow == Overflow::RejectPublish {
@@ -177,8 +178,8 @@ impl Broker {
         }
     }
 
-    /// Acknowledges a delivery and deletes its message, even if that has since been redelivered to another consumer.
-    /// Returns the message's number.
+    /// Acknowledges a delivery and deletes its message, even if the message has since been redelivered to another
+    /// consumer. Returns the message's number.
     pub fn done(&mut self, now: Time, tag: u32) -> u32 {
         let message = self.settle_delivery(tag);
         self.remove(message);
@@ -191,7 +192,8 @@ impl Broker {
         let number = self.settle_delivery(tag);
         if let Some(message) = self.messages.get_mut(&number).filter(|message| message.held == Some(tag)) {
             message.held = None;
-            // SQS learns of a failure only if the consumer changes the message's visibility.
+            // Leave the message hidden until its visibility timeout expires. SQS learns of a failure earlier only if
+            // the consumer changes the message's visibility.
             let Queue { visibility_timeout, redelivery_delay, .. } = self.settings;
             if visibility_timeout.is_some_and(|timeout| lost || timeout == redelivery_delay) {
                 return self.deliver(now);
@@ -239,7 +241,7 @@ impl Broker {
         }
     }
 
-    /// Deletes a message in any state, which unblocks the next one of its group.
+    /// Deletes a message in any state. In a FIFO queue, this unblocks the next message of the same group.
     pub fn remove(&mut self, message: u32) {
         if let Some(Message { position, group, hidden_until, .. }) = self.messages.remove(&message) {
             self.waiting.remove(&position);
@@ -252,7 +254,7 @@ impl Broker {
         }
     }
 
-    /// When [`Broker::pass`] is due, if nothing else happens before.
+    /// Returns when [`Broker::pass`] must be called next, unless another event comes first.
     pub fn next(&self) -> Option<Time> {
         let head = self.waiting.first_key_value().and_then(|(_, message)| self.messages[message].expires_at);
         let visible_at = self.hidden.first().map(|(until, _)| *until);
@@ -297,7 +299,7 @@ impl Broker {
         self.waiting.len() + self.groups.blocked()
     }
 
-    /// How many messages there are.
+    /// Returns the number of messages in the broker, in any state.
     pub fn len(&self) -> usize {
         self.messages.len()
     }
@@ -312,7 +314,7 @@ impl Broker {
         self.sequence
     }
 
-    /// Makes a message ready for delivery, unless an older one of its group blocks it.
+    /// Makes a message ready for delivery, unless an older message of the same FIFO group blocks it.
     fn enqueue(&mut self, number: u32) {
         let Message { position, group, .. } = self.messages[&number];
         if !(self.settings.fifo && self.groups.block(group, number)) {

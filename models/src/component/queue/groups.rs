@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 pub(super) struct Groups {
     /// The group and number of every message.
     members: BTreeSet<(u64, u32)>,
-    /// The messages that wait only for an older one of their group.
+    /// The messages that are ready but blocked by an older message of the same group.
     blocked: BTreeSet<u32>,
 }
 
@@ -19,7 +19,7 @@ impl Groups {
         self.members.insert((group, message));
     }
 
-    /// Holds back a message that has become ready, if its group has an older one. Returns whether it did.
+    /// Blocks a newly ready message if its group has an older message. Returns whether the message was blocked.
     pub(super) fn block(&mut self, group: u64, message: u32) -> bool {
         let is_behind = self.oldest(group).is_some_and(|oldest| oldest < message);
         if is_behind {
@@ -35,7 +35,7 @@ impl Groups {
         self.oldest(group).filter(|next| self.blocked.remove(next))
     }
 
-    /// Removes all messages for which `keep` is false, which must include the blocked ones.
+    /// Removes all messages for which `keep` returns false. `keep` must return false for every blocked message.
     pub(super) fn retain(&mut self, keep: impl Fn(u32) -> bool) {
         self.members.retain(|(_, message)| keep(*message));
         self.blocked.clear();

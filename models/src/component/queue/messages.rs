@@ -36,9 +36,10 @@ pub(super) struct Messages {
     consumers: BTreeMap<u32, ReplicaId>,
     /// The running replicas of the consuming service, each with its consumer number while it is connected.
     running: BTreeMap<ReplicaId, Option<u32>>,
-    /// The silent consumers, each with its replica unless the process has ended, and when its heartbeat times out.
+    /// The consumers that have stopped sending heartbeats. Each has its replica (`None` if the process has exited) and
+    /// the time at which its heartbeat times out.
     silent: BTreeMap<u32, (Option<ReplicaId>, Time)>,
-    /// The number of connections so far.
+    /// The number of consumer connections opened so far.
     connections: u32,
     timer: Timer,
 }
@@ -99,7 +100,7 @@ impl Messages {
     /// Closes the connections whose heartbeat timeout has expired, and requeues their messages.
     fn close_silent(&mut self, now: Time) {
         let closed: Vec<u32> = self.silent.iter().filter(|(_, (_, until))| *until <= now).map(|(id, _)| *id).collect();
-        // All of them leave first, so that none receives the messages of another.
+        // Unsubscribe all timed-out consumers before requeueing, so that no message is redelivered to one of them.
         for consumer in &closed {
             self.silent.remove(consumer);
             self.unsubscribe(*consumer);
@@ -153,13 +154,14 @@ impl ComponentModel for Messages {
     }
 
     fn answered(&mut self, env: &mut Env<'_, '_>, tag: u32, outcome: Outcome) {
-        // A delivery can only be acknowledged on its own connection.
+        // Ignore the outcome if the delivery's connection has been closed: an acknowledgement is only valid on that
+        // connection.
         if !self.broker.awaits(tag) {
             return;
         }
         if outcome.is_ok() {
             let message = self.broker.done(env.now, tag);
-            // Only the first acknowledgement of a message that was delivered twice ends its delay.
+            // Record the message's delay only at its first acknowledgement, even if it was delivered twice.
             if let Some((_, since)) = self.messages.remove(&message) {
                 env.emit(DELAY, env.now.since(since).as_nanos());
             }
@@ -225,7 +227,7 @@ impl ComponentModel for Messages {
             }
         }
         if !env.is_up() {
-            // A broker that goes down loses its connections at once.
+            // Expire all heartbeat timeouts now, because a broker that goes down loses its connections at once.
             self.silent.values_mut().for_each(|(_, until)| *until = env.now);
         }
         self.close_silent(env.now);
@@ -248,7 +250,7 @@ impl ComponentModel for Messages {
         true
     }
 
-    /// Messages that consumers hold survive.
+    /// Deletes all messages except those that consumers currently hold.
     fn flush(&mut self, env: &mut Env<'_, '_>) {
         let before = self.broker.len();
         self.broker.flush();

@@ -228,7 +228,7 @@ impl Settings for Queue {
         vec![("to", &self.to)]
     }
 
-    /// Omits the counters of events that the settings rule out.
+    /// Returns the queue's metrics, omitting the counters of events that cannot occur with these settings.
     fn readings(&self) -> &'static [Reading] {
         let last = if self.can_discard() { REFUSED } else { FLUSHED };
         if self.publisher.buffer > 0 { READINGS } else { &READINGS[..=usize::from(last)] }

@@ -85,7 +85,7 @@ impl Publisher {
     }
 }
 
-/// The buffers of all publishers.
+/// The in-memory buffers in which publishers keep the messages that they could not send to the broker.
 #[derive(Clone)]
 pub(in crate::component) struct Outbox {
     settings: Publisher,
@@ -107,7 +107,7 @@ struct Buffered {
 }
 
 impl Outbox {
-    /// The number with which the outbox wakes its component, which must then call [`Outbox::take_arrived`].
+    /// The number of the outbox's timer. When the component is woken with it, it must call [`Outbox::take_arrived`].
     pub(in crate::component) const WAKE: u64 = u64::MAX - 1;
 
     pub(in crate::component) fn new(settings: &Publisher, reading: u8) -> Outbox {
@@ -145,7 +145,8 @@ impl Outbox {
         self.update(env);
     }
 
-    /// Discards the expired messages. Returns those that have reached the broker, each with its time of publication.
+    /// Discards the expired messages, and returns the messages that have reached the broker, each with its time of
+    /// publication.
     pub(in crate::component) fn take_arrived(&mut self, env: &mut Env<'_, '_>) -> Vec<(AccessContext, Time)> {
         self.timer.mark_fired();
         let mut arrived = Vec::new();
@@ -205,7 +206,7 @@ impl Outbox {
     }
 }
 
-/// The time at which the request that a component is handling began to publish its message.
+/// Returns when the publisher sent the message that is being handled: the current time minus the time in transit.
 pub(in crate::component) fn published_at(env: &Env<'_, '_>) -> Time {
     Time::from_nanos(env.now.as_nanos() - env.time_in_transit().as_nanos())
 }

@@ -13,7 +13,7 @@ use gameday_algorithms::raft::Index;
 /// hide a violation, and never reports a false one.
 const UNOBSERVED_MAX: usize = 10_000;
 
-/// What an operation did: the entry of a write, or the state that a read has seen.
+/// The result of an operation: the log index of a write, or the log index of the state that a read saw.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum OperationResult {
     Write(Index),
@@ -29,9 +29,9 @@ pub(super) struct Histories {
 
 #[derive(Clone, Debug, Default)]
 struct History {
-    /// The newest write that was acknowledged or seen.
+    /// The log index of the newest write that was acknowledged to a client or seen by a read.
     newest: Index,
-    /// The later writes, which no client has observed yet, in log order.
+    /// The writes after `newest`, which no client has observed yet, in log order.
     unobserved: VecDeque<Index>,
 }
 

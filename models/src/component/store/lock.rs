@@ -38,7 +38,7 @@ pub(super) struct Locks {
     /// The queue of claim ids for each lock key.
     queues: BTreeMap<u64, VecDeque<u64>>,
     claims: BTreeMap<u64, Claim>,
-    /// The claim of each task that is running the nested steps.
+    /// The claim id of each task that is running the steps protected by a lock.
     inside: BTreeMap<TaskId, u64>,
 }
 
@@ -53,7 +53,7 @@ struct Claim {
     missed: u32,
     /// Whether the holder has stepped down as its service's leader after failed renewals.
     has_stepped_down: bool,
-    /// Whether its holder declined to lead, and campaigns again once the claim has ended.
+    /// Whether the claim's holder declined the leadership. If so, it campaigns again after this claim ends.
     has_declined: bool,
     /// The timer for the next lease check.
     lease_timer: Option<EventHandle>,
@@ -107,12 +107,12 @@ impl StoreState {
         if claim.until < Time::MAX {
             return;
         }
-        // If the client died while queued, its lease has been running out since then.
+        // If the client died while queued, count the lease from its death, when renewals stopped.
         let from = if let Holder::Dead(since) = claim.holder { since } else { env.now };
         claim.until = env.now.max(from + self.settings.lease);
         let mut next = claim.until.since(env.now).min(self.settings.lease / 3);
         if env.now == Time::ZERO {
-            // A leader elected before the run starts is at a random point between two renewals.
+            // Start a leader that was elected before the run at a random point between two lease renewals.
             let since = next.scale(self.phases.branch(env.identity(claim.client.replica)).unit());
             (claim.until, next) = (env.now + (self.settings.lease - since), next - since);
         }
@@ -221,7 +221,7 @@ impl StoreState {
         if env.now > Time::ZERO || self.locks.queues.contains_key(&key) {
             return self.call(env, client);
         }
-        // The first candidate is treated as elected before the run starts.
+        // Elect the first candidate immediately, as if the election had happened before the run.
         self.last_id += 1;
         self.join(env, self.last_id, client, false);
         env.elect(replica);
@@ -269,7 +269,8 @@ impl StoreState {
         campaigns.into_iter().for_each(|id| self.give_up(env, id));
     }
 
-    /// Whether a task is running the nested steps, rather than waiting for a response.
+    /// Whether a task has acquired a lock and is running the protected steps, rather than waiting for the store's
+    /// response.
     pub(super) fn is_inside(&self, user: &AccessContext) -> bool {
         user.does == LOCK && self.locks.inside.contains_key(&user.task)
     }

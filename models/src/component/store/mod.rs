@@ -119,7 +119,7 @@ const READINGS: [Reading; 10] = [
     Reading { name: "expired", kind: Kind::Count("leases"), better: Better::Lower },
     // Holders that were still working after they had lost their lock.
     Reading { name: "overrun", kind: Kind::Count("holders"), better: Better::Lower },
-    // Reported only if `check` is enabled.
+    // Violations of Raft safety or linearizability. Reported only if `check` is enabled.
     Reading { name: "violations", kind: Kind::Count("promises"), better: Better::Lower },
 ];
 
@@ -224,7 +224,7 @@ struct StoreState {
     locks: Locks,
     /// The random stream for how long before the start of the run each service leader last renewed its lease.
     phases: RequestRng,
-    /// Services whose leader holds a lock here.
+    /// The services that elect their leader with a lock in this store.
     electorates: Vec<ServiceId>,
     histories: Option<Histories>,
     is_broken: bool,
@@ -287,22 +287,22 @@ const LEAVES: u64 = 6;
 const LIVENESS_CHECK: u64 = 7;
 const KINDS: u64 = 8;
 
-/// How long a client waits before it asks another member, where one did not answer (etcd's `backoffWaitBetween`).
+/// How long a client waits before it tries another member after getting no response (etcd's `backoffWaitBetween`).
 const PAUSE: SimDuration = SimDuration::from_millis(25);
 
-/// The shortest timeout.
+/// The smallest allowed value of the `timeout` setting.
 const TIMEOUT_MIN: SimDuration = SimDuration::from_millis(1);
 
 /// The minimum timeout before a candidate repeats its campaign request.
 const CAMPAIGN_MIN: SimDuration = SimDuration::from_secs(1);
 
-/// The shortest lease.
+/// The smallest allowed value of the `lease` setting.
 const LEASE_MIN: SimDuration = SimDuration::from_secs(1);
 
-/// The number of election timeouts after the last fault ends within which there must be a leader.
+/// The liveness check requires a leader within this many election timeouts after the last fault ends.
 const LIVENESS_TIMEOUTS: u64 = 20;
 
-/// How many entries are applied before members take a snapshot, as etcd does it.
+/// Members take a snapshot each time they have applied this many entries, as in etcd.
 const SNAPSHOT_EVERY: Index = 10_000;
 
 impl StoreState {
@@ -389,7 +389,8 @@ impl StoreState {
             PEEK => self.respond(env, id),
             GET => self.group.step(member, Input::Read(id)),
             _ if entry.is_some_and(|entry| entry <= self.reached[member.index()]) => self.respond(env, id),
-            // The stalled leader is still connected, so nothing signals that the write needs a retry.
+            // Do not retry a write that a leader accepted before it stalled on its disk. That leader is still
+            // connected, so nothing signals the failure.
             _ if accepted_by.is_some_and(|by| self.group.is_stalled(by) && self.group.reaches(member, by)) => {}
             _ if self.leads(member) => self.propose(member, id),
             // Without a leader, the write waits until one is elected.
@@ -512,7 +513,8 @@ impl StoreState {
         operation.stage = Stage::Abandoned;
         let task = operation.client.task;
         let log_index = operation.log_index;
-        // Once another entry has been applied at the write's index, the write can never take effect.
+        // Keep tracking the write only while it can still take effect, which is until another entry is applied at its
+        // log index.
         if was_sent && operation.entry.is_none() && log_index > self.applied {
             self.abandoned.insert((log_index, id));
         } else {
@@ -572,7 +574,7 @@ impl StoreState {
             self.operations.remove(&id);
         }
         if let LOCK | CAMPAIGN = client.does {
-            // A client that is queued for a lock waits without a timeout.
+            // Cancel the timeout, because a client that is queued for a lock waits indefinitely.
             env.cancel(timeout_timer);
             self.join(env, id, client, is_abandoned);
         } else if let Some(histories) = &mut self.histories {
@@ -588,7 +590,8 @@ impl StoreState {
                 match output {
                     Output::Apply(index) => self.apply(env, member, index),
                     Output::Restore(snapshot) => {
-                        // An empty log means that the member started with an empty disk, so it has no state either.
+                        // Reset the applied index if the log is empty: the member started with an empty disk, so it has
+                        // no state either.
                         let is_new = self.group.member(member).log().last_index() == 0;
                         let reached = &mut self.reached[member.index()];
                         *reached = if is_new { 0 } else { snapshot.last.index.max(*reached) };
@@ -648,7 +651,7 @@ impl StoreState {
         }
         if let Some(rule) = self.group.violation().filter(|_| !self.is_broken) {
             self.is_broken = true;
-            // Linearizability violations have already been counted per response.
+            // Do not count a linearizability violation here, because it was already counted with its response.
             env.emit(VIOLATIONS, u64::from(rule != Rule::Linearizable));
             env.emit_violation(rule);
         }

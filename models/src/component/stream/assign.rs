@@ -59,7 +59,8 @@ pub fn assign(assignor: Assignor, topics: &[u32], members: &[Member]) -> Vec<Vec
         Assignor::Sticky => sticky(topics, members),
         Assignor::CooperativeSticky => {
             let mut assigned = sticky(topics, members);
-            // A partition that another member still owns must be revoked before it can be assigned.
+            // Leave a partition unassigned in this round if another member still owns it, because it must be revoked
+            // first.
             let owned = members.iter().enumerate();
             let owners: BTreeMap<Partition, usize> =
                 owned.flat_map(|(index, member)| member.owns.iter().map(move |owned| (*owned, index))).collect();
@@ -131,7 +132,7 @@ fn sticky_same_topics(topics: &[u32], members: &[Member]) -> Vec<Vec<Partition>>
         }
         assigned[index] = owned;
     }
-    // Fill every member up to the smaller share, then give out the remaining partitions one per member.
+    // Fill every member up to the minimum partition count, then give out the remaining partitions one per member.
     let mut left = left.into_iter().peekable();
     let mut short: Vec<usize> = (0..members.len()).filter(|&index| assigned[index].len() < least).collect();
     let mut even: Vec<usize> = (0..members.len()).filter(|&index| assigned[index].len() == least).collect();
@@ -147,7 +148,8 @@ fn sticky_same_topics(topics: &[u32], members: &[Member]) -> Vec<Vec<Partition>>
     assigned
 }
 
-/// Members with different subscriptions: topics with few subscribers are assigned first, to the least loaded member.
+/// Computes a sticky assignment for members with different subscriptions. Topics with few subscribers are assigned
+/// first, to the least loaded member.
 fn sticky_mixed_topics(topics: &[u32], members: &[Member]) -> Vec<Vec<Partition>> {
     let readers = |partition: &Partition| {
         let topic = partition.0;
@@ -171,8 +173,8 @@ fn sticky_mixed_topics(topics: &[u32], members: &[Member]) -> Vec<Vec<Partition>
         owners.insert(*partition, least);
         counts[least] += 1;
     }
-    // Partitions without a previous owner move first, because that costs nothing. Each move brings two counts closer
-    // together, so the passes end.
+    // Balance by moving the partitions without a previous owner first, because that disrupts no consumer. Each move
+    // brings two members' partition counts closer together, so the loop terminates.
     for movable in [&unowned, &by_readers] {
         let mut has_moved = true;
         while std::mem::take(&mut has_moved) {

@@ -9,14 +9,15 @@ use crate::component::AccessContext;
 /// A record of a stream.
 #[derive(Clone)]
 pub(super) struct Record {
-    /// The request that published it.
+    /// The request that published this record.
     pub(super) by: AccessContext,
     pub(super) published: Time,
-    /// The number of polls that have returned it.
+    /// The number of polls that have returned this record.
     pub(super) polls: u64,
 }
 
-/// For each partition with records left, the offset of the next record and the records in order.
+/// A consumer's polled batch. Maps each partition to the offset of its next unprocessed record and its remaining
+/// records, in order.
 #[derive(Clone, Default)]
 pub(super) struct Batch(BTreeMap<usize, (u64, VecDeque<Record>)>);
 

@@ -21,11 +21,12 @@ use super::{
 use crate::component::queue::publisher::{Outbox, published_at};
 use crate::component::{AccessContext, Admission, ComponentModel, Env, ProcessEvent};
 
-/// The wake-up for the group's timeouts. Numbers below [`FETCHED`] are partitions whose retry delay has passed.
+/// The number of the timer for the consumer group's timeouts. Timer numbers below [`FETCHED`] identify a partition
+/// whose retry delay has passed.
 const CLOCK: u64 = u64::MAX;
-/// Added to a member's number for the wake-up at which its batch arrives.
+/// The timer for the arrival of a consumer's batch has this number plus the consumer's member number.
 const FETCHED: u64 = 1 << 32;
-/// Added to a member's number for the wake-up at which it repeats a fetch that got no response.
+/// The timer for retrying a fetch that got no response has this number plus the consumer's member number.
 const REFETCH: u64 = 2 << 32;
 /// Kafka's default `request.timeout.ms`.
 const REQUEST_TIMEOUT: SimDuration = SimDuration::from_secs(30);
@@ -53,14 +54,14 @@ pub(super) struct Consumers {
 #[derive(Clone)]
 struct Consumer {
     replica: ReplicaId,
-    /// The partitions of its last assignment.
+    /// The partitions last assigned to this consumer.
     partitions: Vec<usize>,
     batch: Batch,
-    /// Whether it shuts down after the records in progress.
+    /// Whether this consumer is shutting down, and leaves the group after finishing the records in progress.
     is_leaving: bool,
-    /// Whether it is paused or cannot reach the brokers.
+    /// Whether this consumer sends no heartbeats, because it is paused or cannot reach the brokers.
     is_silent: bool,
-    /// Whether its batch is still crossing the network.
+    /// Whether this consumer's polled batch is still in transit from the brokers.
     is_fetching: bool,
 }
 
@@ -109,7 +110,7 @@ impl Consumers {
             return;
         }
         self.group.begin(env.now, member);
-        // If a batch cannot hold records of all partitions, they take turns.
+        // Rotate the partition order, so that no partition starves when a batch is too small to include all of them.
         consumer.partitions.rotate_left(1);
         consumer.batch = self.topic.poll(&ready, self.settings.max_poll_records);
         self.commit();
@@ -147,7 +148,7 @@ impl Consumers {
         }
     }
 
-    /// Starts a consumer's next fetched record of a partition, if there is one.
+    /// Starts processing the next record of `partition` in a consumer's batch, if there is one.
     fn process(&mut self, env: &mut Env<'_, '_>, member: u32, partition: usize) {
         let consumer = &self.consumers[&member];
         let Some(Record { by, polls, .. }) = consumer.batch.next(partition) else { return };
@@ -157,7 +158,8 @@ impl Consumers {
         env.call_local(self.site, consumer.replica, self.last_call, &request);
     }
 
-    /// Lets a consumer that has finished its batch, and can reach the brokers, leave the group or poll it.
+    /// Handles the end of a consumer's batch: the consumer leaves the group if it is shutting down, and otherwise polls
+    /// again. Does nothing while records remain or the consumer cannot reach the brokers.
     fn end_batch(&mut self, now: Time, member: u32) {
         let consumer = &self.consumers[&member];
         if !consumer.batch.is_empty() || consumer.is_silent {
@@ -225,7 +227,8 @@ impl Consumers {
     }
 
     fn set_timer(&mut self, env: &mut Env<'_, '_>) {
-        // Most batches end before their deadline, so an earlier wake-up is kept instead of being moved each time.
+        // Only ever move the timer earlier. Most batches end before their deadline, so postponing it after each batch
+        // would be wasted work.
         let Some(next) = self.group.next().filter(|next| self.timer.is_none_or(|(at, _)| *next < at)) else { return };
         if let Some((_, handle)) = self.timer.take() {
             env.cancel(handle);
@@ -252,7 +255,7 @@ impl ComponentModel for Consumers {
 
     fn answered(&mut self, env: &mut Env<'_, '_>, call: u32, outcome: Outcome) {
         let (member, partition) = self.calls.remove(&call).expect("each call processes a record");
-        // The consumer's process may have exited meanwhile.
+        // Ignore the result if the consumer's process has exited in the meantime.
         let Some(consumer) = self.consumers.get_mut(&member) else { return };
         if outcome.is_ok() || self.settings.commit == Commit::Before {
             let (offset, record) = consumer.batch.pop(partition).expect("the record is in the batch");
@@ -317,7 +320,7 @@ impl ComponentModel for Consumers {
             (ProcessEvent::Listens, None) => {
                 self.last_member += 1;
                 let (partitions, batch) = Default::default();
-                // A consumer that cannot reach the brokers joins when it can.
+                // If the consumer cannot reach the brokers, defer joining the group until it can.
                 let is_silent = !env.is_reachable(replica);
                 let consumer =
                     Consumer { replica, partitions, batch, is_leaving: false, is_silent, is_fetching: false };
@@ -361,7 +364,7 @@ impl ComponentModel for Consumers {
         true
     }
 
-    /// Consumers finish the records that they are processing.
+    /// Deletes all records, except that consumers finish the records that they are currently processing.
     fn flush(&mut self, env: &mut Env<'_, '_>) {
         let in_progress: usize = self.consumers.values().map(|consumer| consumer.batch.partitions().len()).sum();
         env.emit(FLUSHED, self.backlog().saturating_sub(in_progress as u64));

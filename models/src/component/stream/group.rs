@@ -141,7 +141,8 @@ impl Group {
             return;
         };
         if known.commits_at <= now && matches!(known.state, State::Consuming | State::NotifiedAt(_)) {
-            // An idle member polls continuously, so its commits have stayed on schedule.
+            // Keep an idle member's commits on their regular schedule: a real consumer polls continuously while idle,
+            // so it would have committed on time.
             let late = if known.polls_by.is_none() { now.since(known.commits_at).as_nanos() } else { 0 };
             known.commits_at = now + (interval - SimDuration::from_nanos(late % interval.as_nanos()));
             self.commit(member);
@@ -168,7 +169,7 @@ impl Group {
         (may_read && silent_since.is_none()).then_some(owner)
     }
 
-    /// Returns the owner of a partition, even if it is silent.
+    /// Returns the member that owns a partition, even if that member has stopped sending heartbeats.
     pub fn owner(&self, partition: usize) -> Option<u32> {
         self.owners[partition]
     }
@@ -178,7 +179,7 @@ impl Group {
         self.generation
     }
 
-    /// When [`Group::pass`] is due, if nothing else happens before.
+    /// Returns when [`Group::pass`] must be called next, unless another event comes first.
     pub fn next(&self) -> Option<Time> {
         let of_members = self.members.values().flat_map(|member| [self.expelled_at(member), member.learns_at()]);
         let is_ready = self.members.values().all(|member| member.state == State::Joined);

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 #[derive(Clone)]
 pub(super) struct Lags {
-    /// The number of partitions with each lag.
+    /// Maps each lag value to the number of partitions that have it.
     partitions: BTreeMap<u64, u32>,
     total: u64,
 }

@@ -38,7 +38,7 @@ pub struct Log<R> {
 }
 
 impl<R> Log<R> {
-    /// A partition without records.
+    /// Creates an empty partition.
     pub fn new(commit: Commit) -> Log<R> {
         Log { commit, records: VecDeque::new(), first: 0, position: 0, committed: 0, done: 0 }
     }
@@ -62,8 +62,8 @@ impl<R> Log<R> {
         (self.position, self.records.range_mut(from..from + count as usize))
     }
 
-    /// Records that the partition's consumer, or an expelled one, has processed a record. Returns whether it had been
-    /// processed before.
+    /// Marks the record at `offset` as processed, either by the partition's current consumer (`is_reader`) or by an
+    /// expelled consumer. Returns whether the record had been processed before.
     pub fn finish(&mut self, offset: u64, is_reader: bool) -> bool {
         let advances = is_reader && offset == self.position;
         let is_again = self.finish_without_commit(offset, is_reader);
@@ -76,7 +76,8 @@ impl<R> Log<R> {
         is_again
     }
 
-    /// As [`Log::finish`], for a consumer that cannot reach the brokers.
+    /// Marks a record as processed like [`Log::finish`], but commits no offset. Used when the consumer cannot reach the
+    /// brokers.
     pub(super) fn finish_without_commit(&mut self, offset: u64, is_reader: bool) -> bool {
         let is_again = offset < self.done && self.commit != Commit::Before;
         self.done = self.done.max(offset + 1);

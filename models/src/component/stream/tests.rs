@@ -1,4 +1,4 @@
-//! Tests of cases that the recordings do not cover: how long partitions pause when consumers join, leave or die.
+//! Tests how long partitions pause when consumers join, leave or die, which the recordings of real Kafka do not cover.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,4 +1,4 @@
-//! The partitions of a stream as a pure state machine: their records, whose position each one follows, and their lag.
+//! The partitions of a stream as a pure state machine: each partition's records, current consumer and lag.
 
 use sim_core::Time;
 use sim_core::rng::hash_words;
@@ -8,7 +8,7 @@ use super::lags::Lags;
 use super::log::{Commit, Log};
 use crate::component::AccessContext;
 
-/// Separates the hash that selects a partition from other uses of a key.
+/// The salt of the hash that maps a key to a partition, so that it is independent of other hashes of the key.
 const PARTITIONS: u64 = 0x7061_7274_6974;
 
 #[derive(Clone)]
@@ -21,9 +21,9 @@ pub(super) struct Topic {
 #[derive(Clone)]
 struct Partition {
     log: Log<Record>,
-    /// The member whose position the log follows.
+    /// The group member that currently consumes this partition. The position in `log` is that member's.
     member: Option<u32>,
-    /// Whether that member is waiting to retry a failed record.
+    /// Whether the partition's consumer is waiting to retry a failed record.
     is_backing_off: bool,
 }
 
@@ -46,7 +46,7 @@ impl Topic {
         !partition.is_backing_off && partition.log.lag() > 0
     }
 
-    /// Returns at most `max_records`, divided evenly among the partitions in `ready`.
+    /// Returns a batch of at most `max_records` records, taken evenly from the partitions in `ready`.
     pub(super) fn poll(&mut self, ready: &[usize], max_records: u32) -> Batch {
         let mut batch = Batch::default();
         let mut room = u64::from(max_records);
@@ -83,17 +83,17 @@ impl Topic {
         is_reader
     }
 
-    /// Ends the pause that follows a failed record.
+    /// Resumes a partition that was paused after its consumer failed to process a record.
     pub(super) fn resume(&mut self, number: usize) {
         self.partitions[number].is_backing_off = false;
     }
 
-    /// Commits the position in a partition.
+    /// Commits the consumer's current offset in a partition.
     pub(super) fn commit(&mut self, number: usize) {
         self.partitions[number].log.save();
     }
 
-    /// Commits the positions in all partitions of a member.
+    /// Commits the current offsets of all partitions that `member` consumes.
     pub(super) fn commit_all(&mut self, member: u32) {
         for partition in self.partitions.iter_mut().filter(|partition| partition.member == Some(member)) {
             partition.log.save();
@@ -115,7 +115,8 @@ impl Topic {
         if before == Some(member) {
             return;
         }
-        // Auto-commit happens when a member rejoins, not when its partitions are revoked (KAFKA-14224).
+        // Commit the previous owner's offset, unless auto-commit is used. Kafka auto-commits when a member rejoins, not
+        // when its partitions are revoked (KAFKA-14224).
         if before.is_some() && !matches!(self.commit, Commit::Every(_)) {
             self.commit(number);
         }

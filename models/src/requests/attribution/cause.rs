@@ -1,4 +1,4 @@
-//! A [`DegradationCause`] in one word, which is quick to copy and to compare.
+//! Packs a [`DegradationCause`] into one 64-bit word, which is cheap to copy and compare.
 
 use std::num::NonZeroU64;
 
@@ -6,14 +6,14 @@ use gameday_algorithms::ids::{ComponentId, ReplicaSetId, ServiceId, SiteId};
 
 use super::{DegradationCause, Kind, Part};
 
-/// The place, site and version each take an id of 16 bits and a flag above it.
+/// The width of each packed field (service or component, call site and version): a 16-bit id plus one flag bit.
 const FIELD_BITS: u32 = 17;
 const FIELD: u64 = (1 << FIELD_BITS) - 1;
 const FLAG: u64 = 1 << 16;
 const SITE: u32 = FIELD_BITS;
 const PART: u32 = 2 * FIELD_BITS;
 const KIND: u32 = 3 * FIELD_BITS;
-/// Set in every cause, so that an `Option` of it takes no more space.
+/// A bit that is set in every packed cause. It makes the value non-zero, so `Option<Cause>` takes no extra space.
 const PRESENT: NonZeroU64 = NonZeroU64::new(1 << 63).unwrap();
 
 /// A packed cause, which sorts in the same order as the [`DegradationCause`] that it encodes.
@@ -26,7 +26,7 @@ impl Cause {
         Kind::ALL[usize::from((self.0.get() >> KIND) as u8)]
     }
 
-    /// Whether the two differ at most in the call site.
+    /// Whether this cause equals `other` when the call site is ignored.
     #[inline(always)]
     pub(super) fn is_like(self, other: Cause) -> bool {
         (self.0.get() ^ other.0.get()) & !(FIELD << SITE) == 0
@@ -67,7 +67,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn packing_keeps_every_field_and_the_order() {
+    fn packed_cause_round_trips_and_preserves_sort_order() {
         let ids = [None, Some(0), Some(7), Some(u16::MAX)];
         let services = [0, u16::MAX].map(|id| Part::Service(ServiceId(id)));
         let components = [0, u16::MAX].map(|id| Part::Component(ComponentId(id)));

@@ -1,4 +1,5 @@
-//! Reads the trails of calls: finds the cause of a slow or failed call, and passes it to the caller.
+//! Finds the cause of a slow or failed call from its trail (its recorded delays and failures), and passes the cause to
+//! the caller.
 
 use gameday_algorithms::ids::{CallId, TaskId, WorkloadId};
 use gameday_algorithms::outcome::Outcome;
@@ -11,7 +12,7 @@ use crate::requests::Requests;
 use crate::requests::call::{CallRecord, Origin};
 use crate::world::{Fact, World};
 
-/// A delay counts as a call's cause only if the call's latency is at most this many times the delay.
+/// A delay is blamed for a slow call only if the call's latency is at most this many times the delay.
 const MAX_LATENCY_RATIO: u64 = 5;
 
 impl Requests {
@@ -42,15 +43,15 @@ impl Requests {
         lost.largest()
     }
 
-    /// The cause of a call's largest delay, if that explains how long it has taken.
+    /// Returns the cause of a call's largest delay, if that delay is a significant part of the call's latency so far.
     #[inline]
     pub(super) fn main_delay(&self, now: Time, id: CallId, call: &CallRecord) -> Option<Cause> {
         let (lost, cause) = self.largest_delay(now, id, call)?;
         (lost >= now.since(call.began) / MAX_LATENCY_RATIO).then_some(cause)
     }
 
-    /// For a call without a significant delay, the work that took most of its time: a downstream call's, or else its
-    /// own.
+    /// Attributes the latency of a call that had no significant delay. Blames a downstream call's work if that took at
+    /// least half of the time, and otherwise the call's own work.
     #[inline(always)]
     fn main_work(&self, now: Time, id: CallId, call: &CallRecord) -> Cause {
         let longest = if call.has_trail { self.trails[id.index()].longest } else { None };
@@ -60,18 +61,20 @@ impl Requests {
         }
     }
 
-    /// Why the current attempt of a call is failing, if its outcome does not show that.
+    /// Returns the recorded cause of the current attempt's failure. It is recorded only if the outcome alone does not
+    /// reveal the cause.
     pub(crate) fn failing(&self, id: CallId) -> Option<DegradationCause> {
         self.trail(id)?.failing.map(Cause::into)
     }
 
-    /// Why a call has taken as long as it has.
+    /// Returns the main cause of a call's latency so far.
     pub(crate) fn latency_cause(&self, now: Time, id: CallId) -> DegradationCause {
         let call = &self.calls[id];
         self.main_delay(now, id, call).unwrap_or_else(|| self.main_work(now, id, call)).into()
     }
 
-    /// Reports the cause of a workload's request that failed or was slow, or passes a call's to the waiting task.
+    /// Attributes a call that has ended. For a failed or slow client request, reports the cause. For a downstream call,
+    /// passes the cause to the task that waits for it.
     #[inline(always)]
     pub(in crate::requests) fn note_end(
         &mut self,
@@ -125,7 +128,7 @@ impl Requests {
         let is_fallback = self.tasks[to].has_fallen_back();
         let Some(trail) = self.trail_of_task(to) else { return };
         match trail.failing {
-            // A fallback would not have been called if the first choice had not failed.
+            // Blame the fallback call's latency on the failure of the primary call, which made the fallback necessary.
             Some(cause) if is_fallback && !is_explained => trail.downstream_delay = Some((latency, cause)),
             _ => (trail.downstream_delay, trail.longest) = (own, trail.longest.max(work)),
         }

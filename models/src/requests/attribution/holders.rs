@@ -15,8 +15,8 @@ use super::{Cause, DegradationCause, Kind, Part};
 use crate::requests::call::{CallRecord, Origin};
 use crate::world::{Fact, World};
 
-/// The maximum number of slots that a sample scans: a base, plus an allowance per request since the last sample. This
-/// keeps sampling cheap compared with the requests themselves.
+/// The maximum number of task or call slots that one sample may scan: a base, plus an allowance per request since the
+/// last sample. This keeps sampling cheap compared with simulating the requests.
 const SCAN_BUDGET: (u64, u64) = (1_024, 4);
 
 /// A limited resource that a request holds.
@@ -26,7 +26,8 @@ pub enum Held {
     Place(Part),
     /// A concurrency slot at a call site.
     Call(SiteId),
-    /// The failure allowance of a site's circuit breakers, used by attempts that failed since the last sample.
+    /// The failures that a call site's circuit breakers tolerate before opening. Each attempt that failed since the
+    /// last sample counts as a holder.
     Failure(SiteId),
 }
 
@@ -123,7 +124,8 @@ impl World {
         holders
     }
 
-    /// Whether a task works for a consumer. The workload that published its message does not set the pace of that work.
+    /// Whether a task originates from a component's call, such as a message delivery. The pace of such work is not set
+    /// by the workload that published the message.
     fn is_background(&self, id: TaskId) -> bool {
         let first = std::iter::successors(Some(id), |id| self.requests.caller(*id)).last();
         let call = first.and_then(|id| self.requests.calls.get(self.requests.tasks.get(id)?.call));
@@ -134,7 +136,7 @@ impl World {
         std::iter::successors(Some(id), |id| self.requests.caller(*id)).any(|id| !self.requests.is_awaited(id))
     }
 
-    /// The cause that delays a task which is not waiting for a call.
+    /// Returns what is delaying a task, given that the task is not waiting for a downstream call.
     fn delay_cause(&self, id: TaskId) -> Option<DegradationCause> {
         let replica_id = self.requests.tasks[id].replica;
         let replica = &self.servers[replica_id];

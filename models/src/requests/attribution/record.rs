@@ -1,4 +1,4 @@
-//! Records delays and failures on the trails of calls, as they happen.
+//! Records each call's delays and failures as they happen, in a per-call log called a trail.
 
 use gameday_algorithms::ids::{CallId, ComponentId, ReplicaId, ServiceId, TaskId};
 use gameday_algorithms::network::Route;
@@ -21,7 +21,7 @@ pub(in crate::requests) enum WaitOrFailure {
     Failure(Kind),
 }
 
-/// The trail of a call, which starts here if the call had none.
+/// Returns a call's trail (its record of delays and failures), creating an empty trail if the call has none.
 #[inline(always)]
 pub(super) fn trail_of<'a>(trails: &'a mut Vec<Trail>, id: CallId, call: &mut CallRecord) -> &'a mut Trail {
     if trails.len() <= id.index() {
@@ -51,7 +51,8 @@ impl Requests {
         trail_of(&mut self.trails, id, &mut self.calls[id])
     }
 
-    /// The trail of the call that still waits for a task.
+    /// Returns the delay and failure record of the call that a task serves, or `None` if that call no longer waits for
+    /// the task.
     #[inline(always)]
     pub(super) fn trail_of_task(&mut self, id: TaskId) -> Option<&mut Trail> {
         let task = self.tasks.get(id)?;
@@ -59,14 +60,14 @@ impl Requests {
         Some(trail_of(&mut self.trails, task.call, call))
     }
 
-    /// A cause of this kind at the service that a call goes to.
+    /// Builds a cause of the given kind, located at the service being called.
     #[inline(always)]
     pub(super) fn at_callee(&self, call: &CallRecord, kind: Kind) -> DegradationCause {
         let at = Part::Service(self.plan.sites[call.site].service);
         DegradationCause { kind, at, site: Some(call.site), version: None }
     }
 
-    /// Records that a call loses time.
+    /// Records that a call was delayed by `span` for the reason `kind`.
     #[inline(never)]
     pub(crate) fn note_delay(&mut self, id: CallId, kind: Kind, span: SimDuration) {
         if let Some(call) = self.calls.get(id).filter(|_| span > SimDuration::ZERO) {
@@ -81,20 +82,23 @@ impl Requests {
         self.trail_mut(id).waiting = Some((now, self.at_callee(&self.calls[id], kind).into()));
     }
 
-    /// Records why an attempt will fail, if its outcome will not show that.
+    /// Records the cause of an attempt's imminent failure, for cases in which the outcome alone does not reveal the
+    /// cause.
     #[cold]
     pub(crate) fn note_failing(&mut self, id: CallId, kind: Kind) {
         self.trail_mut(id).failing = Some(self.at_callee(&self.calls[id], kind).into());
     }
 
-    /// Like [`note_failing`](Requests::note_failing), for a cause at another service than the called one.
+    /// Records the cause of an attempt's imminent failure, like [`note_failing`](Requests::note_failing), but blames
+    /// the service `at` instead of the service being called.
     #[cold]
     pub(in crate::requests) fn note_failing_at(&mut self, id: CallId, kind: Kind, at: ServiceId) {
         let cause = DegradationCause { at: Part::Service(at), ..self.at_callee(&self.calls[id], kind) };
         self.trail_mut(id).failing = Some(cause.into());
     }
 
-    /// A task fails because its pool could not connect to `service`, which is also why it has waited for the pool.
+    /// Records that a task fails because its connection pool could not connect to `service`. The time that the task
+    /// waited for the pool is attributed to the same cause.
     #[cold]
     pub(crate) fn note_connect_failure(&mut self, now: Time, id: TaskId, service: ServiceId, kind: Kind) {
         let Some(trail) = self.trail_of_task(id) else { return };
@@ -111,7 +115,7 @@ impl Requests {
         self.trail_mut(id).end_step(now);
     }
 
-    /// Records that a task continues with its steps.
+    /// Records that a task has stopped waiting and resumes its steps.
     #[inline(always)]
     pub(in crate::requests) fn note_running(&mut self, now: Time, id: TaskId) {
         let task = &self.tasks[id];
@@ -137,7 +141,8 @@ impl Requests {
 }
 
 impl World {
-    /// Records a task's delay or failure at `component`, or else on its replica.
+    /// Records a task's delay or failure. The cause is located at `component` if given, and otherwise at the task's
+    /// replica.
     #[inline(never)]
     pub(in crate::requests) fn note(&mut self, id: TaskId, event: WaitOrFailure, component: Option<ComponentId>) {
         let Some(task) = self.requests.tasks.get(id) else { return };
@@ -158,7 +163,7 @@ impl World {
         }
     }
 
-    /// Records that a step of a task takes longer than usual, if it does.
+    /// Records the excess as a delay if a task's step `takes` longer than `usual`.
     #[inline(always)]
     pub(in crate::requests) fn note_longer(&mut self, id: TaskId, kind: Kind, usual: SimDuration, takes: SimDuration) {
         if takes > usual {
@@ -172,7 +177,8 @@ impl World {
         self.note(id, WaitOrFailure::Wait(Kind::Paused, now), None);
     }
 
-    /// A cause of this kind on a replica. The queue of a paused process is due to the pause.
+    /// Builds a cause of the given kind, located at a replica. If the replica's process is paused, queueing is blamed
+    /// on the pause.
     #[inline(always)]
     pub(super) fn on_replica(&self, id: ReplicaId, kind: Kind) -> DegradationCause {
         let replica = &self.servers[id];
@@ -213,7 +219,8 @@ impl World {
         let call = &requests.calls[id];
         let (known, kind) = match kind_of(outcome) {
             Some(Kind::Reset) => (None, Kind::Reset),
-            // An attempt that fails while it waits for a component, and not by a timeout, was rejected by it.
+            // Blame a rejection by the component if the attempt failed while waiting for that component, other than by
+            // timing out.
             Some(kind) => match waiting.filter(|(_, cause)| cause.kind() == Kind::Wait) {
                 Some((_, cause)) => (Some(DegradationCause { kind: Kind::Rejected, ..cause.into() }.into()), kind),
                 None => (failing, kind),
@@ -237,7 +244,8 @@ impl World {
     }
 }
 
-/// The cause that an outcome shows by itself. A timeout shows none.
+/// Returns the kind of cause that an outcome implies. Returns `None` for timeouts and lost messages, which can have any
+/// cause.
 #[inline]
 fn kind_of(outcome: Outcome) -> Option<Kind> {
     Some(match outcome {

@@ -1,4 +1,4 @@
-//! Records why replicas do not serve, as `kubectl get pods` and a proxy's admin page would show it.
+//! Records why replicas are not serving traffic, as `kubectl get pods` and a proxy's admin page would show it.
 //!
 //! The states are read when resource holders are sampled, and then at every sample until all replicas serve again. Only
 //! changes are kept. A state that starts and ends between two samples is missed.
@@ -13,7 +13,7 @@ use crate::requests::Requests;
 use crate::service::{Replica, Service};
 use crate::world::World;
 
-/// A replica is idle if the busiest one started this many times as many requests.
+/// A replica counts as idle if its service's busiest replica started more than this many times as many requests.
 const IDLE: u64 = 10;
 
 /// The numbers of a service's replicas that are in each abnormal state.
@@ -44,13 +44,13 @@ pub struct ReplicaStates {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct DeclinedFailover {
-    /// When it was offered the leader lock.
+    /// When the replica won the leader lock and declined it.
     pub at: Time,
-    /// The service that it belongs to.
+    /// The service that the replica belongs to.
     pub service: ServiceId,
-    /// How far it was behind the position that the former primary last published.
+    /// How far the replica was behind the log position that the former primary last published.
     pub lag: Bytes,
-    /// The maximum lag on failover.
+    /// The maximum replication lag at which a replica may become the primary.
     pub limit: Bytes,
 }
 
@@ -60,7 +60,7 @@ pub(in crate::requests) struct StateLog {
     changes: Vec<(Time, ServiceId, ReplicaStates)>,
     /// The latest states, by service.
     latest: Vec<ReplicaStates>,
-    /// The requests that each replica had started at the latest reading.
+    /// The number of requests that each replica had started when the states were last sampled.
     started: Vec<u64>,
     declined: Vec<DeclinedFailover>,
 }
@@ -135,7 +135,7 @@ impl World {
             *count += 1;
         }
         if service.data.is_some() {
-            // Followers and cold shards are idle by design.
+            // Do not report idle replicas for a database, whose followers and cold shards are idle by design.
             states.idle = 0;
             for shard in service.upstreams.chunks(usize::from(service.subsets())) {
                 let primaries = shard

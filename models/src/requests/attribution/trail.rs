@@ -8,13 +8,13 @@ use super::Cause;
 /// A delay and its cause, ordered by duration.
 pub(super) type Delay = (SimDuration, Cause);
 
-/// The four causes with the largest total delay, filled from the front. A fifth cause replaces the smallest only if a
-/// single delay exceeds that total.
+/// The time that a call has lost, summed per cause, for up to four causes. Entries are filled from the front. A fifth
+/// cause replaces the smallest entry only if a single delay exceeds that entry's total.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Lost([Option<Delay>; 4]);
 
 impl Lost {
-    /// Delays with the same cause add up, whichever site made the call.
+    /// Adds a delay to the total for its cause. Causes that differ only in the call site share a total.
     #[inline]
     pub(super) fn add(&mut self, (span, cause): Delay) {
         for entry in &mut self.0 {
@@ -61,12 +61,14 @@ pub(in crate::requests) struct Trail {
     pub(super) downstream_delay: Option<Delay>,
     /// The longest downstream call that had no significant delay.
     pub(super) longest: Option<Delay>,
-    /// The number of calls of its current step, and the first of them.
+    /// The number of downstream calls made in the current step. `first_call` holds the first, and `further_calls` the
+    /// rest.
     call_count: usize,
     first_call: CallId,
     /// The cause of the first attempt that failed.
     pub(super) first: Option<Cause>,
-    /// The cause of the attempt's failure, unless the attempt recovers.
+    /// The cause of a failure in the current attempt. It is cleared if the attempt recovers, for example through a
+    /// fallback.
     pub(super) failing: Option<Cause>,
     pub(super) lost: Lost,
     further_calls: Vec<CallId>,
@@ -89,7 +91,7 @@ impl Default for Trail {
 }
 
 impl Trail {
-    /// Forgets the current attempt.
+    /// Clears the delays and failures of the current attempt, ready for the next attempt.
     #[inline]
     pub(super) fn restart(&mut self) {
         (self.waiting, self.downstream_delay, self.longest, self.call_count, self.failing) =
@@ -97,13 +99,13 @@ impl Trail {
         self.lost.clear();
     }
 
-    /// The delay of the current wait, if it ended `now`.
+    /// Returns the duration up to `now` and the cause of the current wait, if the call is waiting.
     #[inline]
     pub(super) fn waited(&self, now: Time) -> Option<Delay> {
         self.waiting.filter(|(since, _)| *since < now).map(|(since, cause)| (now.since(since), cause))
     }
 
-    /// Ends the current wait `now`, and counts it as lost.
+    /// Ends the current wait at `now`, and adds its duration to the call's lost time.
     #[inline]
     pub(super) fn end_wait(&mut self, now: Time) {
         if let Some(delay) = self.waited(now) {
@@ -112,7 +114,8 @@ impl Trail {
         self.waiting = None;
     }
 
-    /// Ends the current step: its wait is over, and the failures of its calls have been recovered from.
+    /// Ends the current step: adds its delays to the lost time, and clears any downstream failure, because the task has
+    /// recovered from it.
     #[inline]
     pub(super) fn end_step(&mut self, now: Time) {
         self.end_wait(now);
@@ -144,13 +147,13 @@ impl Trail {
         self.call_count = self.call_count.saturating_sub(1);
     }
 
-    /// The calls of its current step.
+    /// Returns the downstream calls made in the current step.
     #[inline]
     pub(super) fn calls(&self) -> impl Iterator<Item = CallId> {
         (0..self.call_count).map(|nth| if nth == 0 { self.first_call } else { self.further_calls[nth - 1] })
     }
 
-    /// Prefetches its first two cache lines.
+    /// Prefetches the first two cache lines of this record, which hold the most used fields.
     #[inline(always)]
     pub(in crate::requests) fn prefetch(&self) {
         sim_core::prefetch(&self.call_count);

@@ -15,7 +15,7 @@ use crate::world::{Due, Fact, World};
 
 /// The attempts of fork n are numbered from n times this value, so that each has its own random stream.
 const ATTEMPTS: u32 = 1 << 16;
-/// Separates the random streams of forks from those of attempts.
+/// The base index of the random streams of forks, chosen so that they do not collide with the streams of attempts.
 const FORKS: u64 = 1 << 33;
 
 impl Requests {
@@ -105,8 +105,8 @@ impl World {
         }
     }
 
-    /// Cancels the open layers from `layer` inwards, innermost first, and reports `outcome` to the balancer for the
-    /// attempt in flight.
+    /// Cancels a call in its policy layers from `layer` inwards, innermost first, and reports `outcome` to the load
+    /// balancer for the attempt in flight.
     pub(super) fn close(&mut self, cx: &mut Cx<'_, World>, id: CallId, layer: u8, outcome: Outcome) {
         let requests = &mut self.requests;
         let call = &mut requests.calls[id];
@@ -137,7 +137,7 @@ impl World {
         self.end_attempt(cx, id, outcome);
     }
 
-    /// Ends the forks that layers from this one on have sent.
+    /// Cancels the parallel attempts (forks) that the policies from `layer` inwards have started for a call.
     #[cold]
     pub(super) fn end_forks(&mut self, cx: &mut Cx<'_, World>, id: CallId, layer: u8) {
         let calls = &self.requests.calls;

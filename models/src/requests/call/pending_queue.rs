@@ -1,4 +1,5 @@
-//! The proxy's queue for calls whose replicas are at their connection limit, or that it holds until one is ready.
+//! A proxy's queue of pending calls. A call waits here while its replicas are at their connection limit, or until a
+//! replica becomes ready.
 
 use gameday_algorithms::balance::{BackendId, Settled};
 use gameday_algorithms::ids::{CallId, ReplicaId};
@@ -10,7 +11,7 @@ use super::{Blame, CallRecord, Origin};
 use crate::requests::attribution::Kind;
 use crate::world::{Due, Event, Fact, World};
 
-/// An attempt that waits for a server. It may have ended meanwhile.
+/// An attempt in the proxy's queue. The entry may be stale, because the attempt can end while it is queued.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Queued {
     call: CallId,
@@ -39,7 +40,8 @@ impl World {
         self.requests.note_wait(cx.now, id, Kind::Queue);
     }
 
-    /// Abandons an attempt. The proxy still forwards it, and it holds its slot until the replica has finished.
+    /// Handles a caller giving up on an attempt. The proxy still forwards the attempt, which occupies a connection slot
+    /// until the replica has finished it.
     #[cold]
     pub(super) fn abandon(&mut self, cx: &mut Cx<'_, World>, id: CallId) {
         let call = &mut self.requests.calls[id];
@@ -88,14 +90,16 @@ impl World {
         }
     }
 
-    /// Balances again the queued attempts that waited for a replica which has left service.
+    /// Sends the attempts that were queued for `replica` back to the load balancer, because that replica has left
+    /// service.
     #[cold]
     pub(crate) fn reassign_queued(&mut self, replica: ReplicaId) {
         let (record, service) = self.servers.with_service(replica);
         let backend = record.backend;
         let upstream = &service.upstreams[usize::from(record.upstream)];
         if upstream.pool.has_locality() {
-            // If it was the last in its zone, idle replicas in other zones may serve the queue.
+            // Offer the queue to all replicas: if the removed replica was the last in its zone, idle replicas in other
+            // zones may now serve it.
             self.agenda.extend(upstream.replicas.iter().copied().map(Due::ServeQueue));
         }
         upstream.pending_queue.iter().filter(|queued| queued.waits_for == Some(backend)).for_each(|queued| {
@@ -112,7 +116,7 @@ impl World {
         }
     }
 
-    /// Sends the first queued attempt that may use `replica`, if that has a free slot.
+    /// If `replica` has a free connection slot, sends it the first queued attempt that may use it.
     #[cold]
     pub(crate) fn serve_pending_queue(&mut self, cx: &mut Cx<'_, World>, replica: ReplicaId) {
         let (record, service) = self.servers.with_service(replica);
@@ -140,7 +144,7 @@ impl World {
         cx.emit(Fact::Sent { service: service_id, call: queued.call });
         self.requests.note_resumed(cx.now, queued.call);
         self.dispatch_on_channel(cx, queued.call, replica);
-        // The replica may have more free slots, for example if it has just started.
+        // Check the queue again, because the replica may have more free slots, for example if it has just started.
         self.agenda.push_back(Due::ServeQueue(replica));
     }
 }

@@ -21,7 +21,7 @@ enum Pick {
     /// No connection is established, but one is opening. The error is the reason for the delay.
     Pending(ConnectError),
     Failed(ConnectError),
-    /// The client is a proxy at its `worker_connections`.
+    /// The client is a proxy that has reached its `worker_connections` limit.
     NoSockets,
 }
 
@@ -41,7 +41,7 @@ impl Runtime<'_, '_> {
         }
     }
 
-    /// Resolves the names that a replica's new process needs.
+    /// Resolves the DNS names of the services that a replica calls, when its process starts.
     pub(crate) fn process_started(&mut self, replica: ReplicaId) {
         let connections = &self.requests.connections;
         let caller = Caller::Service(self.servers[replica].service);
@@ -63,8 +63,8 @@ impl Runtime<'_, '_> {
         }
     }
 
-    /// Stores the result of a lookup. Each region has its own headless Service, so a client uses other regions only if
-    /// its own has no address.
+    /// Stores the addresses returned by a DNS lookup. Each region has its own headless Service, so addresses in other
+    /// regions are kept only if the client's region has none.
     fn store_addresses(&mut self, channel: ChannelKey, resolved: Time, mut addresses: Arc<[Address]>) {
         let region = self.place(channel.client).region;
         let is_local = |address: &Address| self.servers[address.replica].settings.place.region == region;
@@ -81,13 +81,15 @@ impl Runtime<'_, '_> {
         }
     }
 
-    /// Whether packets reach any address that a channel has resolved, or will resolve before its next connection.
+    /// Whether the client can reach at least one of a channel's resolved addresses. Expired addresses are resolved
+    /// again first.
     pub(super) fn has_reachable_address(&mut self, channel: ChannelKey) -> bool {
         let addresses = self.resolver(channel).map(|resolver| resolver.addresses().to_vec()).unwrap_or_default();
         addresses.into_iter().any(|address| self.obstacle(channel.client, address).is_none())
     }
 
-    /// The addresses of a channel, of which there is at least one. A failed lookup leaves the previous ones in use.
+    /// Returns a channel's resolver after refreshing any expired addresses, or an error if it has no address. A failed
+    /// DNS lookup leaves the previous addresses in use.
     fn resolver(&mut self, channel: ChannelKey) -> Result<&mut Resolver, ConnectError> {
         if !self.requests.connections.resolvers.contains_key(&channel) {
             self.store_addresses(channel, Time::ZERO, Arc::clone(&self.requests.connections.route(channel).initial));
@@ -109,7 +111,8 @@ impl Runtime<'_, '_> {
             .ok_or(error)
     }
 
-    /// Starts an attempt on a channel that does not ask the service's balancer for each request.
+    /// Routes an attempt on a channel that chooses replicas itself, instead of using the service's load balancer for
+    /// each request.
     pub(super) fn route(&mut self, call: CallId, channel: ChannelKey) {
         let key = GroupKey { channel, address: None };
         if !self.awaits_any_address(key) {
@@ -119,7 +122,7 @@ impl Runtime<'_, '_> {
         self.follow(call, key, pick);
     }
 
-    /// Whether this is the queue of an L7 channel for calls that have no address yet.
+    /// Whether `key` identifies the queue in which an L7-balanced channel holds the calls that have no address yet.
     pub(super) fn awaits_any_address(&self, key: GroupKey) -> bool {
         key.address.is_none() && self.requests.connections.route(key.channel).settings.balancing == BalancingLayer::L7
     }
@@ -152,9 +155,10 @@ impl Runtime<'_, '_> {
         }
     }
 
-    /// Round robin over the resolved addresses. gRPC skips those without an established connection, and opens one in the
-    /// background. It does not wait for an address whose latest attempt has failed. A retry with `elsewhere` takes an
-    /// address that it has tried only if no other is usable.
+    /// Picks an address for a request, in round-robin order over the resolved addresses. gRPC skips an address without
+    /// an established connection and connects to it in the background, and does not wait for an address whose last
+    /// connection attempt failed. A retry with `elsewhere` reuses an address that it has tried only if no other is
+    /// usable.
     fn pick_for_request(&mut self, call: CallId, channel: ChannelKey) -> Pick {
         let is_grpc = self.requests.connections.route(channel).settings.protocol == HttpProtocol::Grpc;
         let count = match self.resolver(channel) {

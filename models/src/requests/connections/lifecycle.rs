@@ -15,9 +15,9 @@ use super::registry::Action;
 use super::runtime::cause;
 use crate::world::Subsystem;
 
-/// The jitter of the maximum age (gRFC A9).
+/// A connection's maximum age varies randomly by up to this fraction in either direction (gRFC A9).
 const AGE_JITTER: f64 = 0.1;
-/// Marks the timer of a queued call. Other timers are those of connections.
+/// This bit is set in a timer token that identifies a queued call. Without it, the token identifies a connection.
 const QUEUE_TIMER: u64 = 1 << 63;
 
 impl Runtime<'_, '_> {
@@ -30,14 +30,16 @@ impl Runtime<'_, '_> {
         self.advance(id);
     }
 
-    /// Lets the calls that wait for a group try again, after the current event.
+    /// Schedules the calls queued for a connection group to look for a free connection again, right after the current
+    /// event.
     pub(super) fn wake_queue(&mut self, key: GroupKey) {
         if let Some(call) = self.requests.connections.groups.first_queued(key) {
             self.cx.after(SimDuration::ZERO, Subsystem::Connections.timer(QUEUE_TIMER | call.word()));
         }
     }
 
-    /// Wakes the queue of a group, and that of the calls that wait for any address of its channel.
+    /// Wakes the calls queued for this connection group, and also the calls that wait for any address of the same
+    /// channel.
     fn wake_queues(&mut self, key: GroupKey) {
         self.wake_queue(key);
         if key.address.is_some() {
@@ -63,7 +65,8 @@ impl Runtime<'_, '_> {
                 (timeouts.client_idle, timeouts.ping) = (client.idle_timeout.unwrap_or(never), client.ping);
             }
             Owner::Persistent(workload, _) => {
-                // Heartbeats restart the server's idle timer.
+                // Disable the server's idle timeout if the client's heartbeats are frequent enough to keep resetting
+                // it.
                 if self.requests.workloads[workload].clients().is_some_and(|clients| clients.heartbeat() < server_idle)
                 {
                     timeouts.server_idle = never;
@@ -74,7 +77,8 @@ impl Runtime<'_, '_> {
         connection.next_deadline(&timeouts)
     }
 
-    /// Makes sure that a timer fires by the next deadline. An early timer is kept, so a request needs no new event.
+    /// Ensures that a connection's timer fires no later than its next deadline. An earlier timer is left in place, to
+    /// avoid rescheduling it for every request.
     pub(super) fn arm(&mut self, id: ConnectionId) {
         let at = self.next_deadline(id).0.max(self.cx.now);
         if at < self.table()[id].timer_at() {
@@ -85,7 +89,7 @@ impl Runtime<'_, '_> {
         }
     }
 
-    /// Handles the deadlines of a connection that have passed, and waits for the next.
+    /// Handles a connection's expired deadlines, and sets its timer for the next deadline.
     pub(super) fn advance(&mut self, id: ConnectionId) {
         while self.table().get(id).is_some() {
             let (at, deadline) = self.next_deadline(id);
@@ -100,7 +104,8 @@ impl Runtime<'_, '_> {
         let now = self.cx.now;
         let connection = self.table()[id];
         let is_reachable = self.obstacle_of(id).is_none();
-        // The kernel of a paused process acknowledges data, but only the process responds to pings.
+        // Distinguish a paused server from an unreachable one: its kernel still acknowledges data, but pings get no
+        // response.
         let is_paused = is_reachable && self.servers[connection.to.replica].is_paused();
         match deadline {
             Deadline::Handshake(Handshake::Syn) => self.send_syn(id),
@@ -131,7 +136,8 @@ impl Runtime<'_, '_> {
         }
     }
 
-    /// Schedules the next retransmission of data that was first sent at `since`, or gives the connection up.
+    /// Schedules the next TCP retransmission of data first sent at `since`, or aborts the connection once the transport
+    /// timeout has passed.
     pub(super) fn stall(&mut self, id: ConnectionId, since: Time) {
         let Some(key) = self.group_of(id) else { return };
         let now = self.cx.now;
@@ -142,7 +148,8 @@ impl Runtime<'_, '_> {
         if now >= gives_up {
             return self.abort(id, Outcome::Lost);
         }
-        // A reachable server that has forgotten the connection responds with a reset.
+        // If the server is reachable, wait only one round trip: it no longer knows the connection and responds with a
+        // reset.
         let next = match self.obstacle_of(id) {
             None => now + round_trip,
             Some(_) => network::transmission_after(round_trip, since, now).unwrap_or(gives_up),
@@ -150,8 +157,8 @@ impl Runtime<'_, '_> {
         self.table()[id].stall(since, next);
     }
 
-    /// Adds a connection to a group. The caller must then [`advance`](Self::advance) it. The result is `None` if the
-    /// client is a proxy at its `worker_connections`.
+    /// Creates a connection in a connection group. The caller must then [`advance`](Self::advance) it. Returns `None`
+    /// if the client is a proxy that has reached its `worker_connections` limit.
     pub(super) fn begin_connection(&mut self, key: GroupKey, to: Address, is_balanced: bool) -> Option<ConnectionId> {
         if matches!(key.channel.client, Client::Replica(client) if !self.make_room(client)) {
             return None;
@@ -233,7 +240,8 @@ impl Runtime<'_, '_> {
         // gRPC's `pick_first` tries every address before it fails a call.
         let tries_next = resolver.is_some_and(|resolver| resolver.skip(to))
             && settings.protocol == HttpProtocol::Grpc
-            // Its attempts overlap, so all unreachable addresses time out together.
+            // After a timeout, continue only if an address is reachable. gRPC's connection attempts overlap, so all
+            // unreachable addresses time out together.
             && (!is_timeout || self.has_reachable_address(key.channel));
         if !tries_next {
             self.back_off(key, connection.handshake_started(), error);
@@ -254,7 +262,8 @@ impl Runtime<'_, '_> {
         self.wake_queues(key);
     }
 
-    /// Starts the reconnection backoff of a gRPC client. A proxy, which balances each request, has none.
+    /// Starts a gRPC client's reconnection backoff. Does nothing for a proxy that balances each request, which has no
+    /// backoff.
     pub(super) fn back_off(&mut self, key: GroupKey, started: Time, error: ConnectError) {
         let connections = &mut self.requests.connections;
         let route = connections.route(key.channel);
@@ -264,8 +273,8 @@ impl Runtime<'_, '_> {
         }
     }
 
-    /// Whether a replica can have another connection within its `worker_connections`. Like nginx, it closes its longest
-    /// idle client connection if necessary.
+    /// Returns whether a replica can have another connection within its `worker_connections` limit. At the limit,
+    /// closes the replica's longest-idle client connection to make room, as nginx does.
     pub(super) fn make_room(&mut self, replica: ReplicaId) -> bool {
         let connections = &self.requests.connections;
         let service = self.servers[replica].service;
@@ -284,13 +293,14 @@ impl Runtime<'_, '_> {
         oldest.is_some()
     }
 
-    /// Establishes a connection at its server.
+    /// Makes the server accept a connection, and sets when the connection reaches its maximum age.
     pub(super) fn accept(&mut self, id: ConnectionId) {
         let (now, Connection { service, to, owner, is_balanced, .. }) = (self.cx.now, self.table()[id]);
         let connections = &mut self.requests.connections;
         let expires = connections.server_settings(service).max_age.map_or(Time::MAX, |age| {
             let mut rng = connections.new_rng(service);
-            // Pools and persistent clients that are connected at the start have been so for a random time.
+            // Give the initial connections of pools and persistent clients a random remaining lifetime, as if they had
+            // been opened before the run.
             let left = if now == Time::ZERO && !matches!(owner, Owner::Channel(_)) { rng.unit_open() } else { 1.0 };
             now + age.scale(left * (1.0 + AGE_JITTER * (2.0 * rng.unit() - 1.0)))
         });
@@ -299,7 +309,8 @@ impl Runtime<'_, '_> {
         if is_balanced { self.servers.connect(to.replica) } else { self.servers.count_connection(to.replica, true) }
     }
 
-    /// Releases what a connection holds at its server, if it is still open there.
+    /// Closes the server's end of a connection, if it is still open, and removes it from the replica's connection
+    /// count.
     pub(super) fn release_server(&mut self, id: ConnectionId, closure: Closure) {
         let connection = self.table()[id];
         if !connection.is_accepted() {
@@ -313,7 +324,7 @@ impl Runtime<'_, '_> {
         self.table().close_server(id, closure);
     }
 
-    /// Closes a connection from the server's side, and tells its owner if that is reachable.
+    /// Closes a connection from the server's side, and notifies the client if the client is reachable.
     pub(super) fn close_at_server(&mut self, id: ConnectionId, closure: Closure) {
         let closure = if self.obstacle_of(id).is_some() { Closure::Silent } else { closure };
         self.release_server(id, closure);
@@ -340,7 +351,7 @@ impl Runtime<'_, '_> {
         if self.group_of(id).is_some() && self.table()[id].streams() == 0 { self.close(id) } else { self.arm(id) }
     }
 
-    /// Takes a connection out of its group.
+    /// Removes a connection from its connection group, so that it gets no new requests.
     fn retire(&mut self, id: ConnectionId) {
         let is_new = self.table()[id].drain();
         let Some(key) = self.group_of(id).filter(|_| is_new) else { return };
@@ -374,7 +385,7 @@ impl Runtime<'_, '_> {
         }
     }
 
-    /// Closes both ends of a connection, and forgets it.
+    /// Closes both ends of a connection, and removes it from the connection table.
     pub(crate) fn close(&mut self, id: ConnectionId) {
         self.retire(id);
         self.release_server(id, Closure::Graceful);

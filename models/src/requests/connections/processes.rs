@@ -1,4 +1,4 @@
-//! The connections of pools and persistent clients, and what the end of a process does to all connections.
+//! Opens the connections of pools and persistent clients, and closes a process's connections when it exits.
 
 use gameday_algorithms::connection::{Client, Closure, Connection, ConnectionId, Owner, Stream};
 use gameday_algorithms::ids::{CallId, ReplicaId, WorkloadId};
@@ -9,7 +9,8 @@ use super::Runtime;
 use super::registry::Action;
 
 impl Runtime<'_, '_> {
-    /// Establishes a connection whose owner has accounted for the handshake, if the replica listens and has room.
+    /// Opens a connection instantly, because its owner has already simulated the handshake. Returns `None` if the
+    /// replica is not listening or is at its connection limit.
     fn open_at_once(&mut self, to: ReplicaId, owner: Owner) -> Option<ConnectionId> {
         if !(self.servers[to].has_room() && self.make_room(to)) {
             return None;
@@ -26,7 +27,8 @@ impl Runtime<'_, '_> {
         self.open_at_once(to, Owner::Pool)
     }
 
-    /// Connects a persistent client to `to`. If that is not possible, it tries again after its wait plus `extra`.
+    /// Connects a persistent client to the replica `to`. On failure, the client retries after its reconnection delay
+    /// plus `extra`.
     pub(super) fn connect_client(&mut self, id: WorkloadId, client: u32, to: Option<ReplicaId>, extra: SimDuration) {
         match to.filter(|to| self.open_at_once(*to, Owner::Persistent(id, client)).is_some()) {
             Some(to) => self.requests.client_connected(self.cx, id, client, to),
@@ -34,7 +36,8 @@ impl Runtime<'_, '_> {
         }
     }
 
-    /// Starts an attempt on an open pooled connection. Returns false if it loses the race with the server's idle timeout.
+    /// Sends an attempt on an open pooled connection. Returns false if the server closes the connection as idle before
+    /// the request arrives.
     pub(super) fn send_pooled(&mut self, call: CallId, id: ConnectionId) -> bool {
         let connection = self.table()[id];
         let server = self.requests.connections.server_settings(connection.service);
@@ -49,14 +52,16 @@ impl Runtime<'_, '_> {
         true
     }
 
-    /// Closes a replica's connections from pools and channels. Requests in progress end by themselves.
+    /// Closes the connections that pools and client channels have to a replica. Does not fail the requests in progress,
+    /// which end separately.
     pub(super) fn close_inbound(&mut self, replica: ReplicaId, closure: Closure) {
         let table = &self.requests.connections.table;
         let mut has_pools = false;
         for id in table.to(replica).filter(|id| table[*id].is_accepted()).collect::<Vec<ConnectionId>>() {
             match self.table()[id].owner {
                 Owner::Channel(_) => self.close_at_server(id, closure),
-                // Nothing closes a pool's connections to a lost node until the node returns.
+                // Leave pooled connections open on a silent closure: nothing closes them while the server's node is
+                // lost.
                 Owner::Pool if closure != Closure::Silent => {
                     self.release_server(id, closure);
                     has_pools = true;
@@ -69,7 +74,8 @@ impl Runtime<'_, '_> {
         }
     }
 
-    /// Closes the connections of channels to a process that exits without a GOAWAY, so gRPC resends nothing.
+    /// Abruptly closes client channels' connections to a process that exits without sending GOAWAY. gRPC therefore
+    /// makes no transparent retries.
     pub(crate) fn close_unannounced(&mut self, replica: ReplicaId) {
         let table = &self.requests.connections.table;
         let open = table.to(replica).filter(|id| table[*id].is_accepted() && self.group_of(*id).is_some());
@@ -78,7 +84,7 @@ impl Runtime<'_, '_> {
         }
     }
 
-    /// Resets the connections of channels to a replica that keeps running, with the requests on them.
+    /// Resets client channels' connections to a replica that keeps running, and fails the requests on them.
     pub(super) fn reset_channels(&mut self, replica: ReplicaId) {
         let table = &self.requests.connections.table;
         let open = table.to(replica).filter(|id| table[*id].is_accepted() && self.group_of(*id).is_some());
@@ -111,7 +117,7 @@ impl Runtime<'_, '_> {
         let queues = connections.groups.queues().filter(|(key, _)| key.channel.client == client);
         let mut unsent: Vec<CallId> = queues.flat_map(|(_, queue)| queue).copied().collect();
         let open: Vec<ConnectionId> = connections.table.opened_by(replica).collect();
-        // A request on a stalled connection has no other end, even if it was sent.
+        // Also cancel requests already sent on a stalled connection, because nothing else would ever end them.
         for &id in &open {
             let is_stalled = connections.table[id].is_stalled();
             let is_sent =

@@ -18,10 +18,10 @@ use crate::requests::Requests;
 use crate::requests::call::Origin;
 use crate::service::Servers;
 
-/// The branch of a request's random stream that selects its client.
+/// The branch of a request's random stream that chooses which of the workload's clients sends it.
 const CLIENT: u64 = 1 << 39;
 
-/// The calls from one service or workload to one service.
+/// The connection settings for calls from one service or workload to one target service.
 #[derive(Clone)]
 pub(super) struct ClientRoute {
     pub(super) service: ServiceId,
@@ -30,7 +30,8 @@ pub(super) struct ClientRoute {
     pub(super) initial: Arc<[Address]>,
 }
 
-/// A service that has connection settings, or callers with them.
+/// The server-side connection state of a service. It exists only if the service or one of its callers has connection
+/// settings.
 #[derive(Clone)]
 pub(super) struct Server {
     pub(super) settings: ServerConnections,
@@ -39,7 +40,8 @@ pub(super) struct Server {
     pub(super) stats: ConnectionStats,
 }
 
-/// A step that needs the whole world. It runs once the state here is consistent, because it can re-enter the runtime.
+/// Deferred work that needs the whole `World`. It runs after the connection state is consistent, because it can
+/// re-enter the connection runtime.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Action {
     Dispatch {
@@ -54,7 +56,7 @@ pub(super) enum Action {
     },
     /// Tells the pools that this replica has closed some of their connections.
     NotifyPools(ReplicaId),
-    /// Offers a free slot of this replica to the queue of its proxy.
+    /// Lets a call in the proxy's pending queue use a freed connection slot of this replica.
     ServePendingQueue(ReplicaId),
 }
 
@@ -74,7 +76,7 @@ pub(crate) struct Connections {
 }
 
 impl Connections {
-    /// The settings of a service's replicas.
+    /// Returns the server-side connection settings of a service, or the defaults if it has none.
     pub(super) fn server_settings(&self, service: ServiceId) -> ServerConnections {
         self.servers.get(&service).map(|server| server.settings).unwrap_or_default()
     }
@@ -83,7 +85,7 @@ impl Connections {
         &self.routes[channel.route as usize]
     }
 
-    /// Updates the statistics of a service, if it has any.
+    /// Updates a service's connection statistics. Does nothing if they are not collected for that service.
     pub(super) fn record(&mut self, service: ServiceId, update: impl FnOnce(&mut ConnectionStats)) {
         if let Some(server) = self.servers.get_mut(&service) {
             update(&mut server.stats);
@@ -126,12 +128,12 @@ impl Connections {
         self.leases.take_back(id) && !self.is_closed(id)
     }
 
-    /// The connections that servers hold.
+    /// Returns the connections that are open on the server's side.
     pub(crate) fn accepted(&self) -> impl Iterator<Item = &Connection> {
         self.table.iter().filter(|connection| connection.is_accepted())
     }
 
-    /// Ends the sampling interval at `now`.
+    /// Records each service's connection statistics for the sampling interval that ends at `now`.
     pub(super) fn sample(&mut self, now: Time, servers: &Servers) {
         if self.servers.is_empty() {
             return;
@@ -140,7 +142,8 @@ impl Connections {
         for (key, queue) in self.groups.queues() {
             waiting[self.route(key.channel).service.index()] += queue.len() as u64;
         }
-        // The number of clients that have resolved each service in each region, and of those that know each replica.
+        // Count the clients that have resolved each service in each region (`clients`), and the clients whose addresses
+        // include each replica (`known`).
         let mut clients = BTreeMap::new();
         let mut known = vec![0; servers.replicas().len()];
         let region = |replica: ReplicaId| servers[replica].settings.place.region.0;
@@ -185,7 +188,8 @@ pub(super) fn is_published(servers: &Servers, id: ReplicaId) -> bool {
 }
 
 impl Requests {
-    /// The entry of a service with connection settings, whose calls must avoid the fast path.
+    /// Returns a service's server-side connection state, creating it if needed, and disables the fast path for calls to
+    /// that service.
     pub(super) fn connection_server(&mut self, service: ServiceId, identity: u64, seed: Seed) -> &mut Server {
         (&mut self.plan.sites)
             .into_iter()
@@ -198,7 +202,7 @@ impl Requests {
         })
     }
 
-    /// The origin of a call, or of the call that it is a hedge of.
+    /// Returns the origin of a call. For a hedged attempt, returns the origin of the original call.
     fn first_origin(&self, id: CallId) -> Option<Origin> {
         let mut call = self.calls.get(id)?;
         while let Origin::Fork(parent, _) = call.origin {
@@ -226,7 +230,8 @@ impl Requests {
                 let id = ReplicaId(call.caller - 1);
                 let replica = &servers[id];
                 let route = route(Caller::Service(replica.service))?;
-                // The calls of a process that has exited run on, but must not reopen its channels.
+                // Use no channel if the calling process has exited. Its calls still run to completion, but must not
+                // reopen its connections.
                 let is_running = replica.reachability == Reachability::Listening || replica.held() > 0;
                 is_running.then_some(ChannelKey { client: Client::Replica(id), route })
             }
@@ -255,7 +260,7 @@ impl Requests {
         }
     }
 
-    /// Records that a call has abandoned its response, which makes a pooled connection unusable.
+    /// Records that a call has stopped waiting for its response, so its pooled connection, if any, cannot be reused.
     pub(in crate::requests) fn give_up(&mut self, id: CallId) {
         if let Some(connection) = self.borrowed_connection(id) {
             self.connections.leases.taint(connection);
@@ -268,7 +273,8 @@ impl Requests {
         connections.leases.taint_held_by(|task| tasks.get(task).is_some_and(|task| task.replica() == replica));
     }
 
-    /// Panics unless every stream belongs to an attempt in flight, and the counts of the groups are right.
+    /// Panics unless every stream belongs to an in-flight attempt, and each connection group's counts match the
+    /// connection table.
     pub(crate) fn check_connections(&self) {
         let Connections { table, groups, actions, .. } = &self.connections;
         table.check();

@@ -1,4 +1,4 @@
-//! The view of the world in which connections run, and the network between their two ends.
+//! Gives the connection code access to the simulation state, and models the network between a connection's two ends.
 
 use gameday_algorithms::connection::{Address, Client, ConnectError, ConnectionId, ConnectionTable, GroupKey, Owner};
 use gameday_algorithms::ids::{CallId, ReplicaId};
@@ -16,7 +16,8 @@ use crate::requests::attribution::Kind;
 use crate::service::Servers;
 use crate::world::World;
 
-/// Runs connections. It never runs a task or a policy: those steps are queued as [`Action`]s.
+/// The simulation state needed to open, use and close connections. It never runs a task or a policy itself, but queues
+/// that work as [`Action`]s.
 pub(crate) struct Runtime<'a, 'q> {
     pub(crate) cx: &'a mut Cx<'q, World>,
     pub(crate) requests: &'a mut Requests,
@@ -39,7 +40,7 @@ pub(super) fn cause(error: ConnectError) -> Kind {
     }
 }
 
-/// A client as network faults see it.
+/// Converts a client to the link endpoint that network faults are matched against.
 pub(super) fn side(client: Client) -> Side {
     match client {
         Client::Replica(replica) => Side::Replica(replica),
@@ -61,7 +62,8 @@ impl Runtime<'_, '_> {
         self.address(address.replica) == address
     }
 
-    /// The group of a connection that a channel owns.
+    /// Returns the connection group of a connection, or `None` if a pool or persistent client owns it instead of a
+    /// channel.
     pub(super) fn group_of(&self, id: ConnectionId) -> Option<GroupKey> {
         if let Owner::Channel(key) = self.requests.connections.table[id].owner { Some(key) } else { None }
     }
@@ -77,7 +79,7 @@ impl Runtime<'_, '_> {
         self.network.route(self.place(client), self.servers[to].settings.place)
     }
 
-    /// What stops packets between a client and an address, if anything does.
+    /// Returns why packets cannot travel between a client and an address, or `None` if they can.
     pub(super) fn obstacle(&self, client: Client, to: Address) -> Option<ConnectError> {
         let client = side(client);
         let server = Side::Replica(to.replica);
@@ -92,7 +94,8 @@ impl Runtime<'_, '_> {
         }
     }
 
-    /// What stops the packets of a channel's connection, if anything does.
+    /// Returns why packets cannot travel on a connection. Returns `None` if they can, or if no channel owns the
+    /// connection.
     pub(super) fn obstacle_of(&self, id: ConnectionId) -> Option<ConnectError> {
         self.obstacle(self.group_of(id)?.channel.client, self.requests.connections.table[id].to)
     }
@@ -132,7 +135,7 @@ impl Runtime<'_, '_> {
         Some((total, is_rejected))
     }
 
-    /// Ends the current attempt of a call that has no stream.
+    /// Queues the failure of a call's current attempt. The attempt must not hold a stream on any connection.
     pub(super) fn fail(&mut self, call: CallId, outcome: Outcome) {
         let attempt = self.requests[call].attempts;
         self.requests.connections.actions.push_back(Action::Fail { call, attempt, outcome });
@@ -141,7 +144,7 @@ impl Runtime<'_, '_> {
     /// Ends the current attempt of a call because there is no connection for it.
     pub(super) fn fail_to_connect(&mut self, call: CallId, error: ConnectError) {
         if error == ConnectError::NoBackend {
-            // Autoscalers that scale from zero rely on this count.
+            // Count the request as unserved, which is the signal for autoscalers to scale up from zero.
             self.servers[self.requests.target(self.requests[call].site).1].unserved += 1;
         }
         self.requests.note_failing(call, cause(error));

@@ -15,7 +15,7 @@ use crate::service::Replica;
 use crate::world::{Event, Fact};
 
 impl Runtime<'_, '_> {
-    /// Finds a stream of this group for an attempt, or queues the attempt.
+    /// Assigns an attempt to a connection in the group `key`, or queues the attempt if none can take it.
     pub(super) fn request(&mut self, call: CallId, key: GroupKey) {
         let connections = &mut self.requests.connections;
         let &ClientRoute { service, settings, .. } = connections.route(key.channel);
@@ -42,7 +42,7 @@ impl Runtime<'_, '_> {
         self.note_wait(call, kind);
     }
 
-    /// Attributes the time from now on to `kind`, and keeps the time of any earlier wait.
+    /// Ends and records any current wait of the call, and starts a new wait attributed to `kind`.
     fn note_wait(&mut self, call: CallId, kind: Kind) {
         self.requests.note_resumed(self.cx.now, call);
         self.requests.note_wait(self.cx.now, call, kind);
@@ -59,7 +59,7 @@ impl Runtime<'_, '_> {
         }
     }
 
-    /// Gives streams to the queue that `call` is in, in order, as far as there are any.
+    /// Serves the queue that contains `call` in FIFO order, until no connection can take another call.
     pub(super) fn serve_queue(&mut self, call: CallId) {
         let Some(Stream::Queued(key, _)) = self.table().stream(call) else { return };
         if self.awaits_any_address(key) {
@@ -89,7 +89,8 @@ impl Runtime<'_, '_> {
         let Some(id) = self.begin_connection(key, to, is_watched && key.address.is_none()) else {
             return self.fail_for_lack_of_sockets(call, key.channel.client);
         };
-        // After a failure, gRPC reconnects in the background, and no call waits for an unreachable server.
+        // Fail the call at once if the last connection attempt failed and the server is still unreachable. gRPC
+        // reconnects in the background.
         match self.requests.connections.groups.error(key).filter(|_| self.obstacle_of(id).is_some()) {
             Some(error) => self.fail_to_connect(call, error),
             None => self.attach(call, key, id),
@@ -97,7 +98,8 @@ impl Runtime<'_, '_> {
         self.advance(id);
     }
 
-    /// Fails a call as nginx does when its `worker_connections` are used up. The replica that was picked is not to blame.
+    /// Fails a call as nginx does when its `worker_connections` are used up. The failure is attributed to the proxy,
+    /// not to the chosen replica.
     pub(super) fn fail_for_lack_of_sockets(&mut self, call: CallId, client: Client) {
         self.unpick(call);
         if let Client::Replica(proxy) = client {
@@ -132,7 +134,8 @@ impl Runtime<'_, '_> {
         self.arm(id);
     }
 
-    /// Resets a request that crosses the server's close of an idle connection. Returns whether it does.
+    /// Checks whether the server's idle timeout closes the connection while this request is in transit. If so, resets
+    /// the request and returns true.
     pub(super) fn loses_race(&mut self, call: CallId, client: Client, id: ConnectionId) -> bool {
         let connection = self.table()[id];
         let Some(timeout) = self.requests.connections.server_settings(connection.service).idle_timeout else {
@@ -149,7 +152,8 @@ impl Runtime<'_, '_> {
         true
     }
 
-    /// Counts an attempt at the replica of its connection, unless the balancer has picked that replica for it.
+    /// Counts an attempt in the load balancer's statistics for the replica behind its connection, unless the balancer
+    /// already counted it by picking that replica.
     pub(super) fn count_attempt(&mut self, id: CallId, connection: ConnectionId) {
         let to = self.table()[connection].to;
         if self.requests[id].picked.is_none() && self.exists(to) {
@@ -173,7 +177,8 @@ impl Runtime<'_, '_> {
             self.stall(id, self.cx.now);
         }
         if !connection.is_accepted() {
-            // The request ends with the connection, when a retransmission is reset or TCP gives up.
+            // The server has closed the connection, so let the request wait. It fails when a retransmission is answered
+            // with a reset or TCP gives up.
             return self.note_wait(call, cause(obstacle.unwrap_or(ConnectError::Network)));
         }
         self.table().mark_sent(call);
@@ -183,8 +188,8 @@ impl Runtime<'_, '_> {
         self.requests.connections.actions.push_back(Action::Dispatch { call, attempt, to });
     }
 
-    /// Releases the stream of an attempt that has its outcome. Returns the outcome as the client sees it, or `None` if
-    /// the client resends the request by itself.
+    /// Frees the connection stream used by a completed attempt. Returns the outcome as the client sees it, or `None` if
+    /// the client transparently retries the request.
     pub(super) fn complete(&mut self, call: CallId, outcome: Outcome) -> Option<Outcome> {
         let now = self.cx.now;
         let Some(Stream::On { connection: id, .. }) = self.table().take_stream(now, call) else { return Some(outcome) };
@@ -196,7 +201,8 @@ impl Runtime<'_, '_> {
             self.arm(id);
             return Some(outcome);
         };
-        // A server can also respond with the outcome of its own failed operation, which leaves this connection intact.
+        // An outcome with an HTTP status is the server reporting its own failed operation, not a transport error, so
+        // keep the connection reusable.
         let is_response = matches!(self.requests.details.get(call, outcome), Some(ErrorDetail::Status(_)));
         self.release(key, id, is_response || outcome != Outcome::Lost);
         let attempt = self.requests[call].attempts;
@@ -220,12 +226,14 @@ impl Runtime<'_, '_> {
         }
     }
 
-    /// Releases the stream of an attempt that its caller gives up. Returns whether the request was sent.
+    /// Frees the connection stream or queue entry of an attempt that its caller has abandoned. Returns whether the
+    /// request was sent.
     pub(super) fn abandon(&mut self, call: CallId) -> bool {
         match self.table().stream(call) {
             None => true,
             Some(Stream::Queued(key, _)) => {
-                // A pending timer may name this call.
+                // Wake the queue again after removing the call, because a pending wake-up that refers to this call
+                // would now do nothing.
                 self.dequeue(call);
                 self.wake_queue(key);
                 self.trim_idle(key.channel);
@@ -234,7 +242,8 @@ impl Runtime<'_, '_> {
             Some(Stream::On { connection: id, is_sent }) => {
                 self.requests.connections.table.take_stream(self.cx.now, call);
                 match self.group_of(id) {
-                    // HTTP/1.1 can cancel a request only by closing the connection.
+                    // Reuse the connection only if it is multiplexed: HTTP/1.1 can cancel a request only by closing the
+                    // connection.
                     Some(key) => {
                         self.release(key, id, self.requests.connections.route(key.channel).settings.is_multiplexed());
                     }

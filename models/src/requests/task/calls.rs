@@ -12,7 +12,7 @@ use crate::requests::failover::Next;
 use crate::requests::plan::{Asks, Op, Position, Wanted};
 use crate::world::{Due, Fact, World};
 
-/// Separates the draws that balance a step's calls from the request's other draws.
+/// The branch of a request's random stream that a failover step uses for load balancing.
 const FAILOVER: u64 = 1 << 47;
 
 impl World {
@@ -78,7 +78,8 @@ impl World {
         call
     }
 
-    /// For the nth call of a fan-out to all shards, the first upstream of the nth shard.
+    /// Returns the upstream index for one call of a fan-out to all shards: the nth call gets the first upstream of the
+    /// nth shard.
     #[cold]
     fn shard(&self, task: &TaskRecord, site: SiteId, number: u64, service: ServiceId) -> u16 {
         let ops = &self.requests.plan.ops[..=task.at as usize];
@@ -86,7 +87,8 @@ impl World {
             Op::Call { sites, before, .. } => {
                 sites[..(number - u64::from(*before)) as usize].iter().filter(|other| **other == site).count()
             }
-            // Each copy of a mirrored call is an operation of its own.
+            // For mirrored calls, count the preceding `Mirror` operations instead, because each copy is a separate
+            // operation.
             _ => ops.iter().rev().skip(1).take_while(|op| matches!(op, Op::Mirror(other, _) if *other == site)).count(),
         };
         let upstreams = self.servers[service].upstreams.len();
@@ -176,7 +178,7 @@ impl World {
                 task.join.pending = 0;
                 task.join.tried += 1;
                 match outcome {
-                    // An invalid request would fail on every fallback too.
+                    // Skip the fallbacks, because an invalid request would fail on them too.
                     Outcome::Invalid => self.finish_task(cx, id, Outcome::Invalid),
                     _ => self.call_next(cx, id),
                 }

@@ -67,7 +67,7 @@ impl World {
                 }
             }
             Some(Job::Startup { is_last: true }) => {
-                // A container that is being stopped never listens.
+                // Start listening only if the container is still running, and is not being stopped.
                 if let Some(pod) = self.servers[replica_id].pod
                     && self.cluster[pod].container() == Container::Running
                 {
@@ -78,7 +78,7 @@ impl World {
         }
     }
 
-    /// Handles the CPU timer of a node when the control group of a sidecar is due.
+    /// Handles a node's CPU timer that was set for a sidecar's cgroup.
     pub(crate) fn share_with_sidecar(&mut self, cx: &mut Cx<'_, World>, token: u64) {
         let (cgroup, replica_id) = self.servers.cpus.due_sidecar(token);
         let (_, job) = self.servers.cpus.finish(cx.now, cgroup);

@@ -36,7 +36,8 @@ impl World {
         let (replica, service) = self.servers.with_service(replica_id);
         let busy = replica.busy;
         let waiting = replica.wait_queue.len();
-        // A paused process can have queued tasks even if none is in service.
+        // Check the queue as well as the workers, because a paused process can have queued tasks while no worker is
+        // busy.
         if busy == 0 && waiting == 0 {
             return;
         }
@@ -52,8 +53,8 @@ impl World {
         dropped.into_iter().for_each(|id| self.abort_task(cx, id, outcome));
     }
 
-    /// Resets the requests that a replica has received through a proxy sidecar which has exited. Its process finishes
-    /// them all the same. Returns their number.
+    /// Resets the requests that a replica received through a proxy sidecar that has now exited, and returns how many
+    /// there were. The application process still finishes its work on them.
     pub(crate) fn reset_proxied(&mut self, cx: &mut Cx<'_, World>, replica_id: ReplicaId) -> u64 {
         let is_proxied = |id: &TaskId| {
             let task = &self.requests.tasks[*id];

@@ -19,7 +19,7 @@ use crate::world::{Due, Event, Fact, IN_FLIGHT_MAX, Transit, World};
 
 /// What is left to do for a task that has reached its replica.
 enum Start {
-    /// The task needs the general path.
+    /// The task cannot use the fast path, and must be started by the general code.
     General,
     /// The task is already running on its worker's own core.
     Working,
@@ -193,8 +193,8 @@ impl World {
         true
     }
 
-    /// Ends a call that has its successful response, unless a policy, a release or a proxy must see that. Returns false
-    /// if the call needs the general path.
+    /// Completes a successful call on the fast path. Returns false if a policy, a release or a proxy must observe the
+    /// response, which requires the general path.
     #[inline(always)]
     pub(crate) fn settle_fast_path(&mut self, cx: &mut Cx<'_, World>, id: CallId) -> bool {
         match self.requests.calls[id].origin {
@@ -226,7 +226,8 @@ impl World {
         true
     }
 
-    /// Releases what a successful call holds, and reports it. Returns the call, to be removed, and its latency.
+    /// Releases a successful call's timers and backend, and reports the success. Returns the call, which the caller
+    /// must remove, and its latency. Returns `None` if the call cannot use the fast path.
     #[inline(always)]
     fn succeed(&mut self, cx: &mut Cx<'_, World>, id: CallId, origin: Origin) -> Option<(&CallRecord, SimDuration)> {
         let World { requests, servers, .. } = self;

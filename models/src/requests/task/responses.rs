@@ -10,7 +10,7 @@ use sim_core::{Draw, RequestRng};
 use super::TaskRecord;
 use crate::requests::plan::Wanted;
 
-/// Separates the random stream that judges responses from the request's other streams.
+/// The branch of a request's random stream that decides whether a model's response is accepted.
 const JUDGING: u64 = 1 << 39;
 
 /// The state of the downstream calls of a task's current step.
