@@ -265,7 +265,8 @@ impl RunArgs {
             self.reps.map(|reps| format!("replications={reps}")),
             self.duration.map(|duration| format!("duration=\"{duration}\"")),
             (!self.rules.is_empty()).then(|| {
-                // The scenario's own files are relative to its folder, these are not.
+                // Make the `--rules` paths absolute, because paths in a scenario are resolved against its folder, not
+                // the current one.
                 let whole = |path: &PathBuf| std::path::absolute(path).unwrap_or_else(|_| path.clone());
                 let files = self.rules.iter().flat_map(|path| match language::inputs::rule_files(path) {
                     found if found.is_empty() => vec![path.clone()],
@@ -398,7 +399,7 @@ fn any_annual_rate(text: &str) -> Result<f64, String> {
         .ok_or_else(|| "must be a rate such as 2%/year or 3/year".to_owned())
 }
 
-/// Parses an annual rate that is not negligible.
+/// Parses an annual rate, and rejects one below 1e-9 per year.
 fn positive_annual_rate(text: &str) -> Result<f64, String> {
     any_annual_rate(text)
         .and_then(|rate| if rate >= 1e-9 { Ok(rate) } else { Err("must be at least 1e-9/year".to_owned()) })
@@ -535,7 +536,7 @@ mod tests {
     use super::Cli;
 
     #[test]
-    fn the_command_line_is_consistent() {
+    fn the_argument_definitions_pass_claps_consistency_checks() {
         Cli::command().debug_assert();
     }
 

@@ -87,7 +87,8 @@ impl Console {
         }
     }
 
-    /// Reports something that changes how the result must be read, even with `--quiet`.
+    /// Prints a warning to standard error, even with `--quiet`. Use it for anything that affects how the result should
+    /// be interpreted.
     pub(crate) fn warning(&self, text: &str) {
         print_stderr(&format!("warning: {text}"));
     }
@@ -116,7 +117,8 @@ impl Console {
             }
             found.extend(caveats(scenario, inputs).into_iter().filter(|caveat| seen.insert(caveat.path.clone())));
         }
-        // The scenario with the highest load comes first, so that the furthest extrapolation is the one reported.
+        // Put the warnings of the scenario with the highest load first, so that deduplication keeps the largest
+        // extrapolation from the calibrated load.
         let mut paths = BTreeSet::new();
         let found: Vec<_> =
             busiest.1.into_iter().chain(found).filter(|caveat| paths.insert(caveat.path.clone())).collect();

@@ -25,7 +25,8 @@ const POLL: Duration = Duration::from_millis(50);
 /// The name and content of each of several files.
 pub(crate) type Files = Vec<(String, Vec<u8>)>;
 
-/// Writes the exports that `args` ask for into the results folder. Returns those that an interruption prevented.
+/// Writes the `--export` formats to the results folder. Returns the formats that were skipped because of an
+/// interruption.
 pub(crate) fn write(
     folder: &mut Folder,
     args: &RunArgs,
@@ -69,8 +70,8 @@ fn unless_stopped<T: Send + 'static>(stop: &AtomicBool, work: impl FnOnce() -> T
     }
 }
 
-/// The files of one export; `None` if it was stopped. What the results lack comes from running the first replication
-/// again.
+/// Builds the files of one export format, or returns `None` if interrupted. If `results` lacks the required data, the
+/// first replication is run again to collect it.
 fn files(
     export: Export,
     trace_every: u64,

@@ -61,7 +61,7 @@ impl Folder {
     ///
     /// # Errors
     ///
-    /// As [`check`]; or if nothing can be written there.
+    /// If [`check`] rejects `place`, or nothing can be written there.
     pub(crate) fn begin(place: &Path, kind: Kind) -> anyhow::Result<Folder> {
         check(place, kind)?;
         let cannot = || format!("cannot write to {}", place.display());
@@ -84,7 +84,7 @@ impl Folder {
         read_own_json(&self.place.join(MANIFEST)).is_some_and(|manifest| manifest["interrupted"] != true)
     }
 
-    /// Whether the destination holds results with no file missing, in which the file `name` has the content `text`.
+    /// Whether the destination already has all its result files, and the file `name` contains exactly `text`.
     pub(crate) fn has_already(&self, name: &str, text: &str) -> bool {
         replaceable_files(&self.place, self.kind)
             .is_ok_and(|files| files.iter().all(|file| self.place.join(file).exists()))
@@ -106,7 +106,8 @@ impl Folder {
         Ok(())
     }
 
-    /// As [`Folder::write`], unless `name` collides with a file or folder of the results. Returns the stored name.
+    /// Writes a file like [`Folder::write`] and returns its stored name, or returns `None` if `name` collides with an
+    /// existing result file or folder.
     pub(crate) fn write_new(&mut self, name: &str, bytes: &[u8]) -> anyhow::Result<Option<String>> {
         let name = shorten(name);
         let collides = |file: &str| Path::new(file).starts_with(&name) || Path::new(&name).starts_with(file);
@@ -142,7 +143,7 @@ impl Folder {
         if let Ok(earlier) = earlier {
             let _ = fs::set_permissions(&self.place, earlier.permissions());
         }
-        // Also keep files that were added between the first pass and the exchange.
+        // Scan the old folder again, to keep any files that the user added just before the folders were swapped.
         self.preserve_user_files(&new, &self.place, &mut kept)?;
         Ok(self.files.len())
     }
@@ -161,12 +162,12 @@ impl Folder {
                 made.with_context(|| format!("cannot preserve {} in {}", file.display(), self.place.display()))?;
                 continue;
             }
-            // A new result file has the same name as the user's file.
+            // If a new result file has taken the name of the user's file, append `.kept` to the user's file name.
             while path.symlink_metadata().is_ok() {
                 path.as_mut_os_string().push(".kept");
             }
             let linked = made.and_then(|()| {
-                // Not every file system has links.
+                // Fall back to copying, because not every file system supports hard links.
                 fs::hard_link(&source, &path).or_else(|_| fs::copy(&source, &path).map(drop))
             });
             // The file may have been deleted in the meantime, which is not an error.
@@ -216,7 +217,7 @@ pub(crate) fn check_format(place: &Path) -> anyhow::Result<()> {
     }
     for name in [MANIFEST, PLAN, "summary.json", "study.json", "search.json", "capacity.json", "review.json"] {
         let path = place.join(name);
-        // A missing or damaged file is reported by the code that needs it.
+        // Skip a missing or damaged file here. The code that needs the file reports the error.
         if let Some(file) = fs::read_to_string(&path).ok().and_then(|text| stored::parse_json(&text).ok()) {
             stored::check_marker(&file, &path)?;
         }
@@ -305,7 +306,7 @@ fn read_own_json(path: &Path) -> Option<Value> {
     value["gameday"].is_string().then_some(value)
 }
 
-/// Whether version 0.1 may have written the file `name`; its manifests listed none.
+/// Whether `name` is a file that gameday 0.1 could have written. That version's manifests have no file list.
 fn is_of_first_version(name: &Path) -> bool {
     let ending = name.extension().and_then(OsStr::to_str).unwrap_or_default();
     match name.parent().and_then(Path::to_str) {
@@ -341,8 +342,8 @@ fn mirror_folders(from: &Path, to: &Path, name: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// Every file and every empty folder below `folder`, by its path from there; none if it does not exist. Links are
-/// not followed.
+/// Lists every file and empty folder under `folder` as a relative path, without following links. Returns nothing if
+/// `folder` does not exist.
 fn leaves_below(folder: &Path) -> anyhow::Result<Vec<PathBuf>> {
     let mut ends = Vec::new();
     let mut folders = vec![PathBuf::new()];

@@ -14,7 +14,8 @@ use crate::shell_command::quoted_path;
 
 /// Rewrites the errors about importable files so that they suggest `gameday import`. Codes and locations are kept.
 pub(crate) fn with_hints(mut diagnostics: Diagnostics) -> Diagnostics {
-    // A data file that a scenario refers to is not expected to be a scenario.
+    // Skip warnings and errors about a scenario's data files: those files are not meant to be scenarios, so the hint
+    // would mislead.
     for diagnostic in diagnostics.0.iter_mut().filter(|entry| entry.code != Code::TraceFile && !entry.code.is_warning())
     {
         if let Some(hint) = hint(&diagnostic.file) {
@@ -24,7 +25,7 @@ pub(crate) fn with_hints(mut diagnostics: Diagnostics) -> Diagnostics {
     diagnostics
 }
 
-/// An error that suggests `gameday import`, if `file` is a file or folder that it reads.
+/// Returns an error that suggests `gameday import`, if `file` looks like an input of that command.
 pub(crate) fn hint(file: &str) -> Option<Diagnostic> {
     let path = Path::new(file);
     let kind = if path.is_dir() { folder_kind(path) } else { file_kind(path) }?;
@@ -48,7 +49,7 @@ fn is_ron(path: &Path) -> bool {
 }
 
 fn file_kind(path: &Path) -> Option<&'static str> {
-    // Opening a pipe a second time could block.
+    // Inspect only regular files, because opening a pipe a second time could block.
     if !path.is_file() || is_ron(path) {
         return None;
     }

@@ -59,7 +59,7 @@ pub(crate) fn listen() -> anyhow::Result<&'static AtomicBool> {
 ///
 /// # Errors
 ///
-/// As [`listen`], which it replaces.
+/// If the handler cannot be installed. Call either this function or [`listen`], not both.
 pub(crate) fn exit_at_once() -> anyhow::Result<()> {
     let exit = || {
         import::layout::remove_temporary_folders();
@@ -76,7 +76,7 @@ pub(crate) struct Budget {
 }
 
 impl Budget {
-    /// Without a `limit`, only Ctrl-C ends the work.
+    /// Creates a wall-clock budget. Without a `limit`, only Ctrl-C ends the work.
     pub(crate) fn new(limit: Option<SimDuration>) -> Budget {
         Budget { limit: limit.map(|limit| Duration::from_nanos(limit.as_nanos())), reserved: AtomicU64::new(0) }
     }
@@ -97,12 +97,12 @@ impl Budget {
         self.limit.map_or(Duration::MAX, |limit| limit.saturating_sub(taken))
     }
 
-    /// Does `work`, whose flag is set at Ctrl-C or when no time is left.
+    /// Runs `work`, passing it a stop flag that is set on Ctrl-C or when the budget runs out.
     pub(crate) fn watch<T>(&self, work: impl FnOnce(&AtomicBool) -> T) -> T {
         let is_over = || is_requested() || self.left().is_zero();
         let over = &AtomicBool::new(is_over());
         std::thread::scope(|scope| {
-            // Dropped when the work ends, also in a panic.
+            // Dropping the sender stops the polling thread, whether `work` returns or panics.
             let (_working, ended) = mpsc::channel::<()>();
             scope.spawn(move || {
                 while ended.recv_timeout(POLL_INTERVAL) == Err(RecvTimeoutError::Timeout) {

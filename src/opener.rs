@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use anyhow::Context;
 
-/// A launcher that finds no browser fails within this time. One that has found a browser can run as long as that does.
+/// How long to wait for a launcher such as `xdg-open` to report that there is no browser. A successful launcher may
+/// keep running until the browser exits.
 const FAILURE_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// Opens `page`. On Linux the first launcher is `xdg-open`, which uses `BROWSER` where there is no desktop.

@@ -43,7 +43,7 @@ impl Reporter {
 
     /// Clears the progress bar.
     pub(crate) fn finish(&self) {
-        // A lock is poisoned only if another thread panicked, and then so does the whole run.
+        // Ignore a poisoned lock: it means that another thread panicked, which fails the whole run anyway.
         if let Ok(state) = self.state.lock()
             && let Display::Bar(bar) = &state.display
         {
@@ -84,7 +84,7 @@ fn print_line(share: f64, message: &str) {
         Some(_) => json_line(percent, message),
         None => format!("{percent:3}%  {message}"),
     };
-    // A closed standard error is no reason to stop.
+    // Ignore write errors, so that a closed standard error does not stop the simulation.
     let _ = writeln!(io::stderr().lock(), "{line}");
 }
 
@@ -227,7 +227,7 @@ impl StepReporter {
         StepReporter { begun: Instant::now(), display: display.into() }
     }
 
-    /// `share` is the completed fraction, from 0 to 1.
+    /// Updates the progress display. `share` is the completed fraction, from 0 to 1.
     pub(crate) fn advanced(&self, share: f64, message: &str) {
         match &mut *self.display.borrow_mut() {
             Display::Bar(bar) => {
@@ -273,8 +273,8 @@ fn millions(events: u64) -> String {
     if events < 1_000_000 { events.to_string() } else { format!("{:.1} million", events as f64 / 1e6) }
 }
 
-/// When a plain line is due: every tenth of the run, but not within two seconds of the last line,
-/// and after half a minute in any case.
+/// Rate-limits plain-text progress lines. A line is printed at each 10% of progress, but at most every two seconds and
+/// at least every 30 seconds.
 #[derive(Debug, Default)]
 struct Pace {
     last: Duration,

@@ -4,7 +4,8 @@
 //! function, build every struct literal, match every enum exhaustively and implement every trait. Unlike
 //! `cargo-semver-checks`, the compiler follows re-exports between crates.
 
-/// This includes the API of eb311306, except for the changes that docs/compatibility.md lists.
+/// The public API of commit bef69dee. It includes that of commit eb311306, except for the changes that
+/// docs/compatibility.md lists.
 #[allow(warnings, clippy::all, clippy::disallowed_methods, clippy::disallowed_types, reason = "generated code")]
 mod bef69dee {
     include!("fixtures/format-3/api/mod.rs");

@@ -12,7 +12,8 @@ pub(crate) fn parse_error(found: &str, expected: &str) -> String {
     format!("found {found:?}, expected {expected}")
 }
 
-/// The quoted input and the expected form in an error of a quantity. serde passes such errors on only as text.
+/// Splits a quantity's parse error into the quoted input and the expected form. The text must be parsed, because serde
+/// passes such errors on only as strings.
 #[doc(hidden)]
 pub fn split_unfit(message: &str) -> Option<(&str, &str)> {
     message.strip_prefix("found ")?.split_once(", expected ")
@@ -62,7 +63,8 @@ macro_rules! serde_as_text {
                         text.parse().map_err(E::custom)
                     }
                 }
-                // Not `deserialize_str`, so that the error message can quote a bare number.
+                // Use `deserialize_any` instead of `deserialize_str`, so that the error message can quote a bare
+                // number.
                 deserializer.deserialize_any(Text)
             }
         }
@@ -139,14 +141,15 @@ impl FromStr for Ratio {
         let error = || parse_error(text, "a percentage, such as \"70%\"");
         let number = text.trim().strip_suffix('%').ok_or_else(error)?;
         plain_number(number).ok_or_else(error)?;
-        // Shifting the decimal point keeps 0.7% the nearest number to 0.007; a division would not.
+        // Parse with an `e-2` exponent instead of dividing by 100, so that 0.7% gives exactly the float nearest to
+        // 0.007.
         Ok(Ratio(format!("{}e-2", number.trim()).parse().map_err(|_| error())?))
     }
 }
 
 impl fmt::Display for Ratio {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        // 0.07 * 100 is 7.000000000000001: round to what a reader would have written.
+        // Round to ten decimal places to hide float error: 0.07 * 100 is 7.000000000000001.
         f.pad(&format!("{}%", (self.0 * 1e12).round() / 1e10))
     }
 }
@@ -173,7 +176,7 @@ const BYTE_UNITS: &[(&str, u64)] = &[
 const SHORT_BYTE_UNITS: &[(&str, u64)] = &[("Ti", 1 << 40), ("Gi", 1 << 30), ("Mi", 1 << 20), ("Ki", 1 << 10)];
 
 impl Bytes {
-    /// `count` bytes.
+    /// Creates a size of `count` bytes.
     pub const fn new(count: u64) -> Bytes {
         Bytes(count)
     }

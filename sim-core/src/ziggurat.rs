@@ -22,7 +22,8 @@ struct Layers {
     y: [f64; LAYERS + 1],
 }
 
-/// Where the exponential's tail begins; the number that makes 256 equal layers close at the top.
+/// The x at which the exponential distribution's tail begins. It is chosen so that 256 layers of equal area end exactly
+/// at the density's peak.
 const EXPONENTIAL_TAIL: f64 = 7.697_117_470_131_05;
 /// Each layer's area under exp(-x).
 const EXPONENTIAL_AREA: f64 = 0.003_949_659_822_581_557;
@@ -34,13 +35,15 @@ const NORMAL_AREA: f64 = 0.004_928_673_233_974_655;
 const NORMAL_TAIL_HEIGHT: f64 = 0.001_260_285_930_498_597_6;
 
 static EXPONENTIAL: Layers = {
-    // The tail's area is e^-r and its rectangle's r e^-r, which gives e^-r without an exponential.
+    // With r = `EXPONENTIAL_TAIL`, the base layer's area is e^-r (tail) plus r e^-r (rectangle). Solve for the height
+    // e^-r, because `exp` is not available at compile time.
     let height = EXPONENTIAL_AREA / (EXPONENTIAL_TAIL + 1.0);
     layers(EXPONENTIAL_TAIL, EXPONENTIAL_AREA, height, false)
 };
 static NORMAL: Layers = layers(NORMAL_TAIL, NORMAL_AREA, NORMAL_TAIL_HEIGHT, true);
 
-/// Stacks layers of equal `area` on the base, which ends at `tail` with the density `height`.
+/// Builds the ziggurat from layers of equal `area`. The base rectangle ends at x = `tail`, where the density is
+/// `height`.
 const fn layers(tail: f64, area: f64, height: f64, is_normal: bool) -> Layers {
     let mut layers = Layers { x: [0.0; LAYERS + 1], y: [0.0; LAYERS + 1] };
     layers.x[0] = area / height;
@@ -92,7 +95,7 @@ fn fraction(word: u64) -> f64 {
     (word >> 11) as f64 * (1.0 / (1u64 << 53) as f64)
 }
 
-/// A number from the exponential distribution of mean 1; may be zero.
+/// Samples the exponential distribution with mean 1. The result may be zero.
 #[inline(always)]
 pub fn exponential(rng: &mut impl Draw) -> f64 {
     let word = rng.next_u64();
@@ -101,7 +104,8 @@ pub fn exponential(rng: &mut impl Draw) -> f64 {
     if x < EXPONENTIAL.x[layer + 1] { x } else { exponential_edge(rng, layer, x) }
 }
 
-/// Decides a point that fell on the edge of its layer, or draws from the tail.
+/// The slow path of exponential sampling: samples the tail for layer 0, and otherwise accepts `x` if it is under the
+/// density curve or draws again.
 #[cold]
 #[inline(never)]
 fn exponential_edge(rng: &mut impl Draw, layer: usize, x: f64) -> f64 {
@@ -121,7 +125,8 @@ pub fn normal(rng: &mut impl Draw) -> f64 {
     if x < NORMAL.x[layer + 1] { with_sign(x, word) } else { normal_edge(rng, layer, x, word) }
 }
 
-/// Decides a point that fell on the edge of its layer, or draws from the tail.
+/// The slow path of normal sampling: samples the tail for layer 0, and otherwise accepts `x` if it is under the density
+/// curve or draws again.
 #[cold]
 #[inline(never)]
 fn normal_edge(rng: &mut impl Draw, layer: usize, x: f64, word: u64) -> f64 {
@@ -165,7 +170,7 @@ mod tests {
     }
 
     #[test]
-    fn the_layers_lie_on_the_curve_and_close_at_the_top() {
+    fn layer_corners_lie_on_the_density_curve_and_end_at_its_peak() {
         assert_closed(&EXPONENTIAL, EXPONENTIAL_AREA, |x| libm::exp(-x));
         assert_closed(&NORMAL, NORMAL_AREA, |x| libm::exp(-0.5 * x * x));
     }
@@ -181,7 +186,7 @@ mod tests {
         distance * n.sqrt()
     }
 
-    // The critical value at the 0.1% level. The seeds are fixed, so the tests cannot be flaky.
+    // The Kolmogorov-Smirnov critical value at the 0.1% level. The seeds are fixed, so the tests cannot be flaky.
     const KS_LIMIT: f64 = 1.95;
     const MANY: usize = 1_000_000;
 

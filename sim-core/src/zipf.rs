@@ -15,15 +15,15 @@ use crate::rng::Draw;
 pub struct Zipf {
     keys: f64,
     exponent: f64,
-    /// The integral's values between which points are drawn.
+    /// The range of the integral of x^-s from which a uniform value is drawn and then inverted.
     integral_low: f64,
     integral_high: f64,
-    /// A point at most this far below its rank is under the histogram for sure.
+    /// A sampled point at most this far below its rounded rank is accepted without the full rejection test.
     margin: f64,
 }
 
 impl Zipf {
-    /// Ranks 1 to `keys`; an `exponent` of 0 makes them equally likely.
+    /// Creates a sampler of the ranks 1 to `keys`. An `exponent` of 0 makes them equally likely.
     ///
     /// # Panics
     ///
@@ -32,14 +32,14 @@ impl Zipf {
         assert!(keys > 0 && keys <= 1 << 53, "the number of keys must be between 1 and 2^53: {keys}");
         assert!(exponent >= 0.0 && exponent.is_finite(), "the exponent must be finite and not negative: {exponent}");
         let mut zipf = Zipf { keys: keys as f64, exponent, integral_low: 0.0, integral_high: 0.0, margin: 0.0 };
-        // The first rank's bar has height 1 and is drawn from a strip of that area.
+        // Rank 1 has weight 1, so start the range exactly 1 below the integral at its upper edge, 1.5.
         zipf.integral_low = zipf.integral(1.5) - 1.0;
         zipf.integral_high = zipf.integral(zipf.keys + 0.5);
         zipf.margin = 2.0 - zipf.inverse(zipf.integral(2.5) - zipf.weight(2.0));
         zipf
     }
 
-    /// The next rank: 1 is the most popular.
+    /// Draws a random rank, where 1 is the most popular.
     pub fn draw(&self, rng: &mut impl Draw) -> u64 {
         loop {
             let area = self.integral_high + rng.unit() * (self.integral_low - self.integral_high);
@@ -51,7 +51,7 @@ impl Zipf {
         }
     }
 
-    /// x^-s.
+    /// The unnormalised probability of rank `x`: x^-exponent.
     fn weight(&self, x: f64) -> f64 {
         libm::exp(-self.exponent * libm::log(x))
     }
@@ -63,7 +63,7 @@ impl Zipf {
         if rise == 0.0 { log } else { libm::expm1(rise * log) / rise }
     }
 
-    /// The x that has this integral; infinite beyond its limit, which rounding may reach.
+    /// The inverse of `Self::integral`. Returns infinity if rounding pushes the argument beyond the integral's limit.
     fn inverse(&self, integral: f64) -> f64 {
         let rise = 1.0 - self.exponent;
         let log = if rise == 0.0 { integral } else { libm::log1p((integral * rise).max(-1.0)) / rise };
@@ -78,7 +78,7 @@ mod tests {
 
     /// How far Pearson's statistic is from its mean, in standard deviations of the chi-square law.
     ///
-    /// `edges` end the bands of ranks that are counted together.
+    /// `edges` holds the highest rank of each bin in which samples are counted.
     fn deviation(keys: u64, exponent: f64, edges: &[u64], seed: u64) -> f64 {
         const SAMPLES: usize = 100_000;
         let zipf = Zipf::new(keys, exponent);
@@ -116,7 +116,7 @@ mod tests {
     }
 
     #[test]
-    fn extremes_stay_in_range() {
+    fn ranks_stay_in_range_for_extreme_parameters() {
         let mut rng = RequestRng::new(1);
         for (keys, exponent) in
             [(1, 0.0), (1, 1.0), (1, 2.0), (2, 300.0), (1 << 53, 0.0), (1 << 53, 1.0), (1 << 53, 9.0)]

@@ -61,7 +61,7 @@ pub(crate) struct CapacityArgs {
     pub(crate) threads: Option<NonZeroUsize>,
 }
 
-/// What a system must survive.
+/// The unit of infrastructure whose loss the system must survive, as given by `--survive`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Lost {
     Pod,

@@ -241,7 +241,8 @@ pub(crate) struct TuneArgs {
 }
 
 impl TuneArgs {
-    /// The design that generates the candidates.
+    /// The experimental design that generates the candidates: every combination with `--all`, or else a Latin hypercube
+    /// sample.
     pub(crate) fn design(&self) -> Design {
         if self.all { Design::Full } else { Design::LatinHypercube { points: self.candidates } }
     }
@@ -265,7 +266,7 @@ impl FromStr for Repetitions {
     }
 }
 
-/// Which part of the work to do.
+/// The value of `--shard`: a fixed part of the sweep, or `auto` to claim runs from a shared folder.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum Shard {
     Part(Share),

@@ -23,7 +23,7 @@ use crate::progress::StudyReporter;
 use crate::shell_command;
 use crate::study::{StudyFolder, save_and_print, stopped, threads};
 
-/// The fraction of the remaining time that is planned for, because some changes make a run slower.
+/// Runs are planned to fill only this fraction of the remaining time, because some candidate changes make a run slower.
 const PLANNED: f64 = 0.8;
 /// The fraction of the budget that is set aside for ranking the changes and writing the results.
 const RESERVED: f64 = 0.03;
@@ -56,7 +56,8 @@ fn advise_until(
         }
     };
     console.caveats([candidates.baseline()]);
-    // The plan is incomplete if the preparation was cut short, and must not replace a stored one.
+    // Return early if preparation was interrupted or ran out of time, so that the incomplete plan does not replace a
+    // stored one.
     if over.load(Ordering::Relaxed) {
         return Ok(without_baseline(args, None, console));
     }
@@ -84,7 +85,8 @@ fn advise_until(
     Ok(exit)
 }
 
-/// Ends a command that was stopped before it had evaluated the scenario without a change.
+/// Reports that Ctrl-C or the time budget stopped `advise` before it had simulated the baseline, and returns the exit
+/// code.
 fn without_baseline(args: &AdviseArgs, place: Option<&StudyFolder>, console: &Console) -> Exit {
     if interrupt::is_requested() {
         return stopped(place, console);
@@ -100,18 +102,20 @@ fn without_baseline(args: &AdviseArgs, place: Option<&StudyFolder>, console: &Co
 struct Pace<'a> {
     budget: &'a Budget,
     threads: usize,
-    /// The start of the first run, which is the diagnosis.
+    /// The start time of the first run, which diagnoses the unchanged scenario.
     begun: Duration,
     /// The end of the first run.
     first: OnceLock<Duration>,
 }
 
 impl Pace<'_> {
-    /// The total number of runs that there is time for, of which `spent` are done.
+    /// Estimates the total number of runs that fit in the time budget, including the `spent` runs that are already
+    /// done.
     fn affordable(&self, spent: u64) -> u64 {
         let now = self.budget.spent();
         let first = *self.first.get_or_init(|| now);
-        // The first few runs leave threads idle, and share their time with the diagnosis.
+        // At first, estimate the throughput from the duration of the diagnosis run. The measured rate would be
+        // misleading, because the first few runs leave threads idle and overlap with the diagnosis.
         let per_second = match spent < 4 * self.threads as u64 {
             true => self.threads as f64 / (first - self.begun).as_secs_f64(),
             false => spent as f64 / (now - first).as_secs_f64(),
@@ -120,7 +124,7 @@ impl Pace<'_> {
     }
 }
 
-/// The study to run, and the user's own candidate changes.
+/// Builds the study request from the arguments, and parses the candidate changes given with `--vary`.
 fn request(args: &AdviseArgs) -> Result<(Request, Vec<Factor>), Diagnostics> {
     let mut request = Request::of_scenario(&args.file);
     request.command = shell_command::command(std::slice::from_ref(&args.file));

@@ -57,7 +57,8 @@ pub(crate) fn capacity(args: &CapacityArgs, console: &Console) -> anyhow::Result
     data["caveats"] = json!(caveats);
     let data = format!("{data:#}\n");
     let place = cells.folder.place().to_owned();
-    // An incomplete answer must not replace a complete one.
+    // If the search stopped early, write its results only if the folder has no complete results that they would
+    // replace.
     let is_kept = !capacity.stopped_early || !cells.folder.has_complete_results();
     let written = is_kept.then(|| files::write(cells, (&question, &capacity), &summary, &data, args)).transpose();
     match args.format {
@@ -93,7 +94,7 @@ fn begin(args: &CapacityArgs) -> anyhow::Result<Cells> {
     Ok(Cells { folder, simulator: Simulator::current_with_verdicts() })
 }
 
-/// The warnings that a run of the scenario would show, and one if the answer is beyond the load of its calibration.
+/// Collects the scenario's usual warnings, and adds one if the capacity result extrapolates beyond the calibrated load.
 fn caveats(question: &Question, capacity: &Capacity) -> Vec<String> {
     let language::Loaded { scenario, inputs, .. } = question.loaded();
     let found = language::validate::caveats(scenario, inputs).into_iter().filter(|caveat| caveat.path != "calibration");

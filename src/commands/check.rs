@@ -44,13 +44,13 @@ pub(crate) fn check(args: &CheckArgs, console: &Console) -> anyhow::Result<Exit>
     Ok(exit)
 }
 
-/// Validates a scenario, or a study and the scenarios of all its points. Returns the warnings, or else the errors.
+/// Validates a scenario, or a study and each configuration that it generates. Returns the warnings, or else the errors.
 fn checked(file: &str, overrides: &[String]) -> Result<Diagnostics, Diagnostics> {
     let mut request = Request::read(file)?;
     if !request.is_study() {
         return gameday_analysis::warnings(file, overrides);
     }
-    // As in a sweep, these overrides apply after the study's own.
+    // Apply the command-line overrides after the study file's own, as `gameday sweep` does.
     request.set.extend_from_slice(overrides);
     // Skip automatic warm-up detection, because it would run simulations.
     request.warm_up = request.warm_up.filter(|warm_up| *warm_up != WarmUp::Auto);

@@ -71,7 +71,8 @@ pub(crate) fn compare(args: &CompareArgs, console: &Console) -> anyhow::Result<E
     Ok(verdict(args, &results, &gate, console))
 }
 
-/// Compares the harm of the configurations that sweeps have in common with the first.
+/// Compares the harm (such as failed requests or lost writes) in each sweep folder with that in the first, for every
+/// configuration that both contain.
 fn sweep_gate(places: &[PathBuf], margin: f64) -> anyhow::Result<Gate> {
     let mut gate = Gate::default();
     gate.warn("sweep folders do not record checks, so none were compared".to_owned());
@@ -124,13 +125,14 @@ fn show(
     })
 }
 
-/// Whether `file` names a folder. One that contains no results does not hide the built-in scenario of its name.
+/// Whether `file` should be read as a results folder. A built-in scenario takes precedence over a folder of the same
+/// name that has no results.
 fn is_folder(file: &str) -> bool {
     let path = Path::new(file);
     path.is_dir() && (path.join("scenario.ron").exists() || gameday_analysis::built_in::text(file).is_none())
 }
 
-/// Sweep folders are compared as recorded, so the options that plan or store runs do not apply.
+/// Warns about options that plan or store runs. They have no effect on sweep folders, which are compared as recorded.
 fn warn_unused_options(args: &StudyArgs, console: &Console) {
     let given = [
         ("--reps", args.reps.is_some()),
@@ -210,7 +212,7 @@ fn variants(args: &CompareArgs) -> anyhow::Result<Vec<Variant>> {
     let mut variants = Vec::new();
     let mut known = BTreeMap::new();
     for file in &args.files {
-        // The results folder of a run holds its scenario, and the replications that were run.
+        // If the argument is a results folder, use the copy of the scenario that is stored in it.
         let path = Path::new(file);
         let scenario =
             if is_folder(file) { path.join("scenario.ron").to_string_lossy().into_owned() } else { file.clone() };
@@ -244,7 +246,7 @@ fn label(set: &[String]) -> String {
     set.iter().map(short).collect::<Vec<_>>().join(", ")
 }
 
-/// Reports everything that makes the comparison fail under the `--fail-on-*` options.
+/// Reports everything that makes the comparison fail under the `--fail-on-*` options, and returns the exit code.
 fn verdict(args: &CompareArgs, results: &StudyResults, gate: &Gate, console: &Console) -> Exit {
     let mut reasons = Vec::new();
     if args.fail_on_regression.is_some() || args.fail_on_inconclusive {

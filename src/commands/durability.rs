@@ -16,7 +16,7 @@ use crate::exit::Exit;
 
 /// The allowance for rounding errors when counting nines.
 const ROUNDING: f64 = 1e-9;
-/// How many nines beyond a target are reported.
+/// The reported durability is capped at this many nines above the `--nines` target.
 const NINES_BEYOND_TARGET: u32 = 3;
 /// The shortest unavailability that is reported, in seconds per year.
 const DOWN_MIN: f64 = 1.0;
@@ -72,7 +72,8 @@ pub(crate) fn durability(args: &DurabilityArgs, console: &Console) -> anyhow::Re
         object.insert("nines".to_owned(), json!(nines));
         object.insert("mean_years_to_loss".to_owned(), json!(years));
         object.insert("down_seconds_a_year".to_owned(), json!(down));
-        // The values that were capped. The model's own results are even better.
+        // List the values that were capped for display. For these, the calculated result is even better than the
+        // reported one.
         let bounds = [
             ("loss_within_a_year", loss == chance_min),
             ("mean_years_to_loss", years == years_max),

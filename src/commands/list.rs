@@ -21,9 +21,9 @@ const STUDIES: &str = "scenarios/studies";
 const WIDE: usize = 40;
 /// The most names that are suggested for an unknown one.
 const SUGGESTIONS_MAX: usize = 6;
-/// The name that lists all metrics.
+/// The argument that makes `gameday list` show all metrics.
 const METRICS: &str = "metrics";
-/// k6 metrics, with the metrics that correspond to them.
+/// Maps k6 metric names to the equivalent gameday metrics.
 const METRIC_ALIASES: &[(&str, &str)] = &[("http_req_failed", "error_rate")];
 
 pub(crate) fn list(args: &ListArgs, console: &Console) -> anyhow::Result<Exit> {
@@ -66,7 +66,8 @@ fn look_up(name: &str, format: Format, console: &Console) -> anyhow::Result<Stri
     let alias = METRIC_ALIASES.iter().find(|(alias, _)| alias.eq_ignore_ascii_case(name));
     let name = alias.map_or(name, |(_, metric)| *metric);
     let found = search(name);
-    // `Lock` is the component, not the metric `lock.mean`.
+    // If the name matches a type, match metrics case-sensitively, so that `Lock` shows the component but not the metric
+    // `lock.mean`.
     let metrics = metrics_named(&if found.is_ok() { name.to_owned() } else { name.to_lowercase() });
     let groups = match found {
         Err(known) if metrics.is_empty() => return Err(unknown(name, &known)),
@@ -88,7 +89,7 @@ fn look_up(name: &str, format: Format, console: &Console) -> anyhow::Result<Stri
     })
 }
 
-/// The sections that define the metric `name`, each with only that metric.
+/// Returns the sections of the metric reference that define `name`, each filtered down to that metric.
 fn metrics_named(name: &str) -> Vec<Section> {
     let mut sections = metrics::sections();
     if !name.eq_ignore_ascii_case(METRICS) {
@@ -120,7 +121,8 @@ fn unknown(name: &str, known: &[String]) -> anyhow::Error {
     }
 }
 
-/// The heading of a group. An enum always has one, and other groups only if several are shown.
+/// Formats the heading of a group of search results. An enum always has a heading, and other groups only if several are
+/// shown.
 fn heading(Group { title, about, .. }: &Group, has_others: bool, width: usize) -> Option<String> {
     let about = if about.is_empty() { String::new() } else { wrapped(about, width, 0) };
     (has_others || !about.is_empty()).then(|| format!("== {title} ==\n{about}"))
@@ -133,7 +135,7 @@ fn described_metrics(Section { title, kinds, about, metrics }: &Section, width: 
     format!("== Metrics: {title} ==\n{about}\n{}", columns(&rows, width))
 }
 
-/// A section of metrics in the shape of the other JSON entries.
+/// Converts a section of the metric reference to a `Choice`, so that its JSON has the same shape as the other entries.
 fn as_choice(Section { title, kinds, about, metrics }: &Section) -> Choice {
     let mut settings = Vec::new();
     for Metric { names, unit, definition } in metrics {
@@ -148,11 +150,11 @@ fn as_choice(Section { title, kinds, about, metrics }: &Section) -> Choice {
     Choice { family: METRICS.to_owned(), name: (*title).to_owned(), about, settings, example: String::new() }
 }
 
-/// A variant or struct: its description, its fields with their defaults, and an example.
+/// Formats the help for a variant or struct: its description, its fields with their defaults, and an example.
 fn described(choice: &Choice, width: usize) -> String {
     let cell = |Setting { name, default, .. }: &Setting| match (name.as_str(), default.as_deref()) {
         ("", _) => "(…)".to_owned(),
-        // A nested struct, which has an entry of its own.
+        // Abbreviate the long default of a nested struct, which has its own entry in `gameday list`.
         (name, Some(default)) if default.len() > WIDE && default.starts_with('(') => format!("{name}: (…)"),
         (name, default) => format!("{name}: {}", default.unwrap_or("…")),
     };
@@ -168,7 +170,7 @@ fn described(choice: &Choice, width: usize) -> String {
     text
 }
 
-/// Two indented columns, of which the second is wrapped.
+/// Formats `rows` as two indented columns, wrapping the second to fit `width`.
 fn columns(rows: &[(String, &str)], width: usize) -> String {
     let widths = rows.iter().map(|(cell, _)| cell.chars().count());
     let first = widths.filter(|width| *width <= WIDE).max().unwrap_or(0);

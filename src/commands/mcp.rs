@@ -145,7 +145,8 @@ impl McpServer {
                     (Some((done, message)), Some(token)) => {
                         let notification =
                             ProgressNotificationParam::new(token, done).with_total(100.0).with_message(message.trim());
-                        // A failed notification does not affect the result.
+                        // Ignore a failure to send the progress notification, because it does not affect the tool's
+                        // result.
                         let _ = context.peer.notify_progress(notification).await;
                     }
                 }

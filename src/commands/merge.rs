@@ -36,7 +36,7 @@ pub(crate) fn merge(args: &MergeArgs, console: &Console) -> anyhow::Result<Exit>
     let work = Work { plan, scenarios: &[], store: &to.cells, progress: &(), stop: &stop, share: Share::ALL };
     let results = match work.run()? {
         Finished::Whole(samples) => analyse(plan, &samples),
-        // A finished sweep may have been archived without its individual runs.
+        // Fall back to the stored summary, because a finished sweep may have been archived without its individual runs.
         Finished::Missing(_) if cell_files(first)?.is_empty() && first.join(sweep::STUDY).exists() => {
             console.note(&format!("{} has no individual runs; using its {}", first.display(), sweep::STUDY));
             sweep::results(first)?

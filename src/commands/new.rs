@@ -47,14 +47,14 @@ pub(crate) fn new(args: &NewArgs, console: &Console) -> anyhow::Result<Exit> {
         return Ok(Exit::Pass);
     }
     let template = TEMPLATES.iter().find(|(name, ..)| *name == args.template).map(|(.., text)| *text);
-    // `hello` is a template, so `hello.ron` names the scenario of the library.
+    // Accept a `.ron` suffix on built-in names: `hello` selects the template, and `hello.ron` the library scenario.
     let Some(text) = template.or_else(|| built_in::text(args.template.trim_end_matches(".ron"))) else {
         let known = TEMPLATES.iter().map(|(name, ..)| *name).chain(built_in::all().into_iter().map(|(name, _)| name));
         bail!("unknown template `{}`: {}", args.template, did_you_mean(&args.template, known));
     };
     let data = data::built_in_files(text);
     match &args.out {
-        // An existing file is reported by `write`, and no data is written for it.
+        // If the output file exists, skip the data files. `write` reports the error below.
         Some(path) if path.exists() => {}
         Some(path) => {
             for file in data::extract(&data, path)? {

@@ -116,7 +116,8 @@ fn judge(session: &Session, file: &Path) -> Result<String, Diagnostics> {
 /// Saves a scenario under an unused name beside the `original`, so that its relative paths still work.
 fn save(text: &str, original: &Path) -> anyhow::Result<PathBuf> {
     if gameday_analysis::built_in::provides(&original.to_string_lossy()) {
-        // The session used a local data file wherever there was one.
+        // Extract only the built-in data files that do not exist locally, because the session used the local ones where
+        // they did.
         let mut missing = data::built_in_files(text);
         missing.retain(|(name, _)| !original.with_file_name(name).exists());
         data::extract(&missing, original)?;

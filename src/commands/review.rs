@@ -1,5 +1,5 @@
-//! `gameday review`: runs drills on two versions of a system, and reports what a change makes worse. See
-//! docs/guides/review.md.
+//! `gameday review`: runs failure experiments (drills) on the old and new versions of a system, and reports what the
+//! change makes worse. See docs/guides/review.md.
 
 mod git;
 mod output;
@@ -80,7 +80,7 @@ fn begin(place: &Path) -> anyhow::Result<Cells> {
     Ok(Cells { folder, simulator: Simulator::current_with_verdicts() })
 }
 
-/// The scenario files of the old and the new version in the finding at `index`.
+/// Returns the file names of the old and new scenarios that reproduce the finding at `index`.
 fn scenario_files(index: usize) -> [PathBuf; 2] {
     ["old", "new"].map(|side| PathBuf::from(format!("finding-{}-{side}.ron", index + 1)))
 }

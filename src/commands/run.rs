@@ -49,7 +49,7 @@ pub(crate) fn run(args: &RunArgs, console: &Console) -> anyhow::Result<Exit> {
         console.note(&unmeasured.message);
     }
     note_local_files(&args.file, &loaded, console);
-    // Read now, because they may be edited during a long run.
+    // Read the scenario's data files before simulating, because they may be edited during a long run.
     let data = data::read(&args.file, &loaded)?;
     let stop = interrupt::listen()?;
     // Check the output paths first, so that a long run does not end in a write error.
@@ -90,7 +90,8 @@ pub(crate) fn run(args: &RunArgs, console: &Console) -> anyhow::Result<Exit> {
     Ok(Exit::Interrupted)
 }
 
-/// Says where the results are, what they lack and what to do next. `wanted` is the folder that was asked for.
+/// Prints the location of the results, anything that is missing from them, and a suggested next command. `wanted` is
+/// the output folder that the user requested.
 fn conclude(
     args: &RunArgs,
     Finished { loaded, run, .. }: &Finished,
@@ -199,13 +200,13 @@ fn load(file: &str, overrides: &[String]) -> Result<Loaded, Diagnostics> {
     }
 }
 
-/// `results/` and the scenario's file name without its ending.
+/// Returns the default results folder, `results/NAME`, where NAME is the scenario's file name without its extension.
 fn default_folder(file: &str) -> PathBuf {
     let name = if file == STANDARD_INPUT { "stdin".as_ref() } else { Path::new(file).file_stem().unwrap_or_default() };
     Path::new("results").join(name)
 }
 
-/// Runs the scenario on as many threads as asked for.
+/// Runs the scenario on `threads` threads (one per CPU by default), and shows its progress.
 pub(super) fn simulate(
     loaded: &Loaded,
     threads: Option<NonZeroUsize>,

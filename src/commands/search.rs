@@ -30,9 +30,9 @@ use crate::study::{Cells, threads};
 
 /// The limits on runs and time if neither is given. The search ends at whichever comes first.
 const DEFAULT_LIMITS: (u64, SimDuration) = (300, SimDuration::from_secs(600));
-/// The number of times that reporting a finding simulates it, at most.
+/// The maximum number of extra simulations that are needed to analyse and report a failing schedule.
 const REPORT_RUNS: u32 = 5;
-/// The most schedules that a folder remembers.
+/// The maximum number of failing fault schedules that a results folder stores for the next search.
 const KNOWN_MAX: usize = 20;
 
 pub(crate) fn search(args: &SearchArgs, console: &Console) -> anyhow::Result<Exit> {
@@ -108,7 +108,8 @@ fn conclude(
 ) -> Exit {
     let outcome = report.outcome;
     if let Some(file) = &report.file {
-        // The finding's file already contains the overrides. Repeating them would undo its shrinking.
+        // Suggest the commands without `--set`. The saved scenario already contains the overrides, and applying them
+        // again would undo its minimisation.
         for subcommand in ["run", "advise"] {
             console.next(&shell_command::suggested(subcommand, place.join(file), &[]));
         }
@@ -126,7 +127,7 @@ fn conclude(
     }
 }
 
-/// Reports progress, and counts the runs so that time can be set aside for more of them.
+/// A progress reporter that also counts runs, so that their mean duration can be used to reserve time for later runs.
 struct Timed<'a> {
     reporter: &'a StudyReporter,
     budget: Budget,
@@ -134,7 +135,7 @@ struct Timed<'a> {
 }
 
 impl Timed<'_> {
-    /// Sets aside the time that a number of `runs` have taken on average, on all threads together.
+    /// Reserves enough of the time budget for `runs` more runs, based on the mean wall-clock time per run so far.
     fn reserve(&self, runs: u32) {
         self.budget.reserve(self.budget.spent() / self.runs.load(Ordering::Relaxed).max(1) * runs);
     }
@@ -160,7 +161,7 @@ fn known(folder: &Folder, subject: &Subject, args: &SearchArgs) -> anyhow::Resul
     Ok(known)
 }
 
-/// The schedules that a manifest or a plan in `place` remembers.
+/// Parses the failing fault schedules stored in `kept`, the manifest or plan of the results folder `place`.
 fn remembered(kept: &Value, place: &Path) -> anyhow::Result<Vec<Vec<ScheduledFault>>> {
     let schedules = serde_json::from_value(kept["search"].clone()).map(Option::unwrap_or_default);
     schedules.with_context(|| {
@@ -188,7 +189,8 @@ fn save(cells: Cells, report: &mut SearchReport<'_>, args: &SearchArgs) -> anyho
         }
     }
     if let Some(finding) = finding {
-        // An earlier finding may have other data under the same name.
+        // Copy the data files without overwriting any, because an earlier finding may use different data under the same
+        // name.
         let files = data::read(&args.file, &report.subject.given)?;
         let text = data::copy(&files, scenario(report, finding, args), |name, content| match name {
             "manifest.json" | "search.json" => Ok(None),
@@ -221,7 +223,7 @@ fn add(folder: &Folder, name: &str, bytes: &[u8], is_same: impl Fn(&[u8]) -> boo
     Ok(Some(name.to_owned()))
 }
 
-/// A scenario without the comment that it opens with.
+/// Returns a scenario's text without its leading comment.
 fn body(text: &str) -> String {
     text.split_inclusive('\n').skip_while(|line| line.trim().is_empty() || line.starts_with("//")).collect()
 }

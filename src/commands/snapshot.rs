@@ -44,7 +44,7 @@ fn check_file(file: &str, args: &SnapshotArgs, console: &Console, stop: &AtomicB
         Err(error) if error.kind() == ErrorKind::NotFound => None,
         read => Some(read.with_context(|| format!("cannot read {}", place.display()))?),
     };
-    // Also with --update, which must not replace the file of a newer release.
+    // Reject a snapshot written in a newer format, even with `--update`, so that it is not overwritten.
     if let Some(Err(newer @ FormatError::Newer(_))) = golden.as_deref().map(snapshot::check_format) {
         return Err(newer).context(place.display().to_string());
     }

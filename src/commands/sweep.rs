@@ -28,7 +28,7 @@ pub(crate) fn sweep(args: &SweepArgs, console: &Console) -> anyhow::Result<Exit>
             Format::Json => format!("{:#}\n", json!(prepared.plan)),
             Format::Human => describe(&prepared, threads, session.stop),
         };
-        // An estimate from runs that were cut short would be too low.
+        // Print no estimate after Ctrl-C, because the interrupted timing runs would make it too low.
         if interrupt::is_requested() {
             return Ok(session.stopped(None));
         }

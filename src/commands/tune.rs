@@ -62,19 +62,20 @@ pub(crate) fn tune(args: &TuneArgs, console: &Console) -> anyhow::Result<Exit> {
     Ok(if tuned.best.is_some() || matches!(exit, Exit::Interrupted) { exit } else { Exit::Failure })
 }
 
-/// Keeps one of each candidate. A sample of a few discrete values repeats them, and copies would fill the final round.
+/// Removes duplicate candidates, which would crowd the final round. They arise when parameters with few distinct values
+/// are sampled.
 fn remove_duplicates(study: &mut Study) {
     let mut seen = BTreeSet::new();
     let repeated = study.plan.points.iter().enumerate().filter(|(_, point)| !seen.insert(point.fingerprint));
     for index in Vec::from_iter(repeated.map(|(index, _)| index)).into_iter().rev() {
         study.plan.points.remove(index);
         study.configurations.remove(index);
-        // They refer to points by index, and a search does not use them.
+        // Clear the comparison groups, whose point indices are now stale. Tuning does not use them.
         study.plan.groups.clear();
     }
 }
 
-/// The search that the options ask for.
+/// Builds the study request from the scenario file and the options of `gameday tune`.
 fn request(args: &TuneArgs) -> Result<Request, language::text::Diagnostics> {
     let mut request = Request::read(&args.file)?;
     request.set.extend(args.overrides.set.iter().cloned());

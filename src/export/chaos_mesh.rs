@@ -10,10 +10,10 @@ use sim_core::SimDuration;
 
 const VERSION: &str = "chaos-mesh.org/v1alpha1";
 
-/// The kind and the spec of an experiment.
+/// The Kubernetes `kind` and `spec` of a Chaos Mesh experiment.
 type Experiment = (&'static str, Value);
 
-/// The manifest, and a sentence on each part of the scenario that it lacks.
+/// Returns the Chaos Mesh manifest, and a sentence about each part of the scenario that could not be exported.
 pub(crate) fn manifest(scenario: &Scenario) -> (String, Vec<String>) {
     let mut steps = Vec::new();
     let mut gaps = Vec::new();
@@ -47,7 +47,7 @@ pub(crate) fn manifest(scenario: &Scenario) -> (String, Vec<String>) {
     (text, gaps)
 }
 
-/// How long a fault lasts that is injected `at` a time. `None` if it is instantaneous.
+/// Returns the duration of `fault` when it is injected at time `at`, or `None` if it is instantaneous.
 fn length(scenario: &Scenario, fault: &Fault, at: SimDuration) -> Option<SimDuration> {
     let is_instant = matches!(fault.what, Disruption::Crash(_) | Disruption::DeletePods(_));
     (!is_instant).then(|| fault.lasts.unwrap_or(scenario.duration - at.min(scenario.duration)))
@@ -64,7 +64,7 @@ fn workflow(steps: Vec<(SimDuration, Option<SimDuration>, Experiment)>) -> Value
             templates.push(json!({ "name": wait, "templateType": "Suspend", "deadline": duration(at - first) }));
         }
         children.push(if at > first { step } else { fault.clone() });
-        // A step ends only at its deadline.
+        // A Chaos Mesh workflow step ends only at its deadline, so give an instantaneous fault a deadline of 10 s.
         let mut template = json!({ "name": fault, "templateType": kind, "deadline": duration(lasts.unwrap_or(SimDuration::from_secs(10))) });
         template[kind[..1].to_lowercase() + &kind[1..]] = spec;
         templates.push(template);
@@ -75,7 +75,8 @@ fn workflow(steps: Vec<(SimDuration, Option<SimDuration>, Experiment)>) -> Value
 
 fn experiment(scenario: &Scenario, fault: &Fault) -> Result<Experiment, &'static str> {
     let Fault { what, target, from, .. } = fault;
-    // Without a target, a network fault affects all that its source sends, as an experiment without a peer does.
+    // A network fault without a target affects all traffic from its source. Export it as an experiment on the source's
+    // pods with no peer.
     let is_outgoing = *target == Target::default() && from.service.is_some();
     let (target, from) = if is_outgoing { (from, target) } else { (target, from) };
     let is_partition = matches!(what, Disruption::Partition(_));
@@ -83,7 +84,8 @@ fn experiment(scenario: &Scenario, fault: &Fault) -> Result<Experiment, &'static
     let with = |kind, more: Value| Ok((kind, merged(selection(scenario, target)?, more)));
     let network = |is_both_ways: bool, more: Value| {
         let route = match &from.service {
-            // A request is still addressed to the Service when it leaves its pod, so only the response matches a pod.
+            // Apply the fault to responses, from the target to the caller. Requests are addressed to the Service's IP
+            // when they leave the caller, so they match no pod.
             Some(_) => {
                 json!({ "direction": if is_both_ways { "both" } else { "to" }, "target": selection(scenario, from)? })
             }
@@ -179,7 +181,7 @@ fn duration(time: SimDuration) -> Value {
     json!(format!("{}{unit}", time.as_nanos() / size))
 }
 
-/// Writes an object in block style. Everything else is JSON, which is valid YAML.
+/// Writes a JSON object as block-style YAML. Its leaf values are written as JSON, which is valid YAML.
 fn yaml(object: &Value, indent: &str, out: &mut String) {
     for (key, value) in object.as_object().into_iter().flatten() {
         let key =

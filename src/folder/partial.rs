@@ -17,7 +17,7 @@ const LOCK: &str = "lock";
 /// The content of the lock file. It marks the folder as safe to delete, also for other releases, so it must not change.
 const ABOUT: &str = "gameday is writing results here, or was killed while it did; its next run clears this away.\n";
 
-/// A partial folder. Dropping it deletes the folder and anything still in it.
+/// A temporary folder for results that are still being written. Dropping it deletes the folder and its contents.
 #[derive(Debug)]
 pub(super) struct Partial {
     /// The destination of the results.
@@ -27,7 +27,8 @@ pub(super) struct Partial {
 }
 
 impl Partial {
-    /// Makes a partial folder for results at `place`, and clears away those of processes that were killed.
+    /// Creates a temporary folder for the results destined for `place`, and removes any that killed processes left
+    /// behind.
     pub(super) fn begin(place: &Path) -> io::Result<Partial> {
         clear_abandoned(place)?;
         let mut number = 0;
@@ -42,7 +43,7 @@ impl Partial {
             }
             match lock(&folder) {
                 Ok(Some(lock)) => return Ok(Partial { place: place.to_owned(), folder, _lock: lock }),
-                // Another process removed the folder as abandoned before it was locked.
+                // Another process removed the folder as abandoned before it was locked, so try the next number.
                 Ok(None) => {}
                 Err(error) => {
                     let _ = fs::remove_dir_all(&folder);
@@ -165,7 +166,7 @@ fn clear_abandoned(place: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// Whether a folder is what [`lock`] and [`Partial::put`] make, and holds nothing else.
+/// Whether `folder` contains only the entries that [`lock`] and [`Partial::put`] create, and so is safe to delete.
 fn is_ours(folder: &Path) -> bool {
     let (Ok(text), Ok(entries)) = (fs::read_to_string(folder.join(LOCK)), fs::read_dir(folder)) else { return false };
     let only = |names: &[&str]| entries.flatten().all(|entry| names.iter().any(|name| entry.file_name() == *name));

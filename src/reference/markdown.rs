@@ -8,7 +8,7 @@ pub(super) fn table(header: &[&str], rows: &[Vec<String>]) -> String {
     };
     let mut text = line(&|at| header[at].to_owned()) + &line(&|_| "---".to_owned());
     for row in rows {
-        // A pipe ends a cell even inside a code span.
+        // Escape every pipe, because it would end the table cell even inside a code span.
         text.push_str(&line(&|at| row[at].replace('|', "\\|")));
     }
     text + "\n"
@@ -24,7 +24,7 @@ pub(super) fn paragraph(text: &str) -> String {
     if text.is_empty() { String::new() } else { escape(text) + "\n\n" }
 }
 
-/// `text` on one line, with the characters escaped that Markdown would interpret outside code spans.
+/// Joins `text` into one line, and escapes Markdown's special characters outside code spans.
 pub(super) fn escape(text: &str) -> String {
     let line = text.split_whitespace().collect::<Vec<_>>().join(" ");
     let part = |(index, part): (usize, &str)| match index % 2 {

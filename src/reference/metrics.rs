@@ -2,17 +2,17 @@
 
 use super::markdown::{code, escape, paragraph, table};
 
-/// Metrics that belong together.
+/// A titled group of related metrics in the reference.
 pub(crate) struct Section {
     pub(crate) title: &'static str,
     /// The values of the `kind` column of `summary.csv` that have these metrics, separated by ", ".
     pub(crate) kinds: &'static str,
-    /// What the subject of these metrics is, and when they exist.
+    /// An introduction that says what these metrics measure and when they are reported.
     pub(crate) about: &'static str,
     pub(crate) metrics: Vec<Metric>,
 }
 
-/// One definition.
+/// The reference entry of a metric: its names, unit and definition.
 pub(crate) struct Metric {
     /// The names, separated by ", ". A part in upper case is a placeholder: `failed.REASON`.
     pub(crate) names: &'static str,
@@ -21,7 +21,8 @@ pub(crate) struct Metric {
 }
 
 impl Metric {
-    /// Whether `name` is one of its names or their beginning up to a dot. `latency.` may be omitted.
+    /// Whether `name` matches one of this metric's names, or a prefix of one that ends at a dot. A leading `latency.`
+    /// may be omitted.
     pub(crate) fn is_named(&self, name: &str) -> bool {
         let begins_with_name = |pattern: &str| {
             let mut parts = pattern.split('.');
@@ -34,7 +35,7 @@ impl Metric {
     }
 }
 
-/// All definitions.
+/// Parses the metric definitions in `metrics.tsv`, grouped by section.
 pub(crate) fn sections() -> Vec<Section> {
     let mut sections: Vec<Section> = Vec::new();
     for line in include_str!("metrics.tsv").lines().filter(|line| !line.is_empty() && !line.starts_with("//")) {

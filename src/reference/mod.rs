@@ -64,7 +64,7 @@ pub(crate) fn write(folder: &Path) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// `page` with `generated` between its markers. The markers are appended if it has none.
+/// Replaces the text between the marker comments in `page` with `generated`. Appends the markers if the page has none.
 fn with_generated(page: &str, generated: &str) -> anyhow::Result<String> {
     let (before, after) = match (page.find(BEGIN), page.find(END)) {
         (None, None) => (page, "\n"),
@@ -113,7 +113,7 @@ mod tests {
     }
 
     #[test]
-    fn a_page_with_one_marker_is_rejected() {
+    fn a_page_with_a_missing_or_misordered_marker_is_rejected() {
         assert!(with_generated(&format!("{BEGIN}\nHand-written text."), "new").is_err());
         assert!(with_generated(&format!("{END}\n{BEGIN}"), "new").is_err());
     }

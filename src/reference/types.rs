@@ -1,4 +1,4 @@
-//! The tables of fields and variants.
+//! Generates the reference tables of the fields and variants of each scenario type.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +9,7 @@ use super::markdown::{anchor, code, escape, paragraph, table};
 /// The section that explains how quantities are written.
 const UNITS: &str = "scenario.md#units";
 
-/// A section for each type of `topic`.
+/// Renders a Markdown section for each scenario type that belongs to `topic`.
 pub(super) fn page(topic: &str, all: &[Definition]) -> String {
     let mut text = "## Types\n\n".to_owned();
     for definition in all.iter().filter(|definition| definition.topic == topic) {
@@ -96,7 +96,7 @@ fn variants(definition: &Definition, all: &[Definition]) -> String {
     table(&["Variant", "Value", "Unit", "Upstream", "Description"], &rows) + &sections
 }
 
-/// Whether there is more to say about a variant than its row holds.
+/// Whether a variant needs its own section, because it has fields or more documentation than its table row shows.
 fn has_section(variant: &Variant) -> bool {
     !variant.fields.is_empty() || variant.details.text.len() > variant.description.text.len()
 }

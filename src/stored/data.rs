@@ -9,7 +9,7 @@ use gameday_analysis::built_in;
 use language::Loaded;
 use monitoring::{alertmanager, rules};
 
-/// A file that a scenario names.
+/// A data file that a scenario refers to, with its contents.
 pub(crate) struct DataFile {
     /// The path as the scenario writes it.
     name: String,
@@ -18,7 +18,7 @@ pub(crate) struct DataFile {
     original: PathBuf,
 }
 
-/// Reads the files that `loaded`, the scenario at `path`, names, and the notices that belong to them.
+/// Reads the data files of the scenario `loaded`, which came from `path`, along with their licence notices.
 pub(crate) fn read(path: &str, loaded: &Loaded) -> anyhow::Result<Vec<DataFile>> {
     let source = built_in::data_files(path, Path::new(path).parent().unwrap_or(Path::new("")));
     let mut files = Vec::new();
@@ -67,7 +67,8 @@ pub(crate) fn is_unfiltered_copy(path: &Path, filtered: &[u8], files: &[DataFile
 
 /// Stores `files` with `store`, and returns the scenario `text` with the paths of the copies.
 ///
-/// `store` is offered one path after another, and returns the path that it wrote, or `None` if that one is taken.
+/// `store` is called with candidate paths until it accepts one. It returns the path that it wrote, or `None` if the
+/// candidate is taken.
 pub(crate) fn copy(
     files: &[DataFile],
     mut text: String,
@@ -87,7 +88,8 @@ pub(crate) fn copy(
 }
 
 impl DataFile {
-    /// Paths for a copy, the preferred one first. None of them leaves the folder or is in `cells/`.
+    /// Candidate paths for a copy of this file, in order of preference. All are inside the results folder and outside
+    /// `cells/`.
     fn paths(&self) -> impl Iterator<Item = String> {
         let parts: Vec<_> = Path::new(&self.name).components().filter(|part| *part != Component::CurDir).collect();
         let is_inside = parts.iter().all(|part| matches!(part, Component::Normal(_)));
@@ -111,7 +113,8 @@ fn rename(text: &str, from: &str, to: &str) -> String {
     spellings(from).iter().zip(spellings(to)).fold(text.to_owned(), |text, (from, to)| text.replace(from, &to))
 }
 
-/// The built-in data files that `text` mentions, also in its suggested overrides, with their notices.
+/// Returns the built-in data files that the scenario `text` mentions, even in its suggested overrides, along with their
+/// licence notices.
 pub(crate) fn built_in_files(text: &str) -> Vec<(&'static str, &'static str)> {
     let used = built_in::DATA.iter().filter(|(name, _)| text.contains(name));
     let mut files: Vec<_> =
@@ -121,7 +124,8 @@ pub(crate) fn built_in_files(text: &str) -> Vec<(&'static str, &'static str)> {
     files
 }
 
-/// Writes `files` beside `scenario` and returns the new ones. Writes nothing if one exists with other content.
+/// Writes `files` next to `scenario`, and returns the paths that were created. Fails without writing anything if one
+/// already exists with different content.
 pub(crate) fn extract(files: &[(&str, &str)], scenario: &Path) -> anyhow::Result<Vec<PathBuf>> {
     let mut missing = Vec::new();
     for (name, text) in files {

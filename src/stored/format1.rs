@@ -1,4 +1,4 @@
-//! Migrations of sweep folders in format 1.
+//! Migrates sweep folders that were written in storage format 1, the oldest format.
 //!
 //! Their plan is `plan.json`, not `cells/plan.json`, and their metrics have fewer fields.
 
@@ -7,13 +7,13 @@ use std::path::Path;
 use serde_json::{Value, json};
 
 pub(crate) const PLAN: &str = "plan.json";
-/// The size and date of the binary that ran the sweep.
+/// The name of the file that records the size and date of the binary that ran the sweep.
 pub(crate) const BUILD: &str = "build";
 
-/// The plan of the sweep in `folder` in the current shape, if it has one in format 1.
+/// Reads the format 1 sweep plan in `folder`, if there is one, and converts it to the current format.
 pub(crate) fn plan(folder: &Path) -> Option<Value> {
     let mut plan = super::read_json(&folder.join(PLAN)).ok()?;
-    // Other programs write files of this name too.
+    // Check for gameday's own keys, because other programs also write files named `plan.json`.
     plan.get("warm_up_found").and(plan.pointer("/points/0/fingerprint"))?;
     plan["metrics"].as_array_mut()?.iter_mut().for_each(complete_metric);
     let limits = plan["limits"].as_array_mut()?.iter_mut();
@@ -24,13 +24,15 @@ pub(crate) fn plan(folder: &Path) -> Option<Value> {
 
 /// Migrates the `study.json` of `folder`, if it is in format 1. Returns false if that needs a plan that is missing.
 ///
-/// It names a metric only by a label such as `web.latency.p99`. The plan has the kind and the subject.
+/// A format 1 `study.json` names each metric only by a label such as `web.latency.p99`, so its kind and subject are
+/// taken from the plan.
 pub(crate) fn migrate_results(results: &mut Value, folder: &Path) -> bool {
     let Some(metrics) = results["metrics"].as_array_mut() else { return true };
     if metrics.iter().all(|metric| metric.get("kind").is_some()) {
         return true;
     }
-    // Resuming the sweep adds `cells/plan.json`, but keeps this plan until the results are replaced.
+    // Take the metrics from the format 1 `plan.json`. Resuming the sweep adds `cells/plan.json`, but keeps the old plan
+    // until the results are replaced.
     match plan(folder).map(|mut plan| plan["metrics"].take()) {
         Some(Value::Array(planned)) if planned.len() == metrics.len() => *metrics = planned,
         _ => return false,

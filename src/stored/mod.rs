@@ -15,13 +15,13 @@ use serde_json::{Value, json};
 use sim_core::format;
 pub(crate) use simulator::Simulator;
 
-/// The JSON `object` with the format marker.
+/// Adds the current format version to a JSON `object`.
 pub(crate) fn marked(mut object: Value) -> Value {
     object["format"] = json!(format::CURRENT);
     object
 }
 
-/// The scenario `text`, as `Scenario::written` prints it, with the format marker.
+/// Adds the current format version to the scenario `text`, which must be laid out as `Scenario::written` prints it.
 pub(crate) fn marked_scenario(text: &str) -> String {
     text.replacen("Scenario(\n", &format!("Scenario(\n    format: {},\n", format::CURRENT), 1)
 }
@@ -34,9 +34,10 @@ pub(crate) fn check_marker(object: &Value, path: &Path) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Fails if the cell at `path` has a format that this release cannot read. Reads only its first line.
+/// Fails if the stored replication (`.cell` file) at `path` has a format that this release cannot read. Reads only its
+/// first line.
 pub(crate) fn check_cell_marker(path: &Path) -> anyhow::Result<()> {
-    // Another process may be replacing the folder.
+    // Ignore a file that cannot be opened, because another process may be replacing the folder.
     let Ok(file) = fs::File::open(path) else { return Ok(()) };
     let Some(Ok(line)) = BufReader::new(file).lines().next() else { return Ok(()) };
     match line.strip_prefix("format\t").and_then(|marker| marker.parse::<u32>().ok()) {
@@ -45,7 +46,7 @@ pub(crate) fn check_cell_marker(path: &Path) -> anyhow::Result<()> {
     }
 }
 
-/// Reads a JSON object that gameday wrote, and checks its marker.
+/// Reads a JSON object that gameday wrote, and checks that its format version is supported.
 pub(crate) fn read_json(path: &Path) -> anyhow::Result<Value> {
     let text = fs::read_to_string(path).with_context(|| format!("cannot read {}", path.display()))?;
     let object = parse_json(&text).with_context(|| format!("{} is damaged", path.display()))?;

@@ -21,14 +21,15 @@ use crate::study::cell_files;
 
 pub(crate) struct RecordedRun {
     pub(crate) folder: PathBuf,
-    /// Zero if the run was interrupted.
+    /// The number of recorded replications, or zero if the run was interrupted.
     pub(crate) replications: u32,
-    /// One per replication. Empty in format 1, and if any is missing or damaged.
+    /// The stored results of each replication. Empty in format 1, or if any of them is missing or damaged.
     pub(crate) cells: Vec<Cell>,
-    /// The simulator and the scenario that produced the cells.
+    /// The gameday build and the scenario fingerprint that produced the stored replications.
     origin: Option<(Simulator, Fingerprint)>,
     pub(crate) is_format1: bool,
-    /// Whether `summary.csv` pools the latency of the replications, and so cannot stand in for their means.
+    /// Whether the latencies in `summary.csv` are pooled over all replications. If so, they cannot be used as the mean
+    /// of per-replication values.
     pub(crate) has_pooled_latency: bool,
     digest: u64,
 }
@@ -64,14 +65,16 @@ impl RecordedRun {
         Ok(run)
     }
 
-    /// Whether simulating `loaded` now gives further replications of this very run.
+    /// Whether this build can add replications to the recorded run, which requires the same simulator version and the
+    /// same scenario.
     pub(crate) fn can_extend(&self, loaded: &Loaded) -> bool {
         self.origin == Some((Simulator::current(), Fingerprint::of(loaded)))
     }
 
-    /// The folder's scenario without its data files, if some are missing. Formats 1 and 2 did not store them.
+    /// Loads the folder's scenario without its data files if some are missing, and otherwise returns `None`. Formats 1
+    /// and 2 did not store data files.
     ///
-    /// It is enough to list the metrics, but it cannot be simulated.
+    /// The returned scenario can list its metrics, but cannot be simulated.
     pub(crate) fn scenario_without_data(&self) -> Result<Option<Loaded>, Diagnostics> {
         let source = Source::read(&self.folder.join("scenario.ron").to_string_lossy())?;
         let scenario = Scenario::without_extensions(&source)?;
@@ -148,7 +151,7 @@ fn summary_rows(path: &Path) -> anyhow::Result<Rows> {
             parsed.with_context(|| format!("{} of {} is {:?}", HEADER[column], &row[2], &row[column]))
         };
         let mean = number(3)?.unwrap_or(f64::NAN);
-        // An interval may have been clipped at 0 or 100%, so its wider side counts.
+        // Use the interval's wider side as its half-width, because the other side may have been clipped at 0 or 100%.
         let half_width = number(4)?.zip(number(5)?).map(|(low, high)| (high - mean).max(mean - low));
         rows.insert([0, 1, 2].map(|column| row[column].to_owned()), (mean, half_width));
     }

@@ -1,4 +1,4 @@
-//! Identifies the simulator that produced a stored run. A sweep never mixes the runs of two simulators.
+//! Identifies the gameday version that produced a stored run, so that a sweep never mixes runs from different versions.
 
 use std::sync::OnceLock;
 
@@ -16,12 +16,13 @@ impl Simulator {
         Simulator(format!("{hash:016x}"))
     }
 
-    /// For the trials of a search. They contain verdicts, which equivalent simulators may judge differently.
+    /// The version ID for stored fault search trials. It is separate because trials contain verdicts, which can differ
+    /// between versions that simulate identically.
     pub(crate) fn current_with_verdicts() -> Simulator {
         Simulator(Simulator::current().0 + "-verdicts")
     }
 
-    /// The release that wrote format 1, which recorded no id.
+    /// A fixed ID for the gameday release that wrote format 1, whose files record no ID.
     pub(crate) fn format1() -> Simulator {
         Simulator("format-1".to_owned())
     }
@@ -34,12 +35,13 @@ impl Simulator {
         &self.0
     }
 
-    /// The text of a `.cell` file that holds `body`.
+    /// Builds the text of a `.cell` file by prefixing `body` with the format version and this simulator's ID.
     pub(crate) fn encode(&self, body: &str) -> String {
         format!("format\t{}\nsources\t{}\n{body}", format::CURRENT, self.0)
     }
 
-    /// Splits a `.cell` file of any format into its simulator and a body in the current format. `None` if it is damaged.
+    /// Parses a `.cell` file of any format into the ID of the gameday version that wrote it and a body in the current
+    /// format. `None` if it is damaged.
     pub(crate) fn decode(text: &str) -> Result<Option<(Simulator, String)>, FormatError> {
         // Git may have converted the line endings of a committed folder.
         let text = text.replace("\r\n", "\n");
@@ -59,9 +61,9 @@ fn header<'a>(text: &'a str, key: &str) -> Option<(&'a str, &'a str)> {
     text.strip_prefix(key)?.split_once('\n')
 }
 
-/// The custom strategies with their versions. Empty if there are none.
+/// Describes the registered custom strategies and their versions, for the simulator ID. Empty if there are none.
 ///
-/// A strategy is edited far more often than its version is raised, so a hash of the program follows.
+/// A hash of the executable is appended, because a strategy's code changes far more often than its version number.
 fn plug_ins() -> String {
     static PROGRAM: OnceLock<u64> = OnceLock::new();
     let mut registered = models::plugin::registered();

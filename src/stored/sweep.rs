@@ -14,7 +14,7 @@ pub(crate) const STUDY: &str = "study.json";
 
 pub(crate) struct StoredPlan {
     pub(crate) plan: Plan,
-    /// The simulator that produced the folder's runs.
+    /// The gameday version that produced the folder's runs.
     pub(crate) simulator: Simulator,
 }
 
@@ -33,7 +33,8 @@ impl StoredPlan {
         Ok(Some(StoredPlan { plan, simulator }))
     }
 
-    /// Fails unless the runs of `plan` by `simulator` can join those in `folder`, whose plan this is.
+    /// Fails unless `plan` and `simulator` match this stored plan, so that `folder` never mixes runs of different
+    /// studies or gameday versions.
     pub(crate) fn check_same(&self, plan: &Plan, simulator: &Simulator, folder: &Path) -> anyhow::Result<()> {
         let folder = folder.display();
         ensure!(

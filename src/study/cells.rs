@@ -1,8 +1,8 @@
-//! Stores cells as files. A cell is one completed run or batch.
+//! Stores each completed run or batch of runs (a "cell") as a file.
 //!
-//! A cell is written in the process's temporary folder and then renamed, so a killed process never leaves half of one.
-//! It records which simulator produced it, and a different simulator runs it again. A process claims a cell with a file
-//! lock, which the operating system releases when the process exits.
+//! A file is written in the process's temporary folder and then renamed, so a killed process never leaves a partial
+//! one. It records the gameday version that produced it, and any other version repeats the run. A process claims a run
+//! with a file lock, which the operating system releases when the process exits.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File, TryLockError};
@@ -21,10 +21,10 @@ use crate::stored::Simulator;
 const FOLDER: &str = "cells";
 /// The file extension of finished runs.
 const CELL: &str = "cell";
-/// The file extension of claims.
+/// The extension of the lock files with which a process claims a run.
 const LOCK: &str = "lock";
 
-/// The runs of one simulator in a results folder.
+/// The store of completed runs in a results folder. It ignores runs from other gameday versions.
 #[derive(Debug)]
 pub(crate) struct Cells {
     pub(crate) folder: Folder,
@@ -32,10 +32,11 @@ pub(crate) struct Cells {
 }
 
 impl Cells {
-    /// Copies the cells of another study's folder that are not here yet.
+    /// Copies the stored runs that this folder lacks from the study folder `other`.
     pub(crate) fn take_from(&self, other: &Path) -> anyhow::Result<()> {
         for (name, path) in cell_files(other)? {
-            // Complete copies of a cell are identical, so a shorter one was truncated in transfer.
+            // If both folders have a run, keep the longer file. Complete copies are identical, so a shorter one was
+            // truncated in transfer.
             let is_longer = |body: &String| self.load(name).is_none_or(|here| here.len() < body.len());
             if let Some(body) = self.read(&path).filter(is_longer) {
                 self.write(name, &body).with_context(|| format!("cannot copy {}", path.display()))?;
@@ -50,7 +51,8 @@ impl Cells {
         gather(&[results], |name| Ok(self.claim(*name)?.map_or(ClaimResult::Claimed, ClaimResult::Done)))
     }
 
-    /// The body of the cell at `path`, if this simulator produced it.
+    /// Reads the stored run at `path` without its header. Returns `None` if it is unreadable or from another gameday
+    /// version.
     fn read(&self, path: &Path) -> Option<String> {
         let (simulator, body) = Simulator::decode(&fs::read_to_string(path).ok()?).ok()??;
         (simulator == self.simulator).then_some(body)
@@ -61,7 +63,7 @@ impl Cells {
     }
 }
 
-/// Removes from the study's folder `place` the claims of processes that were killed.
+/// Deletes the lock files that killed processes left in the study folder `place`.
 pub(super) fn remove_stale_claims(place: &Path) -> anyhow::Result<()> {
     for (_, path) in files(place)?.into_iter().filter(|(_, path)| !is_cell(path)) {
         // A lock that can be taken is abandoned. Dropping it deletes its file.
@@ -70,7 +72,7 @@ pub(super) fn remove_stale_claims(place: &Path) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// The cell files for the replications of a run, in the format that studies use.
+/// Returns the path and text of a `.cell` file for each replication of `run`, in the format that studies store.
 pub(crate) fn of_run(loaded: &Loaded, run: &Run) -> impl Iterator<Item = (String, String)> {
     let point = Fingerprint::of(loaded);
     run.cells.iter().zip(0..).map(move |(cell, replication)| {
@@ -86,7 +88,8 @@ impl Store for Cells {
 
     fn claim(&self, name: CellName) -> io::Result<Option<Claim>> {
         let folder = self.folder.place().join(FOLDER);
-        // Without an atomic exchange, the folder is briefly missing while another shard replaces it.
+        // Recreate the folder if necessary. On systems without an atomic swap, it is briefly missing while another
+        // shard replaces it.
         fs::create_dir_all(&folder)?;
         Ok(claim(&folder.join(format!("{name}.{LOCK}")))?.map(|lock| Box::new(lock) as Claim))
     }
@@ -100,12 +103,12 @@ fn is_cell(path: &Path) -> bool {
     path.extension().is_some_and(|ending| ending == CELL)
 }
 
-/// The cells in a results folder, in the order of their names.
+/// Lists the stored runs (`.cell` files) in a results folder, sorted by name.
 pub(crate) fn cell_files(place: &Path) -> anyhow::Result<BTreeMap<CellName, PathBuf>> {
     Ok(files(place)?.into_iter().filter(|(_, path)| is_cell(path)).collect())
 }
 
-/// The files in a study's folder that are named after a cell: cells, claims, and leftovers of either.
+/// Lists the files in `cells/` that are named after a run: stored results, lock files, and leftovers of either.
 fn files(place: &Path) -> anyhow::Result<Vec<(CellName, PathBuf)>> {
     let folder = place.join(FOLDER);
     let entries = match fs::read_dir(&folder) {
@@ -122,7 +125,7 @@ fn files(place: &Path) -> anyhow::Result<Vec<(CellName, PathBuf)>> {
     Ok(entries.flatten().filter_map(|entry| named(entry.path())).collect())
 }
 
-/// Takes the claim at `path`, unless another process has it.
+/// Claims a run by locking the file at `path`. Returns `None` if another process holds the lock.
 fn claim(path: &Path) -> io::Result<Option<Lock>> {
     // Do not truncate: in a shared folder, the path may be a link to an important file.
     let file = File::options().create(true).append(true).open(path)?;
@@ -133,8 +136,8 @@ fn claim(path: &Path) -> io::Result<Option<Lock>> {
     }
 }
 
-/// A held claim. Dropping it deletes the lock file. Two processes can both claim a cell just as a third releases it,
-/// which is harmless because they write the same bytes.
+/// A file lock that reserves a run for this process. Dropping it deletes the lock file. Two processes can both claim a
+/// run just as a third releases it, which is harmless because they write the same bytes.
 struct Lock {
     _file: File,
     path: PathBuf,

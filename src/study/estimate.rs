@@ -8,11 +8,11 @@ use std::time::Instant;
 use gameday_analysis::run;
 use gameday_experiments::study::{Plan, Repeat, Study};
 
-/// The maximum number of points that are timed.
+/// The maximum number of configurations that are timed to estimate a sweep's duration.
 const TRIED: usize = 5;
 /// Each timed run simulates the scenario's duration divided by this number.
 const DURATION_DIVISOR: u64 = 20;
-/// The maximum number of points that are listed.
+/// The maximum number of configurations that `--dry-run` lists.
 const LISTED: usize = 40;
 
 /// Describes the plan and its estimated duration on `threads` threads.

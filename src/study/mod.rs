@@ -67,7 +67,8 @@ impl<'a> Session<'a> {
             .ok_or_else(|| self.stopped(None))
     }
 
-    /// The request, which is about `files`, with the command-line options applied.
+    /// Applies the command-line options to `request`. `files` are the input files, for the command that reproduces the
+    /// study.
     pub(crate) fn with_options(&self, mut request: Request, files: &[String]) -> Request {
         request.command = shell_command::command(files);
         if !self.args.metric.is_empty() {
@@ -85,7 +86,7 @@ impl<'a> Session<'a> {
         self.run_and_analyse(prepared, store, share, |samples| analyse(&prepared.plan, &samples))
     }
 
-    /// As [`Session::run`], with the caller's own analysis.
+    /// Runs this process's shard like [`Session::run`], but builds the results with the given `analyse` function.
     pub(crate) fn run_and_analyse(
         &self,
         prepared: &Study,
@@ -108,7 +109,7 @@ impl<'a> Session<'a> {
         })
     }
 
-    /// Reports the points that have no metrics.
+    /// Prints a note for each configuration that produced no metrics.
     fn note_empty(&self, results: &StudyResults) {
         let is_empty = |point: &&Point| point.estimates.iter().all(|estimate| estimate.mean.is_nan());
         for point in results.points.iter().filter(is_empty) {
@@ -119,7 +120,8 @@ impl<'a> Session<'a> {
         }
     }
 
-    /// Warns about what qualifies the results: caveats, limits on cost without a price, and points that never settle.
+    /// Warns about modelling caveats, cost constraints that lack a price, and configurations that never reach a steady
+    /// state.
     fn qualify(&self, prepared: &Study) {
         self.console.caveats(prepared.configurations.iter().take_while(|_| !interrupt::is_requested()));
         for limit in &prepared.plan.limits {
@@ -212,7 +214,7 @@ pub(crate) fn default_folder(file: &str) -> PathBuf {
 }
 
 impl StudyArgs {
-    /// The replications that the options ask for, or else `given`.
+    /// Returns the replication settings from the command line, falling back to the study's own, `given`.
     fn replications(&self, given: &Replications) -> Replications {
         use crate::args::Repetitions;
         match (self.reps, self.ci_width, given) {

@@ -26,14 +26,14 @@ use crate::stored::{Simulator, marked};
 pub(crate) struct StudyFolder {
     pub(crate) cells: Cells,
     shared: bool,
-    /// What the report and `study.json` get in addition to the results.
+    /// Extra content for the report and `study.json`, which `gameday compare` supplies.
     pub(crate) addition: Option<Addition>,
 }
 
-/// The checks and the harm of a comparison.
+/// The changes in check results and harm that `gameday compare` adds to a study's report.
 #[derive(Debug)]
 pub(crate) struct Addition {
-    /// The value of the key `gate`.
+    /// The value of the `gate` key in `study.json`.
     pub(crate) json: serde_json::Value,
     pub(crate) headline: Option<(String, Verdict)>,
     pub(crate) sentences: Vec<String>,
@@ -42,12 +42,13 @@ pub(crate) struct Addition {
 impl StudyFolder {
     /// Prepares the folder at `path` for `plan`, keeping the finished runs in it.
     ///
-    /// `shared` means that other processes may be at work there.
+    /// `shared` means that other processes may be writing to the same folder.
     pub(crate) fn begin(path: &Path, plan: &Plan, shared: bool, console: &Console) -> anyhow::Result<StudyFolder> {
         folder::check(path, Kind::Study)?;
         let simulator = Simulator::current();
         if let Some(stored) = StoredPlan::find(path)? {
-            // A folder in format 1 has no running shards that this release could disturb.
+            // Shards that share a folder must run the same study. Skip this check for a format 1 folder, which has no
+            // running shards that this release could disturb.
             if shared && stored.simulator != Simulator::format1() {
                 stored.check_same(plan, &simulator, path)?;
             } else if stored.simulator != simulator {
@@ -153,7 +154,7 @@ impl StudyFolder {
     }
 }
 
-/// Whether `new` simulates something else under one of the labels of `old`.
+/// Whether any configuration has the same label in both plans but a different scenario.
 fn has_changed(old: &Plan, new: &Plan) -> bool {
     let old: BTreeMap<_, _> = old.points.iter().map(|point| (&point.label, point.fingerprint)).collect();
     new.points.iter().any(|point| old.get(&point.label).is_some_and(|old| *old != point.fingerprint))

@@ -26,7 +26,8 @@ pub(crate) fn experiments(file: &str) -> Vec<Case> {
         (kind == "routing-published").then_some("the source does not give the accuracy of the two models")
     };
     each_supported(file, name, unsupported, |Plain { kind, input, expected, .. }| {
-        // The relative tolerance, and an absolute one for expected values that are rounded to few places.
+        // Each kind of case gives its result, a relative tolerance, and an absolute tolerance for expected values that
+        // are rounded to few places.
         let (found, error_max, rounding) = match kind.as_str() {
             "two-proportion-z" => (two_proportions(input)?, 1e-6, 0.0),
             "welch" => (welchs(input)?, 1e-6, 0.0),
@@ -292,8 +293,8 @@ fn always_valid(input: &Value) -> Result<Value, String> {
     }))
 }
 
-/// Unlike the other cases, this one is simulated, with a tolerance of 3.5 standard errors. A deviation is tested again
-/// with three times as many trials.
+/// Checks a multi-armed bandit policy by simulation, with a tolerance of 3.5 standard errors. A mismatch is tested
+/// again with three times as many trials.
 fn bandit(input: &Value, expected: &Value) -> Result<(), String> {
     #[derive(Deserialize)]
     struct Input {
@@ -374,7 +375,7 @@ fn routing(input: &Value) -> Result<Value, String> {
         only_weak_right: u64,
         both_wrong: u64,
     }
-    // These name the benchmark and the two models.
+    // Ignore `questions`, `strong` and `weak`, which only name the benchmark and the two models.
     let Input { both_right, only_strong_right, only_weak_right, both_wrong } =
         parameters_except(input, &["questions", "strong", "weak"])?;
     let answers = Answers { both: both_right, first: only_weak_right, second: only_strong_right, neither: both_wrong };
@@ -401,7 +402,8 @@ fn by_class(input: &Value, expected: &Value) -> Result<Value, String> {
     let mut classes: Vec<[u64; 4]> = classes.into_values().collect();
     let count = |class: &[u64; 4]| class.iter().sum::<u64>() as f64;
     let all: f64 = classes.iter().map(count).sum();
-    // One division each, so that equal gains are equal and the name decides.
+    // Compute each gain with a single division, so that equal gains compare exactly equal and the stable sort keeps
+    // them in name order.
     let gain = |class: &[u64; 4]| (class[1] as f64 - class[2] as f64) / count(class);
     classes.sort_by(|left, right| gain(right).total_cmp(&gain(left)));
     let group = |class: &[u64; 4]| {

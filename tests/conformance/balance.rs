@@ -106,7 +106,7 @@ pub(crate) fn each_supported<C: for<'de> Deserialize<'de>>(
         Some(why) => Case::left_out(name(case), why),
         None => Case::new(name(case), || run(case)),
     };
-    // An unreadable case fails alone, not with its whole file.
+    // Parse each case separately, so that a malformed case does not fail the whole file.
     let read = |(index, value)| match crate::json::convert(value) {
         Ok(read) => case(&read),
         Err(error) => Case::new(format!("case {index}"), || Err(error.to_string())),
@@ -188,7 +188,7 @@ pub(crate) fn nginx_swrr_failures(file: &str) -> Vec<Case> {
 pub(crate) fn leastconn(file: &str) -> Vec<Case> {
     #[derive(Deserialize)]
     struct Recorded {
-        /// Name, version and algorithm.
+        /// The proxy's name, version and algorithm, such as "haproxy 2.6.12 leastconn".
         proxy: String,
         weights: Vec<u32>,
         /// Each event is "+" (start) or "-" (end), the request number and the server.

@@ -16,7 +16,8 @@ const MINUTE: SimDuration = SimDuration::from_secs(60);
 
 pub(crate) fn burn_rate(file: &str) -> Vec<Case> {
     cases(file, |kind, input, expected| match kind {
-        // A burn rate is relative to the error budget, so it does not depend on the objective.
+        // Ignore `objectivePercent`: a burn rate is relative to the error budget, so it does not depend on the
+        // objective.
         "slo.burn_rate" => generated(&parameters_except(input, &["objectivePercent"])?, &expected["factor"]),
         "slo.fire" => expect(expected, "fires", fires(&parameters(input)?)?),
         _ => Err(format!("nothing of a budget: {kind:?}")),

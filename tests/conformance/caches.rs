@@ -21,7 +21,7 @@ pub(crate) fn cache(settings: serde_json::Value) -> Cache {
     crate::json::convert(settings).expect("the settings are those of a cache")
 }
 
-/// The lines of a recording, or `None` if it is not there.
+/// Reads and decompresses the cache trace `name`. Returns `None` if the file is missing.
 fn recording(folder: &Path, name: &str) -> Option<Result<String, String>> {
     let packed = std::fs::read(inputs::find(&folder.join("cache-traces"), "cache-traces", name)?).ok()?;
     let mut text = String::new();
@@ -95,7 +95,7 @@ fn same<T: PartialEq + std::fmt::Display>(what: &str, got: T, expected: T) -> Re
     if got == expected { Ok(()) } else { Err(format!("{what}: expected {expected}, got {got}")) }
 }
 
-/// The family `cache-miss-ratios`.
+/// Runs the `cache-miss-ratios` cases, which check each eviction policy's misses on recorded traces.
 pub(crate) fn miss_ratios(file: &str, folder: &Path) -> Vec<Case> {
     recorded(file, folder, &["trace", "policy", "capacity_objects"], trace, miss_ratio)
 }
@@ -130,7 +130,7 @@ fn miss_ratio(row: &Row, requests: &[(u64, u64)]) -> Result<(), String> {
         row.skip(&["miss_ratio_low", "miss_ratio_high"]);
         return same("misses", misses, row.count("misses_exact")?);
     }
-    // The band is given with four digits.
+    // The expected range is rounded to four decimal places, so widen it by half of the last digit.
     let ratio = f64::from(misses) / requests.len() as f64;
     let low = row.number("miss_ratio_low")?;
     let high = row.number("miss_ratio_high")?;
@@ -186,7 +186,7 @@ impl Evict for BeladyMin {
     }
 }
 
-/// The family `cache-ttl`.
+/// Runs the `cache-ttl` cases, which check LRU miss counts under three ways of expiring entries.
 pub(crate) fn ttl(file: &str, folder: &Path) -> Vec<Case> {
     recorded(file, folder, &["trace", "capacity_objects", TICKS], trace, |row, requests| {
         for (column, field) in [
@@ -207,7 +207,7 @@ pub(crate) fn ttl(file: &str, folder: &Path) -> Vec<Case> {
 
 const TICKS: &str = "ttl_ticks (request i happens at tick i; expired when tick>=insert+ttl)";
 
-/// The family `cache-bytes`.
+/// Runs the `cache-bytes` cases, which check LRU and FIFO caches whose capacity is in bytes.
 pub(crate) fn bytes(file: &str, folder: &Path) -> Vec<Case> {
     let file_name = |_: &Row| Ok("sized-objects.csv.gz".to_owned());
     recorded(file, folder, &["capacity_bytes"], file_name, |row, requests| {

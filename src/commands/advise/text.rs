@@ -11,12 +11,12 @@ use sim_core::results::Verdict;
 
 use crate::shell_command::quoted;
 
-/// With fewer runs than this, almost no change has been run twice.
+/// The minimum number of runs for a meaningful ranking. With fewer, almost no candidate change has been run twice.
 const RUNS_LEAST: u64 = 8;
-/// The number of rejected candidates that are listed, both of the unsafe ones and of those that could not be tested.
+/// At most this many unsafe candidates are listed as rejected, and at most this many that could not be tested.
 const REJECTIONS_LISTED: usize = 3;
 
-/// The whole result, for a terminal that is `columns` wide.
+/// Formats the complete `advise` output for a terminal that is `columns` wide.
 pub(super) fn describe(recommendation: &Recommendation, columns: usize) -> String {
     let paragraph = |sentences: Vec<String>| -> String {
         sentences.iter().flat_map(|sentence| wrapped(sentence, columns)).map(|line| line + "\n").collect()
@@ -38,7 +38,8 @@ pub(super) fn describe(recommendation: &Recommendation, columns: usize) -> Strin
     sections.into_iter().filter(|section| !section.is_empty()).collect::<Vec<_>>().join("\n")
 }
 
-/// What still fails with the top change, or without one if none helps. The reader must not miss this.
+/// Builds a prominent warning about the checks that still fail with the top-ranked change, or with the unchanged
+/// scenario if no change helps.
 fn shortcomings(recommendation: &Recommendation) -> Vec<String> {
     let best = recommendation.outcomes.first();
     let outcome = best.unwrap_or(&recommendation.without_change);
@@ -81,7 +82,7 @@ fn diagnosis(recommendation: &Recommendation) -> Vec<String> {
     vec![sentence.to_owned()]
 }
 
-/// Whether the top change meets the SLO and the checks, and the harm that it leaves.
+/// Describes whether the top-ranked change meets the SLO and the checks, and which harm remains with it.
 fn achievements(recommendation: &Recommendation) -> Vec<String> {
     let Some(best) = recommendation.outcomes.first() else { return Vec::new() };
     let mut sentences = Vec::from_iter(
@@ -108,7 +109,8 @@ fn achievements(recommendation: &Recommendation) -> Vec<String> {
     sentences
 }
 
-/// The name of the goal's column, and whether it shows the complement of a percentage, which is easier to read.
+/// Returns the column heading for the goal metric, and whether to show 100% minus its value. An error rate is easier to
+/// read than a success rate.
 fn column(metric: &Metric) -> (String, bool) {
     let label = metric.label();
     match label.as_str() {
@@ -123,14 +125,14 @@ fn harm_of(metric: &Metric) -> Option<Harm> {
     Harm::ALL.iter().copied().find(|harm| harm.metric() == metric.name)
 }
 
-/// A value of the goal's metric, as its column shows it.
+/// Formats a value of the goal metric with its unit, converting a success rate to a failure rate.
 fn goal_value(metric: &Metric, value: f64) -> String {
     let value = if column(metric).1 { 100.0 - value } else { value };
     let unit = &metric.unit;
     format!("{}{}{unit}", digits(value, value), if unit == "%" { "" } else { " " })
 }
 
-/// The ranking: one line per change, or two if that is wider than `columns`.
+/// Formats the ranking table with one line per change, or two if one line would be wider than `columns`.
 fn table(recommendation: &Recommendation, columns: usize) -> String {
     let Recommendation { advice, without_change, outcomes, .. } = recommendation;
     let metric = &advice.results.metrics[advice.metric];
@@ -186,14 +188,15 @@ fn table(recommendation: &Recommendation, columns: usize) -> String {
     text
 }
 
-/// The candidates that would have helped but are unsafe, and those that could not be tested.
+/// Lists the rejected candidate changes: those that would have helped but are unsafe, and those that could not be
+/// tested.
 fn rejections(recommendation: &Recommendation, columns: usize) -> String {
     let Recommendation { advice, rejected, .. } = recommendation;
     if rejected.is_empty() || advice.standing == Standing::Well {
         return String::new();
     }
     let metric = &advice.results.metrics[advice.metric];
-    // Those without a benefit are of interest only if no other was rejected.
+    // List the unsafe changes that would have helped. List unhelpful ones only if there are no helpful ones.
     let is_any_helpful = rejected.iter().any(|rejection| rejection.helps);
     let unsafe_ones =
         rejected.iter().filter(|rejection| rejection.value.is_some() && rejection.helps == is_any_helpful);
@@ -318,7 +321,7 @@ fn quantity(value: f64, unit: &str) -> String {
     }
 }
 
-/// `value` with as many decimal places as a number of the size of `like` needs.
+/// Formats `value` with zero to three decimal places: the larger the magnitude of `like`, the fewer.
 fn digits(value: f64, like: f64) -> String {
     let places = match like.abs() {
         0.0 => 0,

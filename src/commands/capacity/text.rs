@@ -1,4 +1,4 @@
-//! Describes a capacity in sentences, for the terminal and the report.
+//! Describes the result of `gameday capacity` in sentences, for the terminal and the report.
 
 use planning::{Bottleneck, Capacity, CheckValue, Cost, GuessEffect, Guesses, Recovery, Sizing, Status};
 use reports::terminal::{paragraph, quantity};
@@ -7,7 +7,8 @@ use sim_core::results::Verdict;
 
 use crate::shell_command::quoted;
 
-/// The most checks, losses and guesses that are listed. The JSON has all.
+/// The maximum length of each list of checks, lost infrastructure or guessed inputs in the text. The JSON output is
+/// complete.
 const LISTED_MAX: usize = 8;
 /// The width of the labels in the terminal.
 const LABEL: usize = 16;
@@ -18,7 +19,7 @@ pub(super) struct CapacitySummary {
     pub(super) verdict: Verdict,
     /// The findings, each with its label.
     facts: Vec<(&'static str, String)>,
-    /// The `--set` options of a sizing.
+    /// The `--set` options that apply the recommended sizes.
     options: Vec<String>,
     notes: Vec<String>,
 }
@@ -110,7 +111,7 @@ fn listed(mut items: Vec<String>) -> Vec<String> {
     items
 }
 
-/// The sentence about the limit of today's sizes.
+/// Returns the headline and verdict about the highest load that the system can take at its current size.
 fn limit(capacity: &Capacity) -> (String, Verdict) {
     let without = match &capacity.worst_losses[..] {
         [] => String::new(),

@@ -1,4 +1,5 @@
-//! The checks and the harm of a comparison, as text, as JSON and as an exit code. See docs/guides/ci.md.
+//! The CI gate of `gameday compare`: reports changes in check results and in harm (such as lost writes) as text, as
+//! JSON and as an exit code. See docs/guides/ci.md.
 
 use gameday_experiments::study::Configurations;
 use gameday_experiments::study::gate::{self, Change, CheckChange, HarmChange, Observed};
@@ -9,14 +10,14 @@ use sim_core::harm::Harm;
 use sim_core::metric::INCIDENTS;
 use sim_core::results::Check;
 
-/// What a comparison found, apart from the differences of its metrics.
+/// The changes in check results and harm between the baseline and each variant, with related warnings.
 #[derive(Default)]
 pub(super) struct Gate {
     checks: Vec<Finding>,
     harm: Vec<Finding>,
     /// Whether the harm of any two variants could be compared.
     has_harm: bool,
-    /// What limits the meaning of the comparison.
+    /// Warnings that the comparison may be misleading, for example because a fault had no effect.
     warnings: Vec<String>,
     missed: Vec<Value>,
     /// Whether a fault, an action or a release took effect in any variant. `None` if the scenarios are not known.
@@ -72,7 +73,8 @@ impl Gate {
         }
     }
 
-    /// Reports the faults that hit nothing, and a comparison without disruption. The baseline comes first.
+    /// Warns about faults that had no effect, and about variants in which nothing was disrupted. The first of
+    /// `variants` is the baseline.
     pub(super) fn check_disruption(&mut self, variants: &[Side<'_>], configurations: &Configurations) {
         let mut undisrupted = Vec::new();
         for ((label, observed), loaded) in variants.iter().zip(configurations.iter()) {
@@ -88,7 +90,7 @@ impl Gate {
             }
         }
         self.disrupted = Some(undisrupted.len() < variants.len());
-        // The scorecard injects faults of its own.
+        // Do not warn that nothing was disrupted if a resilience scorecard runs, because it injects its own faults.
         let is_scored = configurations.iter().any(|loaded| loaded.scenario.min_resilience_score.is_some());
         if undisrupted.len() == variants.len() && !is_scored {
             self.warn("nothing was disrupted (no fault, release or drain), so resilience was not compared".to_owned());
@@ -110,7 +112,8 @@ impl Gate {
         all.filter(|finding| finding.change == change).map(|finding| finding.text.as_str()).collect()
     }
 
-    /// The verdict, if anything regressed or became inconclusive.
+    /// Returns a headline that names the first regression, or else the first inconclusive result. `None` if there is
+    /// neither.
     pub(super) fn headline(&self) -> Option<String> {
         [Change::Regression, Change::Inconclusive].into_iter().find_map(|change| {
             let found = self.with(change);
@@ -126,7 +129,8 @@ impl Gate {
         self.warnings.iter().cloned().chain(findings).collect()
     }
 
-    /// The verdict and the warnings, then the summary of the `study`, then the checks and the harm.
+    /// Formats the terminal output: the headline and warnings, then the metric summary `study`, then the changes in
+    /// checks and harm.
     pub(super) fn terminal(&self, study: &str, width: usize) -> String {
         let opening = self.headline().into_iter().chain(self.warnings.iter().cloned());
         let opening: String = opening.map(|text| paragraph("", &text, width)).collect();
@@ -166,7 +170,8 @@ fn label(change: Change) -> &'static str {
     }
 }
 
-/// "users SLO (at least 99% within 250ms)" or "latency.p99 (below 1s, during faults)".
+/// Formats a check's display name, such as "users SLO (at least 99% within 250ms)" or "latency.p99 (below 1s, during
+/// faults)".
 fn name(check: &Check) -> String {
     let whole = language::schema::During::Whole.to_string();
     let during = if check.during == whole { String::new() } else { format!(", {}", check.during) };
@@ -177,7 +182,7 @@ fn name(check: &Check) -> String {
     }
 }
 
-/// "pass (99.9%)": the result of `check` on one side.
+/// Formats the result of `check` in the baseline or a variant, such as "pass (99.9%)".
 fn result(check: &Check, side: Option<&Check>) -> String {
     match side {
         None if check.guarantees_of().is_some() => "pass".to_owned(),

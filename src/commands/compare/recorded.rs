@@ -1,4 +1,5 @@
-//! Results folders in a comparison. Their recorded values are used wherever possible, and any simulation is reported.
+//! Lets `gameday compare` take results folders as input. Their recorded values are used wherever possible, and the user
+//! is told when a folder has to be simulated again.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -26,7 +27,7 @@ use crate::progress::StudyReporter;
 use crate::stored::run::RecordedRun;
 use crate::study::{Ended, Session, StudyFolder};
 
-/// Replications per variant, unless the options or the folders decide.
+/// The default number of replications per variant, used unless an option or a recorded results folder sets it.
 const REPLICATIONS: u32 = 10;
 
 /// The results folders of a comparison. Its methods are called in the order in which they are defined.
@@ -41,7 +42,7 @@ struct Recording {
     run: RecordedRun,
     /// Whether this build can add replications to the recorded ones.
     can_extend: bool,
-    /// Why its scenario cannot be simulated, if it cannot.
+    /// The errors, such as missing data files, that prevent simulating this folder's scenario again.
     missing_data: Option<Diagnostics>,
 }
 
@@ -86,7 +87,8 @@ impl<'a> Recordings<'a> {
         Ok(Some(all))
     }
 
-    /// The number of replications at which no recording has to be discarded. A regression gate needs at least two.
+    /// Chooses a replication count that every results folder can supply, so that none has to be simulated again. A
+    /// regression gate needs at least two.
     pub(super) fn default_replications(&self) -> u32 {
         let only_folders = self.folders.len() == self.args.files.len() && self.args.set.is_empty();
         let limiting = self.folders.values().filter(|recording| only_folders || !recording.can_extend);
@@ -94,7 +96,8 @@ impl<'a> Recordings<'a> {
         counts.filter(|count| *count > 1 || self.args.fail_on_regression.is_none()).min().unwrap_or(REPLICATIONS)
     }
 
-    /// Decides which recordings can be used for `replications`, and reports what happens with each.
+    /// Decides which results folders can supply the requested `replications`, and tells the user whether each is reused
+    /// or simulated.
     pub(super) fn choose(&mut self, replications: &Replications) -> Result<(), Diagnostics> {
         let (wanted, needed) = match replications {
             Replications::Constant(count) => (*count, count.to_string()),
@@ -127,14 +130,16 @@ impl<'a> Recordings<'a> {
         Ok(())
     }
 
-    /// Points `plan` at the recordings. Removes and returns the default metrics that one of them lacks.
+    /// Adapts `plan` to use the recorded results. Removes and returns the default metrics that a results folder lacks.
     pub(super) fn adapt(&self, plan: &mut Plan) -> anyhow::Result<Vec<Metric>> {
         let mut dropped = Vec::new();
         for (index, Recording { run, .. }) in self.folders.iter().filter(|(_, recording)| !recording.can_extend) {
-            // Two releases may have recorded different values for one scenario, so the content identifies them.
+            // Fingerprint the recorded values instead of the scenario, because two gameday versions may give different
+            // results for the same scenario.
             let content: String = run.cells.iter().map(Record::text).collect();
             plan.points[*index].fingerprint = Fingerprint(hash_name(&content));
-            // Without a substitute, a regression gate would no longer look at latency at all.
+            // If the folder lacks `latency_all.p99`, compare `latency.p99` instead. Otherwise a regression gate would
+            // ignore latency entirely.
             for metric in plan.metrics.iter_mut().filter(|metric| !run.has(metric)) {
                 let is_default = self.args.study.metric.is_empty() && self.args.study.goal.is_none();
                 if is_default
@@ -190,7 +195,8 @@ impl<'a> Recordings<'a> {
             }
         }
         let store = place.map_or(&recorded as &dyn Store, |place| &place.cells);
-        // If the number of replications is known, the checks go first and the study reuses their runs.
+        // If the replication count is fixed, evaluate the checks first, so that the metric comparison can reuse their
+        // runs.
         let mut observed = None;
         if let Repeat::Times(count) = plan.repeat {
             observed = self.observe(session, prepared, count, store)?;
@@ -209,7 +215,8 @@ impl<'a> Recordings<'a> {
         Ok(observed.map_or((Ended::Stopped, Vec::new()), |observed| (ended, observed)))
     }
 
-    /// Judges each variant by the checks of all of them, in `count` replications. `None` if it was stopped.
+    /// Evaluates each variant against the combined checks of all variants, over `count` replications. Returns `None` if
+    /// interrupted.
     fn observe(
         &self,
         session: &Session<'_>,
@@ -237,7 +244,7 @@ impl<'a> Recordings<'a> {
                     self.console.warning(&format!("simulating {file} to evaluate checks that it did not record"));
                 }
             }
-            // The cells of another simulator's recording must not be mixed with new ones.
+            // Do not mix replications stored by another gameday version with new ones.
             let is_foreign = self.folders.get(&index).is_some_and(|recording| !recording.can_extend);
             let store = if is_foreign { &() } else { store };
             Ok(session.threads.install(|| {
@@ -280,7 +287,8 @@ fn warn_simulated(folder: &str, reason: &str, console: &Console) {
     console.warning(&format!("simulating {folder} again, because {reason}. Its recorded values are not used"));
 }
 
-/// Replications in memory: all recorded ones, and those new ones from which checks and harm are judged.
+/// An in-memory store of replication results. It holds those read from results folders, and the new ones that were run
+/// to evaluate checks and harm.
 #[derive(Default)]
 struct MemoryCells(Mutex<BTreeMap<CellName, String>>);
 

@@ -23,15 +23,16 @@ pub(super) fn minimums(configurations: &Configurations) -> Vec<Ratio> {
     all
 }
 
-/// Runs the scorecard of a scenario. `None` if it has no results.
+/// Runs a scenario's resilience scorecard and returns the overall score, or `None` if there is no score.
 pub(super) fn score(loaded: &Loaded, progress: &dyn Progress, stop: &AtomicBool) -> Option<f64> {
-    // The scorecard reads only whether the run injected faults and had checks.
+    // One replication is enough, because the scorecard only needs to know whether the run injected faults and had
+    // checks.
     let scenario = Scenario { replications: 1, ..loaded.scenario.clone() };
     let run = run::run(&scenario, &loaded.inputs, &(), stop);
     Score::overall(&scorecard::score(loaded, &run.results, progress, stop)?)
 }
 
-/// Gives `observed` a check of `score` for each of `minimums`, in place of any recorded one.
+/// Replaces the resilience score checks in `observed` with new ones that compare `score` with each of `minimums`.
 pub(super) fn judge(observed: &mut Observed, minimums: &[Ratio], score: Option<f64>) {
     observed.checks.retain(|check| check.figure != RESILIENCE_SCORE);
     observed.checks.extend(minimums.iter().map(|least| scorecard::check(*least, score)));

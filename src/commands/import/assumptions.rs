@@ -7,7 +7,7 @@ use planning::Assumptions;
 
 use crate::console::Console;
 
-/// `source` with the assumptions at `path`, if there is one.
+/// Applies the assumptions file at `path` to `source`. Returns `source` unchanged if `path` is `None`.
 pub(super) fn apply(source: Source, path: Option<&str>, console: &Console) -> Result<Source, Diagnostics> {
     let Some(path) = path else { return Ok(source) };
     let assumed = Assumptions::read(path)?.apply(&source)?;
@@ -15,7 +15,8 @@ pub(super) fn apply(source: Source, path: Option<&str>, console: &Console) -> Re
     Ok(Source::new(source.name(), assumed.text))
 }
 
-/// Writes what `calibrated` adds to `imported`, and warns of what a later import would not take from that file.
+/// Writes the values that calibration added to `imported` as an assumptions file, and warns about entries that a later
+/// import would ignore.
 pub(super) fn write(imported: &Source, calibrated: &Source, path: &Path, console: &Console) -> anyhow::Result<()> {
     let failure = |errors: Diagnostics| anyhow::anyhow!("{}", errors.render(false));
     let text = Assumptions::extract(imported, calibrated).map_err(failure)?;

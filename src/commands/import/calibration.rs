@@ -20,7 +20,8 @@ pub(super) fn options(args: &ImportArgs) -> Options {
     options
 }
 
-/// Calibrates `source`. `summary` is that of the configuration, if the same command has imported it.
+/// Fits the scenario `source` to the recorded telemetry. `summary` is the import summary, if this command also imported
+/// configuration files.
 pub(super) fn calibrate(
     source: &Source,
     recordings: &Recordings,
@@ -59,7 +60,8 @@ pub(super) fn calibrate(
     if let Some(path) = &args.write_assumptions {
         super::assumptions::write(source, &calibration.source, path, console)?;
     }
-    // The report goes to standard error without --out, where --quiet hides it.
+    // Warn about a mismatch if the text report is not shown: with JSON output, or with `--quiet` and no `--out`, where
+    // the report would go to standard error.
     if calibration.verdict != Verdict::Matches
         && (args.format != Format::Human || args.out.is_none() && console.is_quiet())
     {

@@ -1,12 +1,13 @@
-//! Presents a calibration: the files, the comparison with the measurements, the unknown limits and the verdict.
+//! Formats the calibration report: the files read, measured versus simulated values, the limits that the telemetry does
+//! not reveal, and the verdict.
 
 use measured::{Calibration, EndpointMetrics, Recordings, Row, Verdict};
 use serde_json::{Value, json};
 
-/// The items of a section that are shown without `--verbose`.
+/// The maximum number of items shown in each section of the report without `--verbose`.
 const SHOWN: usize = 12;
 
-/// The report as text.
+/// Formats the calibration report for the terminal.
 pub(super) fn text(recordings: &Recordings, calibration: &Calibration, is_verbose: bool) -> String {
     let file = |(file, format): (&measured::ImportSummary, &&str)| {
         let broken = match file.broken {
@@ -49,7 +50,7 @@ pub(super) fn verdict(calibration: &Calibration) -> String {
     format!("{start}. {}\n{}", calibration.summary, calibration.advice)
 }
 
-/// A header and a line for each row.
+/// Formats measured and simulated metrics as a table, with a header and one line per row.
 fn table(rows: &[Row]) -> Vec<String> {
     let milliseconds = |seconds: f64| match seconds * 1e3 {
         millis if millis < 10.0 => format!("{millis:.2}"),

@@ -1,4 +1,5 @@
-//! Converts configuration to a scenario, as the options ask.
+//! Converts deployment configuration, such as Kubernetes manifests, to a scenario, using the options of `gameday
+//! import`.
 
 use std::env;
 use std::path::{Component, Path, PathBuf};
@@ -9,10 +10,10 @@ use import::layout::{Disk, Imported, Input, Request};
 use crate::args::ImportArgs;
 use crate::shell_command::quoted_path;
 
-/// The variable with which `gameday mcp` confines an import to its working folder.
+/// The environment variable with which `gameday mcp` confines an import to its working folder.
 pub(crate) const BOUNDARY_VARIABLE: &str = "GAMEDAY_MCP_FOLDER";
 
-/// The system that `inputs` describe, and its scenario.
+/// Imports `inputs`, and returns the imported system and its draft scenario.
 pub(super) fn convert(inputs: Vec<Input>, args: &ImportArgs) -> anyhow::Result<(Imported, Draft)> {
     let mut request = Request::default();
     request.inputs = inputs;
@@ -43,7 +44,7 @@ pub(super) fn folder(args: &ImportArgs) -> &Path {
     args.out.as_deref().and_then(Path::parent).unwrap_or(Path::new(""))
 }
 
-/// The path of `file` from `folder`, which need not exist yet.
+/// Returns the path of `file` relative to `folder`, which need not exist yet.
 fn relative_to(folder: &Path, file: &str) -> String {
     let folder = Path::new(".").join(folder);
     let real = |part: &Path| Some(part.canonicalize().ok()?.join(folder.strip_prefix(part).ok()?));

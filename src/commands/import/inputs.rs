@@ -1,4 +1,4 @@
-//! Sorts the arguments into configuration and telemetry.
+//! Classifies the files passed to `gameday import` as configuration or telemetry.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::fs;
@@ -17,7 +17,7 @@ use crate::progress::StepReporter;
 /// The number of bytes at the start of a file from which its type is detected.
 pub(crate) const SNIFFED_BYTES: u64 = 1 << 16;
 const MEGABYTE: u64 = 1_000_000;
-/// The files and folders that are searched for recordings, the nearest first.
+/// The maximum number of files and folders to visit, breadth first, when searching a folder for telemetry.
 const SEARCHED_ENTRIES: usize = 2_000;
 
 /// Returns the configuration among `paths`, and adds the telemetry to `recordings`.
@@ -46,11 +46,12 @@ fn entries(folder: &Path) -> BTreeSet<PathBuf> {
     entries.filter(|entry| !entry.file_name().to_string_lossy().starts_with('.')).map(|entry| entry.path()).collect()
 }
 
-/// The start of a file that can be telemetry. Links are not followed.
+/// Returns the first bytes of a file as text if it looks like telemetry, and otherwise `None`. Symbolic links are not
+/// followed.
 fn recording_start(path: &Path) -> Option<String> {
     let name = path.file_name()?.to_string_lossy();
     let mut start = Vec::new();
-    // A rotated log has a number or a date after its extension.
+    // Strip the number or date that log rotation appends after the extension.
     let stem = name.trim_end_matches(|letter: char| letter.is_ascii_digit() || letter == '.' || letter == '-');
     let has_ending = [".json", ".jsonl", ".ndjson", ".log", ".gz", ".prom"].iter().any(|ending| stem.ends_with(ending));
     if !has_ending || name.ends_with(".tar.gz") || !fs::symlink_metadata(path).ok()?.is_file() {
@@ -61,12 +62,12 @@ fn recording_start(path: &Path) -> Option<String> {
     (Recordings::is_telemetry(&name, &start) && !is_configuration(&name, &text)).then_some(text)
 }
 
-/// The files of a folder that has only telemetry.
+/// Returns the files in `folder` if all of them are telemetry, and otherwise `None`.
 fn recorded_files(folder: &Path) -> Option<BTreeSet<PathBuf>> {
     Some(entries(folder)).filter(|files| !files.is_empty() && files.iter().all(|path| recording_start(path).is_some()))
 }
 
-/// Warns of the recordings in a folder of configuration, and in its subfolders, that no argument names.
+/// Warns about telemetry files under a configuration folder that were not passed as arguments.
 fn warn_of_recordings(folder: &Path, arguments: &[PathBuf], console: &Console) {
     let named: BTreeSet<PathBuf> = arguments.iter().filter_map(|path| path.canonicalize().ok()).collect();
     let mut pending = VecDeque::from_iter(entries(folder));
@@ -74,7 +75,8 @@ fn warn_of_recordings(folder: &Path, arguments: &[PathBuf], console: &Console) {
     for _ in 0..SEARCHED_ENTRIES {
         let Some(path) = pending.pop_front() else { break };
         let is_folder = fs::symlink_metadata(&path).is_ok_and(|metadata| metadata.is_dir());
-        // Most JSON files in a repository are neither configuration nor telemetry.
+        // Count a JSON file only if it has a known trace or metric key, because most JSON files in a repository are not
+        // telemetry.
         let is_recording = |start: String| {
             let keys = ["\"resourceSpans\"", "\"resultType\"", "\"spanID\"", "\"localEndpoint\""];
             !start.is_empty()
@@ -117,7 +119,7 @@ fn file(path: &Path, recordings: &mut Recordings, is_quiet: bool) -> anyhow::Res
     input.by_ref().take(SNIFFED_BYTES).read_to_end(&mut bytes).with_context(unreadable)?;
     if matches!(bytes[..], [0xff, 0xfe, ..] | [0xfe, 0xff, ..] | [1..=0x7f, 0, 1..=0x7f, 0, ..] | [0, 1..=0x7f, 0, ..])
     {
-        // UTF-16 cannot be recognised or streamed as it is.
+        // Convert the whole UTF-16 file to UTF-8 first, because format detection and streaming need UTF-8.
         read_to_end(&mut input, &mut bytes).with_context(unreadable)?;
         bytes = decode(bytes).with_context(unreadable)?.into_bytes();
     }
@@ -133,7 +135,7 @@ fn file(path: &Path, recordings: &mut Recordings, is_quiet: bool) -> anyhow::Res
     Ok(Some(File { text: decode(bytes).with_context(unreadable)?, name: name.into_owned() }))
 }
 
-/// Reports how much of a file has been read. The size of a pipe is 0.
+/// A reader that reports its progress through a file. `size` is 0 for a pipe.
 struct Counted<'a, R> {
     input: R,
     name: &'a str,

@@ -24,7 +24,7 @@ use crate::args::{Format, ImportArgs};
 use crate::console::Console;
 use crate::exit::Exit;
 
-/// What diagnostics call a scenario that is not written yet.
+/// The name that diagnostics use for an imported scenario that has not been saved yet.
 const UNSAVED: &str = "the imported scenario";
 
 pub(crate) fn import(args: &ImportArgs, console: &Console) -> anyhow::Result<Exit> {
@@ -50,7 +50,8 @@ pub(crate) fn import(args: &ImportArgs, console: &Console) -> anyhow::Result<Exi
         Ok(source) => source,
         Err(errors) => return Ok(invalid(&errors, console)),
     };
-    // Both are slow for a large system. `--strict` can end the import, so it needs the summary before the check.
+    // Validate the scenario and build the summary in parallel, because both are slow for a large system. With
+    // `--strict`, validation waits, because the summary may abort the import.
     let (summary, checked) = thread::scope(|scope| {
         let checking = (!args.strict).then(|| scope.spawn(|| check(&source, args)));
         let summary = Summary::new(&imported, &draft);
@@ -85,7 +86,8 @@ pub(crate) fn import(args: &ImportArgs, console: &Console) -> anyhow::Result<Exi
     Ok(Exit::Pass)
 }
 
-/// The errors of the scenario, if it has any. Its folder is created, because paths in it can lead out of that.
+/// Validates the scenario and returns its errors, if any. Creates the output folder first, so that relative paths that
+/// start with `..` resolve.
 fn check(source: &Source, args: &ImportArgs) -> anyhow::Result<Option<Diagnostics>> {
     if source.text().len() as u64 > SIZE_MAX {
         return Ok(Source::read_from(&mut source.text().as_bytes(), source.name()).err().map(Diagnostics::from));
@@ -95,7 +97,7 @@ fn check(source: &Source, args: &ImportArgs) -> anyhow::Result<Option<Diagnostic
     Ok(gameday_analysis::parse(source, folder).err())
 }
 
-/// The scenario that telemetry alone is fitted to: that of `--into`, or an empty one.
+/// Returns the scenario to calibrate when the input is only telemetry: the `--into` file, or an empty scenario.
 fn uncalibrated(inputs: &[Input], args: &ImportArgs) -> anyhow::Result<Result<Source, Diagnostics>> {
     let name = match inputs.first() {
         Some(Input::Text(file)) => Some(Path::new(&file.name)),
@@ -123,7 +125,7 @@ fn uncalibrated(inputs: &[Input], args: &ImportArgs) -> anyhow::Result<Result<So
     })
 }
 
-/// Prints the summary. As JSON it is the whole output, so it contains the `scenario`.
+/// Prints the import summary. In JSON format it also contains the `scenario`, because nothing else is printed.
 fn show(summary: &Summary, scenario: Option<&str>, args: &ImportArgs, console: &Console) -> anyhow::Result<()> {
     if args.format == Format::Human {
         let text = summary.text(console.is_verbose());
@@ -132,7 +134,8 @@ fn show(summary: &Summary, scenario: Option<&str>, args: &ImportArgs, console: &
     output::json(serde_json::to_value(summary)?, scenario, args, console)
 }
 
-/// The blank line after the summary. A note adds its own.
+/// Returns the newline that leaves a blank line after the summary. Without `--out` none is needed, because
+/// `Console::note` prints the summary and appends one.
 fn ending(args: &ImportArgs) -> &'static str {
     if args.out.is_some() { "\n" } else { "" }
 }

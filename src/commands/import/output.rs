@@ -19,7 +19,8 @@ pub(super) fn ensure_new(path: &Path) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Writes the scenario to `--out` and reports its number of placeholders, or else writes it to standard output.
+/// Writes the scenario to `--out` and reports how many lines are marked `// guess`. Without `--out`, prints it to
+/// standard output.
 pub(super) fn scenario(text: &str, args: &ImportArgs, console: &Console) -> anyhow::Result<()> {
     let Some(path) = &args.out else { return console.result(text) };
     if let Err(error) = create(path, text) {
@@ -36,7 +37,7 @@ pub(super) fn scenario(text: &str, args: &ImportArgs, console: &Console) -> anyh
     Ok(())
 }
 
-/// Prints `json` with the scenario, which is saved first.
+/// Saves the scenario if `--out` is set, then prints `json` with the scenario's text and path added.
 pub(super) fn json(
     mut json: serde_json::Value,
     text: Option<&str>,
@@ -51,25 +52,26 @@ pub(super) fn json(
     console.result(&(serde_json::to_string_pretty(&json)? + "\n"))
 }
 
-/// Creates the file at `path` with all of `text`, or not at all.
+/// Atomically creates the file at `path` with the contents `text`.
 fn create(path: &Path, text: &str) -> io::Result<()> {
     path.parent().map_or(Ok(()), fs::create_dir_all)?;
     let mut builder = tempfile::Builder::new();
-    // As for any new file, the umask decides who can read it.
+    // Override the temporary file's private permissions, so that the umask applies as for any new file.
     #[cfg(unix)]
     builder.permissions(std::os::unix::fs::PermissionsExt::from_mode(0o666));
     let mut file = builder.prefix(".gameday-import-").suffix(".partial").tempfile_in(path.with_file_name(""))?;
     file.write_all(text.as_bytes())?;
     file.as_file().sync_all()?;
     let persisted = match file.persist_noclobber(path) {
-        // Some file systems have neither an exclusive rename nor links.
+        // Fall back to a plain rename, because some file systems support neither an exclusive rename nor hard links.
         Err(failed) if failed.error.kind() != ErrorKind::AlreadyExists && !path.exists() => failed.file.persist(path),
         persisted => persisted,
     };
     persisted.map(drop).map_err(|failed| failed.error)
 }
 
-/// Prints `text` to standard output, or to standard error if the scenario goes there.
+/// Prints the report `text` to standard output. Without `--out`, the scenario uses standard output, so the report goes
+/// to standard error.
 pub(super) fn report(text: &str, args: &ImportArgs, console: &Console) -> anyhow::Result<()> {
     match args.out {
         Some(_) => console.result(text)?,

@@ -12,9 +12,9 @@ use crate::args::Cli;
 
 /// Subcommands that are not offered as tools.
 const NO_TOOLS: [&str; 5] = ["mcp", "completions", "man", "reference", "play"];
-/// Arguments that are useful only in an interactive terminal.
+/// Arguments that the MCP tools omit, because they are useful only in an interactive terminal.
 const NO_ARGUMENTS: [&str; 4] = ["open", "progress", "help", "version"];
-/// Values that are names of files or folders.
+/// The clap value names that mark an argument as a file or folder path.
 const PATHS: [&str; 2] = ["FILE", "DIR"];
 const WRITE: &str = "write";
 
@@ -42,7 +42,7 @@ fn takes_many(arg: &Arg) -> bool {
     matches!(arg.get_action(), ArgAction::Append)
 }
 
-/// All tools.
+/// Builds the MCP tool definitions: one per exposed subcommand, plus `write`.
 pub(super) fn all() -> Vec<Tool> {
     let cli = Cli::command();
     let write = json!({

@@ -64,7 +64,8 @@ const HEADERS: [(&str, &str); 5] = [
 /// A request body from the page, and the channel for its response.
 type PageRequest = (Bytes, oneshot::Sender<Value>);
 
-/// Starts the server on its own thread, on a free port if `port` is 0. Returns the page's URL and its requests.
+/// Starts the server on its own thread, on a free port if `port` is 0. Returns the page's URL and a channel that
+/// receives the page's requests.
 pub(super) fn start(port: u16) -> anyhow::Result<(String, mpsc::Receiver<PageRequest>)> {
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, port))
         .with_context(|| format!("cannot listen on port {port} (omit --port to use a free port)"))?;
@@ -84,7 +85,7 @@ pub(super) fn start(port: u16) -> anyhow::Result<(String, mpsc::Receiver<PageReq
 async fn serve(listener: tokio::net::TcpListener, site: Arc<Site>) {
     loop {
         let Ok((stream, _)) = listener.accept().await else {
-            // Usually the process is out of file descriptors until a connection closes.
+            // Wait and retry. The usual cause is that the process is out of file descriptors until a connection closes.
             tokio::time::sleep(Duration::from_millis(100)).await;
             continue;
         };

@@ -1,4 +1,5 @@
-//! Copies an earlier commit into a temporary folder. The work tree and the index are not touched, and no filter runs.
+//! Copies an earlier commit into a temporary folder, without touching the work tree or the index, or running Git
+//! filters.
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::path::{Component, Path, PathBuf};
@@ -11,7 +12,8 @@ use tempfile::TempDir;
 
 use crate::commands::import::BOUNDARY_VARIABLE;
 
-/// Outside the reviewed paths, larger files are not copied. An import would not search them.
+/// Files larger than this are copied only if they are under a reviewed path. Elsewhere, the import would ignore them
+/// anyway.
 const BYTES_MAX: u64 = 1 << 20;
 const LINK_MODE: &str = "120000";
 
@@ -20,7 +22,7 @@ pub(super) struct Checkout {
     /// The root of the work tree.
     root: PathBuf,
     commit: String,
-    /// The current folder, from the root.
+    /// The current directory, relative to the root of the work tree.
     prefix: PathBuf,
 }
 
@@ -32,7 +34,8 @@ fn git(folder: &Path, arguments: &[&str]) -> anyhow::Result<String> {
 }
 
 impl Checkout {
-    /// The commit at which the current branch left `reference`, in the repository of `paths`.
+    /// Copies the merge base of `HEAD` and `reference` into a temporary folder, from the repository that contains
+    /// `paths`.
     pub(super) fn new(reference: &str, paths: &[PathBuf]) -> anyhow::Result<Checkout> {
         let real = |path: &PathBuf| path.canonicalize().with_context(|| format!("cannot read {}", path.display()));
         let paths: Vec<PathBuf> = paths.iter().map(real).collect::<anyhow::Result<_>>()?;
@@ -42,7 +45,7 @@ impl Checkout {
         else {
             bail!("Git has no branch or commit {reference}; in a shallow clone, fetch it first");
         };
-        // A shallow clone can lack the common ancestor.
+        // Fall back to the reference's own commit, because a shallow clone can lack the merge base.
         let commit = git(&root, &["merge-base", &tip, "HEAD"]).unwrap_or(tip);
         let place = env::var_os(BOUNDARY_VARIABLE).map_or_else(env::temp_dir, PathBuf::from);
         let folder = tempfile::Builder::new().prefix(".gameday-base-").tempdir_in(real(&place)?)?;
@@ -52,13 +55,14 @@ impl Checkout {
         Ok(checkout)
     }
 
-    /// Where a path of the work tree is in the copy.
+    /// Maps a path in the work tree to the same path in the temporary copy of the old commit.
     pub(super) fn path(&self, path: &Path) -> PathBuf {
         let real = path.canonicalize().unwrap_or_else(|_| path.to_owned());
         real.strip_prefix(&self.root).map_or_else(|_| path.to_owned(), |inner| self.folder.path().join(inner))
     }
 
-    /// The old version of the file of an option. One that Git ignores, such as one with secrets, serves both versions.
+    /// Returns the old version of a file passed as an option, such as `--values`. A file that Git ignores, such as one
+    /// with secrets, is used for both versions.
     pub(super) fn file(&self, path: &Path) -> anyhow::Result<PathBuf> {
         let old = self.path(path);
         let real = path.canonicalize()?;
@@ -101,10 +105,10 @@ impl Checkout {
         }
         drop(input);
         reader.wait()?;
-        // The import looks for the root of the repository.
+        // Create an empty `.git` folder, because the import uses it to find the repository's root.
         fs::create_dir_all(self.folder.path().join(".git"))?;
         self.copy_untracked()?;
-        // Links come last, so that nothing is written through one.
+        // Create symbolic links last, so that no file is written through a link.
         links.iter().try_for_each(|(path, target)| link(path, &String::from_utf8_lossy(target)))
     }
 
@@ -123,7 +127,7 @@ impl Checkout {
         Ok(())
     }
 
-    /// Gives the files of the copy the names that they have in the work tree, and says which commit it is.
+    /// Replaces the temporary copy's paths in `review` with work tree paths, and adds a note that names the old commit.
     pub(super) fn name_files(&self, review: &mut Review) {
         let name = |file: &mut String| {
             if let Ok(inner) = Path::new(file.as_str()).strip_prefix(self.folder.path()) {
@@ -142,7 +146,7 @@ fn link(path: &Path, target: &str) -> anyhow::Result<()> {
     Ok(std::os::unix::fs::symlink(target, path)?)
 }
 
-/// Without symbolic links, Git writes the target as the content too.
+/// Writes the link's target as a plain file, as Git does on platforms without symbolic links.
 #[cfg(not(unix))]
 fn link(path: &Path, target: &str) -> anyhow::Result<()> {
     Ok(fs::write(path, target)?)

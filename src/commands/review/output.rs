@@ -7,7 +7,7 @@ use planning::review::{Confirmation, DecisiveGuess, DrillName, Effect, Finding, 
 use reports::review::{Entry, Outcome, Report, Section};
 use reports::terminal::quantity;
 
-/// The longest value that is shown.
+/// The maximum length of a changed configuration value in the report.
 const VALUE_MAX: usize = 60;
 
 /// The report of a review. `commands` reproduce its findings.
@@ -51,7 +51,7 @@ fn count(number: usize, noun: &str) -> String {
     format!("{number} {noun}{}", if number == 1 { "" } else { "s" })
 }
 
-/// The verdict and its reason.
+/// Returns the review's verdict, such as "regression", and a sentence that explains it.
 fn headline(review: &Review) -> (&'static str, String) {
     let is_worse = |drill: &&DrillName| {
         review.findings.iter().any(|finding| finding.drill == **drill && finding.effect == Effect::Worse)
@@ -123,7 +123,8 @@ fn result(finding: &Finding) -> String {
     }
 }
 
-/// The findings with an effect, by the change that is responsible. The first of each has its command.
+/// Groups the findings with the given `effect` by the configuration change that caused them. The first finding of each
+/// group includes the command that reproduces it.
 fn findings(review: &Review, commands: &[String], effect: Effect) -> Vec<Entry> {
     let mut entries = Vec::<Entry>::new();
     let mut positions = BTreeMap::new();
@@ -183,7 +184,8 @@ fn guesses(review: &Review) -> Vec<String> {
     [summary].into_iter().chain(report.decisive.iter().map(describe)).collect()
 }
 
-/// A test case for the configuration, for each drill and for each doubt.
+/// Builds the JUnit test cases: one for the configuration, one per failure experiment (drill), and one per reason why
+/// the review is inconclusive.
 fn cases(review: &Review) -> Vec<(String, Outcome)> {
     let failure =
         |messages: Vec<String>| if messages.is_empty() { Outcome::Passed } else { Outcome::Failed(messages.join(" ")) };

@@ -1,4 +1,4 @@
-//! Reads the old and the new version of a review.
+//! Loads the old and new versions of the system that `gameday review` compares.
 
 use std::io::Read;
 use std::path::{Path, PathBuf};
@@ -15,7 +15,8 @@ use super::git::Checkout;
 use crate::args::ReviewArgs;
 use crate::commands::import::{BOUNDARY_VARIABLE, SNIFFED_BYTES};
 
-/// The proposal that `args` describe, or the errors of a scenario or of the assumptions.
+/// Loads the old and new versions that `args` name. The inner error holds diagnostics for an invalid scenario or
+/// assumptions file.
 pub(super) fn proposal(
     args: &ReviewArgs,
     checkout: Option<&Checkout>,
@@ -44,7 +45,7 @@ pub(super) fn proposal(
     }))
 }
 
-/// The version in `paths`. Those of a `checkout` are already inside it.
+/// Loads one version of the system from `paths`. If `checkout` is given, `paths` must already point into it.
 fn side(
     paths: &[PathBuf],
     args: &ReviewArgs,

@@ -10,7 +10,7 @@ use gameday_analysis::run::Run;
 use super::command;
 use crate::args::RunArgs;
 
-/// Fails if one of the files could not be written after the run. `place` is that of the results folder.
+/// Checks before the run that the JUnit and Markdown files will be writable. `place` is the path of the results folder.
 pub(super) fn check(args: &RunArgs, place: &Path) -> anyhow::Result<()> {
     check_files(args.junit.as_deref(), args.github_summary.as_deref(), place)
 }
@@ -26,7 +26,7 @@ pub(crate) fn check_files(junit: Option<&Path>, summary: Option<&Path>, place: &
     junit.map_or(Ok(()), check_replaceable)
 }
 
-/// Writes the files that `args` ask for.
+/// Writes the files that `--junit` and `--github-summary` request.
 pub(super) fn write(args: &RunArgs, run: &Run) -> anyhow::Result<()> {
     let xml = if args.fail_on_inconclusive { reports::junit::strict_text } else { reports::junit::text };
     let junit = args.junit.as_deref().map(|path| (path, xml(&run.results, !run.interrupted)));
@@ -58,7 +58,7 @@ fn check_replaceable(path: &Path) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Fails if the file at `path` cannot be written; leaves it as it is.
+/// Checks that the file at `path` is writable, without changing it or leaving a new file behind.
 fn check_writable(path: &Path) -> anyhow::Result<()> {
     let is_new = !path.exists();
     // Do not open a pipe: its reader would see the end of the input when it is closed again.

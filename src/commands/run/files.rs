@@ -20,9 +20,11 @@ use crate::{interrupt, stored, study};
 
 /// The name of the HTML report in the folder.
 const REPORT: &str = "report.html";
-/// The most services and components for which a report is still begun after Ctrl-C. It only repeats the data files.
+/// After Ctrl-C, the HTML report is written only if the scenario has at most this many services and components.
+/// Skipping it loses nothing that is not in the data files.
 const QUICK_PARTS_MAX: usize = 500;
-/// How long PNG files are still drawn after Ctrl-C. They are the slowest part of a report, and repeat the SVG files.
+/// PNG rendering stops this long after Ctrl-C. PNG files are the slowest part of a report, and only duplicate the SVG
+/// files.
 const GRACE: Duration = Duration::from_millis(500);
 
 /// A run that has ended, with its inputs.
@@ -66,7 +68,7 @@ pub(super) fn write(
     let timing = json!({ "seconds": seconds, "events_per_second": results.events as f64 / seconds });
     folder.write("timing.json", format!("{timing:#}\n"))?;
     let scenario = data::copy(data, scenario, |name, content| match name {
-        // These names stay reserved, also without a report.
+        // Never give a copied data file one of these names, even if no report is written.
         "scenario.ron" | REPORT => Ok(None),
         name => folder.write_new(name, content),
     })?;
@@ -85,7 +87,7 @@ pub(super) fn write(
     Ok(Written { files: folder.finish(manifest)?, place, report, skipped, skipped_images })
 }
 
-/// The files that programs read, including `gameday compare`.
+/// Builds the machine-readable result files, including those that `gameday compare` reads.
 fn data_files(loaded: &Loaded, run: &Run) -> Files {
     let mut texts = vec![
         ("summary.json".to_owned(), format!("{:#}\n", summary::object(run))),
@@ -99,8 +101,8 @@ fn data_files(loaded: &Loaded, run: &Run) -> Files {
     texts.into_iter().map(|(name, text)| (name, text.into_bytes())).collect()
 }
 
-/// The HTML report and the charts, and the number of PNG files that Ctrl-C prevented. `resolved` is the scenario with
-/// its defaults filled in.
+/// Renders the HTML report and the charts. Also returns the number of PNG files that were skipped because of Ctrl-C.
+/// `resolved` is the scenario with its defaults filled in.
 fn report(args: &RunArgs, loaded: &Loaded, run: &Run, resolved: &str) -> (Files, usize) {
     let charts = RunCharts::of(&run.results);
     let page = || reports::html::report_with(&run.results, &charts, &loaded.text, resolved, &super::command(args));

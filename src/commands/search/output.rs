@@ -11,7 +11,7 @@ use sim_core::{SimDuration, Time};
 
 use super::scope;
 
-/// The most steps of a request that the text shows, half from each end.
+/// The maximum number of steps shown from a request's trace. A longer trace keeps half of them from each end.
 const STEPS_MAX: usize = 50;
 
 /// The most services or components that a sentence lists.
@@ -44,7 +44,7 @@ pub(super) fn counted(count: u64, noun: &str) -> String {
     format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
 }
 
-/// The first of `names`, and the number of the others. The JSON output lists them all.
+/// Joins up to `NAMES_MAX` names, followed by "and N more" if there are others. The JSON output lists them all.
 pub(super) fn first_few(names: &[String]) -> String {
     match names.split_at_checked(NAMES_MAX) {
         Some((first, rest @ [_, ..])) => format!("{} and {} more", first.join(", "), rest.len()),
@@ -52,7 +52,7 @@ pub(super) fn first_few(names: &[String]) -> String {
     }
 }
 
-/// Makes an incident the first, so that it leads the analysis even if another one is larger.
+/// Moves the incident at `index` to the front, so that the analysis starts with it even if another incident is larger.
 fn move_to_front(results: &mut Results, index: usize) {
     let mut triggers = results.triggers();
     for trigger in triggers.iter_mut().filter(|trigger| trigger.incident <= index) {
@@ -102,9 +102,9 @@ pub(super) struct SearchReport<'a> {
     pub(super) analysis: FindingAnalysis,
     /// Whether there was time to fill `analysis`.
     pub(super) is_analysed: bool,
-    /// Whether the budget of time or Ctrl-C ended the search.
+    /// Whether the search was ended by its time budget or by Ctrl-C.
     pub(super) was_stopped: bool,
-    /// The finding's name in the folder.
+    /// The file name under which the failing scenario is saved in the results folder.
     pub(super) file: Option<String>,
 }
 
@@ -207,7 +207,7 @@ impl SearchReport<'_> {
         }
     }
 
-    /// What was tried, and what was not.
+    /// Describes which fault schedules the search tested, and what it left untested.
     fn remarks(&self) -> Vec<String> {
         let (subject, Outcome { tried, runs, .. }) = (self.subject, self.outcome);
         let scenario = &subject.given.scenario;

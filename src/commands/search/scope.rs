@@ -23,7 +23,8 @@ fn reason(reason: Untested) -> &'static str {
     }
 }
 
-/// The sentences that qualify a search without a finding.
+/// Describes the coverage of a search that found no violation: which faults were injected, had no effect or were not
+/// tested.
 pub(super) fn sentences(scope: &Scope) -> Vec<String> {
     let untested = scope.untested.iter().map(|(why, kinds)| format!("{} ({})", kinds.join(", "), reason(*why)));
     let untested: Vec<String> = untested.chain([format!("faults longer than {}", scope.lasts_max)]).collect();
