@@ -132,12 +132,12 @@ impl ScriptAnalysis {
         }
     }
 
-    /// The names of the functions that it calls.
+    /// The names of the functions that the script calls.
     pub(crate) fn called(self) -> Vec<String> {
         self.calls.into_iter().map(|call| call.name).collect()
     }
 
-    /// Whether it could have a value that Rhai does not compare correctly with a number.
+    /// Whether the script could produce a value that Rhai does not compare correctly with a number.
     pub(crate) fn needs_strict_operators(&self) -> bool {
         self.has_strings || self.compares_booleans || self.may_lack_value || self.may_be_infinite
     }
@@ -179,10 +179,11 @@ impl ScriptAnalysis {
         Ok(())
     }
 
-    /// Rejects a comparison of `outcome` with a string that is no outcome.
+    /// Rejects a comparison of `outcome` with a string that is not the name of a call outcome.
     pub(crate) fn check_outcomes(&self) -> Result<(), LintError> {
         let known = Outcome::ALL.map(Outcome::label);
-        // The tree has only the hashes of cases, so those of the known outcomes come from a `switch` on them all.
+        // The syntax tree stores `switch` cases only as hashes. To get the hashes of the valid outcomes, compile a
+        // `switch` that lists them all.
         let all = format!("switch {OUTCOME} {{ {} }}", known.map(|label| format!("{label:?} => 0")).join(", "));
         let mut scope = Scope::new();
         scope.push_dynamic(OUTCOME, Dynamic::UNIT);

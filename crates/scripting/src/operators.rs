@@ -10,7 +10,7 @@ use crate::engine::Fallible;
 
 pub(crate) const COMPARISONS: [&str; 6] = ["==", "!=", "<", "<=", ">", ">="];
 
-/// Replaces the comparisons of `engine`.
+/// Replaces the comparison operators of `engine` with versions that reject comparing a number with a non-number.
 pub(crate) fn strict(mut engine: Engine) -> Engine {
     fn refuse(text: &str) -> Fallible<bool> {
         let hint = "write a number, with times in seconds and percentages as fractions, or pass it in `params`";

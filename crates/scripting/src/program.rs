@@ -47,7 +47,7 @@ impl Text {
         Text { code, name: file.to_owned(), may_quote }
     }
 
-    /// A message about a position, with the text of its line.
+    /// Formats an error message with the script's name, the line number and, if quoting is allowed, the line's code.
     pub(crate) fn describe(&self, position: Position, message: &str) -> String {
         let Some(line) = position.line() else { return format!("{}: {message}", self.name) };
         let quoted = self.code.lines().nth(line - 1).map(str::trim).filter(|text| self.may_quote && !text.is_empty());
@@ -72,11 +72,11 @@ impl Text {
 pub(crate) struct Checked {
     pub(crate) text: Text,
     pub(crate) params: BTreeMap<String, Parameter>,
-    /// The inputs that it reads.
+    /// The input variables that the script reads.
     pub(crate) used: Vec<String>,
-    /// The functions that it calls.
+    /// The functions that the script calls.
     called: Vec<String>,
-    /// Whether it runs with [strict comparisons](crate::operators).
+    /// Whether the script runs with [strict comparisons](crate::operators).
     pub(crate) needs_strict_operators: bool,
 }
 
@@ -109,7 +109,8 @@ pub fn compile(script: &Script<'_>, text: Text) -> Result<Arc<dyn Program>, Stri
     let describe = |error: LintError| text.describe(error.position, &error.message);
     let analysis = ScriptAnalysis::from_ast(&ast);
     analysis.check_functions(&text, &ast, script.role).map_err(describe)?;
-    // Variables are strict, so a script does not compile without one that it reads.
+    // Find the variables that the script reads by compiling it without each in turn: an undeclared variable is a
+    // compile error.
     let used: Vec<String> =
         all.iter().filter(|name| parse_without(name).is_err()).map(|name| name.to_string()).collect();
     if let Some(name) = own.iter().find(|name| !used.iter().any(|variable| variable == *name)) {
@@ -120,7 +121,7 @@ pub fn compile(script: &Script<'_>, text: Text) -> Result<Arc<dyn Program>, Stri
         analysis.check_outcomes().map_err(describe)?;
     }
     check_result(&text, &ast).map_err(describe)?;
-    // Only a balancer runs often enough for the speed of its operators to matter.
+    // Strict operators are slower. Avoid them only for balancer scripts, which run often enough for speed to matter.
     let needs_strict_operators = script.role != Role::Balancer
         || analysis.needs_strict_operators()
         || script.params.values().any(|parameter| !constant(parameter).is_float());
@@ -131,7 +132,8 @@ pub fn compile(script: &Script<'_>, text: Text) -> Result<Arc<dyn Program>, Stri
 
 /// Rejects an assignment to an input or a parameter, which would not change the simulation.
 fn check_assignments(text: &Text, used: &[String]) -> Result<(), LintError> {
-    // They are declared on the script's first line, which keeps its line numbers.
+    // Declare the inputs as constants, so that assigning to one fails to compile. Put the declarations on the first
+    // line to preserve line numbers.
     let constants: String =
         used.iter().filter(|name| *name != STATE).map(|name| format!("const {name} = 0; ")).collect();
     let mut scope = Scope::new();

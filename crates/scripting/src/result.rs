@@ -1,4 +1,4 @@
-//! Checks that the decision of a script becomes its result.
+//! Checks that a script returns its decision as a value and does not discard it by mistake.
 
 use rhai::{AST, ASTFlags, ASTNode, Expr, Position, Stmt};
 
@@ -40,7 +40,8 @@ fn has_statement(outer: &Stmt, is_wanted: fn(&Stmt) -> bool) -> bool {
     )
 }
 
-/// The first statement that only computes a value, which nothing uses. `is_used` applies to the last statement.
+/// Finds the first statement that has no side effect and whose value is discarded. `is_used` says whether the value of
+/// the last statement is used.
 fn discarded(statements: &[Stmt], is_used: bool) -> Option<Position> {
     statements.iter().enumerate().find_map(|(index, statement)| {
         let is_used = is_used && index + 1 == statements.len();

@@ -34,7 +34,8 @@ pub(crate) fn judge(mut script: Instance, [stable, canary]: &[Observed; 2], stat
     }
 }
 
-/// Without a successful request, the latency is infinite, so that no limit on it is met.
+/// Converts one version's observed metrics into a map for the script. If no request succeeded, latencies are infinite,
+/// so that they fail any limit.
 fn metrics(seen: &Observed) -> Map {
     let latency = |rank| if seen.latency.is_empty() { f64::INFINITY } else { seen.latency.quantile(rank) as f64 / 1e9 };
     let amounts = [
@@ -64,7 +65,7 @@ enum Plain {
 impl State for Plain {}
 
 impl Plain {
-    /// `None` for a function or a range.
+    /// Converts a Rhai value to plain data. Returns `None` for a function or a range.
     fn from_dynamic(value: &Dynamic) -> Option<Plain> {
         if let Ok(items) = value.as_array_ref() {
             return items.iter().map(Plain::from_dynamic).collect::<Option<_>>().map(Plain::List);

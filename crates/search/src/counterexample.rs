@@ -32,9 +32,10 @@ pub struct CounterexampleTrace {
 /// What must happen to a request for it to count against a check.
 #[derive(Clone)]
 enum Violation {
-    /// A side effect in one component, or in any.
+    /// The request has a forbidden side effect in the given component, or in any component if `None`.
     SideEffect(Option<ComponentId>, SideEffect),
-    /// The latency threshold of each workload that counts, and whether a failure counts.
+    /// The request is too slow or fails. The fields are the latency threshold of each checked workload, and whether a
+    /// failed request violates the check.
     BadResponse(Vec<Option<SimDuration>>, bool),
 }
 
@@ -109,7 +110,8 @@ impl<W: EffectObserver> Observer<World> for EffectForwarder<'_, W> {
     }
 
     fn fact(&mut self, now: Time, fact: &Fact) {
-        // Within one instant, a side effect comes after the start of its task and before the response.
+        // Forward pending side effects before a response, so that they appear between the start of their task and its
+        // response even at the same timestamp.
         if let Fact::Returned { .. } = fact {
             self.forward_effects();
         }

@@ -30,9 +30,10 @@ const ROUND: (u64, u64) = (2, 16);
 /// The maximum number of schedules from `Faults::obvious` per round. In a large system, trying them all in one round
 /// would leave no runs for a confirmation.
 const OBVIOUS_MAX: usize = 32;
-/// The space counts as exhausted if this many proposals contain no new schedule.
+/// The search gives up if this many proposed schedules include none that is new.
 const PROPOSALS_MAX: usize = 2_000;
-/// Scales the squared use of a goal's allowance, so that each doubling from 1/32 is a new state.
+/// Converts how close a run came to violating a goal into a coverage state. It multiplies the squared fraction of the
+/// goal's error budget used, so that each doubling of that fraction from 1/32 is a new state.
 const NEARNESS_SCALE: f64 = 1_024.0;
 
 /// When a search ends, and where it reports progress.
@@ -41,7 +42,7 @@ pub struct Limits<'a> {
     pub runs: u64,
     /// Ends the search when set.
     pub stop: &'a AtomicBool,
-    /// Stores runs, if other processes share them.
+    /// The store through which run results are shared with other processes.
     pub store: &'a dyn Store,
     /// Receives a progress update after each run.
     pub progress: &'a dyn Progress,
@@ -60,7 +61,7 @@ pub enum Strategy {
     Guided,
 }
 
-/// The overrides and the replication: all that a run depends on.
+/// The inputs that determine a run: the scenario overrides and the replication number.
 type Job = (Edits, u32);
 
 struct FaultSearch<'a> {
@@ -81,7 +82,8 @@ struct FaultSearch<'a> {
     scope: Scope,
 }
 
-/// As [`explore`] with the default strategy, but without the [`Scope`].
+/// Searches for a fault schedule that violates a goal. Calls [`explore`] with the default strategy and drops the
+/// [`Scope`].
 ///
 /// # Errors
 ///
@@ -120,7 +122,8 @@ pub fn explore(
         scope: Scope::default(),
     };
     if search.run_baseline() {
-        // One at a time, because the first is the simplest.
+        // Replay earlier findings one at a time and stop at the first that recurs, because the simplest is listed
+        // first.
         let mut finding = known.into_iter().find_map(|schedule| search.round(&[schedule], true));
         search.outcome.known = search.outcome.tried.values().sum();
         let obvious = search.subject.faults.obvious();
@@ -175,7 +178,7 @@ impl FaultSearch<'_> {
         }
     }
 
-    /// The runs of `jobs`, if all of them can be completed.
+    /// Runs `jobs` and returns their results, or `None` if any of them cannot be completed.
     fn runs<const N: usize>(&mut self, jobs: [(&Edits, u32); N]) -> Option<[CompletedRun; N]> {
         let jobs = jobs.map(|(edits, replication)| (edits.clone(), replication));
         self.run(&jobs);
@@ -185,7 +188,7 @@ impl FaultSearch<'_> {
 
     fn learn(&mut self, schedule: &Vec<ScheduledFault>, coverage: &Coverage) {
         self.states.extend(coverage.0.keys());
-        // An explorer that learns nothing proposes random schedules.
+        // Only guided search gets coverage feedback. Without it, schedules stay random.
         if self.strategy == Strategy::Guided {
             self.explorer.learn(schedule, coverage);
         }
@@ -225,7 +228,7 @@ impl FaultSearch<'_> {
         !self.subject.goals.is_empty()
     }
 
-    /// A round of schedules that have not been tried.
+    /// Proposes untried fault schedules for the next round.
     fn propose(&mut self) -> Vec<Vec<ScheduledFault>> {
         let subject = &*self.subject;
         let mut round = Vec::new();
@@ -255,7 +258,8 @@ impl FaultSearch<'_> {
             let schedule = &schedules[index];
             let results = self.record(&cases[index], &jobs[index]);
             for (goal, measured) in results.into_iter().enumerate() {
-                // How close the run came to violating a goal is an abstract state too.
+                // Add how close the run came to violating the goal to its coverage, so that guided search follows near
+                // misses.
                 let nearness = magnitude((measured.used * measured.used * NEARNESS_SCALE) as u64);
                 coverage.reach(Time::ZERO + SimDuration::from_secs(schedule[0].at), &[goal as u64, nearness]);
                 if measured.is_clearly_missed() {

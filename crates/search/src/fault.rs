@@ -60,7 +60,7 @@ pub(crate) enum Kind {
     Unknown,
 }
 
-/// The order determines the random draws.
+/// Each kind of fault with the unit of its strength and its effect. Reordering this list changes the random draws.
 pub(crate) const KINDS: [(Kind, Strength, Effect); 22] = [
     (Kind::Crash, Strength::Fixed, Effect::Interrupts),
     (Kind::DeletePods, Strength::Fixed, Effect::Interrupts),
@@ -136,12 +136,13 @@ impl ScheduledFault {
         self.at.saturating_add(self.lasts)
     }
 
-    /// Whether a scenario lists it in `actions` instead of `faults`. This is true of traffic surges.
+    /// Whether a scenario lists this fault in `actions` instead of `faults`. This is true of traffic surges.
     pub fn is_action(&self) -> bool {
         self.kind == Kind::Load
     }
 
-    /// Whether check windows such as `Recovered` follow it. They ignore actions, and wait for a drain to be reverted.
+    /// Whether check windows such as `Recovered` can be timed from this fault. Such windows ignore operator actions,
+    /// and wait for a drain to be reverted.
     pub(crate) fn defines_windows(&self) -> bool {
         !self.is_action() && self.kind != Kind::Drain
     }
@@ -192,7 +193,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_kind_is_written_as_the_fault_of_its_name() {
+    fn every_fault_kind_round_trips_through_scenario_text() {
         for (kind, ..) in KINDS {
             let part = Some("db".to_owned());
             let fault = ScheduledFault { kind, part, extent: Extent::All, strength: 2, at: 5, lasts: 1 };

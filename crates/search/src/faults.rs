@@ -26,9 +26,9 @@ const SMALL_PERCENTS: [u32; 2] = [10, 25];
 const SLOWDOWN_MIN: u64 = 2;
 /// The weakest surge, in percent of added traffic.
 const EXTRA_TRAFFIC_MIN: u64 = 10;
-/// The factor of the strongest surge is that of the strongest slowdown divided by this.
+/// Divides the maximum slowdown factor to give the maximum traffic multiplier of a surge.
 const SURGE_DIVISOR: u64 = 3;
-/// A fault follows another closely if it starts within the longest duration divided by this.
+/// Divides the maximum fault duration to give the longest delay before a follow-up fault starts.
 const FOLLOW_UP_DIVISOR: usize = 4;
 /// The probability that a fault is given the maximum strength.
 const STRONGEST_PROBABILITY: f64 = 0.4;
@@ -62,16 +62,17 @@ pub(crate) struct Faults {
     bounds: Search,
     /// The earliest start and the latest end of a fault, in seconds.
     pub(crate) between: (u64, u64),
-    /// Every possible fault at its weakest. For each kind and target, smaller extents come first.
+    /// Every fault that can be drawn, at its minimum strength. For each kind and target, faults that affect fewer pods
+    /// come first.
     menu: Vec<ScheduledFault>,
-    /// The kinds that are not in the menu, and why.
+    /// The kinds of fault that cannot be drawn, each with the reason.
     pub(crate) omitted: Vec<(Kind, Untested)>,
     /// The memory limit of each service that declares one, in MiB.
     memory_limits: BTreeMap<String, u64>,
     pub(crate) redundancy: Redundancy,
 }
 
-/// The possible targets of a kind of fault, with each possible extent.
+/// Lists the possible targets of a kind of fault, each with how much of it is affected, such as one pod or all pods.
 pub(crate) fn possible_targets(scenario: &Scenario, kind: Kind, share: u32) -> Vec<(Option<String>, Extent)> {
     let groups = scenario.components.iter().filter_map(|(name, component)| Some((Some(name), component.group()?)));
     let members = groups.chain(scenario.raft_group().filter(|_| kind == Kind::LoseMembers).map(|group| (None, group)));
@@ -90,7 +91,7 @@ pub(crate) fn possible_targets(scenario: &Scenario, kind: Kind, share: u32) -> V
                     .collect()
             }
         };
-        // Losing all nodes of a service would take down the other services on them.
+        // Never apply `LoseNodes` to a whole service: that would also take down the other services on its nodes.
         extents.extend((kind != Kind::LoseNodes).then_some(Extent::All));
         extents.into_iter().map(|extent| (Some(name.clone()), extent))
     });
@@ -173,7 +174,7 @@ impl Faults {
         }
     }
 
-    /// The menu's entries for one kind, or the reason why it has none.
+    /// Lists the faults of one kind that can be drawn, or returns the reason why there are none.
     fn candidates(
         &self,
         scenario: &Scenario,
@@ -220,7 +221,8 @@ impl Faults {
                 let limit = fault.part.as_ref().and_then(|name| self.memory_limits.get(name));
                 (1, limit.map_or(0, |limit| limit * self.percent_max() / 100).max(1))
             }
-            // Unlike a slowdown, a surge loads every service at once. `Load` accepts at most 100 times the traffic.
+            // Keep surges weaker than slowdowns, because they load every service at once. `Load` accepts at most 100
+            // times the traffic.
             Strength::ExtraTraffic => (EXTRA_TRAFFIC_MIN, 100 * ((slowdown / SURGE_DIVISOR).clamp(2, 100) - 1)),
         }
     }
@@ -240,7 +242,7 @@ impl Faults {
         slow.filter(is_single).map(worst).collect()
     }
 
-    /// The entries of the menu with the same kind and target.
+    /// The candidate faults that have the same kind and target as `fault`.
     fn alike<'a>(&'a self, fault: &'a ScheduledFault) -> impl Iterator<Item = &'a ScheduledFault> {
         self.menu.iter().filter(|other| {
             let is_remote = |fault: &ScheduledFault| fault.extent == Extent::Servers;
@@ -255,7 +257,7 @@ impl Faults {
                 && fault.strength <= self.range(fault).1
                 && (fault.lasts <= self.lasts_max() && self.between.0 <= fault.at && fault.end() <= self.between.1)
         };
-        // A drained node does not come back, and few clusters are meant to do without several.
+        // Allow at most one drain: a drained node does not come back, and few clusters are sized to lose several.
         let drains = schedule.iter().filter(|fault| fault.kind == Kind::Drain).count();
         (1..=self.bounds.at_most as usize).contains(&schedule.len())
             && drains <= 1
@@ -290,7 +292,8 @@ impl Faults {
         kinds
     }
 
-    /// Schedules with fewer faults, then with one that is shorter, weaker, smaller, or at a rounder time.
+    /// Lists simplifications of `schedule`: first with faults removed, then with one fault made shorter, weaker or
+    /// smaller, or moved to a rounder time.
     pub(crate) fn simpler(&self, schedule: &[ScheduledFault]) -> Vec<Vec<ScheduledFault>> {
         let mut all = fewer(schedule);
         for (index, fault) in schedule.iter().enumerate() {

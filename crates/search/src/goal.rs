@@ -15,7 +15,7 @@ use sim_core::{SimDuration, metric};
 
 use crate::harm::{HarmGoal, Incident};
 
-/// A goal is clearly missed at this multiple of its allowance.
+/// A goal counts as clearly missed when a run uses at least this multiple of the goal's allowance (its error budget).
 pub(crate) const CLEARLY: f64 = 1.2;
 /// The accepted spellings of the recovery goal, which a duration follows. The first is displayed.
 const RECOVERS: [&str; 2] = ["recovers within", "good again within"];
@@ -85,16 +85,16 @@ pub struct Measured {
     pub value: f64,
     /// The unit of the metric.
     pub unit: String,
-    /// The fraction of the goal's allowance that was used. At 1 or more, the goal is missed.
+    /// The fraction of the goal's allowance (its error budget) that was used. At 1 or more, the goal is missed.
     pub used: f64,
     /// Whether this run alone fails the check.
     pub(crate) fails: bool,
-    /// Whether an incident that had to end lasted until the end of the run.
+    /// Whether the goal requires recovery and an incident was still going on at the end of the run.
     pub(crate) is_ongoing: bool,
 }
 
 impl Measured {
-    /// The result of a goal that allows none of what is counted.
+    /// Builds the result of a goal that allows zero occurrences, given that there were `count`.
     pub(crate) fn count(count: u64, unit: &str) -> Measured {
         let value = count as f64;
         let used = if count == 1 { CLEARLY } else { value };
@@ -143,7 +143,7 @@ impl Goal {
 
     /// The default goals: the scenario's own checks, no permanent harm, and recovery from all other harm.
     pub(crate) fn defaults(scenario: &Scenario) -> Vec<Goal> {
-        // No fault can change what comes before it.
+        // Skip checks on the period before the faults, which no fault can affect.
         let own = scenario.expect.iter().filter(|expect| expect.during != During::BeforeFaults);
         let mut goals: Vec<Goal> = own.cloned().map(Goal::from_expect).collect();
         let measured = scenario.duration.saturating_sub(scenario.warm_up);
@@ -152,10 +152,11 @@ impl Goal {
         let within = goals.iter().filter_map(Goal::recovery_time).max().unwrap_or(default);
         if goals.is_empty() {
             goals.extend(Goal::never(scenario, SideEffect::Stale));
-            // A threshold that the scenario does not set would change which requests count towards an incident.
+            // Pass no default latency threshold: adding one would change which requests count towards an incident.
             goals.extend(Goal::succeeds_again(scenario, within, None));
         }
-        // The scenario's own check on a kind of harm says how much of it is acceptable.
+        // Add no default goal for a kind of harm that the scenario already checks: that check says how much is
+        // acceptable.
         let harm = HarmGoal::permanent().chain(HarmGoal::recovery(within));
         let unchecked: Vec<HarmGoal> =
             harm.filter(|candidate| !goals.iter().any(|goal| goal.checks(candidate.harm))).collect();
@@ -215,7 +216,8 @@ impl Goal {
         metrics.map(|metric| Goal { kind: Kind::Never(effect), expect: Some(none(metric)) }).collect()
     }
 
-    /// For each workload, an SLO after the recovery time. `threshold` is its latency limit if the scenario sets none.
+    /// Builds an SLO goal for each workload that applies once the recovery time `within` has passed. `threshold` is the
+    /// latency limit if the scenario sets none.
     fn succeeds_again(scenario: &Scenario, within: SimDuration, threshold: Option<SimDuration>) -> Vec<Goal> {
         let objective = |workload: &String| Expect {
             slo: Some(workload.clone()),
@@ -281,7 +283,8 @@ impl Goal {
         }
     }
 
-    /// For a latency percentile, the goal that this share of requests succeeds. Failed requests have no latency.
+    /// Derives a success-rate goal from a latency percentile goal: a limit on p99 requires 99% of requests to succeed.
+    /// This is needed because percentiles omit failed requests.
     pub(crate) fn success_goal(&self) -> Option<Goal> {
         let Expect { metric, during, .. } = self.expect.as_ref().filter(|expect| expect.below.is_some())?;
         [("p50", "50%"), ("p95", "95%"), ("p99", "99%"), ("p999", "99.9%")].into_iter().find_map(|(quantile, share)| {
@@ -348,7 +351,7 @@ impl Goal {
         (expect.good.map(|good| 100.0 * good.fraction()).or(read(&expect.above)), read(&expect.below))
     }
 
-    /// The fraction of the goal's allowance that `value` uses.
+    /// The fraction of the goal's allowance (its error budget) that `value` uses.
     pub(crate) fn used(&self, value: f64, unit: &str) -> f64 {
         let (above, below) = self.limits(unit);
         let above = above.map(|limit| if unit == "%" { (100.0 - value) / (100.0 - limit) } else { limit / value });
@@ -365,7 +368,8 @@ impl Goal {
         Measured { value, used: self.used(value, &unit).max(f64::from(fails)), unit, fails, is_ongoing: false }
     }
 
-    /// For a goal that is missed without faults, the goal that allows a result twice as bad, if that is possible.
+    /// Relaxes a goal that is missed even without faults, to allow twice as bad a result as was measured. Returns
+    /// `None` if no such limit is possible.
     pub(crate) fn relaxed(&self, Measured { value, unit, .. }: &Measured) -> Option<Goal> {
         let mut expect = self.expect.clone()?;
         let round = |value: f64| format!("{value:.1e}").parse::<f64>().unwrap_or(value);
@@ -390,7 +394,7 @@ impl Goal {
     }
 }
 
-/// An expectation in RON.
+/// Formats an `expect` entry as RON.
 pub(crate) fn written(expect: &Expect) -> String {
     let texts = [
         ("metric", expect.metric.clone()),

@@ -9,7 +9,7 @@ use sim_core::results::DegradedPeriod;
 
 use crate::goal::{CLEARLY, Measured};
 
-/// A goal that is met uses at most this fraction of its allowance.
+/// Caps the reported use of a passing goal's allowance (its error budget), because 1 or more would mean a miss.
 const PASSING_USE_MAX: f64 = 0.99;
 
 /// An incident of one run.
@@ -61,7 +61,8 @@ pub(crate) struct HarmGoal {
     pub(crate) harm: Harm,
     /// The time to recover after the last fault. `None` for permanent harm.
     pub(crate) within: Option<SimDuration>,
-    /// When the last such incident ends without faults. Faults are not blamed for anything that is over by then.
+    /// When the last incident of this kind of harm ends in a run without faults. Faults are not blamed for anything
+    /// that is over by then.
     baseline_end: SimDuration,
 }
 
@@ -92,7 +93,7 @@ impl HarmGoal {
         Some(timing.step * deadline.as_nanos().div_ceil(timing.step.as_nanos()))
     }
 
-    /// The check with which `gameday run` reaches the same verdict.
+    /// Builds the `expect` entry that makes `gameday run` judge this goal as the search does.
     pub(crate) fn check(&self, timing: Timing) -> Expect {
         Expect {
             metric: Some(self.harm.metric().to_owned()),

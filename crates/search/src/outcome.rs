@@ -13,9 +13,10 @@ use crate::subject::{Case, Subject};
 pub struct Missed {
     /// The goal.
     pub goal: Goal,
-    /// Its result without faults.
+    /// The goal's result in a run without faults.
     pub calm: Measured,
-    /// The goal that the search used instead. `None` if the result cannot become twice as bad.
+    /// The relaxed goal that the search used instead, which allows a result twice as bad. `None` if no such limit is
+    /// possible.
     pub eased: Option<Goal>,
 }
 
@@ -73,7 +74,8 @@ pub struct Outcome {
     pub known: u64,
     /// The number of schedules that violated a goal, whether or not the violation was confirmed.
     pub doubtful: u64,
-    /// How many violations remain undecided: no run was left to confirm them, or they lasted on one seed only.
+    /// The number of violations that remain undecided: the run budget ran out before they were confirmed, or lasting
+    /// harm occurred on only one seed.
     pub open: u64,
     /// The number of schedules that could not be evaluated: the run exceeded the size limit, or a goal's metric had no
     /// data.

@@ -11,7 +11,8 @@ use models::component::{Component, Queue, Stream};
 
 use crate::fault::{Effect, Extent, Kind, ScheduledFault};
 
-/// The faults that often cannot be confined to some replicas, and would never be tested if they had to be.
+/// The kinds of fault that often hit every replica of a service. They would never be tested if they always had to leave
+/// a replica running.
 pub(crate) const UNCONFINED: [Kind; 4] = [Kind::Drain, Kind::MemoryStress, Kind::DnsFailure, Kind::ExpiredCertificate];
 
 /// What every schedule must leave running.
@@ -21,7 +22,8 @@ pub(crate) struct Redundancy {
     pub(crate) single_points: Vec<String>,
     /// The remote components that some client requests always use.
     pub(crate) used_components: Vec<String>,
-    /// Whether the [`UNCONFINED`] faults may take down these services and components nevertheless.
+    /// Whether [`UNCONFINED`] faults may take down all of a service in `single_points` or a component in
+    /// `used_components`.
     pub(crate) allows_unconfined: bool,
     /// `single_points` as a set, for look-ups.
     is_single: BTreeSet<String>,
@@ -46,7 +48,7 @@ impl Redundancy {
         Redundancy { single_points, used_components, allows_unconfined, is_single, representatives: typical }
     }
 
-    /// The same requirements for a scenario with other numbers of replicas.
+    /// Rebuilds these requirements for `scenario`, which has different replica counts.
     pub(crate) fn with_sizes_of(&self, scenario: &Scenario) -> Redundancy {
         Redundancy::new(scenario, (self.single_points.clone(), self.used_components.clone()), self.allows_unconfined)
     }
@@ -72,7 +74,8 @@ impl Redundancy {
                 first.part.as_ref().map_or(scenario.raft_group(), |name| scenario.components.get(name)?.group());
             let members = |fault: &ScheduledFault| if let Extent::Members(count) = fault.extent { count } else { 0 };
             let lost: u32 = concurrent().filter(|fault| fault.part == first.part).map(members).sum();
-            // A service that a fault names loses at least as much as the others in its group.
+            // Check each targeted service as well as the group representatives: it can lose more replicas than the rest
+            // of its group.
             let named = concurrent().filter_map(|fault| fault.part.as_ref()).filter(|name| self.is_single_point(name));
             named.chain(&self.representatives).all(keeps_replica) && group.is_none_or(|group| 2 * lost < group.members)
         })
@@ -88,7 +91,8 @@ impl Redundancy {
         self.used_components.contains(name)
             && match &scenario.components[name] {
                 Component::Cache(cache) => cache.required,
-                // A publisher does not buffer a message that the broker has rejected.
+                // A publisher's buffer covers a broker outage, but not `Errors`: messages that the broker rejects are
+                // not buffered.
                 Component::Queue(Queue { publisher, .. }) | Component::Stream(Stream { publisher, .. }) => {
                     publisher.buffer == 0 || kind == Kind::Errors
                 }
@@ -153,7 +157,7 @@ fn pods_lost(scenario: &Scenario, fault: &ScheduledFault, service: &str, replica
         (Kind::LoseZone, _) => replicas.div_ceil(zones().max(1)),
         (Kind::LoseRegion, _) => replicas.div_ceil(regions().len().max(1) as u32),
         (Kind::Flush | Kind::Disconnect, _) | (_, Extent::Members(_) | Extent::Servers) => 0,
-        // A disruption budget is meant to protect the service, so the drain tests it.
+        // Count no lost pods if the service has a disruption budget, so that the drain is allowed and tests the budget.
         (Kind::Drain, _) if scenario.services[service].budget.is_some() => 0,
         (kind, _) if fault.part.as_deref() != Some(service) => {
             u32::from(matches!(kind, Kind::LoseNodes | Kind::Drain) && !scenario.nodes.is_empty())

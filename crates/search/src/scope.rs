@@ -16,17 +16,17 @@ use crate::trial::CompletedRun;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
 pub enum Untested {
-    /// It was injected, but never had an effect.
+    /// The fault was injected, but never had an effect.
     NoEffect,
-    /// The search ended before a run with it was completed.
+    /// The search ended before it completed a run with this kind of fault.
     NotReached,
-    /// It would take down a single point of failure or a majority of a consensus group.
+    /// The fault would take down a single point of failure or a majority of a consensus group.
     NoRedundancy,
-    /// It has no target in the scenario, or none among `search.targets`.
+    /// The fault has no target in the scenario, or none among `search.targets`.
     NoTarget,
-    /// It is not listed in `search.faults`.
+    /// The kind of fault is not listed in `search.faults`.
     Excluded,
-    /// A search cannot draw it.
+    /// The search cannot generate this kind of fault.
     Unsupported,
 }
 
@@ -83,7 +83,7 @@ impl Scope {
         baseline: &CompletedRun,
     ) {
         let is_unchanged = run.summary.behaviour == baseline.summary.behaviour && run.incidents == baseline.incidents;
-        // The scenario's own faults come first in the file.
+        // Skip the scenario's own faults, which precede the searched ones in the `faults` list.
         let mut position = if subject.keeps_faults { subject.given.scenario.faults.len() } else { 0 };
         let mut has_effect = false;
         for fault in schedule {

@@ -17,15 +17,15 @@ use sim_core::{Observer, Time};
 
 /// The maximum number of other changes in the same step with which a change is paired.
 const PAIRED_MAX: usize = 12;
-/// Ratios are the same state within each of this many equal ranges.
+/// The number of equal buckets into which a ratio is divided. Each bucket is one coverage state.
 const RATIO_LEVELS: u64 = 4;
-/// Larger differences between the terms of members are the same state.
+/// For coverage, the gap between the Raft terms of a group's members is capped at this value.
 const TERMS_APART_MAX: u64 = 3;
-/// Shorter durations are the same state as zero.
+/// The resolution of durations in coverage states. Anything shorter counts as zero.
 const DURATION_UNIT_NS: u64 = 10_000_000;
-/// Shorter queues are the same state as an empty one.
+/// The resolution of queue lengths in coverage states. A shorter queue counts as empty.
 const QUEUE_UNIT: u64 = 16;
-/// Fractions of ready replicas are the same state within each of this many equal ranges.
+/// The number of equal buckets for the fraction of ready replicas. Each bucket is one coverage state.
 const READY_LEVELS: u32 = 4;
 
 /// The property of a service or component that a state describes.

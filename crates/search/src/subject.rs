@@ -20,19 +20,20 @@ use crate::goal::{self, Goal, Measured};
 use crate::harm::Timing;
 use crate::trial::CompletedRun;
 
-/// By default, faults start after the measured time divided by this.
+/// Divides the measured part of the run to give the default fault-free lead-in after the warm-up.
 const LEAD_IN_DIVISOR: u64 = 10;
 /// By default, faults end within this many quarters of the measured time.
 const FAULT_QUARTERS: u64 = 3;
 /// A recovered system is observed for at least this many steps.
 const OBSERVED_STEPS_MIN: u64 = 5;
-/// A recovered system is observed for at least its recovery time divided by this.
+/// Divides a goal's recovery time to give the minimum time for which the run continues after the recovery deadline.
 const OBSERVED_DIVISOR: u64 = 4;
 /// A run below this many seconds is rounded to [`SHORT_GRAIN_S`] instead of minutes.
 const SHORT_RUN_S: u64 = 120;
 /// The duration of a short run is a multiple of this many seconds.
 const SHORT_GRAIN_S: u64 = 10;
-/// The margins beyond the shortest possible run that shrinking tries, in rounding units.
+/// When shortening a run, shrinking tries the minimum duration plus these numbers of rounding units (minutes, or
+/// `SHORT_GRAIN_S` for short runs).
 const EXTRA_GRAINS: [u64; 3] = [1, 3, 9];
 /// Shrinking leaves this many members in a shard or consensus group.
 const MEMBERS_MIN: u32 = 3;
@@ -60,10 +61,10 @@ pub struct Subject {
     pub(crate) faults: Faults,
 }
 
-/// The overrides that turn the subject into the scenario of one run.
+/// The `path=value` overrides that turn the searched scenario into the scenario of one run.
 pub(crate) type Edits = Vec<String>;
 
-/// One variant of the subject.
+/// One test case of a search: a fault schedule, a run duration and the size of the system.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Case {
     pub(crate) schedule: Vec<ScheduledFault>,
@@ -80,7 +81,7 @@ fn list(items: impl Iterator<Item = String>) -> String {
     format!("[\n{}    ]", items.map(|item| format!("        {item},\n")).collect::<String>())
 }
 
-/// The goals that are `asked` for, or else the default ones.
+/// Parses the `--expect` goals in `asked`. Returns the default goals if there are none.
 fn goals(asked: &[String], template: &Template, scenario: &Scenario) -> Result<Vec<Goal>, Diagnostics> {
     let invalid = |why: String| Diagnostic::new(Code::Override, "--expect", why);
     let mut goals = Vec::new();
@@ -132,7 +133,7 @@ fn for_every_run(scenario: &Scenario) -> Edits {
         .components
         .iter()
         .filter(|(_, component)| matches!(component, Component::Store(store) if !store.check));
-    // A guard would end the faults early, and a scorecard runs trials of its own.
+    // Turn off `guard`, which would end the faults early, and `scorecard`, which runs trials of its own.
     let unwanted = [("guard", scenario.guard), ("scorecard", scenario.scorecard)].into_iter().filter(|(_, is)| *is);
     let checked = unchecked.map(|(name, _)| format!("components.{}.check=true", key(name)));
     let score = scenario.min_resilience_score.map(|_| "min_resilience_score=None".to_owned());
@@ -140,7 +141,8 @@ fn for_every_run(scenario: &Scenario) -> Edits {
 }
 
 impl Subject {
-    /// Reads `file` with `overrides`. If no goals are `asked` for, it gets the default ones.
+    /// Loads the scenario `file` with `overrides` and parses the goals in `asked`. If `asked` is empty, the default
+    /// goals apply.
     ///
     /// # Errors
     ///
@@ -159,7 +161,8 @@ impl Subject {
         let template = if overrides.is_empty() && settings.is_empty() {
             template
         } else {
-            // A finding is saved as a file, in which the shorthands of overrides are not valid.
+            // Reparse the edited text as a plain file. Findings are saved as files, where the shorthands of `--set` are
+            // not valid.
             let source = template.source().clone().set_all(&settings)?;
             Template::new(Source::new(source.name(), source.text()), &folder)?
         };
@@ -194,7 +197,7 @@ impl Subject {
         &self.folder
     }
 
-    /// Parses and validates a text that was derived from this subject.
+    /// Parses and validates scenario text that was derived from the searched scenario, such as a finding.
     ///
     /// # Errors
     ///
@@ -210,7 +213,7 @@ impl Subject {
         Ok((loaded, fingerprint))
     }
 
-    /// The scenario of a run as a file of its own.
+    /// Applies `edits` to the scenario's text, giving a standalone file for one run.
     pub(crate) fn text(&self, edits: &Edits) -> String {
         let edit = |text: String, edit: &String| {
             // An edit whose path does not exist is skipped.
@@ -243,7 +246,7 @@ impl Subject {
         Case { schedule, duration: self.duration, sizes: BTreeMap::new() }
     }
 
-    /// The scenario of a case.
+    /// Builds the overrides that make the scenario run `case`.
     pub(crate) fn edits(&self, case: &Case) -> Edits {
         match case.schedule.iter().all(ScheduledFault::defines_windows) {
             true => self.written(case, &case.schedule, self.expected().cloned()),
@@ -251,12 +254,12 @@ impl Subject {
         }
     }
 
-    /// The scenario of a case without its faults: identical traffic, checked in the same windows.
+    /// Builds the overrides for the control run of `case`: no faults, but identical traffic and check windows.
     pub(crate) fn control(&self, case: &Case) -> Edits {
         self.written(case, &[], self.expected_at_fixed_times(case))
     }
 
-    /// The scenario of a case, with a check for the `goal` that it violates.
+    /// Builds the overrides that reproduce `case`, including a check for the `goal` that it violates.
     pub(crate) fn reproduction(&self, case: &Case, goal: &Goal) -> Edits {
         match goal.harm_goal() {
             Some(_) => {
@@ -266,7 +269,8 @@ impl Subject {
         }
     }
 
-    /// The checks, with each window that follows faults replaced by its times in `case`.
+    /// Returns the checks, with fault-relative windows such as `AfterFaults` replaced by their absolute times in
+    /// `case`.
     fn expected_at_fixed_times(&self, case: &Case) -> impl Iterator<Item = Expect> {
         self.expected().map(move |expect| match self.window(case, expect.during) {
             (from, until) if expect.during.follows_faults() => {
@@ -292,7 +296,8 @@ impl Subject {
         self.goals.iter().map(measure).collect()
     }
 
-    /// The times of a case. Without faults, recovery is counted from the latest time at which one could end.
+    /// Returns when the faults of `case` end and when its run ends. Without faults, recovery is counted from the latest
+    /// time at which a fault could end.
     fn timing(&self, case: &Case) -> Timing {
         let cleared = case.schedule.iter().map(ScheduledFault::end).max().unwrap_or(self.faults.between.1);
         Timing { cleared: SimDuration::from_secs(cleared), end: case.duration, step: self.given.scenario.step() }
@@ -343,7 +348,7 @@ impl Subject {
         })
     }
 
-    /// The same faults in runs that end sooner, the shortest first.
+    /// Lists variants of `case` with shorter runs, the shortest first.
     pub(crate) fn shorter(&self, case: &Case) -> Vec<Case> {
         let least = seconds(self.duration_least(case.schedule.iter().map(ScheduledFault::end).max().unwrap_or(0)));
         let grain = if least < SHORT_RUN_S { SHORT_GRAIN_S } else { 60 };
@@ -355,7 +360,8 @@ impl Subject {
             .collect()
     }
 
-    /// The same faults with half the replicas of a service, half the nodes of a pool, or three members.
+    /// Lists variants of `case` with a smaller system: half the replicas of a service, half the nodes of a pool, or
+    /// three members in a consensus group.
     ///
     /// The capacity that absorbs the loss of a node is kept. Without it, the finding would still fail after its fix.
     pub(crate) fn smaller(&self, case: &Case) -> Vec<Case> {

@@ -1,4 +1,4 @@
-//! Finds which faults a scenario accepts, without validating it once for each of them.
+//! Finds which faults are valid in a scenario, without validating the whole scenario once per fault.
 
 use language::Loaded;
 use language::schema::{Fault, Scenario};
@@ -18,7 +18,8 @@ impl<'a> Validator<'a> {
         Validator { given, copy: given.scenario.clone() }
     }
 
-    /// The valid ones of `faults`, which must be of one kind and differ only in target, extent and strength.
+    /// Keeps only the valid `faults`. All must be of one kind, and differ only in their target, how much of it they
+    /// affect, and their strength.
     pub(crate) fn valid(&mut self, faults: Vec<ScheduledFault>) -> Vec<ScheduledFault> {
         if faults.first().is_none_or(ScheduledFault::is_action) {
             return faults;
@@ -41,8 +42,8 @@ impl<'a> Validator<'a> {
         faults.into_iter().zip(sample_of).filter(|(_, sample)| valid[*sample]).map(|(fault, _)| fault).collect()
     }
 
-    /// All that validation looks at in a fault that selects pods by service alone: its extent, and whether the service
-    /// models memory. `None` for any other fault.
+    /// Returns a key that is equal for faults that validate identically: how many pods are affected, and whether the
+    /// service models memory. `None` unless the fault selects pods by service alone.
     fn class(&self, fault: &ScheduledFault) -> Option<(Extent, bool)> {
         let service = self.given.scenario.services.get(fault.part.as_ref()?)?;
         let is_plain =

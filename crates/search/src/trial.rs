@@ -31,13 +31,13 @@ pub(crate) struct CompletedRun {
     pub(crate) summary: RunSummary,
 }
 
-/// The result of trying to run a variant of the subject.
+/// The result of trying to run a variant of the searched scenario.
 #[derive(Debug, PartialEq)]
 pub(crate) enum SearchTrial {
     Completed(CompletedRun, Coverage),
     /// The run exceeded the simulation size limit.
     Oversized,
-    /// It is not a valid scenario. This is never stored.
+    /// The variant is not a valid scenario. This result is never stored.
     Invalid,
 }
 
@@ -71,7 +71,8 @@ fn run(subject: &Subject, loaded: &Loaded, replication: u32, limits: &Limits<'_>
     let mut observers = (States::new(scenario), RunSummaryCollector::new(scenario));
     let found = gameday_analysis::run::assess((scenario, inputs), replication, &|_| {}, &mut observers, limits.stop)?;
     limits.progress.advanced(1.0, found.events);
-    // Violated guarantees come first. The file's expectations follow, and the last of those are the goals.
+    // Take the goals' results from the end of the checks. Violated store guarantees and the other `expect` entries
+    // precede them.
     let goals: Vec<&Goal> = subject.goals.iter().filter(|goal| goal.expect.is_some()).collect();
     let checks = &found.checks[found.checks.len() - goals.len()..];
     let run = CompletedRun {

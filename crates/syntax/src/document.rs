@@ -22,7 +22,7 @@ impl Document {
         Document { source, root: None }
     }
 
-    /// As [`new`](Self::new), but scans the text now, so that clones need not.
+    /// Creates a document and scans its text immediately, so that each clone does not have to scan it again.
     pub fn scanned(source: Source) -> Document {
         Document { root: scan::document(source.text()).ok(), source }
     }
@@ -43,7 +43,7 @@ impl Document {
         Ok(())
     }
 
-    /// The source without the top-level fields, and the entries of top-level maps, that `keeps` rejects.
+    /// Returns the source with only the top-level fields, and the entries of top-level maps, that `keeps` accepts.
     ///
     /// `keeps` receives the name of a field and, for an entry, its key. Diagnostics keep their original locations.
     pub fn excerpt(&self, keeps: &dyn Fn(&str, Option<&str>) -> bool) -> Source {
@@ -135,7 +135,8 @@ impl Node {
 }
 
 impl Group {
-    /// Adds the part at the bytes `added` of `text`. The group's closing bracket is now at `close`.
+    /// Adds the newly inserted field, entry or element, at the bytes `added` of `text`, to this group. The group's
+    /// closing bracket is now at `close`.
     fn append(&mut self, text: &str, added: Range<usize>, close: usize, depth: usize) -> Option<()> {
         let part = text[added.clone()].trim_start_matches([',', ' ']);
         let enclosed = format!("{}{part}{}", &text[self.open..=self.open], &text[close..=close]);

@@ -10,10 +10,10 @@ use crate::diagnostic::Problem;
 use crate::outline::{Kind, Outline};
 use crate::source::Source;
 
-/// The comment that ends a line with a placeholder value.
+/// The trailing comment that marks a line's value as guessed rather than measured.
 pub const GUESS: &str = "// guess";
 
-/// A line with a placeholder value.
+/// A scenario line whose value is marked `// guess`, meaning that it has not been measured.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Guess {
     /// The line number, from 1.
@@ -23,14 +23,14 @@ pub struct Guess {
 }
 
 impl Source {
-    /// Returns the placeholders, in file order.
+    /// Returns the lines marked `// guess`, in file order.
     pub fn guesses(&self) -> Vec<Guess> {
         self.marked()
             .map(|(line, start, text)| Guess { line, text: self.text()[start..start + text].to_owned() })
             .collect()
     }
 
-    /// Returns a warning located at the first placeholder, if there are any.
+    /// Returns a warning located at the first line marked `// guess`, if there is one.
     pub fn guessed(&self) -> Option<Problem> {
         let (_, start, len) = self.marked().next()?;
         let message = match self.marked().count() {
@@ -67,7 +67,8 @@ impl Source {
     }
 }
 
-/// Whether a string may continue after `line`, if none is open before it. Most files then need no outline.
+/// Whether `line` may start a string literal that continues on the next line. This cheap test avoids parsing most
+/// files.
 fn can_leave_string_open(line: &str) -> bool {
     let mut bytes = line.bytes().peekable();
     let mut is_open = false;
@@ -76,7 +77,8 @@ fn can_leave_string_open(line: &str) -> bool {
             (b'"', _) => is_open = !is_open,
             (b'\\', _) if is_open => _ = bytes.next(),
             (b'/', Some(b'/')) if !is_open => break,
-            // Raw strings, characters and block comments have their own rules for quotes.
+            // Assume that a string may stay open after a raw string, character or block comment, whose quoting rules
+            // differ.
             (b'r', Some(b'"' | b'#')) | (b'\'', _) | (b'/', Some(b'*')) if !is_open => return true,
             _ => {}
         }
@@ -110,7 +112,7 @@ Scenario(
         assert_eq!(given.guesses().len(), 1);
         assert!(given.guessed().unwrap().message.contains("1 input is a placeholder"));
         assert_eq!(given.set("steps=[]").unwrap().guessed(), None);
-        // An override that only adds a field leaves the placeholder in place.
+        // An override that only adds a field does not clear the line's `// guess` mark.
         let line = Source::new("shop.ron", "Scenario(name: \"x\", rate: \"10/s\") // guess");
         assert_eq!(line.set("replications=2").unwrap().guesses().len(), 1);
         assert_eq!(line.set("rate=5/s").unwrap().guesses().len(), 0);

@@ -23,11 +23,11 @@ pub struct Outline<'a> {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Member {
-    /// Its key without quotes. Empty for an element.
+    /// The member's key without quotes. Empty for a list or tuple element.
     pub name: String,
-    /// The bytes of its key. For an element, the empty range at its start.
+    /// The byte range of the member's key. For a list or tuple element, the empty range at its start.
     pub key: Range<usize>,
-    /// The bytes of its value.
+    /// The byte range of the member's value.
     pub value: Range<usize>,
 }
 
@@ -36,7 +36,7 @@ pub struct Member {
 pub struct Node {
     /// The bytes of the value.
     pub span: Range<usize>,
-    /// Its kind, with any nested values.
+    /// The value's syntactic kind, with any nested values.
     pub kind: Kind,
 }
 
@@ -239,7 +239,7 @@ impl Node {
                 entries.iter().find(|entry| entry.name == *name).map(Entry::hit)
             }
             (Segment::Index(index), Body::List(items)) => items.get(*index).map(|node| Hit { node, key: None }),
-            // `Work(LogNormal(mean: …))` and `Some(…)` are transparent.
+            // Look inside single-element tuples such as `Work(LogNormal(mean: …))` and `Some(…)`, which paths omit.
             (_, Body::Tuple(items)) => {
                 let inner = (items.len() == 1).then(|| items[0].step(segment, text)).flatten();
                 let Segment::Index(index) = segment else { return inner };

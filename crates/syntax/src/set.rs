@@ -31,7 +31,7 @@ impl Source {
     ///
     /// # Errors
     ///
-    /// As [`set`](Source::set), for the first override that fails.
+    /// Returns the error that [`set`](Source::set) gives for the first override that fails.
     pub fn set_all(self, overrides: &[String]) -> Result<Source, Diagnostic> {
         let mut document = Document::new(self);
         overrides.iter().try_for_each(|argument| document.set(argument))?;
@@ -74,7 +74,7 @@ impl Edit {
         Ok(Edit { target, replaced, parts: slot.around(value, index, argument.path[first].0) })
     }
 
-    /// The number of bytes that it inserts.
+    /// The number of bytes that this edit inserts.
     pub(crate) fn added(&self) -> usize {
         self.parts.iter().map(|(text, _)| text.len()).sum()
     }
@@ -213,11 +213,11 @@ impl<'a> Argument<'a> {
 
 /// Where to insert a missing field, entry or element, and the text to put around its value.
 struct Slot {
-    /// The bytes of the value that receives the part.
+    /// The byte range of the struct, map or list that is inserted into.
     parent: Range<usize>,
     at: usize,
     before: &'static str,
-    /// The part's name, if it is not an element of a list.
+    /// The name of the new field or map entry. `None` for a list element.
     key: Option<String>,
     after: &'static str,
     /// Whether the slot is for a struct field, whose name the schema must define.
@@ -225,7 +225,7 @@ struct Slot {
 }
 
 impl Slot {
-    /// The slot for `missing` in `node`; `None` if it cannot hold such a part.
+    /// Finds where to insert the `missing` field, entry or element in `node`. `None` if `node` cannot contain it.
     fn find(node: &Node, missing: &Segment, text: &str) -> Option<Slot> {
         let (name, group) = match (missing, &node.kind) {
             (Segment::Key(name), Kind::Group(group)) => (name, group),
@@ -256,7 +256,7 @@ impl Slot {
         }
     }
 
-    /// The slot after the last part, or after the opening bracket if there are no parts.
+    /// The insertion point after the last member of `parent`, or after its opening bracket if it is empty.
     fn last(parent: &Node, last: Option<&Node>, open: usize, key: Option<String>) -> Slot {
         let (at, before) = last.map_or((open + 1, ""), |last| (last.span.end, ", "));
         Slot { parent: parent.span.clone(), at, before, key, after: "", is_field: false }

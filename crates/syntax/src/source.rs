@@ -31,7 +31,7 @@ pub struct Source {
     pieces: Vec<(usize, Origin)>,
 }
 
-/// Where a piece came from.
+/// Where a piece of the edited scenario text came from.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Origin {
     /// The file, starting at this byte offset.
@@ -99,7 +99,7 @@ impl Source {
     ///
     /// As [`Source::read`].
     pub fn read_from(reader: &mut dyn Read, path: &str) -> Result<Source, Diagnostic> {
-        // A device or pipe has no known length, and may never end.
+        // Cap the number of bytes read: a device or pipe has no known length, and may never end.
         let mut bytes = Vec::new();
         reader.take(SIZE_MAX + 1).read_to_end(&mut bytes).map_err(|error| unreadable(path, &error, &[]))?;
         if bytes.len() as u64 > SIZE_MAX {
@@ -210,7 +210,7 @@ impl Source {
         self.text.replace_range(span, &parts.iter().map(|(text, _)| text.as_str()).collect::<String>());
     }
 
-    /// The pieces, or parts of them, that make up the bytes `span`.
+    /// Returns the piece table entries that cover the bytes `span`, trimmed to that range.
     fn cut(&self, span: Range<usize>) -> Vec<(usize, Origin)> {
         let mut cut = Vec::new();
         let mut begin = 0;

@@ -1,10 +1,10 @@
-//! The statistics of requests, in the one form that logs and metrics both give.
+//! The request statistics that are extracted from both access logs and metrics.
 
 /// The requests of one route at one service within a time window, each counted once.
 #[derive(Clone, Debug, Default, PartialEq)]
 #[non_exhaustive]
 pub struct RequestStats {
-    /// The service that handled them; `None` if the source does not say, as in a plain nginx log.
+    /// The service that handled the requests; `None` if the source does not say, as in a plain nginx log.
     pub service: Option<ServiceName>,
     /// The HTTP method in upper case; empty if it is unknown.
     pub method: String,
@@ -27,7 +27,8 @@ pub struct RequestStats {
     pub failure_latency: Option<Latency>,
     /// Whether these are all the requests that a proxy received. The services behind it may count them too.
     pub is_frontend: bool,
-    /// Whether their counter often falls without a restart, as when several processes answer one scrape target.
+    /// Whether the request counter often decreases without a restart, as when several processes answer one scrape
+    /// target.
     pub is_erratic: bool,
     /// The file and the field or metric that were counted, such as "http_requests_total in prometheus.json".
     pub source: String,
@@ -38,7 +39,8 @@ pub struct RequestStats {
 pub enum ServiceName {
     /// The [`Resolver`](crate::Resolver) returned this service.
     Known(String),
-    /// No candidate was resolved. This is the best one, without ports, namespaces and proxy prefixes.
+    /// The name matches no service in the scenario. It is the most likely name in the telemetry, without ports,
+    /// namespaces and proxy prefixes.
     Unknown(String),
 }
 
@@ -55,9 +57,9 @@ pub enum Vantage {
 /// The requests that arrived in one period.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct Interval {
-    /// Its start, in seconds since 1970.
+    /// The start of the interval, in seconds since 1970.
     pub start: f64,
-    /// Its length in seconds.
+    /// The length of the interval in seconds.
     pub length: f64,
     /// The number of requests.
     pub count: f64,

@@ -24,7 +24,7 @@ pub(crate) fn write_template(address: &str, route: &mut String) {
             segment = segment.trim_start_matches(['^', '?']).trim_end_matches('$');
         }
         let segment = segment.trim_end_matches("(.:format)");
-        // Servlet containers append `;jsessionid=...`.
+        // Cut the segment at `;`, because servlet containers append `;jsessionid=...`.
         let segment = segment.bytes().position(|byte| byte == b';').map_or(segment, |end| &segment[..end]);
         if !segment.is_empty() {
             route.push('/');
@@ -56,7 +56,7 @@ fn segment_length(path: &[u8], is_regex: bool) -> (usize, bool) {
             b'{' | b'(' | b'<' => depth += 1,
             b'}' | b')' | b'>' => depth = depth.saturating_sub(1),
             b'/' if depth == 0 => return (at, false),
-            // Express marks an optional parameter as `:id?`.
+            // This `?` does not start a query string: Express marks an optional parameter as `:id?`.
             b'?' if path[0] == b':' && path.get(at + 1) == Some(&b'/') => {}
             b'?' | b'#' if depth == 0 && !is_regex => return (at, true),
             _ => {}
@@ -84,7 +84,8 @@ fn is_identifier(segment: &str) -> bool {
     let is_escaped = segment.contains('%');
     let stem = segment.split('.').next().unwrap_or(segment);
     let is_number = !stem.is_empty() && stem.bytes().all(|byte| byte.is_ascii_digit());
-    // `s3`, `ec2`, `oauth2` and `base64` are names.
+    // Require at least two digits that make up half the segment, so that `s3`, `ec2`, `oauth2` and `base64` are not
+    // taken for IDs.
     let is_mostly_digits = digits * 2 >= segment.len() && digits >= 2;
     is_escaped || is_number || is_mostly_digits || segment.split(['-', '_', '.']).any(is_random)
 }
@@ -134,7 +135,7 @@ const MONITORS: [&str; 22] = [
     "check_http",
 ];
 
-/// Last segments that only probes use.
+/// Final path segments that identify a request as a health probe.
 const PROBES: [&str; 14] = [
     "healthz",
     "readyz",
@@ -156,7 +157,7 @@ const PROBES: [&str; 14] = [
 const TOP_LEVEL: [&str; 10] =
     ["health", "healthy", "ready", "live", "alive", "ping", "metrics", "prometheus", "heartbeat", "lbheartbeat"];
 
-/// Segments that can come before those of [`TOP_LEVEL`].
+/// Path segments that may precede a monitoring segment from [`TOP_LEVEL`], as in `/actuator/health`.
 const PREFIXES: [&str; 10] = ["-", "", "api", "actuator", "q", "management", "manage", "internal", "admin", "stats"];
 
 /// Segments that can follow `health`.
@@ -188,7 +189,7 @@ fn is_monitoring_route(route: &str) -> bool {
     }
     let mut rest = segments().skip_while(|segment| is_in(segment, &PREFIXES) || is_version(segment));
     match (rest.next(), rest.next(), rest.next()) {
-        // An API's `live` or `metrics` is usually a feature.
+        // Under `/api`, treat fewer names as health checks: `live` or `metrics` there is usually a product feature.
         (Some(name), None, _) if route.starts_with("api/") => is_in(name, &["health", "ready", "ping"]),
         (Some(name), None, _) => is_in(name, &TOP_LEVEL),
         (Some(name), Some(check), None) => is_in(name, &["health", "healthz"]) && is_in(check, &CHECKS),

@@ -12,7 +12,8 @@ pub fn parse(text: &str) -> Option<f64> {
     parse_date(text).or_else(|| from_epoch(text.trim().parse().ok()?))
 }
 
-/// Converts a time since 1970 to seconds. Its magnitude gives the unit, which is right from 1973 to 5138.
+/// Converts a Unix timestamp in s, ms, µs or ns to seconds. The unit is inferred from the magnitude, which works for
+/// dates from 1973 to 5138.
 pub fn from_epoch(mut number: f64) -> Option<f64> {
     for _ in 0..3 {
         if number >= 1e11 {
@@ -57,7 +58,7 @@ fn number(digits: &[u8]) -> Option<i64> {
     digits.iter().try_fold(0, |sum, digit| digit.is_ascii_digit().then(|| sum * 10 + i64::from(digit - b'0')))
 }
 
-/// The seconds by which a zone is ahead of UTC. Go appends the zone's name to its offset.
+/// Parses a time zone into seconds ahead of UTC. A zone name after the offset, as Go writes it, is ignored.
 fn offset(zone: &[u8]) -> Option<i64> {
     let (sign, digits) = match zone.trim_ascii() {
         b"" | b"Z" | b"z" | b"UTC" | b"GMT" => return Some(0),

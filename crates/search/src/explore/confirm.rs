@@ -29,7 +29,7 @@ impl FaultSearch<'_> {
         self.subject.goals[goal].is_never() || measured.is_ongoing
     }
 
-    /// The result of a goal in each of `jobs`, which run `case` or its control.
+    /// Runs `jobs`, which simulate `case` with or without its faults, and returns the goal's result in each.
     fn measure<const N: usize>(&mut self, case: &Case, goal: usize, jobs: [(&Edits, u32); N]) -> Option<[Measured; N]> {
         Some(self.runs(jobs)?.map(|run| self.subject.evaluate(case, &run).swap_remove(goal)))
     }
@@ -51,7 +51,7 @@ impl FaultSearch<'_> {
         if !second.is_clearly_missed() || !without.iter().all(Measured::is_met) {
             return None;
         }
-        // A short incident leaves the interval of a single run wide, so the check may need several replications.
+        // A short incident gives a single run a wide confidence interval, so add replications until the check fails.
         let mut values = vec![first.value];
         let mut fails = first.fails;
         while !fails && values.len() < REPLICATIONS_MAX as usize {

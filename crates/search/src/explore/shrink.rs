@@ -17,7 +17,7 @@ use crate::trial::CompletedRun;
 
 /// Two results are alike if they differ by at most this factor.
 const ALIKE: f64 = 1.25;
-/// The fraction of bad requests that a smaller system may add by chance.
+/// A shrunk system still counts as healthy if its fraction of bad requests rises by this much, to allow for noise.
 const BAD_SHARE_NOISE: f64 = 0.001;
 
 /// Whether a `smaller` system is as healthy as the `original`, both without faults.
@@ -42,7 +42,7 @@ fn is_as_healthy(smaller: &CompletedRun, original: &CompletedRun) -> bool {
 }
 
 impl FaultSearch<'_> {
-    /// Replaces a case with `simpler` ones, as long as they still violate the goal and are sound without their faults.
+    /// Repeatedly replaces a case with a `simpler` one that still violates the goal and is healthy without its faults.
     fn shrunk(
         &mut self,
         (case, mut proof): (Case, Proof),
@@ -78,7 +78,7 @@ impl FaultSearch<'_> {
         if !is_as_healthy(&control, &original) {
             return Some(false);
         }
-        // A slight overload may only show in a run of the full length.
+        // Also check the smaller system over the full duration: a slight overload may not show in a short run.
         let full_length = Case { sizes: case.sizes.clone(), ..self.subject.case(Vec::new()) };
         let [long] = self.runs([(&self.subject.control(&full_length), 0)])?;
         Some(is_as_healthy(&long, &self.baseline))
@@ -92,7 +92,8 @@ impl FaultSearch<'_> {
             let allowed = simpler.filter(|schedule| subject.faults.allow(&subject.given.scenario, schedule));
             allowed.map(|schedule| subject.case(schedule)).collect()
         };
-        // A system that never recovers has a different weakness from one that recovers slowly.
+        // If the system never recovered, accept milder faults only if it still never recovers. Slow recovery is a
+        // different weakness.
         let was_ongoing = proof.with[0].is_ongoing;
         let is_as_lasting = |measured: &Measured| measured.is_ongoing || !was_ongoing;
         let mildest = self.shrunk((found.clone(), proof), goal, &milder, &is_as_lasting);
@@ -100,7 +101,8 @@ impl FaultSearch<'_> {
         // A shorter run must not cut off an incident that ends, which would then be reported as unrecovered.
         let ends_alike = |measured: &Measured| measured.is_ongoing == with[0].is_ongoing;
         let shortest = self.shrunk(mildest, goal, &|case| subject.shorter(case), &ends_alike);
-        // A very different result in a smaller system means that something else has broken.
+        // Accept a smaller system only if its result is similar. A very different result means that something else
+        // broke.
         let used = shortest.1.with[0].used;
         let is_alike = |other: &Measured| ends_alike(other) && (used / ALIKE..=used * ALIKE).contains(&other.used);
         let (case, proof) = self.shrunk(shortest, goal, &|case| subject.smaller(case), &is_alike);

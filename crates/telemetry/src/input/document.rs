@@ -9,7 +9,7 @@ use crate::traces::{Tally, chrome, jaeger, otlp, zipkin};
 
 const OTLP_KEYS: [&str; 3] = ["resourceSpans", "resource_spans", "batches"];
 
-/// Whether text starts with an object whose first key shows that it has spans.
+/// Whether the text starts with a JSON object whose first key marks it as an OTLP trace export.
 pub(super) fn has_trace_key(start: &[u8]) -> bool {
     let rest = start.strip_prefix(b"{").unwrap_or_default().trim_ascii_start();
     rest.starts_with(b"\"resourceSpans\"") || rest.starts_with(b"\"resource_spans\"")
@@ -31,7 +31,7 @@ fn is_document(object: Node<'_>) -> bool {
     })
 }
 
-/// A series of VictoriaMetrics' `/api/v1/export` in the form of Prometheus' replies.
+/// Converts a series from VictoriaMetrics' `/api/v1/export` to the format of a Prometheus query response.
 fn exported_series(keys: &Map<String, Value>) -> Option<Value> {
     let pairs = keys.get("timestamps")?.as_array()?.iter().zip(keys.get("values")?.as_array()?);
     let values: Value =
@@ -39,7 +39,7 @@ fn exported_series(keys: &Map<String, Value>) -> Option<Value> {
     Some(json!({ "metric": keys.get("metric")?, "values": values }))
 }
 
-/// What has been read of a document.
+/// The state collected so far while streaming a JSON document.
 #[derive(Default)]
 struct Document {
     is_known: bool,

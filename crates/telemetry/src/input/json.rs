@@ -19,7 +19,7 @@ const MAX_TOKENS: usize = 1_000_000;
 pub(super) struct Token {
     start: u32,
     end: u32,
-    /// The index of the token after this one's contents.
+    /// The index of the first token after this value and everything nested in it.
     next: u32,
 }
 
@@ -36,7 +36,7 @@ pub(crate) enum Problem {
     Expected(&'static str),
 }
 
-/// A position in the slice, or a problem and its position.
+/// The byte offset at which parsing continues, or a parse error and its byte offset.
 type Parsed = Result<usize, (Problem, usize)>;
 
 /// Indexes the value at the start of `bytes`, and returns its length.
@@ -154,7 +154,7 @@ impl Parser<'_> {
     }
 }
 
-/// The problem of a container whose element is followed by neither a comma nor `close`.
+/// The parse error for an array or object in which an element is followed by neither a comma nor the bracket `close`.
 pub(super) fn separator(close: u8) -> Problem {
     Problem::Expected(if close == b'}' { "`,` or `}`" } else { "`,` or `]`" })
 }
@@ -170,7 +170,8 @@ fn plain_bytes(word: u64) -> usize {
     (equal(b'"') | equal(b'\\') | equal(b'\n')).trailing_zeros() as usize / 8
 }
 
-/// An indexed value. The default is a missing value, which has no text and no contents.
+/// A reference to a JSON value in the token index. The default represents a missing value, which has no text and no
+/// children.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Node<'a> {
     bytes: &'a [u8],
@@ -183,13 +184,13 @@ impl<'a> Node<'a> {
         Node { bytes, tokens, index: 0 }
     }
 
-    /// Its JSON text.
+    /// The raw JSON text of this value.
     #[inline]
     pub(crate) fn raw(self) -> &'a [u8] {
         self.tokens.get(self.index).map_or(&[], |token| &self.bytes[token.start as usize..token.end as usize])
     }
 
-    /// Whether it is neither missing nor null.
+    /// Whether this value is neither missing nor null.
     pub(crate) fn exists(self) -> bool {
         !matches!(self.raw(), [] | [b'n', ..])
     }
@@ -202,7 +203,7 @@ impl<'a> Node<'a> {
         self.raw().starts_with(b"[")
     }
 
-    /// A string without its quotes and with its escapes, or the text of a number or boolean; otherwise empty.
+    /// The undecoded bytes of a string (without its quotes), number or boolean. Empty for any other value.
     #[inline]
     pub(crate) fn scalar(self) -> &'a [u8] {
         match self.raw() {
@@ -212,19 +213,19 @@ impl<'a> Node<'a> {
         }
     }
 
-    /// The decoded [`Node::scalar`].
+    /// The text of [`Node::scalar`], with string escapes decoded.
     pub(crate) fn text(self) -> Cow<'a, str> {
         let bytes = self.scalar();
         let text = str::from_utf8(bytes).map_or_else(|_| String::from_utf8_lossy(bytes), Cow::Borrowed);
         if bytes.contains(&b'\\') { Cow::Owned(unescape(&text)) } else { text }
     }
 
-    /// A finite number, which may be in quotes.
+    /// Parses this value as a finite number. The number may be in quotes.
     pub(crate) fn float(self) -> Option<f64> {
         str::from_utf8(self.scalar()).ok()?.parse().ok().filter(|number: &f64| number.is_finite())
     }
 
-    /// The whole part of a number that is not negative, which may be in quotes.
+    /// Parses this value as a non-negative number, dropping any fraction. The number may be in quotes.
     pub(crate) fn integer(self) -> Option<u64> {
         let exact = str::from_utf8(self.scalar()).ok()?.parse().ok();
         exact.or_else(|| self.float().filter(|number| *number >= 0.0).map(|number| number as u64))
@@ -262,7 +263,7 @@ impl<'a> Node<'a> {
         self.any(&[key])
     }
 
-    /// The value of a key that has several spellings.
+    /// The value of the first object member whose key is in `keys`, which are alternative spellings.
     pub(crate) fn any(self, keys: &[&str]) -> Node<'a> {
         let found = self.entries().find(|(name, _)| keys.iter().any(|key| key.as_bytes() == name.scalar()));
         found.map(|(_, value)| value).unwrap_or_default()

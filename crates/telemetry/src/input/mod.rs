@@ -35,7 +35,7 @@ pub(crate) fn is_telemetry(file: &str, start: &[u8]) -> bool {
         return !is_configuration(text);
     }
     let is_line = |line: &str| logs::is_line(line.trim()) || metrics::is_line(line.trim());
-    // A rotated log has a number or a date after its extension.
+    // Strip the number or date that log rotation appends, so that the real file extension can be checked.
     let file = file.trim_end_matches(|letter: char| letter.is_ascii_digit() || letter == '.' || letter == '-');
     [".log", ".jsonl", ".ndjson"].iter().any(|ending| file.ends_with(ending))
         || text.lines().next().is_some_and(|line| metrics::is_csv_header(line.trim()))
@@ -48,7 +48,7 @@ pub(crate) fn is_telemetry(file: &str, start: &[u8]) -> bool {
 fn is_configuration(text: &str) -> bool {
     let mut bytes = text.trim_start_matches(['[', ' ', '\t', '\r', '\n']).as_bytes();
     let mut is_found = false;
-    // The text is only the start of the file, so a fault is normal.
+    // Ignore parse errors: the text is only the start of the file, so the JSON is usually cut off.
     let _ = Stream::new(&mut bytes).object(&mut |stream, key| {
         is_found |= match key {
             "apiVersion" => text.contains("\"kind\"") || text.contains("\"items\""),
@@ -89,7 +89,7 @@ struct File<'a> {
     complete: u64,
     /// Whether the last complete JSON value was on one line.
     has_json_lines: bool,
-    /// The first fault in JSON, with the error that reports it.
+    /// The first JSON parse error in the file, as its kind and as the error to report.
     fault: Option<(Problem, ReadError)>,
 }
 
@@ -145,7 +145,7 @@ impl File<'_> {
     /// Consumes the line if a reader recognises it.
     fn try_text(&mut self) -> bool {
         let Some(length) = self.stream.peek_line().map(<[u8]>::len) else { return false };
-        // The last line of a truncated file can end within a number.
+        // Reject the last line of a truncated file: it may end in the middle of a number and parse to a wrong value.
         if self.stream.is_truncated() && self.stream.ahead(length + 1).len() == length {
             return false;
         }
@@ -168,7 +168,7 @@ impl File<'_> {
     }
 
     fn json(&mut self, line: u64) {
-        // In a file of one value per line, an unfinished value must not take the next line with it.
+        // Detect a truncated line in a JSON Lines file, so that the next line is not parsed as its continuation.
         let is_cut = self.has_json_lines
             && self.stream.position().1 == 1
             && self.stream.peek_line().is_some_and(|text| matches!(text.trim_ascii(), [_, .., b':' | b',' | b'[']));
@@ -189,7 +189,8 @@ impl File<'_> {
         }
     }
 
-    /// Records a fault in the value that starts on `first_line`, and skips to where the next value may start.
+    /// Records a parse error in the JSON value that starts on `first_line`, and skips to where the next value may
+    /// start.
     fn recover(&mut self, fault: Fault, first_line: u64) {
         self.stream.advance(fault.ahead);
         let (line, column) = self.stream.position();

@@ -11,7 +11,7 @@ pub(super) struct Records<'a> {
     pub(super) telemetry: &'a mut Telemetry,
     options: &'a ReadOptions,
     pub(super) report: FileReport,
-    /// An error that ends the reading.
+    /// A fatal error, after which no more of the file is read.
     pub(super) error: Option<ReadError>,
     /// A message about unsupported content. It becomes the file's error if the file has no records.
     pub(super) unsupported: Option<String>,
@@ -95,7 +95,7 @@ impl<'a> Records<'a> {
             self.metrics().line(text);
             return true;
         }
-        // The reader of the previous line goes first, so that a line is usually parsed once.
+        // Try the parser that accepted the previous line first, so that most lines are parsed only once.
         match self.report.what {
             _ if is_csv => self.sample(text),
             "requests" => self.entry(text) || (metrics::is_line(text) && self.sample(text)),
@@ -142,7 +142,7 @@ impl<'a> Records<'a> {
         }
     }
 
-    /// Ends the file in the readers, and names its format.
+    /// Tells the log and metric readers that the file has ended, and records the detected format in the report.
     pub(super) fn finish(&mut self) {
         let log = self.has_started_logs.then(|| self.telemetry.logs.finish_file());
         let metrics = self.has_started_metrics.then(|| self.telemetry.metrics.finish_file());
@@ -155,7 +155,7 @@ impl<'a> Records<'a> {
     }
 }
 
-/// The name of a file without its folders, by which a scenario cites it on any machine.
+/// Strips the folders from a path, so that a generated scenario cites the file by the same name on any machine.
 fn file_name(path: &str) -> &str {
     path.rsplit(['/', '\\']).next().unwrap_or(path)
 }

@@ -4,11 +4,11 @@ use std::io::{BufRead, ErrorKind, Read};
 
 use super::json::{self, MAX_DEPTH, Node, Problem, Token};
 
-/// The longest line of text, and the largest object that is recognised by all its keys, in bytes.
+/// The maximum size in bytes of a text line, and of a JSON object that is parsed whole instead of streamed.
 pub(super) const MAX_LINE: usize = 1 << 20;
 /// The largest span or series, in bytes.
 pub(super) const MAX_RECORD: usize = 8 << 20;
-/// The longest line that is skipped, in bytes. A longer one is an error.
+/// The maximum length in bytes of an unusable line that is skipped. A longer line makes the file fail.
 pub(super) const MAX_SKIPPED: usize = 64 << 20;
 /// The least number of bytes that are read at once.
 const CHUNK: usize = 128 << 10;
@@ -36,11 +36,11 @@ pub(crate) struct Stream<'a> {
     /// The error that ended the input.
     pub(super) error: Option<std::io::Error>,
     tokens: Vec<Token>,
-    /// The position in the buffer of `line` and `column`, which count from 1.
+    /// The buffer offset up to which `line` and `column` have been counted. Both count from 1.
     counted: usize,
     line: u64,
     column: u64,
-    /// The number of containers that have been entered.
+    /// The number of JSON arrays and objects that are currently open.
     depth: usize,
 }
 
@@ -63,7 +63,7 @@ impl<'a> Stream<'a> {
         }
     }
 
-    /// Reads more, so that the unread part at least doubles. Returns false at the end of the input.
+    /// Reads more input into the buffer, at least doubling its unconsumed part. Returns false at the end of the input.
     fn fill(&mut self) -> bool {
         if self.is_at_end {
             return false;
@@ -175,7 +175,7 @@ impl<'a> Stream<'a> {
         Ok(Node::root(&self.buffer[self.at..], &self.tokens))
     }
 
-    /// Consumes the next value, which may have [`MAX_RECORD`] bytes.
+    /// Consumes the next JSON value, which must have at most [`MAX_RECORD`] bytes.
     pub(crate) fn value(&mut self) -> Result<Node<'_>, Fault> {
         let length = self.index(MAX_RECORD)?;
         self.at += length;

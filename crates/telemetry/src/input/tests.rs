@@ -13,7 +13,8 @@ fn read(input: &mut dyn Read) -> Result<FileReport, String> {
     Telemetry::default().read("f", input, &ReadOptions::default())
 }
 
-/// The number of records, the number of broken ones, and the line of the first.
+/// Reads `bytes`, and returns the number of valid records, the number of broken records and the line of the first
+/// broken one.
 fn counts(bytes: impl AsRef<[u8]>) -> Result<(u64, u64, u64), String> {
     read(&mut bytes.as_ref()).map(|report| (report.count, report.broken, report.first_broken))
 }
@@ -79,7 +80,7 @@ fn a_truncated_document_keeps_its_complete_spans() {
 }
 
 #[test]
-fn a_syntax_error_has_its_position() {
+fn a_json_syntax_error_reports_its_line_and_column() {
     let pretty = format!("{:#}", request(2)).replace("\"2\",", "\"2\",,");
     assert_eq!(error(&pretty), "f:17:29: invalid JSON: expected a key in quotes");
     assert_eq!(error("{\"resourceSpans\": [{},]}"), "f:1:23: invalid JSON: expected a value");
@@ -87,7 +88,7 @@ fn a_syntax_error_has_its_position() {
 }
 
 #[test]
-fn limits_have_clear_errors() {
+fn oversized_or_deeply_nested_input_reports_the_exceeded_limit() {
     assert_eq!(read(&mut repeat(0).take(4 << 30)), Err("f:1: the line is longer than 64 MiB".to_owned()));
     for opening in ["[", "{\"result\":", "{\"a\":["] {
         assert!(error(&opening.repeat(5_000)).ends_with("JSON must be nested at most 100 levels deep"), "{opening}");
@@ -126,10 +127,10 @@ fn parsed_values_match_serde_json() {
 }
 
 #[test]
-fn logs_and_metrics_reach_their_readers() {
+fn log_and_metric_formats_are_detected_and_their_records_counted() {
     let combined = r#"10.0.0.7 - - [10/Oct/2025:13:55:36 +0000] "GET /cart HTTP/1.1" 200 512 0.025"#;
     let envoy = r#"[2025-10-10T13:55:36.310Z] "GET /cart HTTP/1.1" 200 - 0 512 25 24 "-" "curl" "7" "a" "b:80""#;
-    // Rust's `tracing` writes `spans`.
+    // This log entry has a `spans` key, as Rust's `tracing` writes, but must not be taken for a trace.
     let entry = r#"{"time":"2025-10-10T13:55:36Z","path":"/cart","status":200,"spans":[{}],"data":[],"x":NaN}"#;
     let series = r#"{"metric":{"__name__":"http_requests_total"},"values":[[1700000000,"1"],[1700000060,"7"]]}"#;
     let reply =

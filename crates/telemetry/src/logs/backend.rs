@@ -2,7 +2,7 @@
 
 use crate::{Resolver, ServiceName};
 
-/// The kind of a name, which says how it is cleaned.
+/// The kind of a backend name in a log line, which determines how the service name is extracted from it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum Candidate {
     /// An Envoy cluster, an HAProxy backend or a service.
@@ -10,13 +10,15 @@ pub(super) enum Candidate {
     Name,
     /// ingress-nginx's `namespace-service-port`.
     Ingress,
-    /// A name of Traefik or a target group, which can have a namespace before the service, and a port or hash after it.
+    /// A Traefik service or AWS target group name. It can have a namespace before the service, and a port or hash after
+    /// it.
     Compound,
-    /// A host, which names a service only if it is internal or resolves.
+    /// A host name. It is used only if it is an internal host or matches a service in the scenario.
     Host,
-    /// A name that counts only if it resolves.
+    /// A name that is used only if it matches a service in the scenario.
     Hint,
-    /// A pod, container or server, which counts only if it resolves, with or without its suffixes.
+    /// A pod, container or server name. It is used only if it matches a service in the scenario, with or without its
+    /// suffixes.
     Container,
 }
 
@@ -27,7 +29,7 @@ const KINDS: [Candidate; 6] =
 const AFFIXES: [&str; 12] =
     ["be", "bk", "backend", "back", "cluster", "service", "svc", "servers", "pool", "upstream", "tg", "k8s"];
 
-/// Appends a candidate to `list`. Each line of the list is a digit for the kind, followed by the name.
+/// Appends a possible backend name to `list`. Each line of the list is a digit for the kind, followed by the name.
 pub(super) fn append(list: &mut String, kind: Candidate, name: &str) {
     // Pod IP addresses are skipped, because each would create another distinct list.
     let is_address = kind == Candidate::Hint && name.starts_with(|c: char| c.is_ascii_digit());
@@ -38,13 +40,14 @@ pub(super) fn append(list: &mut String, kind: Candidate, name: &str) {
     }
 }
 
-/// The service of a list of candidates.
+/// Picks the service that a `list` of possible backend names refers to, preferring a service that `resolve` knows.
 pub(super) fn service(list: &str, resolve: Resolver<'_>) -> Option<ServiceName> {
     let mut unknown = None;
     for line in list.lines() {
         let Some((kind, name)) = line.split_at_checked(1) else { continue };
         let kind = KINDS[kind.parse::<usize>().ok()?];
-        // The container can be a proxy in front of the backend that the line names.
+        // If the line names an unknown backend, do not fall back to the container's name: the container may be a proxy
+        // in front of that backend.
         if kind == Candidate::Container && unknown.is_some() && list.lines().next_back() == Some(line) {
             break;
         }
@@ -67,7 +70,7 @@ fn cleaned(name: &str) -> &str {
     if is_builtin.iter().any(|builtin| name.starts_with(builtin)) { "" } else { name }
 }
 
-/// The forms of a name to resolve, in order.
+/// Lists the variants of a backend name to match against service names, in order of preference.
 fn forms(kind: Candidate, name: &str) -> Vec<&str> {
     let shortened = |name| std::iter::successors(Some(name), |name: &&str| Some(name.rsplit_once(['-', '_', '.'])?.0));
     let mut forms = vec![name];
@@ -75,7 +78,8 @@ fn forms(kind: Candidate, name: &str) -> Vec<&str> {
         Candidate::Name => forms.push(without_affixes(name)),
         Candidate::Ingress | Candidate::Compound => {
             forms.push(without_affixes(name));
-            // The last part of an Ingress name is a port, even if it is called `web`.
+            // Always drop the last part of an Ingress name: it is the port, even if it looks like a service such as
+            // `web`.
             let skip = usize::from(kind == Candidate::Ingress || is_generated(name));
             for stem in shortened(name).skip(skip).take(if skip == 1 { 2 } else { 0 }) {
                 forms.extend(std::iter::successors(Some(stem), |stem| Some(stem.split_once('-')?.1)));
@@ -107,7 +111,7 @@ fn without_affixes(name: &str) -> &str {
     name.rsplit_once(['-', '_']).filter(|(_, last)| AFFIXES.contains(last)).map_or(name, |(rest, _)| rest)
 }
 
-/// The name to report if nothing resolves.
+/// The name to report for a backend that matches no service in the scenario.
 fn display(kind: Candidate, name: &str) -> Option<&str> {
     let host = name.split(':').next().unwrap_or(name);
     let is_internal = host.contains(".svc") || [".local", ".internal", ".consul"].iter().any(|end| host.ends_with(end));

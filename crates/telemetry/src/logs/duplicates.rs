@@ -9,12 +9,12 @@ use super::record::Format;
 use super::store::Entry;
 use crate::ServiceName;
 
-/// The maximum number of entries with the same line or ID with which an entry is compared.
+/// Bounds the search for duplicates: an entry is compared with at most this many entries that have the same line or ID.
 const NEIGHBOURS: usize = 32;
 /// The maximum difference between the timestamps of one request in two logs, in seconds.
 const TOLERANCE: f64 = 1.5;
 
-/// Why an entry is not counted.
+/// Why a log entry is dropped as a duplicate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Reason {
     /// Another file has the same run of lines.
@@ -25,10 +25,10 @@ pub(super) enum Reason {
     SameTraffic,
 }
 
-/// For each entry that is not counted, the reason and the stream that has it too.
+/// For each log entry that is a duplicate, the reason and the index of the log stream that has the original.
 pub(super) type Marks = Vec<Option<(Reason, u32)>>;
 
-/// Indices of entries with a sort key. One type for all uses keeps the code small.
+/// Sorts pairs of a key and an entry index. All callers share this one pair type to keep the compiled code small.
 fn in_order(keyed: impl Iterator<Item = (u64, usize)>) -> Vec<(u64, usize)> {
     let mut keyed: Vec<(u64, usize)> = keyed.collect();
     keyed.sort_unstable();
@@ -80,7 +80,8 @@ pub(super) fn copies(entries: &[Entry], streams: usize) -> Marks {
         let lengths = pair.map(|stream| lengths[stream as usize]);
         let unshared_ends = a.0.min(b.0) + (lengths[0] - 1 - a.1).min(lengths[1] - 1 - b.1);
         let run = (a.1 - a.0).max(b.1 - b.0) + 1 + unshared_ends;
-        // Rotated files can have equal lines in the second of the rotation.
+        // Require the overlap to span more than one timestamp, or both whole files: rotated files can have identical
+        // lines in the second of the rotation.
         let is_long = overlap.times.1 > overlap.times.0 || lengths == [overlap.lines; 2];
         is_long && f64::from(overlap.lines) >= 0.95 * f64::from(run)
     });
@@ -107,10 +108,11 @@ pub(super) struct Hops<'a> {
 }
 
 impl Hops<'_> {
-    /// Marks as duplicates the requests that also appear in a log of better `rank`.
+    /// Marks a request as a duplicate if another proxy's log has a more informative line for it, as judged by `rank`.
     pub(super) fn mark(&self, marks: &mut Marks) {
         let mut settled = self.mark_ids(marks);
-        // A proxy's line can lack the field that shows its format, so formats that share a log are one proxy.
+        // Do not deduplicate between formats found in the same log. They come from one proxy, whose lines sometimes
+        // lack the field that identifies the format.
         let mut logs: BTreeMap<(&str, u64), BTreeSet<Format>> = BTreeMap::new();
         for stream in self.streams {
             let formats = logs.entry((&stream.file, stream.container)).or_default();
@@ -142,7 +144,8 @@ impl Hops<'_> {
         self.routes[usize::from(self.entries[at].route)]
     }
 
-    /// Lower for the better of two lines: it names the service, has a latency and is nearer to the client.
+    /// The sort key for choosing which duplicate line to keep; lower wins. It prefers a line that names the service,
+    /// has a latency and was logged nearer to the client.
     fn rank(&self, at: usize) -> (bool, bool, bool, Format, u32) {
         let stream = self.entries[at].stream;
         let is_known = matches!(self.service(at), Some(ServiceName::Known(_)));
@@ -155,7 +158,8 @@ impl Hops<'_> {
         )
     }
 
-    /// Whether two lines can be about the same service. Different kinds of proxy have different names for one.
+    /// Whether two log lines may refer to the same service, given that different kinds of proxy name a service
+    /// differently.
     fn can_share_service(&self, a: usize, b: usize) -> bool {
         let is_envoy = |at| self.format(at).name() == Format::Envoy.name();
         match (self.service(a), self.service(b)) {
@@ -182,7 +186,7 @@ impl Hops<'_> {
         !is_same_observer && is_same_target && (self.arrival(a) - self.arrival(b)).abs() <= slack
     }
 
-    /// Marks by request ID, and returns the pairs of formats that share IDs.
+    /// Marks duplicates that have the same request ID, and returns the pairs of log formats that share IDs.
     fn mark_ids(&self, marks: &mut Marks) -> BTreeSet<[Format; 2]> {
         let with_id = self.entries.iter().enumerate().filter(|(at, entry)| entry.has_id && marks[*at].is_none());
         let order = in_order(with_id.map(|(at, entry)| (entry.key, at)));
@@ -215,11 +219,12 @@ impl Hops<'_> {
         }))
     }
 
-    /// Pairs the requests of two formats by route and time. If most of one log's requests in the common period have a
-    /// partner, one proxy is behind the other.
+    /// Marks duplicates between two log formats by matching requests on route and time. If most of one log's requests
+    /// in the common period have a match, one proxy is assumed to be behind the other.
     fn mark_traffic(&self, formats: [Format; 2], marks: &mut Marks) {
         let [outer, inner] = formats.map(|format| self.traffic(format, marks));
-        // Two samples have different requests, so partners are further apart.
+        // Widen the time tolerance when the logs are sampled: each sample keeps different requests, so matches are
+        // further apart.
         let tolerance = (1e3 * TOLERANCE / (self.share * self.share)).min(6e5) as u64;
         let mut pairs = Vec::new();
         let mut is_taken = vec![false; inner.len()];

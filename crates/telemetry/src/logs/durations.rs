@@ -12,21 +12,21 @@ struct Chosen {
     unit: f64,
 }
 
-/// How the lines of one log give their durations.
+/// Which fields of one log's lines hold the request durations, and in which units.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Decision {
     total: Option<Chosen>,
     upstream: Option<Chosen>,
     /// The units of the named total and upstream fields, if they have none of their own.
     units: [Option<f64>; 2],
-    /// Whether the total is Apache's, whose time is that of the request's start.
+    /// Whether the total duration is in Apache's format. Apache timestamps a line with the start of the request.
     is_apache: bool,
-    /// What was assumed, or why there is no latency. The file's name goes before it.
+    /// A note for the user on what was assumed, or why the log gives no latency. It is printed after the file's name.
     pub(super) note: Option<String>,
 }
 
 impl Decision {
-    /// `stated` is the unit that the user gave.
+    /// Infers the duration fields and their units from sample `lines`. `stated` is the unit that the user gave, if any.
     pub(super) fn new(lines: &[&Timing], stated: Option<f64>) -> Self {
         let mut decision = Self::default();
         if lines.iter().any(|line| line.total.is_some() || line.upstream.is_some()) {
@@ -80,12 +80,14 @@ impl Decision {
         }
     }
 
-    /// Looks for nginx's times. The total is the first or clearly the largest, and the upstream's is the next largest.
+    /// Looks for nginx's durations among the decimal columns. The total time is the first column unless another is
+    /// clearly larger, and the upstream time is the largest of the rest.
     fn choose_decimals(&mut self, lines: &[&Timing], stated: Option<f64>) -> bool {
         let mut columns = decimal_columns(lines, |column| if let Column::Precise(v) = column { Some(v) } else { None });
         if columns.is_empty() {
             columns = decimal_columns(lines, |column| if let Column::Rough(v) = column { Some(v) } else { None });
-            // `$gzip_ratio` and protocol versions are at least 1.
+            // Unless the user gave a unit, drop columns with a mean of 1 or more: they may be `$gzip_ratio` or a
+            // protocol version.
             columns.retain(|(_, mean)| *mean < 1.0 || stated.is_some());
         }
         let Some(&first) = columns.first() else { return false };
@@ -115,7 +117,8 @@ impl Decision {
         true
     }
 
-    /// Looks for Apache's `%D`, or for the one number that can have the stated unit.
+    /// Looks for the duration among the integer columns: Apache's `%D`, or the only plausible column if the user stated
+    /// a unit.
     fn choose_integer(&mut self, lines: &[&Timing], stated: Option<f64>) {
         let integer = |column| if let Column::Integer(value) = column { Some(value) } else { None };
         let mut columns: Vec<(usize, Vec<f64>)> = (1..COLUMNS).map(|at| (at, values(lines, at, integer))).collect();
@@ -124,7 +127,7 @@ impl Decision {
         let is_size_evidence =
             stated.is_none() || columns.len() > 1 || quantile(&sizes, 0.9) > quantile(&sizes, 0.1) + 2e3;
         let sent = columns.iter().map(|(at, _)| *at).rfind(|at| is_size_evidence && tracks_size(lines, *at));
-        // `%I` comes before `%O`.
+        // Rule out the bytes sent (`%O`), the bytes received (`%I`) in the column before it, and serial numbers.
         columns.retain(|(at, values)| {
             !sent.is_some_and(|sent| *at == sent || *at + 1 == sent) && !is_serial_number(values)
         });
@@ -178,7 +181,7 @@ fn tracks_size(lines: &[&Timing], at: usize) -> bool {
         let size = if let Column::Integer(size) = line.columns[0] { size } else { 0.0 };
         matches!(line.columns[at], Column::Integer(value) if value >= size && value <= size * 1.03 + 1_500.0)
     });
-    // The first response on a TLS connection includes the handshake.
+    // Require only a majority of lines to match: the first response on a TLS connection also includes the handshake.
     tracking.count() * 2 > lines.len()
 }
 
@@ -188,7 +191,8 @@ fn is_serial_number(values: &[f64]) -> bool {
     lag >= 5 && values.iter().zip(&values[lag..]).filter(|(early, late)| late > early).count() * 100 > lag * 3 * 97
 }
 
-/// Whether the values are too large and varied for request sizes, ports and process IDs.
+/// Whether the values look like durations in microseconds: too large and varied to be request sizes, ports or process
+/// IDs.
 fn is_like_micros(values: &[f64]) -> bool {
     let mut values = sorted(values.to_vec());
     let count = values.len();

@@ -28,7 +28,8 @@ pub(super) enum Role {
 
 const ROLES: usize = Role::Upstream as usize + 1;
 
-/// The names of each role, the best first, with the unit in seconds if they fix it. Case and `_-.@` are ignored.
+/// The known log field names for each meaning (`Role`), in order of preference, with the unit in seconds if the name
+/// implies one. Matching ignores case and `_-.@`.
 const NAMES: [(Role, Option<f64>, &str); 23] = [
     (Role::Start, None, "StartUTC start_time StartLocal request_creation_time %t"),
     (Role::End, None, "msec time_iso8601 time_local ts @timestamp timestamp time datetime date"),
@@ -73,7 +74,7 @@ const NAMES: [(Role, Option<f64>, &str); 23] = [
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Name {
     key: u64,
-    /// Lower is better.
+    /// The preference among field names with the same meaning. The lowest rank wins.
     rank: usize,
     text: &'static str,
     pub(super) role: Role,
@@ -115,7 +116,7 @@ enum Scalar<'a> {
     Number(f64),
 }
 
-/// The best field of each role.
+/// The fields of one log line. For each meaning (`Role`), only the field with the most preferred name is kept.
 #[derive(Debug, Default)]
 pub(super) struct Fields<'a>([Option<(Name, Scalar<'a>)>; ROLES]);
 
@@ -127,7 +128,8 @@ impl<'a> Fields<'a> {
     }
 
     pub(super) fn set(&mut self, name: Name, value: &'a str) {
-        // An application's `"status": "info"` is a log level.
+        // Skip empty values, and a `status` that is not an HTTP code: applications log levels such as `"status":
+        // "info"`.
         if !matches!(value, "" | "-") && (name.role != Role::Status || record::status(value).is_some()) {
             self.offer(name, Scalar::Text(value));
         }
@@ -140,7 +142,8 @@ impl<'a> Fields<'a> {
         }
     }
 
-    /// Adds the members of an object. `path` is the key of its path, and `is_open` whether they also count without it.
+    /// Adds the members of a JSON object as fields. `path` is the hash of the object's key path. If `is_open`, members
+    /// also match by their own key, without that path.
     fn add_object(&mut self, object: &'a Value, path: u64, is_open: bool, depth: usize) {
         const OPEN: [&str; 9] =
             ["request", "req", "response", "res", "http", "httpRequest", "headers", "fields", "jsonPayload"];
@@ -153,7 +156,7 @@ impl<'a> Fields<'a> {
             }
             let name = Name::by_key(key_of(path, key));
             let Some(name) = name.or_else(|| Name::find(key).filter(|_| is_open && depth > 0)) else { continue };
-            // Caddy logs each header as a list.
+            // Take the first element of a list, because Caddy logs each header as a list.
             match value.get(0).unwrap_or(value) {
                 Value::String(text) => self.set(name, text),
                 Value::Number(number) => self.offer(name, Scalar::Number(number.as_f64().unwrap_or(f64::NAN))),
@@ -232,7 +235,7 @@ impl<'a> Fields<'a> {
         }
     }
 
-    /// The request, if the fields have its time, address and status.
+    /// Builds a request record from the fields. `None` if the time, URL or status is missing.
     pub(super) fn record(&self) -> Option<Record<'a>> {
         let start = self.time(Role::Start);
         let line = record::request_line(self.text(Role::Request));
@@ -266,7 +269,7 @@ pub(super) fn parse(value: &Value) -> Option<Parsed<'_>> {
     let (format, unit) = if is_envoy {
         (Format::from_cluster(fields.text(Role::Backend)), Some(1e-3))
     } else if matches!(fields.name(Role::Status), "DownstreamStatus" | "OriginStatus") {
-        // Traefik logs 0 if it answered by itself.
+        // Drop an upstream time of 0, which Traefik logs when it responds without calling a backend.
         record.timing.upstream = record.timing.upstream.filter(|time| time.value > 0.0);
         (Format::Traefik, Some(1e-9))
     } else if fields.name(Role::End) == "ts" && value["request"]["uri"].is_string() {

@@ -9,7 +9,7 @@ use crate::error::OptionError;
 #[derive(Debug)]
 struct Segment {
     name: Option<Name>,
-    /// Whether it is one of nginx's `$upstream_` variables, which list a value for each try.
+    /// Whether the variable is one of nginx's `$upstream_` variables, which list a value for each attempt.
     is_list: bool,
     literal: String,
 }
@@ -42,7 +42,7 @@ impl Layout {
             if variable.starts_with('[') {
                 segment.literal.push('[');
             }
-            // `$uri$is_args$args` is read as one value.
+            // Merge variables with no text between them, so that `$uri$is_args$args` is read as one value.
             if segments.is_empty() || !segment.literal.is_empty() || next.has(Role::Address) {
                 segments.push(std::mem::replace(&mut segment, next));
             }
@@ -116,7 +116,8 @@ impl Segment {
     }
 }
 
-/// The format in a `log_format` or `LogFormat` directive, or `text` itself, without escapes.
+/// Extracts and unescapes the format string of a `log_format` or `LogFormat` directive. Any other `text` is taken as
+/// the format string itself.
 fn format_string(text: &str) -> String {
     let mut rest = text.trim();
     let mut format = String::new();

@@ -40,15 +40,15 @@ pub struct Logs {
     own_responses: u64,
     /// The number of requests that failed at a frontend of HAProxy, without a backend.
     unrouted: u64,
-    /// The hashes of the frontends that were seen to have servers.
+    /// The hashed names of the HAProxy frontends that have passed a request to a server of their own.
     listeners: BTreeSet<u64>,
     /// The number of upgraded connections.
     upgrades: u64,
     /// The number of TCP connections of each format, and the first file that has one.
     connections: BTreeMap<Format, (u64, Arc<str>)>,
-    /// The number of requests whose backend was beyond the limit.
+    /// The number of requests whose backend was not recorded because there were too many distinct backends.
     unnamed: u64,
-    /// The number of entries that are kept in any sample.
+    /// The number of entries that are exempt from sampling because their date may be an outlier.
     pinned: usize,
     analysis: OnceLock<summary::Analysis>,
 }
@@ -60,13 +60,13 @@ struct Stream {
     /// A hash of the container's name.
     container: u64,
     format: Format,
-    /// `None` until enough lines have been seen.
+    /// Which fields hold the request duration. `None` until enough lines have been seen to infer that.
     decision: Option<Decision>,
     /// The fields that latencies came from.
     origins: Vec<Origin>,
-    /// Whether any time has a fraction of a second.
+    /// Whether any timestamp has sub-second precision.
     has_fractions: bool,
-    /// The number of latencies, and of those that are 0.
+    /// The number of logged latencies, and how many of them are 0.
     latencies: (u64, u64),
 }
 
@@ -99,7 +99,7 @@ impl Logs {
         self.summarise(window, resolve)
     }
 
-    /// Sentences on what was assumed or not used, each without its full stop.
+    /// Returns notes for the user on what was assumed or ignored in the logs. Each is a sentence without its full stop.
     pub fn notes(&self, resolve: Resolver<'_>) -> Vec<String> {
         let mut notes = Vec::new();
         self.field_notes(&mut notes);

@@ -1,4 +1,4 @@
-//! Says what was assumed about the logs, and what was not used.
+//! Writes the notes that tell the user what was assumed about the access logs, and which lines were ignored.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,7 +11,7 @@ use super::store::METHODS;
 use super::summary::MAX_ROUTES;
 use crate::ServiceName;
 
-/// The number of lines with outlying dates that are named.
+/// The maximum number of lines with outlying dates that a note lists.
 const NAMED_LINES: usize = 5;
 
 /// A number with a noun in the singular or plural.
@@ -20,7 +20,7 @@ fn counted(count: u64, noun: &str) -> String {
 }
 
 impl Logs {
-    /// Notes on the fields of each file. Files with the same note share it.
+    /// Adds notes on how each file's duration fields were interpreted. Files with the same note are listed together.
     pub(super) fn field_notes(&self, notes: &mut Vec<String>) {
         let mut by_text: BTreeMap<&str, BTreeSet<u32>> = BTreeMap::new();
         for (number, stream) in (0..).zip(&self.streams) {
@@ -93,7 +93,7 @@ impl Logs {
         }
     }
 
-    /// Notes on requests that were counted once, and on logs that were added up.
+    /// Adds notes on duplicate requests that were dropped, and on logs whose traffic was summed.
     pub(super) fn duplicate_notes(&self, marks: &Marks, notes: &mut Vec<String>) {
         let mut by_reason: BTreeMap<Reason, (f64, [BTreeSet<u32>; 2])> = BTreeMap::new();
         let mut counted_streams = BTreeSet::new();
@@ -161,7 +161,7 @@ impl Logs {
         &self.streams[stream as usize].file
     }
 
-    /// Notes on the limits that were reached.
+    /// Adds notes on the size limits that the logs exceeded, such as the maximum number of routes.
     pub(super) fn limit_notes(&self, notes: &mut Vec<String>) {
         let routes = &self.analysis().routes;
         if routes.example.is_some() || self.store.has_collapsed {

@@ -7,10 +7,10 @@ use super::store::{Entry, mix};
 
 /// The years 1980 to 2199, in seconds since 1970.
 const PLAUSIBLE: Range<f64> = 315_532_800.0..7_258_118_400.0;
-/// A shorter gap never separates outliers, in seconds.
+/// Log lines count as outliers only if a gap of more than this many seconds separates them from the rest.
 const MIN_GAP: f64 = 30.0;
 
-/// The times of the lines, without outliers.
+/// The time range that the log lines cover, excluding lines with outlying dates.
 #[derive(Clone, Debug)]
 pub(super) struct Period {
     /// The times in the first and the last line.
@@ -18,14 +18,15 @@ pub(super) struct Period {
     last: f64,
     /// The period in which the lines were written.
     written: Range<f64>,
-    /// The median time from an arrival to its line.
+    /// The median delay from a request's arrival to the timestamp of its log line.
     lead: f64,
     /// The longest time without a line, if it is a large part of the period.
     pub(super) gap: Option<f64>,
 }
 
 impl Period {
-    /// `is_coarse` says whether an entry's log has only whole seconds.
+    /// Finds the period that `entries` cover. `is_coarse` says whether an entry's log has timestamps in whole seconds
+    /// only.
     pub(super) fn new(entries: &[Entry], is_coarse: &dyn Fn(&Entry) -> bool) -> Option<Self> {
         let mut times = ascending(entries.iter().map(|entry| entry.time).collect());
         if times.iter().any(|time| PLAUSIBLE.contains(time)) {
@@ -44,7 +45,7 @@ impl Period {
         Some(Self { first, last, written, lead, gap })
     }
 
-    /// The period of the arrivals.
+    /// The time range in which the logged requests arrived.
     pub(super) fn range(&self) -> Range<f64> {
         self.written.start - self.lead..self.written.end - self.lead
     }
@@ -55,15 +56,16 @@ impl Period {
 
     /// The arrival of a request, which is always within [`Period::range`].
     pub(super) fn arrival(&self, entry: &Entry, is_coarse: bool) -> f64 {
-        // Rounding must not move a request at the start of an interval into the one before.
+        // Add 2 µs so that rounding cannot move a request from the start of an interval into the previous one.
         let mut time = entry.time + 2e-6;
         if is_coarse {
-            // The line was written at any time in its second.
+            // The timestamp has only whole seconds, so pick a pseudo-random time within that second.
             let start = entry.time.max(self.written.start);
             let end = (entry.time + 1.0).min(self.written.end);
             time = start + (end - start) * (mix(entry.content, 1) >> 11) as f64 / (1_u64 << 53) as f64;
         }
-        // Slow requests that arrived before the period stand in for those that were still running at its end.
+        // Wrap arrivals from before the period round to its end. They replace the requests that were still running, and
+        // so not yet logged, when the log ended.
         let range = self.range();
         let offset = (time - f64::from(entry.lead) / 1e6 - range.start).rem_euclid(range.end - range.start);
         (range.start + offset).min(range.end.next_down())
@@ -75,12 +77,13 @@ pub(super) fn ascending(mut values: Vec<f64>) -> Vec<f64> {
     values
 }
 
-/// The number of times before the widest gap, and its length.
+/// Finds the widest gap between sorted timestamps. Returns the number of timestamps before it, and its length.
 fn widest_gap(times: &[f64]) -> Option<(usize, f64)> {
     times.windows(2).enumerate().map(|(at, pair)| (at + 1, pair[1] - pair[0])).max_by(|a, b| a.1.total_cmp(&b.1))
 }
 
-/// Cuts off the smaller side of the widest gap, as long as including it would dilute the rate of the larger side.
+/// Drops outlying timestamps: repeatedly removes the smaller group beside the widest gap, as long as keeping it would
+/// understate the request rate.
 fn without_outliers(mut times: &[f64], long: f64) -> &[f64] {
     for _ in 0..200 {
         let Some((at, gap)) = widest_gap(times) else { break };
@@ -95,7 +98,8 @@ fn without_outliers(mut times: &[f64], long: f64) -> &[f64] {
     times
 }
 
-/// The period in which lines with these times were written, such that their number gives the right rate.
+/// Estimates the period in which lines with these timestamps were written, so that the line count divided by its length
+/// is the true rate.
 fn written(times: &[f64], starts_coarse: bool, ends_coarse: bool) -> Range<f64> {
     let first = times[0];
     let last = times[times.len() - 1];
@@ -106,7 +110,8 @@ fn written(times: &[f64], starts_coarse: bool, ends_coarse: bool) -> Range<f64> 
     if mean_gap >= 1.0 {
         return first..last + mean_gap;
     }
-    // A log with whole seconds covers only a part of its first and last second. The seconds beside them show which.
+    // With whole-second timestamps, the first and last second are only partly covered. Estimate how much by comparing
+    // their line counts with those of neighbouring seconds.
     let count = |range: Range<f64>| {
         (times.partition_point(|time| *time < range.end) - times.partition_point(|time| *time < range.start)) as f64
     };

@@ -14,14 +14,14 @@ use super::{Logs, Stream, fields, text, tokens};
 use crate::error::OptionError;
 use crate::{ReadOptions, route};
 
-/// The number of requests from which the duration's field and unit are decided.
+/// The number of requests that are buffered to infer which field is the duration, and its unit.
 const EVIDENCE: usize = 10_000;
 const MAX_BACKENDS: u16 = 5_000;
 /// The maximum number of containers in a file whose formats are detected separately.
 const MAX_CONTAINERS: usize = 1_000;
 /// The length in bytes after which a route is cut.
 const MAX_ROUTE_LENGTH: usize = 160;
-/// A request ID that is repeated this often is a constant.
+/// A request ID that is repeated this often is ignored, because it is a fixed value and does not identify a request.
 const MAX_REPEATS: u64 = 500;
 const MAX_PINNED: usize = 200;
 
@@ -33,9 +33,9 @@ pub(super) struct File {
     is_w3c: bool,
     unit: Option<f64>,
     line: u64,
-    /// The stream of each format and hash of a container's name.
+    /// The index into `Logs::streams` for each pair of log format and hashed container name.
     streams: BTreeMap<(Format, u64), u32>,
-    /// The requests of streams that have no [`Decision`] yet.
+    /// The requests that are buffered until the duration field of their log has been inferred (see [`Decision`]).
     pending: Vec<(Entry, Timing)>,
     recent: Recent,
     /// The hash of the first request's line.
@@ -48,7 +48,7 @@ pub(super) struct File {
     scratch: String,
 }
 
-/// Whether a line of text is one of an access log in a format that is detected.
+/// Whether `text` is an access log line in a format that is detected automatically.
 pub(crate) fn is_line(text: &str) -> bool {
     Logs::default().line(text)
 }
@@ -65,7 +65,8 @@ impl Logs {
         Ok(())
     }
 
-    /// Sets the number of the next line, since blank lines and other records are not passed on.
+    /// Sets the line number of the next line. The log reader cannot count lines itself, as it does not see blank lines
+    /// or other kinds of record.
     pub(crate) fn set_line(&mut self, line: u64) {
         self.file.line = line.saturating_sub(1);
     }
@@ -82,14 +83,15 @@ impl Logs {
     pub(crate) fn line(&mut self, text: &str) -> bool {
         self.file.line += 1;
         let (container, text) = tokens::container(text);
-        // A Classic Load Balancer's line starts with a timestamp of its own.
+        // Parse the line without a leading timestamp, then with it: in a Classic Load Balancer log, it is part of the
+        // entry.
         tokens::after_timestamp(text).is_some_and(|rest| self.payload(container, rest)) || self.payload(container, text)
     }
 
     /// Reads a JSON line, and returns whether it is an entry of an access log.
     pub(crate) fn object(&mut self, value: &Value) -> bool {
         self.file.line += 1;
-        // Docker's json-file driver and log shippers wrap the line.
+        // Also look for the log line inside the fields in which Docker's json-file driver and log shippers wrap it.
         let mut wrapped = ["log", "message", "textPayload"].into_iter().filter_map(|key| value.get(key)?.as_str());
         self.json("", value) || wrapped.any(|text| self.payload("", text.trim_ascii()))
     }
@@ -152,7 +154,7 @@ impl Logs {
         true
     }
 
-    /// Whether a request ended at a frontend that has had no server so far.
+    /// Whether a request ended at an HAProxy frontend that has never passed a request to a server of its own.
     fn is_unrouted(&mut self, record: &Record<'_>) -> bool {
         let Some(has_server) = record.frontend_has_server else { return false };
         let name = store::hash_text(record.backends[0].1);
@@ -162,10 +164,11 @@ impl Logs {
         !has_server && !self.listeners.contains(&name)
     }
 
-    /// The entry of a request, without its names and durations.
+    /// Builds the stored entry for a request. Its route, backend and durations are filled in later.
     fn entry(&mut self, record: &Record<'_>, container: u64, hash: u64) -> Entry {
         let hash = store::mix(hash, container);
-        // A file that goes back to its first line was appended to itself.
+        // If the first line recurs and time jumps back, the file was appended to itself. Start new streams, so that the
+        // repeat is detected as a copy.
         if *self.file.first.get_or_insert(hash) == hash && record.time + 2.0 < self.file.previous {
             self.decide();
             self.file.streams.clear();
@@ -175,7 +178,7 @@ impl Logs {
         self.pinned += usize::from(is_pinned);
         self.file.previous = record.time;
         let content = store::mix(hash, self.file.recent.add(hash));
-        // A load balancer puts its own field before the root of an `X-Amzn-Trace-Id`.
+        // Use only the `Root=` part of an `X-Amzn-Trace-Id`, because a load balancer prepends a field of its own.
         let id = record.id.split(';').find(|part| part.starts_with("Root=")).unwrap_or(record.id);
         let id = (id.len() >= 8).then(|| store::hash_text(id)).filter(|id| self.file.recent.add(*id) < MAX_REPEATS);
         let key = (record.format, if self.file.streams.len() < MAX_CONTAINERS { container } else { 0 });
@@ -226,7 +229,7 @@ impl Logs {
         });
     }
 
-    /// Stores an entry, or holds it back until its stream has a decision.
+    /// Stores an entry, or buffers it until the duration field of its log has been inferred.
     fn submit(&mut self, entry: Entry, timing: &Timing) {
         if self.file.pending.is_empty() && self.streams[entry.stream as usize].decision.is_some() {
             self.store_entry(entry, timing);
@@ -238,7 +241,7 @@ impl Logs {
         }
     }
 
-    /// Decides how the pending requests give their durations, and stores them.
+    /// Infers the duration fields and units from the buffered requests, then stores those requests.
     fn decide(&mut self) {
         let pending = std::mem::take(&mut self.file.pending);
         let mut by_stream: BTreeMap<u32, Vec<&Timing>> = BTreeMap::new();

@@ -1,4 +1,4 @@
-//! A parsed line, in the one form that all formats give.
+//! The format-independent representation of a parsed access log line.
 
 use super::backend::Candidate;
 
@@ -37,7 +37,7 @@ impl Format {
         }
     }
 
-    /// The kind of Envoy that has this upstream cluster.
+    /// Tells Istio's inbound and outbound sidecars from a plain Envoy by the name of the upstream cluster.
     pub(super) fn from_cluster(cluster: &str) -> Self {
         match cluster.split('|').next() {
             Some("outbound") => Self::IstioOutbound,
@@ -51,7 +51,7 @@ impl Format {
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) struct Origin {
     pub(super) field: &'static str,
-    /// In seconds; `None` if neither the format nor the value fixes it.
+    /// The unit of the duration, in seconds. `None` if neither the log format nor the value states it.
     pub(super) unit: Option<f64>,
 }
 
@@ -63,7 +63,8 @@ pub(super) struct Duration {
 }
 
 impl Duration {
-    /// `None` for a negative value, which proxies log for a step that was not reached.
+    /// Creates a duration. Returns `None` for a negative value, which proxies log for a phase that the request never
+    /// reached.
     pub(super) fn new(value: f64, field: &'static str, unit: Option<f64>) -> Option<Self> {
         (value >= 0.0 && value.is_finite()).then_some(Self { value, origin: Origin { field, unit } })
     }
@@ -75,9 +76,9 @@ pub(super) enum Column {
     #[default]
     Other,
     Integer(f32),
-    /// With at least three decimals, as nginx writes its times.
+    /// A number with at least three decimal places, as nginx writes its durations.
     Precise(f32),
-    /// With one or two decimals.
+    /// A number with one or two decimal places.
     Rough(f32),
 }
 
@@ -99,15 +100,15 @@ pub(super) struct Timing {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Record<'a> {
     pub(super) format: Format,
-    /// In seconds since 1970.
+    /// The line's timestamp, in seconds since 1970.
     pub(super) time: f64,
     pub(super) method: &'a str,
     pub(super) address: &'a str,
-    /// 0 if there was no response.
+    /// The HTTP status, or 0 if there was no response.
     pub(super) status: u16,
     pub(super) agent: &'a str,
     pub(super) id: &'a str,
-    /// Names of the backend, the best first. Unused ones are empty.
+    /// The possible names of the backend, in order of preference. Unused slots are empty.
     pub(super) backends: [(Candidate, &'a str); 4],
     pub(super) timing: Timing,
     /// If HAProxy names its frontend as the backend: whether a server took the request, as in a `listen` section.

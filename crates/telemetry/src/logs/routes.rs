@@ -6,7 +6,7 @@ use sim_core::order::Order;
 
 use super::store::{Entry, Table};
 
-/// A segment with more values than this is a parameter.
+/// A path segment with more distinct values than this is treated as a parameter and collapsed to `*`.
 const MAX_VALUES: usize = 25;
 /// The number of path segments after which a route is truncated.
 const MAX_DEPTH: usize = 8;
@@ -15,7 +15,7 @@ const MAX_DEPTH: usize = 8;
 #[derive(Debug, Default)]
 pub(super) struct Collapsed {
     pub(super) table: Table,
-    /// The number in `table` of each original route.
+    /// For each original route, the index of its collapsed route in `table`.
     pub(super) numbers: Vec<u16>,
     /// The first route that ends in a segment with many values.
     pub(super) example: Option<String>,
@@ -77,7 +77,8 @@ fn descend<'a>(
         groups.push((if prefix.is_empty() { "/" } else { prefix }.to_owned(), ended));
     }
     if children.len() > MAX_VALUES {
-        // A value stays if it has this share of the requests, as `/users/me` has among user names.
+        // Keep a segment as a route of its own if it gets at least one in `one_in` requests, like `/users/me` among
+        // user names.
         let one_in = if is_namespace(prefix) { 1_000 } else { 5 };
         let mut rare = Vec::new();
         children.retain(|_, paths| {

@@ -13,10 +13,10 @@ use super::routes;
 pub(super) const CAPACITY: usize = if cfg!(test) { 20_000 } else { 300_000 };
 /// The maximum number of time buckets in which requests are counted. Beyond that, the bucket width is doubled.
 const MAX_TICKS: usize = 200_000;
-/// The number of routes at which they are collapsed while reading.
+/// When this many distinct routes have been read, they are collapsed into wildcards to bound memory.
 const MAX_ROUTES: usize = 20_000;
 
-/// The methods of requests. Any other is unknown.
+/// The recognised HTTP methods. The empty string stands for any other method.
 pub(super) const METHODS: [&str; 10] =
     ["", "GET", "POST", "PUT", "DELETE", "PATCH", "HEAD", "OPTIONS", "CONNECT", "TRACE"];
 
@@ -39,10 +39,10 @@ pub(super) struct Entry {
     pub(super) backend: u16,
     pub(super) status: u16,
     pub(super) method: u8,
-    /// One more than the index of the latency's field among those of the stream.
+    /// Which field the latency came from, as a 1-based index into `Stream::origins`. 0 if there is no latency.
     pub(super) origin: u8,
     pub(super) has_id: bool,
-    /// Whether it is kept in any sample, because its date may be an outlier.
+    /// Whether this entry is exempt from sampling, because its date may be an outlier.
     pub(super) is_pinned: bool,
 }
 
@@ -52,12 +52,12 @@ impl Entry {
     }
 }
 
-/// Numbers distinct strings from 0.
+/// A string interner, which gives each distinct string an index from 0.
 #[derive(Debug, Default)]
 pub(super) struct Table(BTreeMap<Box<str>, u16>);
 
 impl Table {
-    /// The number of `text`; `None` if it is new and the table already has `limit` strings.
+    /// Interns `text` and returns its index. `None` if it is new and the table already has `limit` strings.
     pub(super) fn number(&mut self, text: &str, limit: u16) -> Option<u16> {
         if let Some(number) = self.0.get(text) {
             return Some(*number);
@@ -120,7 +120,8 @@ impl Store {
         }
     }
 
-    /// Collapses the routes if there are too many. No entry outside the store may refer to one.
+    /// Collapses the routes if there are too many. This renumbers them, so no entry outside the store may hold a route
+    /// index.
     pub(super) fn limit_routes(&mut self) {
         if self.routes.0.len() >= MAX_ROUTES {
             let collapsed = routes::collapse(&self.routes.texts(), &self.entries, MAX_ROUTES / 4);
@@ -136,7 +137,7 @@ impl Store {
         if self.level == 0 {
             return vec![1.0; self.entries.len()];
         }
-        // Each tick with its numbers of requests and of entries.
+        // For each time bucket: its index, its true number of requests and its number of sampled entries.
         let mut ticks: Vec<(i64, f32, f32)> =
             self.ticks.iter().map(|(tick, count)| (*tick, *count as f32, 0.0)).collect();
         let index = |ticks: &[(i64, f32, f32)], entry: &Entry| {
@@ -146,7 +147,7 @@ impl Store {
             let at = index(&ticks, entry);
             ticks[at].2 += 1.0;
         }
-        // The requests of a tick without entries go to the next that has some.
+        // Carry the request count of a time bucket without sampled entries over to the next bucket that has some.
         let mut carried = 0.0;
         for tick in &mut ticks {
             tick.1 += carried;
@@ -161,7 +162,7 @@ impl Store {
 pub(super) struct Recent(Vec<(u64, u64)>);
 
 impl Recent {
-    /// Adds a hash, and returns how often it was added before, unless another has displaced it.
+    /// Records a hash and returns how often it was recorded before. A colliding hash resets the count.
     pub(super) fn add(&mut self, hash: u64) -> u64 {
         self.0.resize(1 << 14, (0, 0));
         let slot = &mut self.0[hash as usize % (1 << 14)];

@@ -17,7 +17,7 @@ const MAX_SAMPLES: usize = 2_000;
 /// The maximum number of intervals for one route, and for all routes together.
 const MAX_INTERVALS: (usize, usize) = (3_600, 300_000);
 
-/// The results that depend on neither the window nor the resolver.
+/// Cached analysis of the logs that is independent of the time window and of how service names are resolved.
 #[derive(Debug)]
 pub(super) struct Analysis {
     pub(super) period: Option<Period>,
@@ -43,7 +43,7 @@ impl Logs {
         !self.streams[entry.stream as usize].has_fractions
     }
 
-    /// The service of each backend, and the entries that are duplicates.
+    /// Maps each backend to its service, and marks the log entries that are duplicates.
     pub(super) fn resolve(&self, resolve: Resolver<'_>) -> (Vec<Option<ServiceName>>, Marks) {
         let services: Vec<_> = self.store.backends.texts().iter().map(|list| backend::service(list, resolve)).collect();
         let analysis = self.analysis();
@@ -85,7 +85,7 @@ impl Logs {
         stats.collect()
     }
 
-    /// The statistics of entries, each given by its index and arrival.
+    /// Computes request statistics for `members`, which are pairs of an entry's index and its arrival time.
     fn statistics(&self, members: &[(usize, f64)], covered: &Range<f64>, intervals: usize) -> RequestStats {
         let length = (covered.end - covered.start) / intervals as f64;
         let interval = |at| Interval { start: covered.start + at as f64 * length, length, count: 0.0 };
@@ -112,7 +112,7 @@ impl Logs {
         stats
     }
 
-    /// The latency of the entries that failed, or of the others.
+    /// The latency distribution of the failed requests if `is_failure`, or else of the successful ones.
     fn latency(&self, members: &[(usize, f64)], is_failure: bool) -> Option<Latency> {
         let mut values = Vec::new();
         let mut origins = BTreeSet::new();
@@ -132,7 +132,7 @@ impl Logs {
         let streams: BTreeSet<u32> = origins.iter().map(|(stream, _)| *stream).collect();
         let is_whole = streams.iter().all(|stream| self.streams[*stream as usize].has_whole_seconds());
         let resolution = if is_whole { 1.0 } else { f64::from(step.min(1_000)) / 1e6 };
-        // Whole seconds are rounded down, by half a second on average.
+        // Add half a second to durations logged in whole seconds, to make up for their being rounded down.
         let values = ascending(values.iter().map(|value| if is_whole { value + 0.5 } else { *value }).collect());
         let margin = if is_whole { 0.5 } else { resolution };
         let mut fields = BTreeSet::new();
@@ -152,7 +152,7 @@ impl Logs {
         })
     }
 
-    /// The names of the files of some streams, as a phrase.
+    /// Lists the files of `streams` for a message, such as "a.log and 2 other files".
     pub(super) fn files(&self, streams: &BTreeSet<u32>) -> String {
         let files: BTreeSet<&str> = streams.iter().map(|stream| &*self.streams[*stream as usize].file).collect();
         match Vec::from_iter(files)[..] {

@@ -13,7 +13,7 @@ pub(super) fn parse(line: &str) -> Option<Parsed<'_>> {
     let tokens = &tokens[..count];
     let mut bracketed = tokens.iter().enumerate().filter(|(_, token)| token.enclosure == Enclosure::Brackets);
     let Some((at, time)) = bracketed.find_map(|(at, token)| Some((at, bracketed_time(token.text)?))) else {
-        // Without a log format, HAProxy logs only that a client has connected.
+        // Without a log format, HAProxy logs only that a client connected. Count such a line as a TCP connection.
         let is_connect = line.contains(": Connect from ") && line.contains("haproxy");
         return if is_connect { Some(Parsed::Connection(Format::HaProxy)) } else { load_balancer(tokens) };
     };
@@ -62,7 +62,7 @@ fn envoy<'a>(rest: &[Token<'a>], record: &mut Record<'a>) -> Option<()> {
 
 /// Reads the fields around the request and status of the Common Log Format.
 fn combined<'a>(before: &[Token<'a>], rest: &[Token<'a>], record: &mut Record<'a>) {
-    // Apache's vhost_combined.
+    // Apache's `vhost_combined` format starts with the virtual host. Use it as a possible backend name.
     if let [host, client, _, _] = before
         && client.text != "-"
         && host.text.contains(char::is_alphabetic)
@@ -95,7 +95,7 @@ fn combined<'a>(before: &[Token<'a>], rest: &[Token<'a>], record: &mut Record<'a
             addition(token, record);
         }
     }
-    // Traefik ends with a counter, the router, the server's URL and the duration.
+    // Recognise Traefik by its last four fields: a counter, the router, the server's URL and the duration.
     if let [_, _, _, counter, router, server, duration] = rest
         && counter.is_integer()
         && router.is_quoted()
@@ -108,14 +108,14 @@ fn combined<'a>(before: &[Token<'a>], rest: &[Token<'a>], record: &mut Record<'a
     named.add_to(record);
 }
 
-/// Reads a field that shows its meaning by its form.
+/// Reads an extra unnamed field whose shape identifies it, such as `[upstream-name]`, `12ms` or a host name.
 fn addition<'a>(token: &Token<'a>, record: &mut Record<'a>) {
     let text = token.text;
     if token.enclosure == Enclosure::Brackets {
         if record.format != Format::IngressNginx && text.contains('-') && text.contains(char::is_alphabetic) {
             record.format = Format::IngressNginx;
         }
-        // A second name is the canary, which took the request.
+        // Let a second bracketed name overwrite the first: it is the canary upstream, which served the request.
         record.backends[0] = (Candidate::Ingress, text);
     } else if let Some((value, unit)) = record::with_unit(text) {
         record.timing.total = Duration::new(value, "the duration", Some(unit));
@@ -157,7 +157,7 @@ fn column(text: &str) -> Column {
     let Some(value) = record::sum_of_tries(text).filter(|value| *value < 1e12) else { return Column::Other };
     match text.bytes().rposition(|byte| byte == b'.') {
         None => Column::Integer(value as f32),
-        // `$msec` is a time.
+        // A decimal this large is a timestamp such as `$msec`, not a duration.
         Some(_) if value > 1e8 => Column::Other,
         Some(point) if text.len() - point > 3 => Column::Precise(value as f32),
         Some(_) => Column::Rough(value as f32),
@@ -181,7 +181,8 @@ fn haproxy<'a>(time: f64, after: &[Token<'a>]) -> Option<Parsed<'a>> {
         return (count == 3).then_some(Parsed::Connection(Format::HaProxy));
     }
     let status = record::status(status.text)?;
-    // A name such as `<NOSRV>` or `<STATS>` stands for no server. A request that found none has failed.
+    // `<NOSRV>` or `<STATS>` means that no server was used. Treat that as HAProxy's own response, unless the request
+    // failed.
     let is_own = server.starts_with('<') && !record::is_failure(status);
     if is_own || rest.last().is_some_and(|request| request.text == "<BADREQ>") {
         return Some(Parsed::Own(Format::HaProxy));
@@ -196,7 +197,7 @@ fn haproxy<'a>(time: f64, after: &[Token<'a>]) -> Option<Parsed<'a>> {
     record.id = rest.iter().map(|token| token.text).find(|text| is_request_id(text)).unwrap_or_default();
     record.backends[0] = (Candidate::Name, backend);
     record.backends[1] = (Candidate::Container, server);
-    // A `~` marks a TLS listener.
+    // Strip the `~` that marks a TLS listener before comparing the frontend's name with the backend's.
     record.frontend_has_server = (frontend.text.trim_end_matches('~') == backend).then(|| !server.starts_with('<'));
     Some(Parsed::Request(record))
 }
@@ -224,7 +225,8 @@ fn load_balancer<'a>(tokens: &[Token<'a>]) -> Option<Parsed<'a>> {
         "460" => 499,
         text => record::status(text)?,
     };
-    // A redirect, a fixed response or a refusal uses no target.
+    // No target and no failure means that the load balancer responded itself: a redirect, a fixed response or a
+    // refusal.
     if target < 0.0 && !record::is_failure(status) {
         return Some(Parsed::Own(format));
     }
@@ -234,7 +236,7 @@ fn load_balancer<'a>(tokens: &[Token<'a>]) -> Option<Parsed<'a>> {
     let name_of_time = if is_alb { "target_processing_time" } else { "backend_processing_time" };
     record.timing.upstream = Duration::new(target, name_of_time, Some(1.0));
     record.timing.total = Duration::new(receive + target + respond, "the processing times", Some(1.0));
-    // If the target did not respond, the three times are -1.
+    // If the target did not respond, the processing times are -1, so use the time since the request was created.
     let since_creation = || Duration::new(time - time::parse_date(field(8))?, "request_creation_time", Some(1.0));
     record.timing.total = record.timing.total.filter(|_| target >= 0.0).or_else(since_creation);
     record.timing.is_start = !is_alb;

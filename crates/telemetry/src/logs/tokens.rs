@@ -36,7 +36,7 @@ pub(super) fn split<'a>(line: &'a str, tokens: &mut [Token<'a>]) -> usize {
         let (enclosure, start, end) = match rest.as_bytes()[0] {
             b'"' => (Enclosure::Quotes, 1, 1 + quoted_length(&rest[1..])),
             b'[' => (Enclosure::Brackets, 1, rest.bytes().position(|byte| byte == b']').unwrap_or(rest.len())),
-            // HAProxy's captured headers.
+            // Treat HAProxy's captured headers, which are in braces, as one field.
             b'{' => (Enclosure::None, 1, rest.find('}').unwrap_or(rest.len())),
             _ => (Enclosure::None, 0, plain_length(rest)),
         };
@@ -99,7 +99,7 @@ fn without_colour(text: &str) -> &str {
     text.strip_prefix("\x1b[").and_then(|rest| rest.split_once('m')).map_or(text, |(_, rest)| rest)
 }
 
-/// The rest of a line that starts with the timestamp of `--timestamps` or of a CRI log file.
+/// Strips the leading timestamp that `--timestamps` or a CRI log file adds to a line. `None` if there is none.
 pub(super) fn after_timestamp(line: &str) -> Option<&str> {
     if line.as_bytes().get(10) != Some(&b'T') {
         return None;

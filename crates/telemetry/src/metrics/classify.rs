@@ -14,10 +14,11 @@ const REQUEST_WORDS: &str = "request requests req reqs rq http rpc grpc call cal
 const RATE_WORDS: &str = "rate rates irate rps qps traffic throughput";
 const ERROR_WORDS: &str = "error errors err errs fail fails failed failure failures 5xx exception exceptions";
 const TIME_WORDS: &str = "duration durations latency latencies time times";
-/// Words for requests that a service makes.
+/// Words in a metric name that indicate outgoing requests, rather than those that the service receives.
 const CLIENT_WORDS: &str = "client clients httpclient outgoing outbound egress upstream downstream external sent \
     dependency remote backend okhttp feign db database sql query redis cache kafka mongo mongodb elasticsearch s3 aws";
-/// Words for sizes, levels, parts of a request, and subsets of all requests.
+/// Words that rule a metric out as a request count or latency: they indicate sizes, gauges, phases of a request or
+/// subsets of requests.
 const OTHER_WORDS: &str = "size bytes length body tokens flight inflight active progress inprogress pending queue \
     queued waiting wait concurrent current open max min limit limits limited resource memory gc dns tls connect \
     connection connections session sessions retry retries retried slow timeout timeouts dropped rejected throttled \
@@ -26,19 +27,20 @@ const OTHER_WORDS: &str = "size bytes length body tokens flight inflight active 
 const FILLER_WORDS: &str = "cpu usage cores total all sum count value bucket buckets histogram median quantile \
     quantiles per by of prometheus metrics grafana data export";
 
-/// What a family measures, and how.
+/// What a metric family measures, where it comes from and how its values are read.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) struct Kind {
     pub(super) role: Role,
     pub(super) origin: Origin,
     pub(super) form: Form,
-    /// The unit of its times in seconds; `None` if neither its name nor its origin fixes it.
+    /// The unit of the family's durations, in seconds. `None` if neither its name nor its exporter implies one.
     pub(super) unit: Option<f64>,
     /// The order of preference among families of one origin.
     pub(super) rank: usize,
 }
 
-/// One series of a family with given labels. Numbers are the bits of an `f64` that is not negative, so they sort.
+/// The role of one series within a counter, histogram or summary. Bounds and quantiles are stored as the bits of a
+/// non-negative `f64`, so that they can be sorted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Part {
     /// A counter, or the count of a histogram or summary.
@@ -51,7 +53,7 @@ pub(super) enum Part {
     Quantile(u64),
 }
 
-/// A series that can be used.
+/// The classification of a usable series: its metric family, what that measures, and the series' role in it.
 #[derive(Debug)]
 pub(super) struct Class {
     pub(super) family: String,
@@ -59,10 +61,10 @@ pub(super) struct Class {
     pub(super) part: Part,
 }
 
-/// Why a family is not used.
+/// Why a metric family is not imported.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Unused {
-    /// The name of its file does not say what it is.
+    /// The series has no metric name, and its file name does not say what it measures.
     Unnamed,
     NoData,
     ClientSide,
@@ -89,7 +91,7 @@ fn quantile_of(word: &str) -> Option<f64> {
     format!("0.{digits}").parse().ok().filter(|quantile| is_valid && *quantile >= 0.25)
 }
 
-/// Removes the `le` or `quantile` label, and returns the part that it stands for.
+/// Removes the `le` or `quantile` label, and returns the histogram bucket or quantile that it identifies.
 fn take_part(labels: &mut Labels) -> Result<Option<Part>, Unused> {
     let bits = |text: String| {
         let number = text.parse::<f64>().ok().filter(|number| !number.is_nan()).ok_or(Unused::Unrelated)?;
@@ -102,7 +104,7 @@ fn take_part(labels: &mut Labels) -> Result<Option<Part>, Unused> {
     }
 }
 
-/// The name of the family of a series, for notes.
+/// Strips a suffix such as `_bucket` from a series name to give the metric family's name, as shown in import notes.
 pub(super) fn family_of(name: &str) -> &str {
     ["_bucket", "_sum", "_count", "_created"].iter().find_map(|suffix| name.strip_suffix(suffix)).unwrap_or(name)
 }
@@ -112,7 +114,8 @@ pub(super) fn named(name: &str, labels: &mut Labels, is_native: bool) -> Result<
     let part = take_part(labels)?;
     let segments: Vec<&str> = name.split(':').collect();
     let has_rate = |text: &str| words(text).iter().any(|word| word.trim_start_matches('i').starts_with("rate"));
-    // Some exporters put a colon after their namespace.
+    // A colon does not always mean a recording rule: some exporters put one after their namespace. Recognise raw
+    // metrics by their suffix.
     let is_raw = |last: &str| (last.ends_with("_total") || family_of(last) != last) && !has_rate(last);
     let (metric, operations) = match segments[..] {
         [_, last] if is_raw(last) => return metric(name, part, labels, is_native),
@@ -151,7 +154,8 @@ fn metric(name: &str, part: Option<Part>, labels: &Labels, is_native: bool) -> R
     }
     let fits = |role| match role {
         Role::Latency => is_distribution || suffix == "_count",
-        // Without `_total`, OpenTelemetry's `container_cpu_usage` is a gauge.
+        // Require a time unit or `_time` in the name: OpenTelemetry's bare `container_cpu_usage` is a gauge, not a
+        // counter.
         Role::Cpu => !is_distribution && (unit.is_some() || stem.ends_with("_time")),
         _ => !is_distribution && unit.is_none(),
     };
@@ -175,12 +179,12 @@ fn metric(name: &str, part: Option<Part>, labels: &Labels, is_native: bool) -> R
     Ok(Class { family: if kind.role == Role::Latency { family } else { name }.to_owned(), kind, part })
 }
 
-/// The role of a family that is not in the table.
+/// Guesses from its name what a metric family measures, if it is not a well-known one.
 fn guess(name: &str, words: &[String], labels: &Labels, is_distribution: bool) -> Result<Role, Unused> {
     if name.ends_with("process_cpu_seconds_total") || name.ends_with("_cpu_usage_seconds_total") {
         return if name.starts_with("node_") { Err(Unused::Unrelated) } else { Ok(Role::Cpu) };
     }
-    // A service may use its own name as a prefix, as in `cache_http_requests_total`.
+    // Ignore leading words that are the service's own name, such as `cache` in `cache_http_requests_total`.
     let is_own = |word: &String| labels.all("job service app").iter().any(|name| self::words(name).contains(word));
     let is_covered = words.first().is_some_and(|word| is_in(COVERED_PREFIXES, word) && !is_own(word))
         || name.starts_with("nginx_ingress_");
@@ -223,13 +227,14 @@ pub(super) fn nameless(title: &str, labels: &mut Labels, is_native: bool) -> Res
     let is_in_ms = labels.first("destination_workload destination_service_name envoy_cluster_name").is_some();
     let unit = words.iter().find_map(|word| unit_of(word)).or(is_in_ms.then_some(1e-3));
     let unit = unit.filter(|_| role == Role::Latency);
-    // The quantiles of one distribution come in separate files.
+    // Put all quantiles with the same unit into one family, because each quantile is exported to a separate file.
     let family = if matches!(part, Some(Part::Quantile(_))) { format!("quantiles {unit:?}") } else { title.to_owned() };
     let kind = Kind { role, origin: Origin::Expression, form: Form::Rate, unit, rank: 0 };
     Ok(Class { family, kind, part: part.unwrap_or(Part::Count) })
 }
 
-/// The words of a title that do not say what is measured, and so may name a service.
+/// Extracts a possible service name from a file name or column heading, by dropping the words that say what is
+/// measured.
 pub(super) fn subject(title: &str) -> String {
     let lists = [REQUEST_WORDS, RATE_WORDS, ERROR_WORDS, TIME_WORDS, FILLER_WORDS];
     let mut words = words(&title.replace("99.9", "999"));
@@ -237,7 +242,8 @@ pub(super) fn subject(title: &str) -> String {
     words.join("-")
 }
 
-/// Whether a title names a quantity, even one that cannot be used.
+/// Whether a file name or column heading says what is measured, such as requests or bytes, even if that cannot be
+/// imported.
 pub(super) fn names_quantity(title: &str) -> bool {
     let words = words(title);
     [REQUEST_WORDS, RATE_WORDS, ERROR_WORDS, TIME_WORDS, OTHER_WORDS, "cpu"].iter().any(|list| has(&words, list))

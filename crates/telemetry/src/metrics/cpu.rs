@@ -23,7 +23,8 @@ const EXPORTER_PORTS: &str = "9100 9101 9104 9113 9121 9150 9187 9216 9308";
 
 type Services<'a> = BTreeMap<ServiceName, Vec<Member<'a>>>;
 
-/// The best family of each service for a role. The name is empty if no label gives one.
+/// Chooses, for each service, the preferred metric family that measures `role`. The service name is empty if no label
+/// gives one.
 pub(super) fn choices<'a>(
     store: &'a Store,
     role: Role,
@@ -85,7 +86,8 @@ fn by_service<'a>(family: &'a Family, resolve: Resolver<'_>) -> Services<'a> {
     let mut services = Services::new();
     for (labels, parts) in &family.members {
         let is_idle = labels.first("state cpu_mode mode").is_some_and(|mode| is_in("wait iowait idle", mode));
-        // The cgroup of a pod includes its containers. The pause container has an image, but no `container` label.
+        // Skip pod-level series that would count the pod's containers twice. Also skip the pause container, which has
+        // an image but no `container` label.
         let is_pod = labels.first(POD).is_some() && !is_workload(&labels);
         let is_repeated =
             is_pod && (itemised.contains(&labels.first(POD)) || labels.first("image container").is_some());
@@ -105,14 +107,15 @@ fn by_service<'a>(family: &'a Family, resolve: Resolver<'_>) -> Services<'a> {
     services
 }
 
-/// The process metrics of an exporter describe the exporter, whatever its job is called.
+/// Whether a series comes from an exporter. Its process metrics then describe the exporter, not the service that the
+/// job is named after.
 fn is_exporter(labels: &Labels) -> bool {
     let port = labels.get("instance").and_then(|instance| instance.rsplit_once(':')).map(|(_, port)| port);
     port.is_some_and(|port| is_in(EXPORTER_PORTS, port))
         || labels.all("container instance").iter().any(|name| name.contains("exporter"))
 }
 
-/// `None` for the cgroups of the host.
+/// Finds the service that a container's series belongs to. `None` for the host's own cgroups.
 fn container_service(labels: &Labels, resolve: Resolver<'_>) -> Option<ServiceName> {
     let mut names: Vec<String> = labels.all(COMPOSE).into_iter().map(str::to_owned).collect();
     let mut others = Vec::new();
@@ -131,7 +134,8 @@ fn container_service(labels: &Labels, resolve: Resolver<'_>) -> Option<ServiceNa
     naming::choose(&names, &others, resolve)
 }
 
-/// If a service has pods of its own, a container with its name in another pod belongs to that pod's workload.
+/// Reassigns a container that is named like a service but runs in another workload's pod to that workload, if the
+/// service has pods of its own.
 fn separate_namesakes(services: &mut Services<'_>, resolve: Resolver<'_>) {
     let owner = |member: &Member<'_>| naming::choose(&naming::workloads(member.labels.first(POD)?), &[], resolve);
     for (service, members) in std::mem::take(services) {
@@ -149,7 +153,7 @@ fn remove_sidecars(service: &ServiceName, members: &mut Vec<Member<'_>>, resolve
     let is_main = |container: &str| container == name || resolve(container).as_ref() == Some(name);
     let with_main = members.iter().filter(|member| member.labels.first(CONTAINER).is_some_and(is_main));
     let pods: BTreeSet<&str> = with_main.filter_map(|member| member.labels.first(POD)).collect();
-    // A gateway has no container but its proxy.
+    // Treat a proxy as a sidecar only if there are other containers. In a gateway, the proxy is the only one.
     let has_others = members.iter().any(|member| member.labels.first(CONTAINER).is_none_or(|it| !is_in(SIDECARS, it)));
     let mut removed = BTreeSet::new();
     members.retain(|member| {

@@ -12,7 +12,7 @@ use super::store::Name;
 use super::{File, exposition};
 
 const SEPARATORS: [char; 3] = [',', ';', '\t'];
-/// Headings of an access log.
+/// Column headings that identify a CSV file as an access log rather than a Grafana export.
 const LOG_COLUMNS: &str = "method path url uri status line message msg level request";
 
 /// Whether a line is the header of an export, or the `sep=,` that precedes it in an export for Excel.
@@ -27,7 +27,7 @@ pub(super) struct Table {
     separator: char,
     /// The index of the `Time` column.
     time: usize,
-    /// The other headings; `None` for the older layout `Series;Time;Value`.
+    /// The column headings other than `Time`. `None` for Grafana's older layout, `Series;Time;Value`.
     headings: Option<Vec<String>>,
     columns: BTreeMap<(String, usize), Column>,
     has_local_times: bool,
@@ -50,7 +50,7 @@ enum Unit {
 }
 
 impl Table {
-    /// `None` if the line is not a header.
+    /// Creates an empty table from a header line. `None` if the line is not the header of a Grafana export.
     pub(super) fn new(header: &str) -> Option<Self> {
         SEPARATORS.into_iter().find_map(|separator| {
             let mut fields = fields(header, separator);
@@ -63,7 +63,7 @@ impl Table {
         })
     }
 
-    /// Reads a row, and returns whether it has a time, and a number unless all its cells are empty.
+    /// Reads a row and returns whether it is valid: it needs a time, and either a number or only empty cells.
     pub(super) fn row(&mut self, text: &str) -> bool {
         let mut fields = fields(text, self.separator);
         if self.time >= fields.len() {
@@ -75,7 +75,7 @@ impl Table {
             (None, [heading, cell]) => (std::slice::from_ref(heading), std::slice::from_ref(cell)),
             _ => return false,
         };
-        // A smaller number may be a spreadsheet's count of days.
+        // Reject times below 1e8, which may be a spreadsheet's day numbers rather than Unix timestamps.
         let Some(seconds) = crate::time::parse(&time).filter(|seconds| *seconds >= 1e8) else { return false };
         self.has_local_times |= time.contains(':') && !time.get(11..).unwrap_or_default().contains(['Z', '+', '-']);
         let mut has_number = false;
@@ -140,14 +140,14 @@ fn column_class(file: &mut File, name: &str, labels: &mut Labels, has_successes:
     if !name.is_empty() && !name.contains(' ') && name.contains('_') && *labels != Labels::default() {
         return file.store.classify(Name::Metric(name), labels, false);
     }
-    // Grafana names a file `PANEL-data-DATE`.
+    // Take the panel's title from the file name, which Grafana writes as `PANEL-data-DATE`.
     let panel = file.stem.split("-data-").next().unwrap_or_default();
     let is_error = !has_successes && labels.outcome().is_some_and(|outcome| outcome.is_failure);
     let subject = classify::subject(name);
     let title = match () {
         () if is_error => format!("{panel} errors"),
         () if classify::names_quantity(name) => format!("{} {name}", classify::subject(panel)),
-        // A panel may show a total beside its parts.
+        // Give a total column a title of its own, so that it is not added to the columns that it sums.
         () if is_in("total all sum", &name.to_lowercase()) && classify::names_quantity(panel) => {
             format!("{panel} total")
         }
@@ -164,7 +164,8 @@ fn column_class(file: &mut File, name: &str, labels: &mut Labels, has_successes:
     Some(class)
 }
 
-/// `None` if the unit of the values does not suit the class.
+/// Applies the unit of a column's values to its classification. `None` if the unit does not fit what the column
+/// measures.
 fn with_unit(mut class: Class, unit: Unit) -> Option<Class> {
     match (unit, class.kind.role) {
         (Unit::Plain, _) => {}

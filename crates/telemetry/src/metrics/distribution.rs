@@ -11,7 +11,7 @@ use crate::Latency;
 /// The quantiles of [`Latency::quantile_bounds`].
 pub(super) const QUANTILES: [f64; 3] = [0.5, 0.95, 0.99];
 const SAMPLES: usize = 2_000;
-/// The standard deviation of the logarithm where the data do not show it. The p99 is then five times the median.
+/// The log-normal sigma that is assumed when the data do not determine it. The p99 is then five times the median.
 const USUAL_SIGMA: f64 = 0.7;
 
 /// The measurements above `lower` and up to `upper` seconds, which may be infinite.
@@ -22,7 +22,7 @@ pub(super) struct Bucket {
     pub(super) count: f64,
 }
 
-/// A value with its probability, and the range in which it can be moved.
+/// A latency value with its probability, and the bounds within which it may be adjusted to match a known mean.
 struct Point {
     value: f64,
     weight: f64,
@@ -36,7 +36,7 @@ impl Point {
         let offset = self.value - self.lower;
         let width = self.upper - self.lower;
         match () {
-            // Nothing is known about an open bucket, so it takes most of the correction.
+            // Move values in the `+Inf` bucket the most, because nothing limits how large they are.
             () if width.is_infinite() => self.lower + offset * factor * factor,
             () if width > 0.0 => self.lower + offset * factor / (1.0 + (factor - 1.0) * offset / width),
             () => self.value,
@@ -52,13 +52,14 @@ fn normal_cdf(z: f64) -> f64 {
     0.5 * libm::erfc(-z / std::f64::consts::SQRT_2)
 }
 
-/// `buckets` are not empty and in the order of their upper bounds. The result has `mean` if the buckets allow it.
+/// Estimates a latency distribution from non-empty histogram `buckets`, sorted by upper bound. The result has the given
+/// `mean` if the buckets allow it.
 pub(super) fn from_buckets(buckets: &[Bucket], mean: Option<f64>) -> Option<Latency> {
     let count: f64 = buckets.iter().map(|bucket| bucket.count).sum();
     let last = buckets.len().checked_sub(1)?;
     let mut edges = vec![0.0];
     buckets.iter().for_each(|bucket| edges.push(edges[edges.len() - 1] + bucket.count / count));
-    // The first and the last bucket continue the curve of their neighbour.
+    // Estimate each bucket's log-normal sigma from its bounds. The first and last buckets use their neighbour's.
     let sigma = |index: usize| {
         let index = (last >= 2).then(|| index.clamp(1, last - 1))?;
         let sigma =
@@ -142,7 +143,7 @@ pub(super) fn from_quantiles(summaries: &[(Vec<(f64, f64)>, f64)], mean: Option<
     (!points.is_empty()).then(|| finish(points, mean))
 }
 
-/// A log-normal distribution with the usual spread.
+/// Builds a log-normal latency distribution with this mean and the default spread, `USUAL_SIGMA`.
 pub(super) fn from_mean(mean: f64) -> Latency {
     let mut points = Vec::new();
     let everything = Bucket { lower: 0.0, upper: f64::INFINITY, count: 0.0 };

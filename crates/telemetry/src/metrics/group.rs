@@ -1,4 +1,4 @@
-//! Splits a family by service, and removes the series that count the same requests again.
+//! Splits a metric family by service, and removes series that would count the same requests twice.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,7 +17,7 @@ pub(super) struct Member<'a> {
     pub(super) method: String,
     pub(super) route: String,
     pub(super) outcome: Option<Outcome>,
-    /// Whether its counters were created during the period, so that their first values count.
+    /// Whether the counters were created during the period. If so, their first values count as increases from zero.
     pub(super) is_new: bool,
 }
 
@@ -30,19 +30,19 @@ impl<'a> Member<'a> {
         self.outcome.is_some_and(|outcome| outcome.is_failure)
     }
 
-    /// Whether it includes requests with this method and route.
+    /// Whether these series include requests with this method and route. An empty method or route matches any.
     pub(super) fn overlaps(&self, method: &str, route: &str) -> bool {
         let agree = |a: &str, b: &str| a == b || a.is_empty() || b.is_empty();
         agree(&self.method, method) && agree(&self.route, route)
     }
 }
 
-/// The members of a family that belong to one service.
+/// The series of one metric family that belong to one service.
 pub(super) struct Group<'a> {
     pub(super) family: &'a Family,
     pub(super) members: Vec<Member<'a>>,
     pub(super) timeline: Timeline,
-    /// The sum of its counts over the whole period.
+    /// The total count of all series in the group over the whole period.
     pub(super) total: f64,
 }
 
@@ -72,7 +72,7 @@ impl<'a> Group<'a> {
         (length > 0.0).then(|| self.total / length)
     }
 
-    /// Whether a counter falls too often to give a rate.
+    /// Whether any counter in the group decreases too often for a rate to be derived from it.
     pub(super) fn is_erratic(&self) -> bool {
         let mut counts = self.members.iter().filter_map(|member| member.parts.count());
         self.family.kind.form == Form::Counter && counts.any(Series::is_erratic)
@@ -90,8 +90,9 @@ impl<'a> Group<'a> {
         self.members.iter().any(|member| member.parts.series.keys().any(|part| wanted(*part)))
     }
 
-    /// Client libraries create a series on its first event, such as the first 503. It is new if its target was
-    /// scraped before, unless its first value is too large to have accumulated in one step.
+    /// Marks the counters that started from zero during the period. Client libraries create a series on its first
+    /// event, such as the first 503. A series counts as new if its target was scraped earlier, unless its first value
+    /// is too large to have accumulated in one step.
     fn mark_new_members(&mut self) {
         let target = |member: &Member<'a>| (member.parts.file, member.labels.all("job instance pod"));
         let first = |member: &Member<'_>| member.parts.count()?.points.first().copied();
@@ -110,7 +111,7 @@ impl<'a> Group<'a> {
     }
 }
 
-/// The groups of a family of requests, without health checks and scrapes.
+/// Groups the series of a request metric by service, omitting health checks and scrapes.
 pub(super) fn by_service<'a>(
     family: &'a Family,
     resolve: Resolver<'_>,
@@ -120,7 +121,8 @@ pub(super) fn by_service<'a>(
     let mut services: BTreeMap<Option<ServiceName>, Vec<Member<'a>>> = BTreeMap::new();
     for (labels, parts) in &family.members {
         let (method, mut route) = labels.operation();
-        // Caddy's `handler` is a module, and the `path` of an Ingress is the prefix of a rule.
+        // Ignore the route for Caddy and upstream metrics: Caddy's `handler` is a module, and an Ingress's `path` is a
+        // rule's prefix.
         if matches!(origin, Origin::Caddy | Origin::Upstream) {
             route.clear();
         }
@@ -142,7 +144,8 @@ pub(super) fn by_service<'a>(
             keep_outermost_handler(&mut members);
         }
         if members.iter().any(|member| !member.route.is_empty()) {
-            // An empty route would stand for all routes.
+            // Give series without a route the catch-all `/*`, because an empty route would mean the total of all
+            // routes.
             members.iter_mut().filter(|member| member.route.is_empty()).for_each(|member| member.route = "/*".into());
         }
         (service, Group::new(family, members, notes))
@@ -150,8 +153,8 @@ pub(super) fn by_service<'a>(
     services.into_iter().map(group).collect()
 }
 
-/// Keeps, of the members with the same key, those whose variant has the greatest weight.
-/// Returns whether any is removed.
+/// Removes duplicate series, and returns whether there were any. `identify` gives a key for what a series measures and
+/// one for which copy it belongs to. Only the copy with the greatest total `weigh` is kept.
 fn keep_heaviest<'a>(
     members: &mut Vec<Member<'a>>,
     identify: &dyn Fn(&'a Labels) -> (Vec<&'a str>, Vec<&'a str>),
@@ -184,7 +187,8 @@ fn keep_one_scraper<'a>(members: &mut Vec<Member<'a>>) -> bool {
     keep_heaviest(members, &identify, &|series| series.points.len() as f64)
 }
 
-/// Caddy counts a request in each handler that it passes through.
+/// Keeps only the series of Caddy's busiest handler, because Caddy counts a request in every handler that it passes
+/// through.
 fn keep_outermost_handler<'a>(members: &mut Vec<Member<'a>>) {
     let identify = |labels: &'a Labels| (labels.all("instance server host"), labels.all("handler"));
     keep_heaviest(members, &identify, &|series| series.points.last().map_or(0.0, |point| point.1));

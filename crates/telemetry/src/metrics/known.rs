@@ -1,6 +1,6 @@
 //! The metric families of common instrumentation libraries and proxies.
 
-/// What a family measures.
+/// What a metric family measures.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Role {
     Requests,
@@ -14,7 +14,7 @@ pub(super) enum Role {
     Throttled,
 }
 
-/// What exposes a family, in order of preference.
+/// The kind of software that exposes a metric family, in order of preference.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Origin {
     Gameday,
@@ -24,12 +24,12 @@ pub(super) enum Origin {
     Library,
     Istio,
     Linkerd,
-    /// A proxy, for the requests that it received.
+    /// A proxy's metrics on the requests that it received.
     Proxy,
     Caddy,
-    /// A library in the service, judging by the name of a family that is not in the table.
+    /// An unrecognised metric family whose name suggests that a library in the service exposes it.
     Guessed,
-    /// A proxy, for the requests that it sent to the service. Other callers are missing.
+    /// A proxy's metrics on the requests that it sent to the service. They omit requests from other callers.
     Upstream,
     /// A generator of metrics from spans, which may have been sampled.
     Spans,
@@ -60,11 +60,12 @@ const fn latency(origin: Origin, unit: f64, names: &'static str) -> Entry {
     entry(origin, Role::Latency, unit, "", names)
 }
 
-/// Of two families that are otherwise equal, the earlier one is used.
+/// The well-known metric families. If two suit a service equally well, the one listed first is used.
 const TABLE: &[Entry] = &[
     requests(Origin::Gameday, "gameday_calls"),
     latency(Origin::Gameday, 1.0, "gameday_call_duration"),
-    // OpenTelemetry's stable conventions, which ASP.NET Core follows, and those before them.
+    // The metrics of OpenTelemetry's stable semantic conventions, which ASP.NET Core follows, then those of the older
+    // conventions.
     latency(Origin::Library, 1.0, "http_server_request_duration rpc_server_call_duration"),
     latency(Origin::Library, 1e-3, "http_server_duration rpc_server_duration"),
     // Micrometer, and Ruby's Rack middleware.
@@ -139,17 +140,18 @@ const TABLE: &[Entry] = &[
     entry(Origin::Container, Role::Throttled, 1.0, "", "container_cpu_cfs_throttled_periods"),
 ];
 
-/// The prefixes of exporters whose other families repeat or subdivide those in the table, or count other things.
+/// The prefixes of exporters whose useful metrics are all in `TABLE`. Their other metrics are ignored, because they
+/// repeat or subdivide those, or count other things.
 pub(super) const COVERED_PREFIXES: &str = "gameday istio envoy traefik haproxy caddy django grpc traces kestrel \
     aspnetcore go promhttp node kube kubelet container otelcol scrape probe";
 
-/// A family of the table.
+/// What `TABLE` says about a well-known metric family.
 pub(super) struct Known {
     pub(super) origin: Origin,
     pub(super) role: Role,
     /// The unit in seconds if the name has none.
     pub(super) unit: f64,
-    /// Its position in the table.
+    /// The family's position in `TABLE`. Lower is preferred.
     pub(super) rank: usize,
 }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use crate::route;
 
-/// The label for the words of a file name or column heading that may name a service.
+/// A synthetic label that holds a possible service name, taken from the file name or column heading.
 pub(super) const HINT: &str = "__hint__";
 
 const HTTP_STATUS: &str = "http_response_status_code http_status_code response_code status_code code status http_code \
@@ -40,7 +40,7 @@ pub(super) struct Labels(BTreeMap<String, String>);
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Outcome {
     pub(super) is_failure: bool,
-    /// The HTTP status, if it is exact.
+    /// The HTTP status, if the label gives an exact code rather than a class such as `5xx`.
     pub(super) status: Option<u16>,
 }
 
@@ -102,7 +102,7 @@ impl Labels {
             let service = self.first("grpc_service rpc_service");
             return (String::new(), service.map_or_else(|| name.to_owned(), |service| format!("{service}/{name}")));
         }
-        // The Prometheus Operator sets `endpoint` to the name of the port that it scrapes.
+        // Do not take `endpoint` for a route if it is the scraped port's name, as the Prometheus Operator sets it.
         let is_port = |value: &str| {
             self.raw("namespace").is_some() && self.raw("endpoint") == Some(value) && !value.contains('/')
         };
@@ -124,7 +124,7 @@ impl Labels {
         (method, route)
     }
 
-    /// Whether the durations are those of long-lived connections.
+    /// Whether the series measures long-lived connections, such as WebSockets, rather than ordinary requests.
     pub(super) fn is_upgraded(&self) -> bool {
         self.get("protocol").is_some_and(|protocol| is_in("websocket sse", protocol))
             || self.all(HTTP_STATUS).contains(&"101")

@@ -10,7 +10,8 @@ use super::select::{self, Detail};
 use super::series::{Form, Timeline};
 use crate::Latency;
 
-/// The unit of a group in seconds. If its name has none, a bucket bound of 1,000 or more means milliseconds.
+/// The unit of a latency metric, in seconds. If the metric's name has no unit, a bucket bound of 1,000 or more implies
+/// milliseconds.
 pub(super) fn unit(group: &Group<'_>) -> f64 {
     let is_large = |part| matches!(part, Part::Bucket(bound) if (1e3..f64::INFINITY).contains(&f64::from_bits(bound)));
     group.family.kind.unit.unwrap_or_else(|| if group.has_part(&is_large) { 1e-3 } else { 1.0 })
@@ -20,7 +21,7 @@ pub(super) fn unit_name(unit: f64) -> &'static str {
     [(1.0, "s"), (1e-3, "ms"), (1e-6, "µs")].into_iter().find(|(size, _)| unit >= *size).map_or("ns", |(_, name)| name)
 }
 
-/// The latency of some members of a group; `None` if they measured nothing in `window`.
+/// Estimates the combined latency distribution of the series in `members`. `None` if they measured nothing in `window`.
 pub(super) fn of_members(group: &Group<'_>, members: &[&Member<'_>], window: Option<&Range<f64>>) -> Option<Latency> {
     let reader = Reader { group, timeline: group.timeline.within(window), unit: unit(group) };
     let counts: Vec<f64> = members.iter().map(|member| group.count(member, &reader.timeline)).collect();
@@ -51,7 +52,8 @@ impl Reader<'_> {
         Some(self.timeline.total(member.parts.series.get(&part)?, self.group.family.kind.form, member.is_new))
     }
 
-    /// The buckets that are not empty, by their upper bound. They overlap if the members have different bounds.
+    /// Merges the histograms of `members` into non-empty buckets, sorted by upper bound. Buckets overlap if the
+    /// histograms have different bounds.
     fn buckets(&self, members: &[&Member<'_>], counts: &[f64]) -> Vec<Bucket> {
         let mut merged: BTreeMap<(u64, u64), f64> = BTreeMap::new();
         for (member, count) in members.iter().zip(counts) {
@@ -74,7 +76,7 @@ impl Reader<'_> {
                 *merged.entry((f64::INFINITY.to_bits(), lower)).or_default() += (count - below).max(0.0);
             }
         }
-        // Interpolation at the edges of a window leaves rounding errors in empty buckets.
+        // Treat tiny counts as zero: interpolation at the edges of a window leaves rounding errors in empty buckets.
         let least = 1e-12 * merged.values().sum::<f64>();
         let seconds = |bound: u64| f64::from_bits(bound) * self.unit;
         let bucket = |((upper, lower), count)| Bucket { lower: seconds(lower), upper: seconds(upper), count };
@@ -82,7 +84,8 @@ impl Reader<'_> {
         merged.into_iter().map(bucket).filter(|bucket| bucket.count > least && is_bounded(bucket)).collect()
     }
 
-    /// Quantiles cannot be added, so the distributions of the members are mixed.
+    /// Estimates latency from the quantiles of several summaries. Quantiles cannot be added, so a distribution is
+    /// fitted to each and these are mixed.
     fn quantiles(
         &self,
         members: &[&Member<'_>],
@@ -97,7 +100,7 @@ impl Reader<'_> {
                 Part::Quantile(quantile) => Some((f64::from_bits(*quantile), series.level(window)? * self.unit)),
                 _ => None,
             });
-            // The minimum and the maximum depend on the number of measurements.
+            // Drop quantiles 0 and 1, because the minimum and maximum depend on the number of measurements.
             let known: Vec<(f64, f64)> = known.filter(|(quantile, _)| (1e-9..1.0 - 1e-9).contains(quantile)).collect();
             let weight = if is_counted { *count } else { 1.0 };
             if weight > 0.0 && !known.is_empty() {

@@ -45,7 +45,7 @@ pub struct Metrics {
     file: File,
     /// The number of files that were finished.
     file_count: usize,
-    /// The files with an empty result of a query for errors, each with the words of its name that may name a service.
+    /// The files in which a query for errors returned no series, each with the possible service name in its file name.
     without_errors: BTreeMap<String, String>,
     warnings: BTreeSet<String>,
 }
@@ -54,9 +54,9 @@ pub struct Metrics {
 #[derive(Debug, Default)]
 struct File {
     name: String,
-    /// Its name without directories and extensions.
+    /// The file's name without directories and extensions.
     stem: String,
-    /// Its series, with their timestamps as written.
+    /// The series read from this file. Their timestamps are not yet converted to seconds.
     store: Store,
     /// The families that a `# TYPE` line declares as gauges.
     gauges: BTreeSet<String>,
@@ -116,12 +116,14 @@ impl Metrics {
         chosen.into_iter().filter_map(|(service, group)| cpu::usage(service, &group, window)).collect()
     }
 
-    /// Sentences on what was assumed or not used, each without its full stop.
+    /// Returns notes for the user on what was assumed and which metrics were ignored. Each is a sentence without its
+    /// full stop.
     pub fn notes(&self, resolve: Resolver<'_>) -> Vec<String> {
         notes::all(self, resolve)
     }
 
-    /// Whether a query for errors covers a service and has no series for it.
+    /// Whether a service is known to have had no errors, because a query for errors covers it but returned no series
+    /// for it.
     fn has_no_errors(&self, choice: &Choice<'_>, all: &[Choice<'_>], resolve: Resolver<'_>) -> bool {
         let covers = |subject: &str| {
             let named = Some(subject).filter(|subject| !subject.is_empty()).and_then(resolve);
@@ -135,7 +137,7 @@ impl Metrics {
                 && others.any(|member| covers(member.labels.get(labels::HINT).unwrap_or_default()))
     }
 
-    /// Starts a file. Its name says what the result of an expression measures.
+    /// Starts reading a file. The file name is used to classify query results that have no metric name.
     pub(crate) fn start_file(&mut self, file: &str) {
         let base = file.rsplit(['/', '\\']).next().unwrap_or(file).replace("99.9", "999");
         let stem = base.split('.').next().unwrap_or_default().to_owned();
@@ -157,7 +159,7 @@ impl Metrics {
             return false;
         }
         let Some(exposition::Sample { name, mut labels, value, timestamp }) = exposition::sample(text) else {
-            // A header after `sep=,` is not a broken line.
+            // Accept a CSV header that follows Excel's `sep=,` line, so that it is not counted as a broken line.
             let follows_separator = std::mem::replace(&mut file.has_separator_line, text.starts_with("sep="));
             file.table = csv::Table::new(text);
             return follows_separator && file.table.is_some();
@@ -169,7 +171,7 @@ impl Metrics {
             return true;
         }
         if timestamp.is_none() {
-            // Scrapes of different replicas have the same labels.
+            // Label the series with its file, because scrapes of different replicas otherwise have identical labels.
             labels.set("__file__", &file.name);
             labels.set(labels::HINT, &classify::subject(&file.stem));
         }
@@ -196,7 +198,8 @@ impl Metrics {
             None if file.is_open_metrics => "OpenMetrics",
             None => "Prometheus text",
         };
-        // A timestamp that is a date between 1973 and 5138 in only one unit has that unit, whatever the format.
+        // Tell seconds from milliseconds by which gives a date between 1973 and 5138. Use the format's own unit only
+        // for smaller values.
         let in_milliseconds = is_text && !file.is_open_metrics;
         let seconds = |time: f64| if time >= 1e11 || in_milliseconds && time < 1e8 { time / 1e3 } else { time };
         self.store.merge(file.store, self.file_count, &seconds);

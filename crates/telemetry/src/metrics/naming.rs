@@ -12,13 +12,14 @@ const ISTIO: &str = "destination_workload destination_canonical_service destinat
 /// The labels that name the upstream of a proxy. `service` comes last, because the Prometheus Operator sets it to
 /// the proxy's own.
 const UPSTREAM: &str = "envoy_cluster_name cluster_name proxy backend service ingress";
-/// Jobs that scrape many services, and the placeholders of proxies.
+/// Label values that identify no service: jobs that scrape many services, and what proxies write for an unknown name.
 const ANONYMOUS: &str = "kubelet cadvisor kubernetes-pods kubernetes-service-endpoints kubernetes-cadvisor \
     kubernetes-nodes kubernetes-nodes-cadvisor envoy-stats linkerd-proxy istio-proxy federate unknown -";
 /// The characters of the suffixes that Kubernetes generates.
 const GENERATED: &str = "bcdfghjklmnpqrstvwxz2456789";
 
-/// The first candidate that resolves, or else the first of `names`. `others` are used only if they resolve.
+/// Returns the first of `names` and `others` that matches a service in the scenario. Failing that, returns the first of
+/// `names` as an unknown service.
 pub(super) fn choose(names: &[String], others: &[String], resolve: Resolver<'_>) -> Option<ServiceName> {
     let known = names.iter().chain(others).filter(|name| !name.is_empty()).find_map(|name| resolve(name));
     known.map(ServiceName::Known).or_else(|| names.first().map(|name| ServiceName::Unknown(host(name).to_owned())))
@@ -40,7 +41,7 @@ pub(super) fn service(labels: &Labels, origin: Origin, resolve: Resolver<'_>) ->
     let mut values = labels.all(list);
     values.retain(|value| !is_in(ANONYMOUS, value));
     if !is_target && list != ISTIO {
-        // The other labels may name the proxy or the collector.
+        // Use only the first label, because the others may name the proxy or the collector instead of the service.
         values.truncate(1);
     }
     let mut names: Vec<String> = values.iter().map(|value| plain(value).to_owned()).collect();
@@ -63,22 +64,22 @@ fn plain(value: &str) -> &str {
     name.rsplit(['|', '/']).next().filter(|name| !name.is_empty()).unwrap_or(name)
 }
 
-/// The other names that a label may stand for.
+/// Lists the service names that a label's value may contain, with namespaces, ports and generic affixes removed.
 fn variants(value: &str, is_upstream: bool) -> Vec<String> {
     let name = plain(value);
     let mut parts: Vec<&str> = name.split(['-', '_']).collect();
     if value.contains("@kubernetes") {
-        // Traefik writes `namespace-service-port`.
+        // Traefik writes `namespace-service-port`. Drop the port, then try each possible length of the namespace.
         parts.pop();
         return (1..parts.len()).map(|start| parts[start..].join("-")).collect();
     }
     if value.ends_with("@docker") {
-        // Traefik writes `service-project` for Compose.
+        // For Compose, Traefik writes `service-project`. Try each prefix as the service, the longest first.
         return (1..parts.len()).rev().map(|end| parts[..end].join("-")).collect();
     }
     let affixes = if is_upstream { "cluster service svc backend back be servers upstream pool" } else { "metrics" };
     parts.retain(|part| !is_in(affixes, part));
-    // Contour writes `namespace/service/port/hash`.
+    // Contour writes `namespace/service/port/hash`, so try the second part.
     let contour = value.split('/').nth(1).filter(|_| is_upstream && value.split('/').count() == 4);
     contour.map(str::to_owned).into_iter().chain([parts.join("-"), parts.join("_")]).collect()
 }

@@ -1,4 +1,4 @@
-//! Says what was assumed, and which metrics were not used.
+//! Writes the notes that tell the user what the import assumed, and which metrics it ignored.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,7 +11,7 @@ use super::store::Family;
 use super::{Metrics, cpu, latency};
 use crate::{Resolver, ServiceName};
 
-/// The minimum fraction of throttled CFS periods that is reported.
+/// CPU throttling is reported only if at least this fraction of CFS periods was throttled.
 const THROTTLED_SHARE: f64 = 0.01;
 /// The default length of a CFS period in seconds.
 const CFS_PERIOD: f64 = 0.1;
@@ -111,7 +111,7 @@ fn assumptions(choice: &Choice<'_>, notes: &mut BTreeSet<String>) {
     };
 }
 
-/// Notes series that do not behave as their name says.
+/// Adds notes on series that may have been misclassified, such as a supposed rate that only ever rises.
 fn note_suspicious_series(group: &Group<'_>, notes: &mut BTreeSet<String>) {
     let kind = group.family.kind;
     let title = group.family.title();

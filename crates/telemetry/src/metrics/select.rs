@@ -11,7 +11,7 @@ use super::series::{Form, Series};
 use super::store::Store;
 use crate::{Resolver, ServiceName};
 
-/// The families of one service.
+/// The metric families of one service, and which of them are chosen for its request rate, errors and latency.
 pub(super) struct Choice<'a> {
     pub(super) service: Option<ServiceName>,
     pub(super) groups: Vec<Group<'a>>,
@@ -47,7 +47,7 @@ impl<'a> Choice<'a> {
         let rate = best(&groups, &|group| {
             let kind = group.family.kind;
             let key = [group.rate().is_none().into(), is_minor(group, &groups).into(), trust(group)];
-            // The count of a histogram without a status often omits failures.
+            // Rank a histogram without a status label last, because its count often omits failed requests.
             let is_histogram = kind.role == Role::Latency;
             let status = if group.shows_failures() { 0 } else { 1 + usize::from(is_histogram) };
             let key = [&key[..], &[status], &order(group), &[is_histogram.into(), kind.rank]].concat();
@@ -69,7 +69,7 @@ impl<'a> Choice<'a> {
     }
 }
 
-/// How likely a group is to count all requests of its service and no others; less is better.
+/// Ranks a metric by how likely it is to count all requests of its service and no others. Lower is better.
 fn trust(group: &Group<'_>) -> usize {
     let name = &group.family.name;
     match group.family.kind.origin {
@@ -81,19 +81,21 @@ fn trust(group: &Group<'_>) -> usize {
     }
 }
 
-/// Whether a group has less than half the requests of a known family, such as the admin requests of a gRPC service.
+/// Whether this metric counts less than half as many requests as a well-known metric of the same service, as with the
+/// admin requests of a gRPC service.
 fn is_minor(group: &Group<'_>, all: &[Group<'_>]) -> bool {
     let is_reference = |other: &&Group<'_>| match other.family.kind.origin {
         Origin::Guessed | Origin::Expression => false,
         _ if group.family.kind.origin == Origin::Guessed => true,
-        // A family without routes may include health checks.
+        // Compare only with library metrics that have routes. Without routes, health checks may inflate the count.
         origin => origin == Origin::Library && other.has_routes(),
     };
     let busiest = all.iter().filter(is_reference).filter_map(Group::rate).fold(0.0, f64::max);
     group.total > 0.0 && group.rate().is_some_and(|rate| rate < busiest / 2.0)
 }
 
-/// Whether `latency` can describe the `counted` requests. A metric with an unknown name must have a similar count.
+/// Whether the `latency` metric plausibly measures the same requests as `counted`. An unrecognised metric must have a
+/// similar request count.
 fn is_plausible(latency: &Group<'_>, counted: &Group<'_>) -> bool {
     let ratio = match (latency.rate(), counted.rate()) {
         _ if latency.family.kind.origin != Origin::Guessed || latency.total == 0.0 => return true,
@@ -117,7 +119,7 @@ pub(super) fn counts_requests(group: &Group<'_>) -> bool {
     kind.role != Role::Errors && group.total > 0.0 && !(is_doubtful && is_gauge())
 }
 
-/// Whether a group counts failures that the group of the rate does not show.
+/// Whether `group` counts failures that are not visible in `counted`, the metric chosen for the request rate.
 fn adds_failures(group: &Group<'_>, counted: &Group<'_>) -> bool {
     let is_hidden = match group.family.kind.form {
         Form::Rate => !counted.members.iter().any(group::Member::is_failure),
@@ -126,7 +128,7 @@ fn adds_failures(group: &Group<'_>, counted: &Group<'_>) -> bool {
     group.family.kind.role == Role::Errors && is_hidden && counted.timeline.is_comparable(&group.timeline)
 }
 
-/// `None` if the group has no latency.
+/// The most detailed latency data in a group: buckets, quantiles or only a mean. `None` if it has no latency.
 pub(super) fn detail(group: &Group<'_>) -> Option<Detail> {
     let is_bucket = |part| match part {
         Part::Bucket(bound) => f64::from_bits(bound).is_finite(),
@@ -141,7 +143,7 @@ pub(super) fn detail(group: &Group<'_>) -> Option<Detail> {
     }
 }
 
-/// The choice for each service.
+/// Chooses the metric families that give each service's request rate, errors and latency.
 pub(super) fn choices<'a>(store: &'a Store, resolve: Resolver<'_>, notes: &mut BTreeSet<String>) -> Vec<Choice<'a>> {
     let mut services: BTreeMap<Option<ServiceName>, Vec<Group<'a>>> = BTreeMap::new();
     for family in store.with_roles(&[Role::Requests, Role::Errors, Role::Latency]) {
@@ -149,7 +151,7 @@ pub(super) fn choices<'a>(store: &'a Store, resolve: Resolver<'_>, notes: &mut B
             services.entry(service).or_default().push(group);
         }
     }
-    // Errors and quantiles that were summed over all labels belong to the only service.
+    // If there is only one service, assign it the error and quantile queries whose service label was aggregated away.
     let is_supplement = |group: &Group<'_>| group.family.kind.origin == Origin::Expression && !counts_requests(group);
     if services.len() == 2 && services.get(&None).is_some_and(|groups| groups.iter().all(is_supplement)) {
         let unlabelled = services.remove(&None).unwrap_or_default();

@@ -4,8 +4,8 @@ use std::ops::Range;
 
 use sim_core::order::Order;
 
-/// Samples further apart than this many seconds, and than five steps, have a gap between them. It is Prometheus'
-/// default lookback delta.
+/// Data counts as missing between samples that are more than this many seconds, and more than five steps, apart. This
+/// is Prometheus' default lookback delta.
 const STALE_AFTER: f64 = 300.0;
 /// The seconds for which a rate with a single sample is taken to hold.
 const INSTANT_LENGTH: f64 = 60.0;
@@ -26,9 +26,10 @@ pub(super) enum Form {
 pub(super) struct Series {
     /// The time in seconds since 1970, and the value, which is finite and not negative.
     pub(super) points: Vec<(f64, f64)>,
-    /// Whether it came from an instant query.
+    /// Whether the series came from an instant query.
     pub(super) is_instant: bool,
-    /// Whether several files have samples of the same period, and whether those of any one file fall erratically.
+    /// `is_interleaved`: several files have samples of the same period. `has_erratic_file`: within one file, the values
+    /// often drop in a way that counter resets do not explain.
     pub(super) is_interleaved: bool,
     pub(super) has_erratic_file: bool,
 }
@@ -84,8 +85,8 @@ impl Series {
         falls > 1 && falls * 4 >= self.points.len()
     }
 
-    /// Whether it falls so often that it cannot be the counter of one process. Merged exports from two Prometheus
-    /// replicas do that too, harmlessly.
+    /// Whether the series decreases too often to be the counter of one process. Decreases caused by merging overlapping
+    /// exports, as from two Prometheus replicas, are ignored.
     pub(super) fn is_erratic(&self) -> bool {
         self.has_erratic_file || !self.is_interleaved && (self.fluctuates() || self.falls_often())
     }
@@ -100,7 +101,7 @@ impl Series {
     pub(super) fn level(&self, window: Option<&Range<f64>>) -> Option<f64> {
         let mut points = &self.points[..];
         if let Some(window) = window.filter(|_| points.len() > 1) {
-            // A sample describes the time before it, so the first one after the window belongs to it.
+            // Include the first sample after the window, because each sample describes the time before it.
             let end = points.partition_point(|point| point.0 < window.end);
             let start = points.partition_point(|point| point.0 <= window.start);
             points = points.get(start..points.len().min(end + 1)).filter(|_| end > 0)?;
@@ -115,7 +116,8 @@ impl Series {
         let mut before = self.points.first().map_or(0.0, |point| point.1);
         let span = |pair: &[(f64, f64)]| {
             let now = pair[1].1;
-            // Exports from two Prometheus replicas differ by up to one scrape, which is not a reset.
+            // Do not treat a small drop as a counter reset: exports from two Prometheus replicas differ by up to one
+            // scrape.
             let is_jitter = now < before && before - now <= 2.0 * usual && now > 10.0 * usual;
             let amount = if now < before && !is_jitter { now } else { (now - before).max(0.0) };
             before = if is_jitter { before } else { now };
@@ -124,7 +126,8 @@ impl Series {
         self.points.windows(2).map(span).collect()
     }
 
-    /// A rate has no data where samples are missing. `step` is used if the series is too sparse to show its own.
+    /// Converts rate samples into an amount per interval, leaving gaps where samples are missing. `step` is the
+    /// sampling interval to assume if the series has no regular one.
     fn rate_spans(&self, step: f64) -> Vec<Span> {
         let steps = || self.points.windows(2).map(|pair| pair[1].0 - pair[0].0);
         let is_regular = |own: &f64| steps().filter(|step| (step - own).abs() < 0.01 * own).count() >= 2;
@@ -138,7 +141,7 @@ impl Series {
         self.points.iter().map(span).collect()
     }
 
-    /// The times in which it was sampled without a gap.
+    /// The time ranges in which the series was sampled without a gap.
     fn covered(&self, form: Form, step: f64) -> Vec<Range<f64>> {
         let longest = (5.0 * self.step().unwrap_or(step)).max(STALE_AFTER);
         let spans = match form {
@@ -196,7 +199,7 @@ impl Timeline {
         Self { cells, is_snapshot: false, form, step, whole }
     }
 
-    /// The part in `window`. A snapshot belongs to every window.
+    /// Clips the timeline to `window`. A timeline of a single scrape is returned unchanged.
     pub(super) fn within(&self, window: Option<&Range<f64>>) -> Self {
         let mut part = self.clone();
         if let Some(window) = window.filter(|_| !self.is_snapshot) {
@@ -206,7 +209,7 @@ impl Timeline {
         part
     }
 
-    /// The seconds that it covers.
+    /// The total length of the timeline's intervals, in seconds.
     pub(super) fn length(&self) -> f64 {
         self.cells.iter().map(|cell| cell.end - cell.start).sum()
     }
@@ -223,7 +226,8 @@ impl Timeline {
         is_total(self) == is_total(other) && (overlaps || self.is_snapshot || other.is_snapshot)
     }
 
-    /// The amount of a series in each cell. `is_new` says that a counter was 0 one step before its first sample.
+    /// How much `series` accumulated in each interval of the timeline. `is_new` means that a counter was 0 one step
+    /// before its first sample.
     pub(super) fn amounts(&self, series: &Series, form: Form, is_new: bool) -> Vec<f64> {
         if form == Form::Rate && (self.is_snapshot || series.is_instant && series.points.len() == 1) {
             let rate = series.points.iter().map(|point| point.1).sum::<f64>() / series.points.len().max(1) as f64;
@@ -260,8 +264,8 @@ impl Timeline {
         self.spread(&self.extrapolated(join(covered).into_iter().map(span).collect())).iter().sum()
     }
 
-    /// Extends spans that miss an end of the timeline by less than a step, because targets are scraped at different
-    /// offsets.
+    /// Extrapolates a series to the start and end of the timeline if it falls short by less than a step. Such gaps
+    /// arise because targets are scraped at different offsets.
     fn extrapolated(&self, mut spans: Vec<Span>) -> Vec<Span> {
         let extension = |like: &Span, from: f64, to: f64| {
             let amount = like.amount * (to - from) / (like.to - like.from);

@@ -82,7 +82,7 @@ fn count(row: &mut RequestStats, group: &Group<'_>, members: &[&Member<'_>], tim
     row.failure_status = failures.into_iter().max_by(|a, b| a.1.total_cmp(&b.1)).and_then(|(status, _)| status);
 }
 
-/// Shares the failures of a separate family among the rows that they may belong to.
+/// Distributes the failures of a separate error metric over the matching routes, in proportion to their request counts.
 fn add_errors(rows: &mut [RequestStats], errors: &Group<'_>, timeline: &Timeline) {
     let mut most = vec![0.0; rows.len()];
     for member in errors.members.iter().filter(|member| member.outcome.is_none() || member.is_failure()) {
@@ -104,7 +104,8 @@ fn add_errors(rows: &mut [RequestStats], errors: &Group<'_>, timeline: &Timeline
 fn add_latency(rows: &mut [RequestStats], group: &Group<'_>, window: Option<&Range<f64>>) {
     let is_served = |member: &&Member<'_>| !member.is_failure() && !member.labels.is_upgraded();
     let served: Vec<&Member<'_>> = group.members.iter().filter(is_served).collect();
-    // Two families may name their routes differently, such as by path and by view.
+    // If no routes match, apply the overall latency to every route. Two metrics may name routes differently, such as by
+    // path and by view.
     let is_matched = rows.iter().any(|row| served.iter().any(|member| member.overlaps(&row.method, &row.route)));
     let mut sharing: BTreeMap<Vec<usize>, Vec<&mut RequestStats>> = BTreeMap::new();
     for row in rows {

@@ -7,7 +7,7 @@ use super::known::{Origin, Role};
 use super::labels::{HINT, Labels};
 use super::series::Series;
 
-/// Larger values and times are corrupt, and their sums could overflow.
+/// Samples with a value or timestamp this large are dropped as corrupt, because their sums could overflow.
 const LARGEST: f64 = 1e30;
 
 /// The series of a family that have the same labels.
@@ -41,12 +41,12 @@ pub(super) struct Family {
 }
 
 impl Family {
-    /// Its name, or its files if it has none.
+    /// The metric's name for messages, or its file names if it has no name.
     pub(super) fn title(&self) -> String {
         if self.name.is_empty() { self.source("") } else { self.name.clone() }
     }
 
-    /// Its name, a unit unless that is empty, and its files.
+    /// Describes where the data came from, as "name (unit) in files". An empty name or unit is left out.
     pub(super) fn source(&self, unit: &str) -> String {
         let files = super::notes::list(&self.files, 3);
         let unit = if unit.is_empty() { String::new() } else { format!(" ({unit})") };
@@ -54,7 +54,7 @@ impl Family {
     }
 }
 
-/// The series of one file or of all.
+/// The metric series read from one file, or merged from all files.
 #[derive(Debug, Default)]
 pub(super) struct Store {
     /// The families by their name, and whether they are the result of an expression.
@@ -70,7 +70,7 @@ impl Store {
         }
     }
 
-    /// Adds samples to a series. Those that are NaN, infinite or negative mean that there is no data.
+    /// Adds samples to a series, dropping NaN, infinite and negative values as missing data.
     pub(super) fn add(&mut self, class: &Class, labels: Labels, mut series: Series, file: &str) {
         let is_expression = class.kind.origin == Origin::Expression;
         series.points.retain(|(time, value)| time.abs() < LARGEST && (0.0..LARGEST).contains(value));
@@ -138,7 +138,8 @@ impl Store {
 #[derive(Clone, Copy)]
 pub(super) enum Name<'a> {
     Metric(&'a str),
-    /// The stem of a file name or the heading of a column, and how notes refer to it.
+    /// A series without a metric name. `title` is its file stem or column heading, and `shown` is how import notes
+    /// refer to it.
     Title {
         title: &'a str,
         shown: &'a str,

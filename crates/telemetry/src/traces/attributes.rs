@@ -9,7 +9,7 @@ use crate::input::Node;
 #[derive(Debug, Default)]
 pub(super) struct Attributes<'a> {
     entries: Vec<(&'a [u8], Node<'a>)>,
-    /// One bit for each key, which ends most searches for a missing key at once.
+    /// A Bloom filter of the keys, so that most look-ups of a missing key skip the linear search.
     filter: u128,
 }
 
@@ -32,7 +32,7 @@ impl<'a> Attributes<'a> {
         attributes
     }
 
-    /// Adds an attribute, unless it is missing. An earlier one with the same key has precedence.
+    /// Adds an attribute, unless its value is missing or null. If a key is added twice, look-ups find the first value.
     pub(super) fn insert(&mut self, key: &'a [u8], value: Node<'a>) {
         if value.exists() {
             self.filter |= filter_bit(key);
@@ -78,7 +78,7 @@ impl<'a> Attributes<'a> {
         let instance = parts.join(" ").trim().to_owned();
         let mut language = text(&["telemetry.sdk.language"]).to_ascii_lowercase();
         if language.is_empty() {
-            // Jaeger's clients write a version such as "Go-2.30.0".
+            // Take the language from the Jaeger client's version, such as "Go-2.30.0".
             let client = text(&["jaeger.version"]).to_ascii_lowercase();
             language = match client.split('-').next().unwrap_or_default() {
                 "node" => "nodejs",

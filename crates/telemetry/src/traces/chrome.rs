@@ -61,7 +61,7 @@ impl Request {
         let mut callers = self.servers.range((whole.parent, 0)..=(whole.parent, whole.start));
         let caller = callers.next_back().map(|(_, caller)| *caller);
         let mut attempts: Vec<Node<'_>> = args.get("attempts").elements().collect();
-        // A call without attempts failed in the caller.
+        // A call without attempts failed in the caller. Add an empty attempt so that it still gets a client span.
         attempts.resize(attempts.len().max(1), Node::default());
         let operation =
             |kind, peer_service| Operation { kind, name: shorten(endpoint), peer_service, ..Operation::default() };

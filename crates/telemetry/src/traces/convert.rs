@@ -15,7 +15,8 @@ use super::{Kind, Link, Operation, Protocol, Relation, Span, Traces, database, i
 use crate::input::Node;
 use crate::route;
 
-/// How far a span's end may be before its start because the clock was set, in nanoseconds.
+/// A span may end up to this many nanoseconds before it starts, to allow for clock adjustments. Beyond that, it is
+/// dropped.
 const MAX_CLOCK_STEP: u64 = 1_000_000_000;
 
 const METHODS: [&str; 7] = ["GET", "POST", "PUT", "PATCH", "DELETE", "HEAD", "OPTIONS"];
@@ -34,7 +35,7 @@ const HOUSEKEEPING: [&str; 9] = [
     "Sidekiq::Processor#",
 ];
 
-/// The fields that the formats have in common.
+/// A span as parsed from OTLP, Jaeger or Zipkin, before its attributes are interpreted.
 #[derive(Debug, Default)]
 pub(super) struct RawSpan<'a> {
     pub(super) trace: u128,
@@ -44,7 +45,7 @@ pub(super) struct RawSpan<'a> {
     pub(super) link: Option<Link>,
     pub(super) name: Cow<'a, str>,
     pub(super) kind: Kind,
-    /// In nanoseconds since 1970.
+    /// The start time, in nanoseconds since 1970.
     pub(super) start: Option<u64>,
     pub(super) end: Option<u64>,
     pub(super) attributes: Attributes<'a>,
@@ -151,7 +152,7 @@ fn operation(raw: &RawSpan<'_>) -> Operation {
         }
     };
     operation.protocol = protocol.unwrap_or_default();
-    // The addresses on a server span are its own and its caller's.
+    // Do not read a callee from a server span: its addresses are its own and its caller's.
     if raw.kind != Kind::Server {
         operation.peer_service = shorten(&attributes.text(&["service.peer.name", "peer.service"]));
         (operation.peer_host, operation.peer_port) = peer::address(attributes);
@@ -181,7 +182,7 @@ fn http(raw: &RawSpan<'_>) -> Option<Protocol> {
     if method.is_empty() && pattern.is_empty() && target.is_empty() && url.is_empty() {
         return None;
     }
-    // A handler that is mounted on every path has a pattern that says nothing.
+    // A catch-all route pattern does not identify the endpoint, so use the request's actual path instead.
     let is_catch_all = matches!(&*pattern, "*" | "/*" | "/**") && !(target.is_empty() && url.is_empty());
     let path =
         [if is_catch_all { "" } else { &pattern }, &target, peer::path(&url)].into_iter().find(|path| !path.is_empty());

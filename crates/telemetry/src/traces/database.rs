@@ -31,7 +31,7 @@ pub(super) fn protocol(raw: &RawSpan<'_>) -> Option<Protocol> {
         system = "cassandra".into();
     }
     if system.is_empty() && raw.kind == Kind::Client && !attributes.has(&["http.method", "http.request.method"]) {
-        // Zipkin's instrumentations name the system only as the remote service.
+        // Fall back to `peer.service`, the only place where Zipkin's instrumentations name the database system.
         let peer = attributes.text(&["peer.service"]);
         if CACHES.contains(&&*peer) || DATABASES.contains(&&*peer) {
             system = peer;
@@ -49,7 +49,8 @@ pub(super) fn protocol(raw: &RawSpan<'_>) -> Option<Protocol> {
     let text = text[..text.floor_char_boundary(MAX_STATEMENT)].trim().to_ascii_uppercase();
     let keywords = words(&text);
     let name = shorten(&raw.name).to_ascii_uppercase();
-    // Such as CONNECT of `pg-pool.connect`, or SELECT of `SELECT shop.orders`.
+    // Extract the command from the span name, such as CONNECT from `pg-pool.connect` or SELECT from `SELECT
+    // shop.orders`.
     let in_name = name.split(' ').next().and_then(|word| word.rsplit(['.', ':', '-']).next()).unwrap_or_default();
     let operation = shorten(&operation).to_ascii_uppercase();
     let in_statement = keywords.first().copied().filter(|_| !text.starts_with(['{', '[']));
@@ -69,7 +70,8 @@ pub(super) fn protocol(raw: &RawSpan<'_>) -> Option<Protocol> {
     Some(Protocol::Database { system, store, verb: shorten(verb), action, statement })
 }
 
-/// Whether the first word of a statement is more reliable than the operation, which can be the name of a method.
+/// Whether `word` starts an SQL statement. It is then preferred to the `db.operation` attribute, which can be a method
+/// name.
 fn is_sql(word: Option<&str>) -> bool {
     matches!(word, Some("SELECT" | "INSERT" | "UPDATE" | "DELETE" | "WITH" | "BEGIN" | "COMMIT" | "ROLLBACK"))
 }
@@ -83,7 +85,7 @@ fn action(verb: &str, words: &[&str]) -> DatabaseAction {
     match (verb, words) {
         ("BEGIN", [_, _, .., "END"]) => DatabaseAction::Read,
         ("BEGIN" | "BEGIN_TX" | "START_TRANSACTION", _) | (_, ["START", "TRANSACTION", ..]) => DatabaseAction::Begin,
-        // A rollback to a savepoint leaves the transaction open.
+        // Do not treat a rollback to a savepoint as the end of the transaction, which stays open.
         ("ROLLBACK", _) if words.contains(&"TO") => DatabaseAction::Read,
         ("COMMIT" | "ROLLBACK" | "END" | "ABORT" | "COMMITTRANSACTION" | "ABORTTRANSACTION", _) => DatabaseAction::End,
         ("RESET_SESSION", _)

@@ -5,7 +5,7 @@ use sim_core::rng::{hash_name, hash_words};
 use super::Link;
 use crate::input::Node;
 
-/// The value of an ID; 0 if there is none. Any other text is hashed to 64 bits.
+/// Decodes a hexadecimal or base64 trace or span ID. A missing ID gives 0, and any other text is hashed to 64 bits.
 pub(super) fn decode(id: Node<'_>) -> u128 {
     hexadecimal(id.scalar()).unwrap_or_else(|| {
         let text = id.text();
@@ -36,7 +36,7 @@ fn hexadecimal(digits: &[u8]) -> Option<u128> {
     Some(u128::from(half(high)?) << 64 | u128::from(half(low)?))
 }
 
-/// Decodes 8 or 16 bytes, in either alphabet.
+/// Decodes an ID of 8 or 16 bytes from standard or URL-safe base64.
 fn base64(text: &str) -> Option<u128> {
     let digits = text.trim_end_matches('=').as_bytes();
     let spare_bits = match digits.len() {

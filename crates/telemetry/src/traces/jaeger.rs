@@ -64,7 +64,8 @@ impl Trace {
         })
     }
 
-    /// Gives the spans their processes. Those without one count as broken on `line`.
+    /// Links the trace's spans to their processes. Spans whose process is not defined are counted as broken records on
+    /// `line`.
     pub(crate) fn finish(mut self, traces: &mut Traces, line: u64) -> Tally {
         traces.store.resolve_processes(&|slot| self.slots.get(slot)?.0);
         for (process, spans) in self.slots {

@@ -50,16 +50,19 @@ pub(super) fn protocol(raw: &RawSpan<'_>) -> Option<Protocol> {
         (None, Kind::Consumer | Kind::Server) => {
             in_name().filter(|action| *action != MessageAction::Send).unwrap_or(MessageAction::Process)
         }
-        // Other spans of a client, such as the declaration of a queue, move no message.
+        // Accept a client or internal span only if its name states a messaging action. Others, such as declaring a
+        // queue, move no message.
         (None, Kind::Client | Kind::Internal) => in_name()?,
     };
-    // RabbitMQ's default exchange delivers to the queue that the routing key names.
+    // Skip RabbitMQ's default exchange as a destination, so that the routing key, which names the queue, is used
+    // instead.
     let is_named = |name: &std::borrow::Cow<'_, str>| !matches!(&**name, "" | "<default>" | "amq.default");
     let destination = DESTINATION_KEYS.iter().map(|key| attributes.text(&[key])).find(is_named).unwrap_or_default();
     Some(Protocol::Messaging { system, destination: destination_template(&destination), action })
 }
 
-/// Keeps short numbers, because `orders-1` and `orders-2` are different queues, but not generated names.
+/// Replaces the generated parts of a queue or topic name with `*`. Short numbers are kept, because `orders-1` and
+/// `orders-2` are different queues.
 fn destination_template(name: &str) -> String {
     if name.starts_with("amq.gen-") {
         "amq.gen-*".to_owned()

@@ -46,7 +46,7 @@ pub struct Traces {
     other_signals: u64,
     /// The number of attempts in gameday's own traces whose end is unknown.
     retried_attempts: u64,
-    /// Computed on first use, so that reading many files does not sort many times.
+    /// The sorted and deduplicated spans. Computed on first use, so that they are not sorted again after each file.
     view: OnceLock<View>,
 }
 
@@ -54,9 +54,9 @@ pub struct Traces {
 #[derive(Clone, Debug, PartialEq)]
 #[non_exhaustive]
 pub struct SamplingRatio {
-    /// From 0 to 1.
+    /// The fraction of traces that the sampler kept, from 0 to 1.
     pub ratio: f64,
-    /// Such as "the tag sampler.param" or "the range of the trace IDs".
+    /// What the ratio was derived from, such as "the tag sampler.param" or "the range of the trace IDs".
     pub evidence: &'static str,
 }
 
@@ -76,7 +76,7 @@ impl Dropped {
     }
 }
 
-/// The number of records in a part of a file.
+/// The numbers of valid spans and of broken records in a part of a trace file.
 #[derive(Debug, Default)]
 pub(crate) struct Tally {
     pub(crate) spans: u64,
@@ -113,7 +113,8 @@ impl Traces {
         self.operations.all()
     }
 
-    /// The share of the traces in the files that [`Traces::spans`] has: 1 unless there were too many.
+    /// The fraction of the input's traces that [`Traces::spans`] contains. It is 1 unless traces were dropped to bound
+    /// memory.
     pub fn kept_share(&self) -> f64 {
         self.view().kept_share
     }
@@ -123,7 +124,8 @@ impl Traces {
         self.sampling.ratio()
     }
 
-    /// Sentences on what was assumed or not used, each without its full stop.
+    /// Returns notes for the user on what was assumed and which spans were ignored. Each is a sentence without its full
+    /// stop.
     pub fn notes(&self) -> Vec<String> {
         let mut notes = Vec::new();
         let mut note = |count: u64, noun: &str, text: &str| {

@@ -2,14 +2,15 @@
 
 use crate::route;
 
-/// The longest text that is stored, in bytes.
+/// Span names and attribute values are truncated to this many bytes.
 const MAX_TEXT: usize = 160;
 
 pub(super) fn shorten(text: &str) -> String {
     text[..text.floor_char_boundary(MAX_TEXT)].to_owned()
 }
 
-/// A name with `*` for each number, UUID, hash and quoted literal, and with the template of each path.
+/// Normalises a span name: replaces each number, UUID, hash and quoted literal with `*`, and each URL path with its
+/// route template.
 pub(super) fn template(name: &str) -> String {
     let name = name[..name.floor_char_boundary(4 * MAX_TEXT)].trim();
     let mut result = String::with_capacity(name.len());

@@ -22,7 +22,8 @@ pub(crate) fn read(stream: &mut Stream<'_>, traces: &mut Traces, tally: &mut Tal
             _ => stream.skip(),
         });
         if process.is_none() && result.is_err() {
-            // The resource may be in the part that is lost.
+            // Do not count these spans: the `resource` that names their service may be in the part that could not be
+            // parsed.
             tally.spans = spans_before;
         } else if process.is_none() && tally.spans > spans_before {
             process = Some(traces.processes.index(Process::default()));
@@ -78,7 +79,8 @@ fn span(node: Node<'_>) -> RawSpan<'_> {
     }
     for entry in node.get("links").elements() {
         let link = ids::link(ids::decode(entry.any(&["traceId", "trace_id"])), entry.any(&["spanId", "span_id"]));
-        // The OpenTracing shim and the Collector's Jaeger receiver keep the type of a reference in a link.
+        // Detect `follows_from` from the link's attributes, where the OpenTracing shim and the Collector's Jaeger
+        // receiver put the reference type.
         let reference = Attributes::new(entry.get("attributes")).get(&["opentracing.ref_type"]);
         raw.is_follower |= reference.scalar() == b"follows_from" && link.is_some_and(|link| link.id == raw.parent);
         raw.link = raw.link.or(link);

@@ -40,7 +40,8 @@ pub(super) fn address(attributes: &Attributes<'_>) -> (String, Option<u16>) {
         let Some(text) = attributes.find(key).map(|value| value.text()) else { continue };
         let (host, port) = match key {
             "upstream_cluster" => cluster(&text),
-            // Except in a span for the upstream, Envoy writes the address of its own caller here.
+            // Skip these attributes on Envoy's spans. Except on upstream spans, they hold the address of the caller,
+            // not the callee.
             "peer.address" | "network.peer.address" if attributes.has(&["upstream_cluster"]) => continue,
             _ => host_and_port(&text),
         };
@@ -66,7 +67,8 @@ pub(super) fn path(url: &str) -> &str {
     rest.find(['/', '?', '#']).map(|start| &rest[start..]).filter(|path| path.starts_with('/')).unwrap_or(default)
 }
 
-/// The parts before and after `://`. A search for a string is several times slower on such short texts.
+/// Splits a URL at `://`. It searches for the character `/`, because a substring search is several times slower on
+/// short texts.
 fn split_scheme(url: &str) -> Option<(&str, &str)> {
     let (scheme, rest) = url.split_once('/')?;
     Some((scheme.strip_suffix(':')?, rest.strip_prefix('/')?))

@@ -14,13 +14,14 @@ use super::convert::RawSpan;
 const MAX_IDS: usize = 4_096;
 /// The minimum number of trace IDs needed to infer a ratio.
 const MIN_IDS: usize = 30;
-/// The lowest ratio that is inferred. IDs in a narrower range come from a counter.
+/// The lowest sampling ratio that is inferred from trace IDs. IDs in a narrower range are assumed to be sequential, not
+/// sampled.
 const MIN_RATIO: f64 = 1e-5;
 
 const RATE_KEYS: [&str; 6] =
     ["SampleRate", "sampleRate", "sample_rate", "_sample_rate", "sampling.probability", "sampling.ratio"];
 
-/// The ratios that a set of spans states.
+/// Accumulates the sampling ratios that spans declare in their attributes or trace state.
 #[derive(Debug, Default)]
 struct Statements {
     spans: u64,
@@ -59,7 +60,8 @@ pub(super) struct Evidence {
     children: Statements,
     resources: Statements,
     is_rate_limited: bool,
-    /// The 128-bit trace IDs with the lowest hashes.
+    /// A bounded sample of the 128-bit trace IDs (those with the lowest hashes), from which the sampling ratio can be
+    /// inferred.
     ids: BTreeMap<u64, u128>,
 }
 
@@ -76,14 +78,15 @@ impl Evidence {
             }
             _ => None,
         };
-        // A Collector that samples again updates the threshold, but not the tags.
+        // Prefer the threshold in the trace state: a Collector that samples again updates it, but not the sampler tags.
         let statement = threshold(&raw.trace_state.text())
             .map(|ratio| SamplingRatio { ratio, evidence: "the threshold in the trace state" })
             .or(ratio.map(|ratio| SamplingRatio { ratio, evidence: "the tag sampler.param" }))
             .or_else(|| rate_attribute(attributes));
         if raw.parent == 0 { &mut self.roots } else { &mut self.children }.add(statement);
         let has_room = self.ids.len() < MAX_IDS || self.ids.last_key_value().is_some_and(|(last, _)| hash < *last);
-        // The upper half is 0 in a 64-bit ID. Its lower 32 bits are 0 in Datadog's IDs, which can have 63 random bits.
+        // Skip IDs whose bits 64 to 95 are zero. They are 64-bit IDs or Datadog's, which can have only 63 random bits
+        // and would look sampled.
         if has_room && (raw.trace >> 64) as u32 != 0 {
             self.ids.insert(hash, raw.trace);
             if self.ids.len() > MAX_IDS {
@@ -116,20 +119,24 @@ impl Evidence {
         Some(format!("{reason}, so their mix of requests can differ from the real one"))
     }
 
-    /// A `TraceIdRatioBased` sampler maps the ID to a fraction, and keeps the trace if that is below its ratio.
+    /// Infers the sampling ratio from the range of the trace IDs. A `TraceIdRatioBased` sampler maps each ID to a
+    /// fraction, and keeps the trace if that is below its ratio.
     fn ratio_of_ids(&self) -> Option<f64> {
         const HALF: f64 = (1_u64 << 63) as f64;
         let bound = |fraction: fn(u64, u64) -> f64| {
             upper_bound(self.ids.values().map(|id| fraction((id >> 64) as u64, *id as u64)).collect())
         };
-        // Python, Go and Ruby; early versions of Go.
+        // The Python, Go and Ruby SDKs sample on the low 64 bits of the ID. Early versions of Go's use the high 64
+        // bits.
         let low = bound(|_, low| low as f64 / HALF / 2.0);
         let high = bound(|high, _| high as f64 / HALF / 2.0);
         match (low, high) {
-            // The generator draws fewer than 64 bits for each half.
+            // If both halves are bounded, the cause is an ID generator with fewer than 64 random bits per half, not
+            // sampling.
             (Some(_), Some(_)) => None,
             (Some(ratio), None) | (None, Some(ratio)) => Some(ratio),
-            // Java; .NET; JavaScript; consistent probability sampling, which keeps the highest of 56 bits.
+            // Try the other SDKs' mappings in turn: Java, .NET, JavaScript, then consistent probability sampling, which
+            // keeps the IDs whose low 56 bits are largest.
             (None, None) => bound(|_, low| (low as i64).unsigned_abs() as f64 / HALF)
                 .or_else(|| bound(|high, _| (high as i64).unsigned_abs() as f64 / HALF))
                 .or_else(|| {
@@ -140,7 +147,7 @@ impl Evidence {
     }
 }
 
-/// The bound below which fractions are uniform, if it is clearly less than 1.
+/// Estimates the upper bound of `fractions`, if they are uniformly distributed from 0 to a bound clearly below 1.
 fn upper_bound(mut fractions: Vec<f64>) -> Option<f64> {
     fractions.order_by(f64::total_cmp);
     let count = fractions.len() as f64;
@@ -148,20 +155,22 @@ fn upper_bound(mut fractions: Vec<f64>) -> Option<f64> {
     if fractions.len() < MIN_IDS || largest < MIN_RATIO || libm::pow(largest, count) > 1e-9 {
         return None;
     }
-    // The Kolmogorov-Smirnov test, at a level of about 0.01%.
+    // Reject fractions that are not uniform, by a Kolmogorov-Smirnov test at a significance level of about 0.01%.
     let distances =
         fractions.iter().enumerate().map(|(rank, value)| (value / largest - (rank as f64 + 0.5) / count).abs());
     if distances.fold(0.0, f64::max) > 2.2 / count.sqrt() {
         return None;
     }
-    // Configured ratios are usually round. The true bound is within this limit with a probability of 99.9%.
+    // Pick the roundest ratio up to `limit`, because configured ratios are usually round. The true ratio is below
+    // `limit` with a probability of 99.9%.
     let limit = largest * (1.0 + 7.0 / count);
     let mut rounded =
         (1..10).map(|digits| libm::pow(10.0, digits.into())).map(|scale| (largest * scale).ceil() / scale);
     rounded.find(|ratio| *ratio <= limit).filter(|ratio| *ratio < 1.0)
 }
 
-/// The ratio of a trace state such as `ot=th:e666`, whose digits are the share of traces that is rejected.
+/// Reads the sampling ratio from a trace state such as `ot=th:e666`, whose hexadecimal digits are the fraction of
+/// traces that is rejected.
 fn threshold(state: &str) -> Option<f64> {
     let entry = state.split(',').find_map(|entry| entry.trim().strip_prefix("ot="))?;
     let digits = entry.split(';').find_map(|field| field.strip_prefix("th:")).filter(|digits| digits.len() <= 14)?;

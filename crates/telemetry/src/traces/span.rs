@@ -1,43 +1,43 @@
 //! A span in the one form that all formats and semantic conventions are converted to.
 
-/// A span. Its texts are in tables, so that it stays small.
+/// A span of a distributed trace. Its strings are stored in shared process and operation tables, to keep it small.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Span {
     /// A hash of the trace ID.
     pub trace: u64,
-    /// Its ID, which is unique in its trace and not 0.
+    /// The span's ID, which is unique in its trace and not 0.
     pub id: u64,
-    /// The ID of its parent; 0 for a root.
+    /// The ID of the parent span; 0 for a root span.
     pub parent: u64,
-    /// Its start, in nanoseconds since 1970.
+    /// The span's start time, in nanoseconds since 1970.
     pub start: u64,
-    /// Its end, which is not before its start.
+    /// The span's end time, in nanoseconds since 1970. It is never before `start`.
     pub end: u64,
-    /// The index of its [`Process`].
+    /// The index of the [`Process`] that reported the span.
     pub process: u32,
-    /// The index of its [`Operation`].
+    /// The index of the span's [`Operation`].
     pub operation: u32,
-    /// Its first link, which for a consumer leads to the producer.
+    /// The span's first link. On a consumer span, it points to the producer span.
     pub link: Option<Link>,
-    /// How it ended.
+    /// How the span ended.
     pub status: Status,
-    /// Whether its parent waits for it.
+    /// Whether the parent span waits for this span.
     pub relation: Relation,
-    /// The Kafka partition of its message.
+    /// The Kafka partition of the span's message.
     pub partition: Option<u16>,
-    /// The number of messages that it sends or processes; 1 unless it is a batch.
+    /// The number of messages that the span sends or processes; 1 unless it handles a batch.
     pub messages: u16,
-    /// Whether it is a server span, which with B3 propagation can have the ID of its client span.
+    /// Whether this is a server span. With B3 propagation, a server span can have the same ID as its client span.
     pub(super) is_server: bool,
 }
 
 /// A reference to a span, which can be in another trace.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Link {
-    /// The hash of its trace ID, as in [`Span::trace`].
+    /// The hash of the linked span's trace ID, as in [`Span::trace`].
     pub trace: u64,
-    /// Its ID.
+    /// The ID of the linked span.
     pub id: u64,
 }
 
@@ -45,13 +45,13 @@ pub struct Link {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Status {
-    /// It succeeded, or got a client error such as HTTP 404 or gRPC `NOT_FOUND`.
+    /// The span succeeded, or got a client error such as HTTP 404 or gRPC `NOT_FOUND`.
     Ok,
-    /// It failed with this HTTP status (429, 499 or 5xx), or with a gRPC status that corresponds to it.
+    /// The span failed with this HTTP status (429, 499 or 5xx), or with the equivalent gRPC status.
     Response(u16),
-    /// Its attributes, status message or exception show that it timed out.
+    /// The span timed out, according to its attributes, status message or exception.
     Timeout,
-    /// It failed in any other way.
+    /// The span failed with neither an error status code nor a timeout.
     Error,
 }
 
@@ -59,9 +59,9 @@ pub enum Status {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Relation {
-    /// The parent may wait for it.
+    /// The parent span may wait for this span to end.
     ChildOf,
-    /// The parent does not wait for it.
+    /// The parent span does not wait for this span.
     FollowsFrom,
 }
 
@@ -71,7 +71,8 @@ pub enum Relation {
 pub struct Process {
     /// `service.name`, unchanged.
     pub service: String,
-    /// The other names of its workload, best first, such as `k8s.deployment.name` and `k8s.container.name`.
+    /// Alternative names for the service, in order of preference, such as `k8s.deployment.name` and
+    /// `k8s.container.name`.
     pub other_names: Vec<String>,
     /// The identity of the replica: its pod, container or host.
     pub replica: String,
@@ -81,7 +82,7 @@ pub struct Process {
     pub language: String,
 }
 
-/// What spans of one kind have in common. Unknown fields are empty.
+/// The name, protocol and callee that all spans of the same operation share. Unknown fields are empty.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[non_exhaustive]
 pub struct Operation {
@@ -99,7 +100,7 @@ pub struct Operation {
     pub peer_host: String,
     /// The callee's port.
     pub peer_port: Option<u16>,
-    /// Whether it is a health check, a scrape or the housekeeping of a library.
+    /// Whether the operation is a health check, a scrape or a library's internal housekeeping.
     pub is_monitoring: bool,
 }
 
@@ -123,24 +124,24 @@ pub enum Kind {
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[non_exhaustive]
 pub enum Protocol {
-    /// No attribute shows it.
+    /// No span attribute identifies the protocol.
     #[default]
     Unknown,
     /// An HTTP request.
     Http {
-        /// In upper case.
+        /// The HTTP method, in upper case.
         method: String,
         /// The template of `http.route`, or else of the path.
         route: String,
     },
     /// A remote procedure call.
     Rpc {
-        /// Such as "shop.Stock/Reserve".
+        /// The RPC service and method, such as "shop.Stock/Reserve".
         method: String,
     },
     /// A use of a database or cache, or of its connection pool.
     Database {
-        /// Such as "postgresql" or "redis".
+        /// The database or cache product, such as "postgresql" or "redis".
         system: String,
         /// Whether the system is a cache.
         store: StoreKind,
@@ -153,7 +154,7 @@ pub enum Protocol {
     },
     /// A use of a message broker or task queue.
     Messaging {
-        /// Such as "kafka", "rabbitmq" or "celery".
+        /// The broker or task queue product, such as "kafka", "rabbitmq" or "celery".
         system: String,
         /// The queue or topic.
         destination: String,

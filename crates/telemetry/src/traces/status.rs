@@ -64,7 +64,7 @@ pub(super) fn from_span(raw: &RawSpan<'_>) -> Status {
         Some(504) if grpc == Some(504) => Status::Timeout,
         Some(code @ (429 | 499..600)) => Status::Response(code as u16),
         Some(400..499) => Status::Ok,
-        // Envoy writes 0 if there was no response.
+        // Do not count status 0 as a success unless it is gRPC's: Envoy writes 0 if there was no response.
         code if !is_error && (code != Some(0) || grpc.is_some()) => Status::Ok,
         _ if mentions_timeout(raw) => Status::Timeout,
         _ => Status::Error,

@@ -6,7 +6,8 @@ use std::collections::BTreeSet;
 
 use super::Span;
 
-/// Marks the index of a process or operation as provisional, because the file names it after its spans.
+/// A flag bit that marks a span's process or operation index as provisional, for files that define those after the
+/// spans.
 pub(super) const PENDING: u32 = 1 << 31;
 /// The maximum number of spans that are kept.
 const MAX_SPANS: usize = 500_000;
@@ -17,7 +18,7 @@ pub(super) const MAX_TRACE_SPANS: usize = 100_000;
 pub(super) struct Store {
     pub(super) spans: Vec<Span>,
     pub(super) limit: usize,
-    /// The lowest hash of a trace that did not fit.
+    /// Traces whose hash is at least this are dropped to stay within `limit`. `None` until a trace does not fit.
     pub(super) threshold: Option<u64>,
     /// The traces with more than [`MAX_TRACE_SPANS`].
     pub(super) oversized: BTreeSet<u64>,
@@ -58,7 +59,8 @@ impl Store {
 
     /// Sorts by trace and ID, with server spans last, and removes duplicates and the traces that do not fit.
     pub(super) fn compact(&mut self) {
-        // Jaeger and Zipkin have microseconds, and can hold the same spans as an OTLP file.
+        // Compare start times in microseconds, the precision of Jaeger and Zipkin, so that their copies of an OTLP span
+        // count as duplicates.
         let identity = |span: &Span| (span.trace, span.id, span.is_server, span.start / 1_000);
         self.spans.sort_unstable_by_key(|span| (identity(span), !span.end));
         let before = self.spans.len();

@@ -5,9 +5,10 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 
 use super::{Operation, Process, Protocol};
 
-/// The table size from which new entries lose their details.
+/// Once a table has this many entries, new operations and processes are stored with less detail, so that similar ones
+/// merge.
 const MAX_DETAILED: usize = 10_000;
-/// The table size from which new entries lose all their strings.
+/// Once a table has this many entries, new ones are stored without any of their strings, to bound memory.
 const MAX_ENTRIES: usize = 12_000;
 /// The maximum number of operations per kind, scope and callee, so that one source of unique names cannot fill the
 /// table.
@@ -42,7 +43,7 @@ impl<T: Hash> Table<T> {
 pub(super) struct Operations {
     table: Table<Operation>,
     group_sizes: BTreeMap<u64, u32>,
-    /// How often an operation lost details.
+    /// The number of times that an operation was stored with less detail because of a size limit.
     pub(super) merged: u64,
 }
 
@@ -92,7 +93,7 @@ fn remove_details(operation: &mut Operation) {
 #[derive(Debug, Default)]
 pub(super) struct Processes {
     table: Table<Process>,
-    /// How often a process lost details.
+    /// The number of times that a process was stored with less detail because the table was full.
     pub(super) merged: u64,
 }
 

@@ -8,7 +8,7 @@ use sim_core::rng::hash_words;
 use super::*;
 use crate::{ReadOptions, Telemetry};
 
-/// In microseconds since 1970.
+/// The base time of the test spans, in microseconds since 1970.
 const T0: u64 = 1_700_000_000_000_000;
 
 fn read_into(telemetry: &mut Telemetry, document: &Value) {
@@ -137,7 +137,7 @@ fn base64_and_hexadecimal_ids_identify_the_same_span() {
 }
 
 #[test]
-fn references_give_the_relation_and_the_link() {
+fn follows_from_references_and_otlp_links_point_to_the_producer_span() {
     let mut follower = jaeger_span(2, 1, "p2", "consumer", 10, 20);
     follower["references"][0]["refType"] = json!("FOLLOWS_FROM");
     let mut linked = span(8, 3, 0, 5, 30, 40);
@@ -151,7 +151,7 @@ fn references_give_the_relation_and_the_link() {
 }
 
 #[test]
-fn each_attempt_of_an_exported_call_has_its_spans() {
+fn each_attempt_in_a_gameday_trace_export_becomes_separate_spans() {
     let call = |name: &str, id: &str, parent: Value, start: u64, length: u64, attempts: Value| {
         json!({ "ph": "X", "name": name, "ts": start, "dur": length,
             "args": { "outcome": "ok", "trace_id": "7", "span_id": id, "parent_span_id": parent,
@@ -204,12 +204,12 @@ fn downsampling_keeps_whole_traces_regardless_of_input_order() {
     assert_eq!((kept.clone(), share), sample(true));
     assert_eq!(kept.len(), 600);
     assert!(kept.chunk_by(|a, b| a.trace == b.trace).all(|trace| trace.len() == 3));
-    // The standard error is 0.013.
+    // Allow about three standard errors of 0.013.
     assert!((share - 0.2).abs() < 0.04, "{share}");
 }
 
 #[test]
-fn distinct_names_are_capped() {
+fn span_names_beyond_the_limit_are_merged_into_one_operation() {
     let word = |at: u64| at.to_string().bytes().map(|digit| char::from(digit + 55)).collect::<String>();
     let mut spans: Vec<Value> = (1..=2_500).map(|id| span(7, id, 0, 2, 0, 5)).collect();
     spans.iter_mut().zip(0..).for_each(|(span, at)| span["name"] = json!(word(at)));

@@ -1,20 +1,20 @@
-//! Rates, periods, duplicates and routes.
+//! Tests how access logs are counted: request rates, covered periods, duplicates and routes.
 
 use super::*;
 use crate::logs::store::{CAPACITY, mix};
 
-/// Lines at an even rate from `start` seconds, with a pattern for each number.
+/// Generates `count` log lines at an even `rate` from `start` seconds. `pattern` gives the template of the nth line.
 fn series(count: usize, rate: f64, start: f64, pattern: &dyn Fn(usize) -> String) -> Vec<String> {
     (0..count).map(|n| fill(&pattern(n), n, start + n as f64 / rate)).collect()
 }
 
-/// A line whose duration depends on its number and on `seed`.
+/// A log line template with a pseudo-random duration derived from `n` and `seed`.
 fn varied(n: usize, seed: u64) -> String {
     format!("COMBINED 0.{:03}", 20 + mix(n as u64, seed) % 5)
 }
 
 #[test]
-fn whole_seconds_give_the_right_rate() {
+fn whole_second_timestamps_give_an_accurate_request_rate() {
     for (count, truth, start) in [(3_600, 12.0, 0.75), (100, 20.0, 0.5), (30, 1.0, 0.0), (20, 0.1, 0.0)] {
         let logs = read(&[&series(count, truth, start, &|_| "COMBINED 0.300".to_owned())]);
         assert_eq!(total(&logs), count as f64);
@@ -48,13 +48,13 @@ fn outlying_dates_are_excluded_and_reported() {
 }
 
 #[test]
-fn bursts_are_not_outliers() {
+fn periodic_bursts_are_not_dropped_as_outlying_dates() {
     let lines: Vec<_> = (0..200).map(|n| fill(ISTIO, n, (n / 10 * 120) as f64 + (n % 10) as f64 / 100.0)).collect();
     assert_eq!(total(&read(&[&lines])), 200.0);
 }
 
 #[test]
-fn upgrades_and_probes_are_left_out() {
+fn upgraded_connections_and_health_checks_are_not_counted() {
     let mut lines = lines("COMBINED 0.020 0.020");
     lines.push(fill("COMBINED 30.000 30.000", 0, 9.0).replace(" 200 ", " 101 "));
     lines.push(lines[3].replace("/cart", "/healthz"));
@@ -83,7 +83,7 @@ fn overlapping_files_count_once_and_replicas_add_up() {
 }
 
 #[test]
-fn two_proxies_count_a_request_once() {
+fn a_request_logged_by_two_proxies_is_counted_once() {
     let inbound = ISTIO.replace("outbound|80||shop.prod.svc.cluster.local", "inbound|8080||");
     for (outer, inner, evidence) in [
         (ISTIO, &*inbound, "request IDs"),
@@ -99,14 +99,14 @@ fn two_proxies_count_a_request_once() {
 }
 
 #[test]
-fn different_requests_with_one_id_all_count() {
+fn different_requests_that_share_an_id_are_not_deduplicated() {
     assert_eq!(total(&read(&[&lines(ISTIO), &lines(&ISTIO.replace("shop", "stock"))])), 80.0, "another service");
     assert_eq!(total(&read(&[&lines(ISTIO), &lines(&ISTIO.replace("10.0.0.4", "10.0.0.3"))])), 80.0, "another caller");
     assert_eq!(total(&read(&[&lines(ALB), &lines(&fill("COMBINED", 0, 9.0).replace("cart", "news"))])), 80.0);
 }
 
 #[test]
-fn segments_with_many_values_collapse() {
+fn path_segments_with_many_values_collapse_to_a_wildcard() {
     let word = |n: usize| -> String { format!("{n:06}").bytes().map(|digit| char::from(digit + 55)).collect() };
     let path = |n: usize| match n % 4 {
         0 => format!("/blog/{}/comments", word(n % 400)),
@@ -142,7 +142,7 @@ fn mixed_formats_in_one_log_are_not_deduplicated() {
 }
 
 #[test]
-fn logs_of_different_periods_get_a_note() {
+fn logs_of_different_periods_get_a_partial_coverage_note() {
     let first = series(600, 10.0, 0.0, &|n| varied(n, 1));
     let second = series(600, 10.0, 0.0, &|n| varied(n, 2));
     assert_note(&read(&[&first, &second[..300]]), "only partly covered by 0.log and 1.log");

@@ -1,4 +1,4 @@
-//! Each format gives the same requests.
+//! Tests that the same traffic yields the same request statistics in every supported log format.
 
 use super::*;
 
@@ -37,7 +37,7 @@ fn durations_appended_to_the_combined_format_are_detected() {
 }
 
 #[test]
-fn text_formats_name_their_backend() {
+fn the_backend_service_is_read_from_each_text_log_format() {
     let haproxy = concat!(
         r#"192.0.2.7:4100 [HADATE] public~ be_shop/s1 7/5/1/34/900 STATUS 512 - - ---- 1/1/0/0/0 0/0 "#,
         r#"{a b|"} "GET /cart HTTP/1.1""#,
@@ -114,7 +114,7 @@ fn json_log_formats_are_detected() {
 }
 
 #[test]
-fn an_assumed_unit_is_stated_and_can_be_set() {
+fn a_guessed_duration_unit_is_reported_and_can_be_overridden() {
     let pattern = |value| format!(r#"{{"timestamp":"ISO","path":"/cart","status":STATUS,"duration":{value}}}"#);
     for (value, unit) in [("0.04", "s"), ("40", "ms"), ("40000", "µs"), ("40000000", "ns")] {
         check(&pattern(value), &ReadOptions::default(), None, &format!("duration ({unit})"));
@@ -147,7 +147,7 @@ fn sizes_ports_and_counters_are_not_durations() {
 }
 
 #[test]
-fn a_log_format_fixes_the_layout() {
+fn custom_lines_are_parsed_with_the_given_log_format() {
     for (format, pattern, field) in [
         (
             "$time_local $request $status $upstream_response_time $scheme://$host$request_uri",
@@ -174,7 +174,7 @@ fn a_log_format_fixes_the_layout() {
 }
 
 #[test]
-fn whole_seconds_give_no_latency_for_fast_requests() {
+fn durations_rounded_down_to_zero_seconds_give_no_latency() {
     let options = ReadOptions { duration_unit: Some(1.0), ..ReadOptions::default() };
     let logs = read_with(&[&lines("COMBINED 0")], &options);
     assert_eq!(requests(&logs)[0].latency, None);
@@ -182,7 +182,7 @@ fn whole_seconds_give_no_latency_for_fast_requests() {
 }
 
 #[test]
-fn unresolved_backends_are_cleaned_or_dropped() {
+fn unknown_backends_keep_a_bare_name_and_public_hosts_give_none() {
     let service = |pattern: &str| requests(&read(&[&lines(pattern)]))[0].service.clone();
     let unknown = Some(ServiceName::Unknown("pay".to_owned()));
     assert_eq!(service(&ISTIO.replace("shop", "pay")), unknown);
@@ -194,7 +194,7 @@ fn unresolved_backends_are_cleaned_or_dropped() {
 }
 
 #[test]
-fn a_tcp_log_gets_a_note() {
+fn tcp_log_lines_are_reported_in_a_note_and_not_counted_as_requests() {
     let logs = read(&[&lines("haproxy[7]: 192.0.2.7:4100 [HADATE] db pg/s1 0/0/5007 212 -- 0/0/0/0/3 0/0")]);
     assert_eq!(logs.period(), None);
     assert_note(&logs, "40 TCP connections, first in 0.log");

@@ -6,7 +6,7 @@ mod formats;
 use super::Logs;
 use crate::{ReadOptions, RequestStats, ServiceName};
 
-/// 2026-01-05T10:00:00Z.
+/// The start of the generated logs, 2026-01-05T10:00:00Z, in seconds since 1970.
 const START: f64 = 1_767_607_200.0;
 
 fn resolve(name: &str) -> Option<String> {
@@ -34,7 +34,7 @@ fn fill(pattern: &str, n: usize, seconds: f64) -> String {
         .replace("RID", &format!("{:032x}", super::store::mix(n as u64, 7)))
 }
 
-/// 40 lines at 2 req/s.
+/// Generates 40 log lines from the template `pattern`, at 2 req/s.
 fn lines(pattern: &str) -> Vec<String> {
     (0..40).map(|n| fill(pattern, n, n as f64 / 2.0)).collect()
 }

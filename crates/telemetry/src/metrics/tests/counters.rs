@@ -4,7 +4,7 @@ const OK: &str = "http_requests_total{job='shop',instance='a',code='200'}";
 const FAILED: &str = "http_requests_total{job='shop',instance='a',code='503'}";
 
 #[test]
-fn a_reset_counts_from_zero() {
+fn a_counter_that_resets_is_counted_from_zero() {
     let row = only(&read(&[
         points(OK, [(0, 100.0), (60, 640.0), (120, 1_180.0)]),
         points(FAILED, [(0, 500.0), (60, 60.0), (120, 120.0)]),
@@ -13,16 +13,16 @@ fn a_reset_counts_from_zero() {
 }
 
 #[test]
-fn a_series_that_appears_counts_its_first_value() {
+fn a_counter_created_mid_period_contributes_its_first_value() {
     let row = only(&read(&[counter(OK, 100.0), points(FAILED, [(90, 700.0), (105, 700.0), (120, 700.0)])]));
     assert_eq!(row.failed, Some(700.0));
-    // A target that is discovered late has counted requests before the period.
+    // The first value of a newly discovered target must not count: it includes requests from before the period.
     let late = points("http_requests_total{job='shop',instance='b',code='200'}", [(105, 700.0), (120, 710.0)]);
     close(only(&read(&[counter(OK, 100.0), late])).total, 12_010.0);
 }
 
 #[test]
-fn windows_are_interpolated_and_add_up() {
+fn counts_are_interpolated_at_window_edges() {
     let metrics = read(&plain());
     assert_eq!(metrics.period(), Some(START..START + 120.0));
     for (window, total) in [(START - 50.0..START + 100.0, 10_000.0), (START + 100.0..START + 120.0, 2_000.0)] {
@@ -36,12 +36,12 @@ fn windows_are_interpolated_and_add_up() {
 }
 
 #[test]
-fn a_very_low_rate_is_kept() {
+fn a_very_low_request_rate_is_not_rounded_to_zero() {
     close(rate(&only(&read(&[counter(OK, 0.0005)]))), 0.0005);
 }
 
 #[test]
-fn overlapping_files_count_once() {
+fn requests_in_overlapping_exports_are_counted_once() {
     let early = [counter_in(OK, 100.0, 0, 300)];
     let late = [counter_in(OK, 100.0, 150, 450)];
     close(only(&files(&[("b.json", &late), ("a.json", &early)])).total, 45_000.0);
@@ -65,18 +65,18 @@ fn scrape_offsets_do_not_distort_the_rate() {
 }
 
 #[test]
-fn values_that_are_not_finite_are_missing() {
+fn nan_infinite_and_negative_samples_are_ignored() {
     let values = [(0, 0.0), (15, f64::NAN), (30, 3_000.0), (45, f64::INFINITY), (60, 6_000.0), (75, -1.0)];
     close(rate(&only(&read(&[points(OK, values)]))), 100.0);
 }
 
 #[test]
-fn expressions_are_named_by_their_file() {
+fn unnamed_query_results_are_classified_by_their_file_name() {
     let requests = [level("{service='shop'}", 12.5)];
     close(only(&files(&[("dir/rates.json", &requests)])).total, 1_500.0);
     assert_eq!(only(&files(&[("requests.json", &requests)])).failed, None);
     assert_eq!(only(&files(&[("requests.json", &requests), ("errors.json", &[])])).failed, Some(0.0));
-    // The errors of `rate(...) > 0` are sparse.
+    // A query such as `rate(...) > 0` has samples only when there are errors. The gaps must count as zero.
     let errors = [points("{}", [(30, 1.0), (105, 2.0)])];
     assert_eq!(only(&files(&[("requests.json", &requests), ("errors.json", &errors)])).failed, Some(45.0));
     let another_day = [points("{}", [(9_000, 1.0), (9_015, 2.0)])];

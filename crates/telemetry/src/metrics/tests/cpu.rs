@@ -13,7 +13,7 @@ fn assert_usage(metrics: &Metrics, cores: f64, replicas: Option<f64>) {
 }
 
 #[test]
-fn a_pod_counts_without_its_cgroup_and_sidecars() {
+fn pod_cpu_usage_excludes_the_pod_cgroup_and_sidecars() {
     for (pod, main) in [("shop-6d5f-x2k9q", "app"), ("shop-0", "app"), ("release-store-5d8c7b9f64-h2x4q", "shop")] {
         let metrics = read(&[
             container(&format!("pod='{pod}',container='{main}'"), 0.5),
@@ -29,7 +29,7 @@ fn a_pod_counts_without_its_cgroup_and_sidecars() {
 }
 
 #[test]
-fn a_container_belongs_to_its_pod() {
+fn container_cpu_is_attributed_by_pod_name_before_container_name() {
     let metrics = read(&[
         container("pod='shop-0',container='shop'", 0.5),
         container("pod='shop-0',container='nginx'", 0.2),
@@ -41,7 +41,7 @@ fn a_container_belongs_to_its_pod() {
 }
 
 #[test]
-fn docker_containers_are_summed_once() {
+fn docker_per_core_and_total_cpu_series_are_not_double_counted() {
     let compose = "container_label_com_docker_compose_service='shop'";
     let all = [
         container(&format!("{compose},name='a',cpu='total'"), 0.5),
@@ -62,7 +62,7 @@ fn a_pod_counts_as_a_replica_only_while_it_has_samples() {
 }
 
 #[test]
-fn other_families_give_cpu_usage() {
+fn cpu_usage_is_read_from_process_metrics_recording_rules_and_queries() {
     let mode = |state: &str| {
         counter(&format!("process_cpu_time_seconds_total{{job='shop',instance='a',state='{state}'}}"), 0.25)
     };
@@ -78,7 +78,7 @@ fn other_families_give_cpu_usage() {
 }
 
 #[test]
-fn throttling_is_noted() {
+fn cpu_throttling_is_reported_in_an_import_note() {
     let of =
         |name: &str, rate| counter(&format!("container_cpu_cfs_{name}_total{{pod='shop-0',container='shop'}}"), rate);
     has_note(&read(&[of("periods", 8.0), of("throttled_periods", 2.0)]), &["shop throttled it in 25%"]);

@@ -1,8 +1,8 @@
 use super::*;
 use crate::Vantage;
 
-/// Each case has a counter and a histogram; their labels; and the status label with a success and a failure, the unit
-/// and the vantage.
+/// Test cases for well-known metrics, separated by blank lines. Each lists a counter, a histogram, their labels, the
+/// status label, its values for success and failure, the latency unit, and whether the server or the caller measures.
 const KNOWN: &str = "
     http_requests_total http_request_duration_seconds
     job='shop'
@@ -154,7 +154,7 @@ fn a_request_that_is_reported_twice_counts_once() {
 }
 
 #[test]
-fn istio_failures_that_never_reach_the_destination_count() {
+fn istio_failures_reported_only_by_the_source_proxy_are_counted() {
     let istio = |labels: &str, rate| {
         counter(&format!("istio_requests_total{{destination_service_name='shop',{labels}}}"), rate)
     };
@@ -168,7 +168,7 @@ fn istio_failures_that_never_reach_the_destination_count() {
 }
 
 #[test]
-fn routes_are_separate_and_probes_are_left_out() {
+fn requests_are_split_by_route_and_health_checks_are_omitted() {
     let of = |labels: &str, rate, mean| {
         histogram("http_server_requests_seconds", &format!("job='shop',{labels}"), rate, mean)
     };
@@ -185,7 +185,7 @@ fn routes_are_separate_and_probes_are_left_out() {
 }
 
 #[test]
-fn the_operators_endpoint_label_is_not_a_route() {
+fn the_prometheus_operator_endpoint_label_is_not_read_as_a_route() {
     let row = only(&read(&[counter("http_requests_total{job='shop',namespace='a',endpoint='metrics'}", 100.0)]));
     assert_eq!((&*row.route, row.failed), ("", None));
 }
@@ -200,7 +200,7 @@ fn a_grpc_service_is_not_measured_by_its_few_http_requests() {
 }
 
 #[test]
-fn an_unknown_upstream_is_not_taken_for_its_proxy() {
+fn requests_to_an_unknown_upstream_are_not_attributed_to_the_proxy() {
     let metrics = read(&[
         counter("haproxy_backend_http_responses_total{job='nginx',service='nginx',proxy='pay',code='2xx'}", 1.0),
         counter(
@@ -214,7 +214,7 @@ fn an_unknown_upstream_is_not_taken_for_its_proxy() {
 }
 
 #[test]
-fn recording_rules_are_rates() {
+fn recording_rules_are_read_as_rates_not_counters() {
     let metrics = read(&[
         level("job:http_requests:rate5m{job='shop'}", 100.0),
         level("job:http_errors:rate5m{job='shop'}", 5.0),
@@ -240,7 +240,7 @@ fn a_gauge_with_an_unknown_name_is_not_a_rate() {
 }
 
 #[test]
-fn an_unknown_name_does_not_displace_a_known_one() {
+fn a_well_known_metric_is_preferred_to_an_unrecognised_one() {
     let mut all = histogram("zookeeper_request_latency_seconds", "job='shop'", 3.0, 0.001);
     all.push(counter("stripe_requests_total{job='shop',status='200'}", 2.0));
     for known in ["http_requests_total{job='shop'}", "traefik_service_requests_total{service='shop@file'}"] {

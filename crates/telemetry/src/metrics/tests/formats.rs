@@ -2,7 +2,7 @@ use super::super::{is_csv_header, is_line};
 use super::*;
 
 #[test]
-fn timestamps_have_the_unit_of_their_format() {
+fn timestamps_in_seconds_and_milliseconds_give_the_same_rate() {
     let cases = [
         ("1750000000000", "1750000010000", ""),
         ("1750000000", "1750000010", "# EOF"),
@@ -34,7 +34,7 @@ process_cpu_seconds_total 12"#;
 }
 
 #[test]
-fn other_text_is_not_a_sample() {
+fn config_and_log_lines_are_not_parsed_as_metric_samples() {
     let others = [
         "",
         "a",
@@ -51,7 +51,7 @@ fn other_text_is_not_a_sample() {
 }
 
 #[test]
-fn replies_report_errors_and_warnings() {
+fn errors_and_warnings_in_prometheus_responses_are_reported() {
     let mut metrics = Metrics::default();
     metrics.start_file("a.json");
     let failed = json!({ "status": "error", "errorType": "bad_data", "error": "exceeded maximum resolution" });
@@ -92,7 +92,7 @@ fn grafana_exports_give_a_rate_over_time() {
 }
 
 #[test]
-fn grafana_columns_are_named_by_their_heading() {
+fn grafana_columns_are_classified_by_their_heading() {
     for (headings, cells) in
         [("total,2xx,5xx", "100,90,10"), ("requests,5xx,busy", "100,10,40%"), ("requests,errors", "100,10")]
     {

@@ -5,7 +5,8 @@ fn quantile(row: &RequestStats, quantile: f64) -> f64 {
     samples[(quantile * samples.len() as f64) as usize]
 }
 
-/// A histogram with 100 req/s and these `(bound, cumulative share)`.
+/// Builds the series of a histogram at 100 req/s. `shares` has each bucket's upper bound and cumulative fraction of
+/// requests.
 fn buckets(instance: &str, shares: &[(f64, f64)], mean: f64) -> Vec<Value> {
     let name =
         |part: &str, le: &str| format!("http_request_duration_seconds_{part}{{instance='{instance}',le='{le}'}}");
@@ -14,7 +15,7 @@ fn buckets(instance: &str, shares: &[(f64, f64)], mean: f64) -> Vec<Value> {
 }
 
 #[test]
-fn an_exponential_distribution_is_recovered() {
+fn an_exponential_distribution_is_recovered_from_its_histogram() {
     let row = only(&read(&plain()));
     close(mean(&row), 0.02);
     [0.5, 0.95, 0.99].into_iter().for_each(|q| within(quantile(&row, q), -0.02 * libm::log(1.0 - q), 0.04));
@@ -35,7 +36,7 @@ fn a_log_normal_distribution_is_recovered_from_the_default_buckets() {
 }
 
 #[test]
-fn the_sum_places_samples_within_their_buckets() {
+fn estimated_latencies_match_the_histogram_sum_and_stay_in_their_buckets() {
     for expected in [0.026, 0.037, 0.049] {
         let row = only(&read(&buckets("a", &[(0.025, 0.0), (0.05, 1.0)], expected)));
         close(mean(&row), expected);
@@ -47,14 +48,14 @@ fn the_sum_places_samples_within_their_buckets() {
 }
 
 #[test]
-fn replicas_may_have_different_buckets() {
+fn histograms_with_different_bucket_bounds_are_merged() {
     let row = only(&read(&[buckets("a", &[(0.1, 0.2), (1.0, 1.0)], 0.3), buckets("b", &[(0.5, 1.0)], 0.1)].concat()));
     close(mean(&row), 0.2);
     assert_eq!(row.latency.expect("a histogram").quantile_bounds[2], Some((0.1, 1.0)));
 }
 
 #[test]
-fn a_native_histogram_may_change_its_resolution() {
+fn a_native_histogram_is_read_across_a_change_of_resolution() {
     let sample = |time: u32| {
         let count = f64::from(100 * (600 + time));
         let buckets = match time {
@@ -78,7 +79,7 @@ fn a_native_histogram_may_change_its_resolution() {
 }
 
 #[test]
-fn a_summary_may_have_the_quantiles_0_and_1() {
+fn summary_quantiles_0_and_1_do_not_distort_the_latency_estimate() {
     let known = [("0", 0.001), ("0.5", 0.015), ("0.9", f64::NAN), ("0.99", 0.09), ("1", 2.0)];
     let mut all =
         known.map(|(q, value)| level(&format!("http_request_duration_seconds{{quantile='{q}'}}"), value)).to_vec();
@@ -96,7 +97,7 @@ fn a_summary_may_have_the_quantiles_0_and_1() {
 }
 
 #[test]
-fn quantiles_are_named_by_their_file() {
+fn the_quantile_of_a_query_result_is_read_from_its_file_name() {
     for (name, q, value) in [("shop-p99.json", 0.99, 0.2), ("p75.json", 0.75, 0.2), ("median_ms.json", 0.5, 200.0)] {
         let row = only(&files(&[(name, &[level("{service='shop'}", value)])]));
         within(quantile(&row, q), 0.2, 0.02);

@@ -1,4 +1,4 @@
-//! Tests of what instrumentations write.
+//! Tests how the span attributes of different instrumentation libraries are interpreted.
 
 use super::*;
 
