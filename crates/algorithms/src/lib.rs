@@ -23,7 +23,8 @@ pub mod support;
 mod test_settings;
 pub mod traffic;
 
-// Folders group the modules by subject. The public paths are flat.
+// The source folders group the modules by topic. Re-export them here, so that the folders do not appear in public
+// paths.
 pub use delivery::{gitops, rollout};
 pub use kubernetes::{amount, api, cluster_autoscaler, node, pod, scale, schedule, self_healing, stateful};
 pub use support::slots;

@@ -59,7 +59,7 @@ labelled! {
 /// The pod or node that failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Affected {
-    /// A pod, by its number among those of its replica set.
+    /// A pod, identified by its replica set and its number within that set.
     Pod(ReplicaSetId, u32),
     /// A node.
     Node(NodeId),

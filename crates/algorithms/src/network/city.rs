@@ -16,14 +16,14 @@ use std::fmt;
 
 use sim_core::SimDuration;
 
-/// A city that a region can be placed in: its number in the table.
+/// A city in which a region can be placed, stored as an index into `CITIES`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct City(u8);
 
 /// The number of cities at the start of `CITIES` that have a row in the latency table.
 const MEASURED: usize = 14;
 
-/// Name, latitude, longitude, and other names, among them those of the clouds' regions.
+/// Each city's name, latitude, longitude and space-separated aliases, which include cloud region names.
 #[rustfmt::skip]
 const CITIES: [(&str, f64, f64, &str); 82] = [
     ("tokyo", 35.68, 139.69, "ap-northeast-1 asia-northeast1 japaneast"),
@@ -110,7 +110,7 @@ const CITIES: [(&str, f64, f64, &str); 82] = [
     ("auckland", -36.85, 174.76, "ap-southeast-6 newzealandnorth"),
 ];
 
-/// Cities with the latencies of a measured neighbour.
+/// Pairs of a city without latency measurements and the nearby city whose measurements it uses.
 const MEASURED_NEIGHBORS: [(&str, &str); 2] = [("new-york", "ashburn"), ("toronto", "montreal")];
 
 /// The one-way latency from each measured city to those listed before it, in microseconds.
@@ -133,7 +133,7 @@ const ONE_WAY_MICROS: [&[u64]; MEASURED] = [
 ];
 
 impl City {
-    /// Every city, the measured ones first.
+    /// Returns all cities, starting with those that have measured latencies.
     pub fn all() -> impl Iterator<Item = City> + Clone {
         (0..CITIES.len() as u8).map(City)
     }
@@ -168,7 +168,7 @@ impl City {
         (0..MEASURED).find(|&row| CITIES[row].0 == beside.unwrap_or(self.name()))
     }
 
-    /// The measured city nearest to it.
+    /// Returns the latency table row of the nearest city that has measured latencies.
     fn nearest(self) -> usize {
         let by_distance = |first: &usize, second: &usize| {
             kilometres(self, City(*first as u8)).total_cmp(&kilometres(self, City(*second as u8)))
@@ -251,7 +251,7 @@ mod tests {
     }
 
     #[test]
-    fn a_detour_over_a_third_city_never_saves_half() {
+    fn latency_via_a_third_city_is_at_least_half_the_direct_latency() {
         let latencies = latencies();
         for (from, via) in City::all().flat_map(|from| City::all().map(move |via| (from, via))) {
             for to in City::all() {

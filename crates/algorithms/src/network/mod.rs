@@ -22,7 +22,7 @@ pub use transport::{retransmission_delay, transmission_after};
 
 use crate::place::{Place, RegionId};
 
-/// A distance class: the same node, zone or region, or an ordered pair of regions.
+/// Identifies how far a message travels: within a node, a zone or a region, or from one specific region to another.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Route(u32);
 
@@ -111,7 +111,8 @@ impl Network {
         }
     }
 
-    /// The key of a region's random streams, which does not depend on the region's index.
+    /// Returns the hash of a region's name. It seeds the region's random streams, so that they do not depend on the
+    /// order of the regions.
     #[doc(hidden)]
     pub fn identity(&self, region: RegionId) -> u64 {
         self.identities.get(usize::from(region.0)).copied().unwrap_or_default()
@@ -122,7 +123,8 @@ impl Network {
         (0..self.paths.len() as u32).map(Route)
     }
 
-    /// The latency of every message on this route, if it is the same for all; zero needs no event.
+    /// Returns the route's latency if it is constant. If it is zero, a message can be delivered without scheduling an
+    /// event.
     #[inline]
     pub fn fixed(&self, route: Route) -> Option<SimDuration> {
         self.path(route).fixed
@@ -148,7 +150,7 @@ impl Network {
         self.path(route).mean * 2
     }
 
-    /// How long after sending a message the transport gives it up.
+    /// The time from sending a message until TCP stops retransmitting it.
     pub fn transport_timeout(&self, route: Route) -> SimDuration {
         transport::total_timeout(self.path(route).mean * 2)
     }
@@ -158,8 +160,8 @@ impl Network {
         self.transport_timeout(route)
     }
 
-    /// The mean latency between regions, one way, from (row) and to (column), without jitter and loss;
-    /// the diagonal is between zones of a region.
+    /// Returns the matrix of mean one-way latencies between regions, indexed `[from][to]`, without jitter or loss. The
+    /// diagonal holds the latency between zones of one region.
     pub fn distances(&self) -> Vec<Vec<SimDuration>> {
         let count = self.regions.max(1) as usize;
         let between = &self.paths[BETWEEN_REGIONS as usize..];
@@ -177,7 +179,7 @@ impl Network {
 }
 
 impl Route {
-    /// The route's number, below [`Network::routes`], for tables by route.
+    /// Returns the route's position in [`Network::routes`], for indexing per-route tables.
     pub const fn index(self) -> usize {
         self.0 as usize
     }
@@ -192,7 +194,7 @@ fn between(settings: &NetworkSettings, from: &(String, Region), to: &(String, Re
     let cities = city(&from.1).zip(city(&to.1));
     match cities.map(|(here, there)| here.one_way(there)) {
         Some(Some(latency)) => Distribution::Constant(latency),
-        // Two regions of one city are as far apart as two zones.
+        // The two regions are in the same city, so use the latency between zones.
         Some(None) => settings.same_region.clone(),
         None if from.0 == to.0 => settings.same_region.clone(),
         None => panic!("no latency is known between {:?} and {:?}", from.0, to.0),

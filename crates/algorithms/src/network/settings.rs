@@ -96,7 +96,7 @@ impl NetworkSettings {
 
     forward_check!(pub fn check(&self, regions: &[(String, Region)]));
 
-    /// Every two regions need a latency: from both cities, or from a link.
+    /// Checks that the latency between every pair of regions is known, either from their cities or from a `wan` link.
     fn check_connected(&self, regions: &[(String, Region)]) -> Result<(), SettingsError> {
         for (index, (name, region)) in regions.iter().enumerate() {
             for (other, other_region) in &regions[..index] {
@@ -111,7 +111,7 @@ impl NetworkSettings {
         Ok(())
     }
 
-    /// The latency that a link gives two regions; the last such link counts.
+    /// Returns the latency configured in `wan` between two regions. If several links join them, the last one applies.
     pub(super) fn between(&self, from: &str, to: &str) -> Option<&Distribution> {
         let joins = |link: &&Link| {
             let first = link.between.0.as_str();

@@ -70,7 +70,7 @@ mod tests {
     }
 
     #[test]
-    fn zero_loss_delivers_and_total_loss_fails_without_using_randomness() {
+    fn zero_loss_delivers_and_total_loss_fails_without_drawing_random_numbers() {
         let mut rng = Seed::new(1).stream("transport");
         let before = rng.clone().next_u64();
         assert_eq!(retransmission_delay(0.0, SimDuration::ZERO, &mut rng), Some(SimDuration::ZERO));

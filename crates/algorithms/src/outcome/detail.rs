@@ -126,10 +126,11 @@ pub struct ErrorStatuses {
 pub enum DependencyStatus {
     /// This status, whatever the failure was. An application that does not handle the error returns 500.
     Always(u16),
-    /// As nginx 1.22: passes a response's status on. A timeout becomes 504, a call that a policy rejects 503, and any
-    /// other failure 502.
+    /// Follows nginx 1.22: a downstream response's status is passed on. A timeout becomes 504, a call that a policy
+    /// rejects becomes 503, and any other failure becomes 502.
     Nginx,
-    /// As Envoy: passes a response's status on. A response timeout becomes 504, and any other failure 503.
+    /// Follows Envoy: a downstream response's status is passed on. A response timeout becomes 504, and any other
+    /// failure becomes 503.
     Envoy,
 }
 

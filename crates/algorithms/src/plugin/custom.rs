@@ -9,7 +9,8 @@ use serde::{Serialize, Serializer};
 
 use super::CustomSettings;
 
-/// The settings of a strategy from another crate. `T` is the settings trait of its family.
+/// The settings of a plug-in strategy from another crate. `T` is the settings trait for that kind of strategy, such as
+/// `balance::Settings`.
 pub struct Custom<T: ?Sized> {
     name: &'static str,
     value: Arc<dyn Value<T>>,
@@ -23,7 +24,7 @@ trait Value<T: ?Sized>: Send + Sync + RefUnwindSafe {
     fn equals(&self, other: &dyn Any) -> bool;
 }
 
-/// Settings, and their conversion to the trait of their family.
+/// A plug-in's concrete settings `S`, with the function that upcasts them to the trait object `T`.
 struct Typed<S, T: ?Sized>(S, fn(&S) -> &T);
 
 impl<S: CustomSettings, T: ?Sized> Value<T> for Typed<S, T> {
@@ -58,7 +59,7 @@ impl<T: ?Sized + 'static> Custom<T> {
         self.name
     }
 
-    /// The settings, as the trait of their family.
+    /// Returns the plug-in's settings as the trait object `T`.
     pub fn settings(&self) -> &T {
         self.value.settings()
     }

@@ -1,4 +1,4 @@
-//! Declares a family of strategies to which other crates can add.
+//! Declares a strategy family: an enum of interchangeable algorithms, such as `Balancer`, that other crates can extend.
 
 use std::fmt;
 
@@ -6,20 +6,20 @@ use serde::de::{self, DeserializeSeed, Deserializer, Visitor};
 
 use super::Custom;
 
-/// The enum of a family that accepts custom strategies.
+/// An enum of interchangeable strategies, such as `Balancer`, that also accepts plug-ins from other crates.
 pub trait Family: Sized + 'static {
     /// The name of the enum.
     const NAME: &'static str;
-    /// The names of its built-in strategies.
+    /// The names of the enum's built-in strategies.
     const BUILT_IN: &'static [&'static str];
-    /// The trait that the settings of its strategies implement.
+    /// The trait that the settings of every strategy in the enum implement.
     type Settings: ?Sized + 'static;
 
-    /// Its variant for a custom strategy.
+    /// Wraps a plug-in's settings in the enum's `Custom` variant.
     fn custom(custom: Custom<Self::Settings>) -> Self;
 }
 
-/// Reads the name of a variant, which must be one of these.
+/// Deserialises the name of an enum variant, accepting only the listed names.
 #[doc(hidden)]
 pub struct Name(pub &'static [&'static str]);
 
@@ -43,7 +43,8 @@ impl Visitor<'_> for Name {
     }
 }
 
-/// As [`sim_core::strategies`], with the additional variant `Custom`. A file has the registered name in its place.
+/// Declares a strategy enum like [`sim_core::strategies`], with an additional `Custom` variant for plug-ins. Scenario
+/// files write the plug-in's registered name instead of `Custom`.
 #[doc(hidden)]
 #[macro_export]
 macro_rules! open_strategies {

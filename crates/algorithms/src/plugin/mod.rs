@@ -1,8 +1,8 @@
 //! Strategies from other crates, which scenario files name like the built-in ones.
 //!
-//! A family that is open to them has the variant `Custom`. Its deserialiser looks up each name that is not built in
-//! among the [registered](Registration::register) strategies. The table is global, because serde passes no context.
-//! Programs usually fill it through `gameday::Registry`.
+//! A strategy enum that accepts plug-ins (a "family", such as `Balancer`) has a `Custom` variant. Its deserialiser
+//! looks up any name that is not built in among the [registered](Registration::register) strategies. The registry is
+//! global, because serde passes no context. Programs usually fill it through `gameday::Registry`.
 
 mod custom;
 mod family;
@@ -23,8 +23,9 @@ pub use self::family::Family;
 #[doc(hidden)]
 pub use self::family::{Name, open_strategies};
 
-/// What the settings of a custom strategy need besides the trait of their family. Derive `Debug`, `PartialEq`,
-/// `Serialize`, `Deserialize` and `JsonSchema`. The doc comments of the type and its fields appear in `gameday list`.
+/// The traits that every plug-in's settings type needs, in addition to the settings trait for its kind of strategy.
+/// Derive `Debug`, `PartialEq`, `Serialize`, `Deserialize` and `JsonSchema`. The doc comments of the type and its
+/// fields appear in `gameday list`.
 pub trait CustomSettings:
     fmt::Debug + PartialEq + Serialize + DeserializeOwned + JsonSchema + Send + Sync + RefUnwindSafe + 'static
 {
@@ -37,26 +38,27 @@ impl<S> CustomSettings for S where
 
 /// A custom strategy with its name.
 pub struct Registration {
-    /// The name of its family's enum, such as `Balancer`.
+    /// The name of the enum that this strategy extends, such as `Balancer`.
     pub family: &'static str,
-    /// Its name in scenario files.
+    /// The strategy's name in scenario files.
     pub name: &'static str,
-    /// The name and the version of the crate that provides it.
+    /// The name and version of the crate that provides the strategy.
     pub provider: String,
     built_in: &'static [&'static str],
     settings: TypeId,
     schema: fn() -> Schema,
-    /// An `Erased` that reads its family's enum.
+    /// An `Erased` deserialiser that reads this strategy's settings into a value of the enum that it extends.
     reader: Box<dyn Any + Send + Sync>,
 }
 
-/// The names of a family, the built-in ones first, and its custom strategies.
+/// Maps the name of each strategy enum to all its strategy names (built-in ones first) and its registered plug-ins.
 type Table = BTreeMap<&'static str, (&'static [&'static str], Vec<&'static Registration>)>;
 
 static TABLE: RwLock<Table> = RwLock::new(BTreeMap::new());
 
 impl Registration {
-    /// The strategy `name` of the family `F`, whose settings are an `S`. `upcast` is `|settings| settings`.
+    /// Describes a plug-in called `name` that extends the strategy enum `F` and has settings of type `S`. Pass
+    /// `|settings| settings` as `upcast`.
     pub fn new<F: Family, S: CustomSettings>(
         name: &'static str,
         provider: &str,
@@ -73,7 +75,7 @@ impl Registration {
         }
     }
 
-    /// The JSON schema of its settings.
+    /// Returns the JSON schema of the strategy's settings.
     pub fn schema(&self) -> Schema {
         (self.schema)()
     }
@@ -99,7 +101,8 @@ impl Registration {
         } else if names.contains(&name) || ["Some", "None"].contains(&name) {
             return Err(format!("the name {name} is already taken in `{family}`"));
         }
-        // serde needs static names. A process registers a few strategies, once.
+        // Leak the names, because serde needs them to be `'static`. The leak is small: a process registers only a few
+        // strategies, once.
         *names = [*names, &[name]].concat().leak();
         custom.push(Box::leak(Box::new(self)));
         Ok(())
@@ -112,18 +115,18 @@ impl fmt::Debug for Registration {
     }
 }
 
-/// The custom strategies of this process, by family.
+/// Returns all plug-in strategies registered in this process, ordered by the enum that they extend.
 pub fn registered() -> Vec<&'static Registration> {
     TABLE.read().unwrap_or_else(PoisonError::into_inner).values().flat_map(|(_, custom)| custom).copied().collect()
 }
 
-/// The names of all strategies of a family, the `built_in` ones first.
+/// Returns the names of all built-in and registered strategies of the enum called `family`, the built-in ones first.
 #[doc(hidden)]
 pub fn names(family: &str, built_in: &'static [&'static str]) -> &'static [&'static str] {
     TABLE.read().unwrap_or_else(PoisonError::into_inner).get(family).map_or(built_in, |(names, _)| names)
 }
 
-/// The reader of the custom strategy with this name, which must be among the [`names`] of `F`.
+/// Returns the deserialiser of the plug-in strategy called `name`, which must be among the [`names`] of `F`.
 #[doc(hidden)]
 pub fn reader<F: Family>(name: &str) -> &'static Erased<F> {
     let found = registered().into_iter().find(|entry| (entry.family, entry.name) == (F::NAME, name));

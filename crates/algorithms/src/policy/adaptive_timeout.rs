@@ -93,7 +93,7 @@ impl Policy for AdaptiveTimeoutPolicy {
     }
 
     fn settle(&mut self, now: Time, call: &mut CallContext<'_>, outcome: Outcome) -> Settle {
-        // Other failures can be immediate, so they would understate the latency.
+        // Record the latency of successes and timeouts only. Other failures can be immediate, and would understate it.
         if outcome.is_ok() || outcome == Outcome::Timeout {
             self.latencies.record(now.since(Time::ZERO + call.memo.span).as_nanos());
         }

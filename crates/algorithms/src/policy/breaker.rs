@@ -189,7 +189,7 @@ struct CallWindow {
 
 impl CallWindow {
     fn new(window: Window, minimum: u32) -> CallWindow {
-        // A minimum above the window size could never be reached.
+        // Cap the minimum number of calls at the window size, because a higher minimum could never be reached.
         let minimum = if let Window::Calls(calls) = window { minimum.min(calls) } else { minimum };
         CallWindow { window, minimum, entries: VecDeque::new(), sum: Tally::default() }
     }
@@ -352,7 +352,7 @@ impl Breaker {
 
 impl Policy for Breaker {
     fn admit(&mut self, now: Time, call: &mut CallContext<'_>) -> Admit {
-        // The only per-call state is the start time.
+        // Save the call's start time, so that `settle` can compute its latency.
         call.memo.span = now.since(Time::ZERO);
         let before = self.state;
         let permits = self.permits(now);

@@ -106,12 +106,13 @@ impl Budget {
     }
 }
 
-/// What is left of a budget; tokens in thousandths.
+/// The running state of a retry budget. Tokens are counted in thousandths.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct BudgetBalance {
     budget: Budget,
     left: i64,
-    /// The net deposits in each slice of the last ten seconds, and the number of the current slice.
+    /// The net tokens deposited in each of the last ten seconds, as a ring buffer. `slice` is the number of the current
+    /// second.
     slices: [i64; SLICES],
     slice: u64,
     attempts: u64,
@@ -181,7 +182,7 @@ impl BudgetBalance {
         }
     }
 
-    /// Returns the current slice, after clearing those older than ten seconds.
+    /// Returns the token balance of the current second, after clearing the entries that are older than ten seconds.
     fn slice(&mut self, now: Time) -> &mut i64 {
         let present = now.as_nanos() / (WINDOW / SLICES as u64).as_nanos();
         for passed in (self.slice + 1..=present).rev().take(SLICES) {

@@ -144,22 +144,24 @@ impl Policy for PerKey {
     }
 }
 
-/// A position in the queue: by descending priority, then by arrival. A call stores its arrival number in its memo.
+/// A queued call's sort key: highest priority first, then arrival order. Each call keeps its arrival number in its
+/// per-call state (`memo`).
 type QueuePosition = (std::cmp::Reverse<u8>, u64);
 
 /// A running bulkhead: its concurrency slots and its queue.
 #[derive(Clone, Debug)]
 struct BulkheadPolicy {
     settings: Bulkhead,
-    /// Slots whose connection is open or opening; all of them if no connections are needed.
+    /// The number of connections that are open or opening. Without `connect_time`, it equals the concurrency limit.
     open: u32,
-    /// Calls that wait for a new connection, and when it is ready.
+    /// The calls that wait for a new connection, each with the time at which its connection is ready.
     connecting: Vec<(CallId, Time)>,
     taken: u32,
     arrivals: u64,
     refused: u64,
     queue: BTreeMap<QueuePosition, CallId>,
-    /// The calls displaced from the queue. They hold no slot, so settling them frees none.
+    /// The calls that higher-priority calls pushed out of the full queue. They hold no concurrency slot, so no slot is
+    /// freed when they end.
     displaced: Vec<CallId>,
 }
 

@@ -86,7 +86,7 @@ impl Fixture {
 const POOL: PoolId = PoolId(0);
 
 #[test]
-fn scale_up_for_pending_pods_counts_starting_nodes() {
+fn scale_up_adds_no_nodes_for_pods_that_fit_on_starting_nodes() {
     let mut fixture = Fixture::new(&[1_000], 0);
     let class = fixture.class(400);
     fixture.add_pending(class, 0..5);
@@ -98,7 +98,7 @@ fn scale_up_for_pending_pods_counts_starting_nodes() {
 }
 
 #[test]
-fn the_pool_with_the_least_waste_grows() {
+fn scale_up_chooses_the_node_pool_with_the_least_waste() {
     let mut fixture = Fixture::new(&[8_000, 1_000, 500], 0);
     let class = fixture.class(900);
     fixture.add_pending(class, 0..2);
@@ -106,7 +106,7 @@ fn the_pool_with_the_least_waste_grows() {
 }
 
 #[test]
-fn a_pod_that_fits_no_template_adds_no_nodes() {
+fn a_pod_too_large_for_any_node_pool_triggers_no_scale_up() {
     let mut fixture = Fixture::new(&[1_000], 1);
     let class = fixture.class(1_001);
     fixture.add_pending(class, 0..1);
@@ -147,7 +147,8 @@ fn a_node_is_drained_only_if_its_pods_fit_elsewhere_and_budgets_allow() {
     assert_eq!(fixture.scan_until(1_000), None, "the budget allows no eviction");
     fixture.cluster.set_allowed(budget, 1);
     let (when, actions) = fixture.scan_until(3_000).expect("a node is removed");
-    // The last failed removal check was at 910 s, and the next comes five minutes later.
+    // The last failed removal check was at 910 s. The node is rechecked five minutes later, and must then stay unneeded
+    // for ten minutes.
     assert_eq!((when, actions), (1_820, vec![Action::Remove { node: NodeId(0) }]));
 
     let mut full = Fixture::new(&[1_000], 2);

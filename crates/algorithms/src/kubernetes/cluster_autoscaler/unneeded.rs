@@ -10,7 +10,7 @@ use super::settings::ClusterAutoscalerSettings;
 use super::view::{NodeView, PoolId};
 use crate::place::NodeId;
 
-/// How far a pool may shrink.
+/// The node counts that determine how many more nodes can be removed from a pool.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PoolSize {
     /// The number of nodes, including those that are starting or being removed.

@@ -24,7 +24,7 @@ pub struct Utilization {
 }
 
 impl Utilization {
-    /// Returns the larger of the two fractions.
+    /// Returns the larger of the CPU and memory utilisations.
     pub fn most(self) -> f64 {
         if self.cpu > self.memory { self.cpu } else { self.memory }
     }

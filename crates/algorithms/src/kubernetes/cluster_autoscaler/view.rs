@@ -10,7 +10,7 @@ use crate::place::NodeId;
 pub struct PoolId(pub u32);
 
 impl PoolId {
-    /// The index into vectors kept beside the pools.
+    /// Returns the ID as an index into per-pool vectors.
     pub const fn index(self) -> usize {
         self.0 as usize
     }
@@ -34,11 +34,11 @@ pub struct Pool {
 pub struct NodeView {
     /// The node.
     pub node: NodeId,
-    /// Its pool.
+    /// The node pool that the node belongs to.
     pub pool: PoolId,
     /// Whether the node reports that it is ready.
     pub ready: bool,
-    /// Whether it is marked as not to be removed.
+    /// Whether the node is marked as exempt from scale-down.
     pub scale_down_disabled: bool,
     /// The time at which the node's removal began, if it is being removed.
     pub deleting: Option<Time>,
@@ -47,13 +47,13 @@ pub struct NodeView {
 /// A node that has been requested but has not joined the cluster yet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Starting {
-    /// Its pool.
+    /// The node pool that the node will join.
     pub pool: PoolId,
     /// The time at which the node was requested.
     pub since: Time,
 }
 
-/// The cluster as the autoscaler finds it.
+/// The snapshot of the cluster's state that the autoscaler uses for one scan.
 #[derive(Clone, Copy, Debug)]
 pub struct View<'a> {
     /// Nodes and pods, as the scheduler knows them.
@@ -75,21 +75,23 @@ impl View<'_> {
     }
 }
 
-/// The labels that say where a node is.
+/// A node's topology labels, such as its zone, as name-value pairs.
 pub(crate) type PlaceLabels<'a> = &'a [(String, String)];
 
-/// The zones of pools that span several. For pods with volumes, such a pool acts as one node group per zone.
+/// Zone information for node pools that span several zones. For pods with volumes, such a pool acts as one node group
+/// per zone.
 #[derive(Debug, Default)]
 #[doc(hidden)]
 pub struct Zones<'a> {
     /// The zones in which each pool can grow.
     pub open: Vec<(PoolId, PlaceLabels<'a>)>,
-    /// The zone of each node of [`View::starting`]; empty if it was not requested for one.
+    /// The zone labels of each node in [`View::starting`]. They are empty for a node that was not requested in a
+    /// specific zone.
     pub starting: Vec<PlaceLabels<'a>>,
 }
 
 impl Pool {
-    /// What a new node looks like in the zone with these labels.
+    /// Returns the pool's node template with the labels of `zone` added.
     pub(super) fn template_in(&self, zone: PlaceLabels<'_>) -> NodeSpec {
         let mut template = self.template.clone();
         template.labels.extend(zone.iter().cloned());

@@ -111,7 +111,7 @@ pub struct NodeView {
     pub node: NodeId,
     /// The node's zone.
     pub zone: ZoneId,
-    /// When it was registered.
+    /// When the node was registered.
     pub created: Time,
     /// The time of the kubelet's last lease renewal, and whether it reported the node ready. `None` before the first
     /// renewal.
@@ -272,7 +272,8 @@ impl Lifecycle {
                 node.cancel_eviction(id, zone, effects);
             }
         } else if all_were_disrupted {
-            // No node was reachable, so the heartbeats missed until now do not count.
+            // Every zone was down until now, which suggests that the controller was partitioned. Restart the grace
+            // periods, so that the missed heartbeats do not count.
             self.reset_grace_periods(now);
         }
         for (&id, zone) in &mut self.zones {

@@ -1,5 +1,5 @@
-//! What frees the pods of a node that stays down: the out-of-service taint, deletion of the Node object, and the pod
-//! garbage collector that acts on both.
+//! Cleans up the pods of a node that stays down. Models the out-of-service taint, deletion of the Node object, and the
+//! pod garbage collector that reacts to both.
 //!
 //! Source: `pkg/controller/podgc` of Kubernetes 1.31. The collector runs on the ticks of the node monitor.
 
@@ -19,11 +19,11 @@ const QUARANTINE: SimDuration = SimDuration::from_secs(40);
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[doc(hidden)]
 pub enum Remedy {
-    /// Taint it `node.kubernetes.io/out-of-service`.
+    /// Apply the `node.kubernetes.io/out-of-service` taint to the node.
     OutOfService,
-    /// Force-delete its terminating pods.
+    /// Force-delete the node's terminating pods.
     CollectPods,
-    /// Remove it with all its pods.
+    /// Remove the node and all its pods.
     Remove,
 }
 
@@ -32,7 +32,7 @@ struct LostNode {
     unreachable_since: Option<Time>,
     is_out_of_service: bool,
     is_deleted: bool,
-    /// When the collector first missed its Node object.
+    /// When the pod garbage collector first noticed that the Node object had been deleted.
     quarantined_since: Option<Time>,
 }
 
@@ -55,12 +55,14 @@ impl Remediation {
         self.nodes.entry(node).or_default().is_deleted = true;
     }
 
-    /// A node has returned: it registers again and loses its taint. Returns whether it was tainted or deleted.
+    /// Clears the record of a node that has come back, so that it is registered and untainted again. Returns whether it
+    /// had been tainted or deleted.
     pub fn forget(&mut self, node: NodeId) -> bool {
         self.nodes.remove(&node).is_some_and(|lost| lost.is_out_of_service || lost.is_deleted)
     }
 
-    /// Returns what is due for the nodes that are `down`, each given with whether it is marked unreachable.
+    /// Returns the remediation actions that are due now. `down` lists each node that is down, and whether it is marked
+    /// unreachable.
     pub fn step(&mut self, now: Time, settings: &LifecycleSettings, down: &[(NodeId, bool)]) -> Vec<(NodeId, Remedy)> {
         let periods = now.as_nanos() / COLLECTION_PERIOD.as_nanos();
         let collects = std::mem::replace(&mut self.collections, periods) < periods;

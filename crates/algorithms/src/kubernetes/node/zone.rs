@@ -73,7 +73,7 @@ impl NodeCounts {
     }
 }
 
-/// A zone as the lifecycle controller keeps it.
+/// The node lifecycle controller's state for one zone: its health, and its rate-limited queue of nodes to taint.
 #[derive(Clone, Debug)]
 pub(super) struct Zone {
     pub(super) state: ZoneState,

@@ -14,7 +14,7 @@ use crate::support::refuse::refuse;
 
 /// The default maximum restart delay, and the highest that a node may set (`MaxContainerBackOff`).
 const CRASH_LOOP_MAX: SimDuration = SimDuration::from_secs(300);
-/// The shortest maximum that a node may set (`crashLoopBackOff.maxContainerRestartPeriod`).
+/// The lowest value that a node may set as its maximum restart delay (`crashLoopBackOff.maxContainerRestartPeriod`).
 const CRASH_LOOP_MAX_LOWEST: SimDuration = SimDuration::from_secs(1);
 
 /// An exponential backoff: the delay doubles up to a limit, and resets after a period without events.
@@ -123,7 +123,7 @@ impl CrashLoopSettings {
     forward_check!(pub fn check(&self));
 }
 
-/// The restarts of one container.
+/// The restart count and CrashLoopBackOff state of one container.
 #[derive(Clone, Debug)]
 pub struct CrashLoop {
     backoff: Backoff,
@@ -156,7 +156,8 @@ impl CrashLoop {
 mod tests {
     use super::*;
 
-    /// Returns the restart delay after each of `runs`. Both are in seconds.
+    /// Takes how long the container runs before each crash, and returns the delay before each restart. Both are in
+    /// seconds.
     fn waits(settings: &CrashLoopSettings, runs: &[u64]) -> Vec<u64> {
         let mut crash_loop = CrashLoop::new(settings);
         let mut started = Time::ZERO;
@@ -172,7 +173,7 @@ mod tests {
     fn restart_delay_doubles_and_resets_after_a_long_run() {
         assert_eq!(waits(&CrashLoopSettings::default(), &[5; 9]), [0, 10, 20, 40, 80, 160, 300, 300, 300]);
         assert_eq!(waits(&CrashLoopSettings::default(), &[5, 5, 600, 5, 601, 5]), [0, 10, 20, 40, 0, 10]);
-        // With Kubernetes' gate `ReduceDefaultCrashLoopBackOffDecay`.
+        // Check the shorter delays that the Kubernetes feature gate `ReduceDefaultCrashLoopBackOffDecay` selects.
         let reduced = CrashLoopSettings {
             initial: SimDuration::from_secs(1),
             max: SimDuration::from_secs(60),

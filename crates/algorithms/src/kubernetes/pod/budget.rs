@@ -93,14 +93,14 @@ mod tests {
     }
 
     #[test]
-    fn bare_pods_count_only_for_an_absolute_min_available() {
+    fn pods_without_a_controller_are_evictable_only_with_an_absolute_min_available() {
         assert_eq!(status("MinAvailable(3)", 4, 4, &[]).allowed, 1);
         assert_eq!(status("MinAvailable(\"28%\")", 4, 4, &[]).allowed, 0);
         assert_eq!(status("MaxUnavailable(1)", 4, 4, &[]).allowed, 0);
     }
 
     #[test]
-    fn evictions_use_the_budget_up() {
+    fn evicting_a_ready_pod_consumes_the_disruption_budget() {
         let mut status = status("MaxUnavailable(1)", 3, 3, &[3]);
         assert!(status.evict(Phase::Pending, false), "a pending pod can always be evicted");
         assert!(status.evict(Phase::Running, false), "an unready pod can be evicted while the budget is met");

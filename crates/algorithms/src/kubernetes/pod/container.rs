@@ -65,28 +65,28 @@ pub struct ContainerTemplate {
     pub memory_limit: Option<Bytes>,
     /// The resources that the container uses in addition to `work`.
     pub usage: ContainerUsage,
-    /// The time until its process listens or, for an init container, exits.
+    /// The time until the container's process listens or, for an init container, exits.
     pub startup: Option<Sampler>,
-    /// Whether the startup is CPU work.
+    /// Whether the startup time is spent using CPU rather than waiting.
     pub startup_busy: bool,
     /// The probability that the process fails at the end of its startup.
     pub failure_rate: f64,
-    /// The services that must be reachable at the end of its startup.
+    /// The services that must be reachable at the end of the container's startup.
     pub needs: Vec<ServiceId>,
-    /// Its probes, which check that the process listens.
+    /// The container's probes, which check that its process listens.
     pub probes: Vec<(ProbeKind, ProbeSettings)>,
-    /// Its preStop hook and SIGTERM handling, and the pod's grace period.
+    /// The container's preStop hook and SIGTERM handling, and the pod's grace period.
     pub termination: Termination,
     /// The CPU time for each request, if requests pass through this container.
     pub work: Option<Sampler>,
-    /// The services that the main container calls through it.
+    /// The services to which this container proxies the main container's outbound calls.
     pub egress: Vec<ServiceId>,
-    /// The number of requests that it works on at once. 0 counts as 1.
+    /// The number of requests that the container processes concurrently. 0 counts as 1.
     pub threads: u32,
 }
 
 impl ContainerTemplate {
-    /// Whether the process listens as soon as the container starts, and cannot fail before.
+    /// Whether the process listens as soon as the container starts, with no startup phase that could fail.
     #[doc(hidden)]
     pub fn starts_at_once(&self) -> bool {
         self.kind != ContainerKind::Init && self.startup.is_none() && self.needs.is_empty() && self.failure_rate == 0.0
@@ -99,7 +99,8 @@ impl ContainerTemplate {
     }
 }
 
-/// A pod's request for one resource, given that of its main container and those of the others in order.
+/// Computes a pod's effective request for one resource, from the requests of its main container and of its other
+/// containers in start order.
 ///
 /// It is the sum over the containers that keep running, or more if an init container needs more together with the
 /// native sidecars that start before it.

@@ -40,17 +40,17 @@ pub struct Deletable {
     pub assigned: bool,
     /// The pod's phase.
     pub phase: Phase,
-    /// Whether it is ready.
+    /// Whether the pod is ready.
     pub ready: bool,
     /// The pod's deletion cost, which has no unit (`controller.kubernetes.io/pod-deletion-cost`).
     pub cost: i32,
-    /// How many active pods of its owner are on its node, itself included.
+    /// The number of active pods with the same owner on this pod's node, including this pod.
     pub colocated: u32,
     /// The time at which the pod became ready, if known.
     pub ready_since: Option<Time>,
-    /// The most restarts of any of its containers.
+    /// The highest restart count among the pod's containers.
     pub restarts: u32,
-    /// When it was created, if that is known.
+    /// When the pod was created, if known.
     pub created: Option<Time>,
     /// The tie-breaker between pods of similar age.
     pub id: u64,
@@ -68,7 +68,8 @@ impl DeleteRank {
             .then_with(|| cost(first).cmp(&cost(second)))
             .then_with(|| second.colocated.cmp(&first.colocated))
             .then_with(|| {
-                // If the ages differ, this comparison is final, even when it falls back to the IDs.
+                // If the pods became ready at different times, that decides the order, even if the times are so close
+                // that the IDs break the tie. Restarts are compared only otherwise.
                 let ids = || first.id.cmp(&second.id);
                 let ready = |pod: &Deletable| pod.ready_since.filter(|_| pod.ready).map(stored);
                 self.compare_ages(now, ready(first), ready(second), ids)
@@ -78,8 +79,8 @@ impl DeleteRank {
             })
     }
 
-    /// Orders unknown ages first, then younger pods. `ids` breaks ties within a power of two. Returns `None` if the
-    /// ages are equal.
+    /// Compares two pods by age: unknown ages sort first, then younger pods. On the logarithmic scale, `ids` orders
+    /// ages within the same power of two. Returns `None` if the ages are equal.
     fn compare_ages(
         &self,
         now: Time,
@@ -100,7 +101,7 @@ impl DeleteRank {
     pub fn order(&self, now: Time, pods: &[Deletable]) -> Vec<usize> {
         let mut order: Vec<usize> = Vec::with_capacity(pods.len());
         for (index, pod) in pods.iter().enumerate() {
-            // The standard sorts may panic where an order is not total; this cannot.
+            // Use an insertion sort: `compare` is not a total order, which may make the standard library's sorts panic.
             let before = |&other: &usize| self.compare(now, &pods[other], pod) != Ordering::Greater;
             order.insert(order.partition_point(before), index);
         }
@@ -117,7 +118,7 @@ fn ordinal(phase: Phase) -> u8 {
     }
 }
 
-/// An instant as Kubernetes stores it, in whole seconds.
+/// Truncates a time to whole seconds, which is the precision of Kubernetes timestamps.
 fn stored(instant: Time) -> Time {
     const SECOND: u64 = 1_000_000_000;
     Time::from_nanos(instant.as_nanos() / SECOND * SECOND)

@@ -13,9 +13,9 @@ use super::Phase;
 pub struct EndpointPod {
     /// The pod's phase.
     pub phase: Phase,
-    /// Whether it has an address.
+    /// Whether the pod has an IP address.
     pub has_address: bool,
-    /// Whether its readiness and that of its node let it serve.
+    /// Whether both the pod and its node are ready.
     pub ready: bool,
     /// Whether the pod is being deleted.
     pub terminating: bool,

@@ -104,13 +104,13 @@ impl ProbeKind {
         }
     }
 
-    /// Whether a failure restarts the container; otherwise it keeps traffic away.
+    /// Whether failing this kind of probe restarts the container. If not, a failure only stops traffic to the pod.
     pub const fn restarts(self) -> bool {
         matches!(self, ProbeKind::Startup | ProbeKind::Liveness)
     }
 }
 
-/// The result of a probe, as it is stored.
+/// A probe's current result, after its success and failure thresholds have been applied.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Verdict {
     /// Not decided.
@@ -150,7 +150,7 @@ pub struct ContainerView {
     pub id: ContainerId,
     /// The container's state.
     pub state: ContainerState,
-    /// Whether it has passed its startup probe, or has none and runs.
+    /// Whether the container has passed its startup probe, or is running and has no startup probe.
     pub started: bool,
 }
 
@@ -163,7 +163,7 @@ pub struct ProbedPod {
     pub terminating: bool,
     /// The restart policy of the pod's containers.
     pub restart_policy: RestartPolicy,
-    /// Its container, once it has been created.
+    /// The probed container, or `None` until it has been created.
     pub container: Option<ContainerView>,
 }
 
@@ -210,7 +210,7 @@ pub struct ResultChange {
     pub to: Verdict,
 }
 
-/// The worker that probes one container of one pod for one purpose.
+/// The kubelet worker that runs one probe (startup, liveness or readiness) against one container.
 #[derive(Clone, Debug)]
 pub struct Prober {
     kind: ProbeKind,
@@ -221,7 +221,7 @@ pub struct Prober {
     streak: u32,
     on_hold: bool,
     in_flight: bool,
-    /// Whether its container has run for longer than any initial delay, whatever the clock says.
+    /// Whether to skip the initial delay, because the container is treated as having run for a long time already.
     long_running: bool,
 }
 
@@ -303,7 +303,8 @@ impl Prober {
         }
         let Some(container) = &pod.container else { return Tick::Skip(Skip::NoContainer) };
         if self.container != Some(container.id) {
-            // Discard the result of the previous container. The streak is kept, as in the kubelet.
+            // The container was replaced, so discard the old result. Keep the count of consecutive outcomes, as the
+            // kubelet does.
             self.container = Some(container.id);
             self.stored = None;
             self.on_hold = false;
@@ -319,7 +320,7 @@ impl Prober {
             return if will_start { Tick::Skip(Skip::NotRunning) } else { Tick::Stop };
         };
         if pod.terminating && self.kind.restarts() {
-            // The containers of a terminating pod must not be restarted.
+            // Report success and stop probing, so that the containers of a terminating pod are not restarted.
             self.stored = Some(Verdict::Success);
             return Tick::Stop;
         }
@@ -366,7 +367,7 @@ impl Prober {
         let decided = self.kind == ProbeKind::Startup || (self.kind.restarts() && verdict == Verdict::Failure);
         if decided {
             self.on_hold = true;
-            // A restarted container gets the full threshold again.
+            // Reset the count, so that the restarted container must fail `failure_threshold` times again.
             self.streak = 0;
         }
         (from != verdict).then_some(ResultChange { kind: self.kind, from, to: verdict })

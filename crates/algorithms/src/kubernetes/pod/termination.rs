@@ -65,7 +65,7 @@ pub struct Ending {
 pub struct Exit {
     /// The time of the exit.
     pub at: Time,
-    /// Whether it was killed.
+    /// Whether the process was ended by SIGKILL.
     pub killed: bool,
 }
 
@@ -106,7 +106,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_hook_runs_inside_the_grace_period() {
+    fn the_pre_stop_hook_counts_towards_the_grace_period() {
         let mut table = String::new();
         for (grace, hook, drained) in
             [(30, 0, 0), (30, 0, 4), (30, 0, 99), (30, 5, 3), (30, 5, 12), (30, 29, 40), (30, 60, 31), (0, 5, 9)]

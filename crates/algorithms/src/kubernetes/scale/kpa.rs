@@ -20,7 +20,7 @@ use sim_core::{Ratio, SettingsError, SimDuration, Time, forward_check};
 use super::{Bounds, Decision, Limits, Need, Reading, Reason, Scale, ScaleContext, Settings, Signal};
 use crate::support::refuse::refuse;
 
-/// The length of a metric bucket.
+/// Concurrency is recorded as one mean value per interval of this length.
 const BUCKET: SimDuration = SimDuration::from_secs(1);
 /// The time between evaluations.
 const TICK: SimDuration = SimDuration::from_secs(2);
@@ -143,18 +143,20 @@ struct PodAutoscaler {
     /// The mean concurrency of each second in the stable window, in thousandths, newest first.
     buckets: VecDeque<i64>,
     next_tick: Time,
-    /// When the service last left zero replicas, or the autoscaler started.
+    /// When the service last scaled up from zero replicas, or when the autoscaler started.
     active_since: Option<Time>,
     /// When the recommendation last dropped to zero.
     idle_since: Option<Time>,
     /// In panic mode: when the threshold was last exceeded, and the highest count so far.
     panic: Option<(Time, u32)>,
-    /// The recommendations within the scale-down delay that no later one has reached, highest first.
+    /// The recommended replica counts within the scale-down delay, in descending order. An entry is dropped once a
+    /// later recommendation is at least as high.
     recommendations: VecDeque<(Time, u32)>,
 }
 
 impl PodAutoscaler {
-    /// The replica count that the newest `buckets` ask for. A window that is not full yet averages what it has.
+    /// Returns the replica count needed for the mean concurrency of the last `buckets` seconds, or of all recorded
+    /// seconds if there are fewer.
     fn needed(&self, buckets: usize) -> f64 {
         let count = buckets.min(self.buckets.len());
         let mean = self.buckets.iter().take(count).sum::<i64>() as f64 / 1e3 / count as f64;
@@ -201,7 +203,8 @@ impl Scale for PodAutoscaler {
             return Decision::new(reading.desired, Reason::FailedGetExternalMetric);
         };
         if reading.desired == 0 && concurrency == 0 && self.settings.min == 0 {
-            // Nothing reports metrics at zero replicas, so the idle time does not dilute the next burst.
+            // Clear the history while idle at zero replicas. Knative gets no metrics then, so the idle time must not
+            // lower the mean concurrency of the next burst.
             self.buckets.clear();
             (self.active_since, self.panic) = (None, None);
             return Decision::new(0, Reason::Deactivated);

@@ -44,7 +44,8 @@ pub trait Scale: DynClone {
     /// differs from [`Reading::desired`] becomes a command to the control plane, and may take effect after a delay.
     fn decide(&mut self, now: Time, reading: &Reading<'_>) -> Decision;
 
-    /// Like [`decide`](Self::decide), for pods whose containers are known. The default ignores the containers.
+    /// Returns the desired replica count like [`decide`](Self::decide), but also receives per-container readings. The
+    /// default ignores those readings.
     fn decide_per_container(&mut self, now: Time, reading: &Reading<'_>, _: &[ContainerReading<'_>]) -> Decision {
         self.decide(now, reading)
     }
@@ -78,7 +79,7 @@ dyn_clone::clone_trait_object!(Scale);
 /// The external data available to [`Settings::build`].
 #[derive(Clone, Debug, Default)]
 pub struct ScaleContext {
-    /// The recordings that the settings refer to, already loaded.
+    /// The recorded traffic files that the settings refer to, already loaded.
     pub traces: Traces,
 }
 
@@ -139,13 +140,13 @@ pub struct Limits {
 }
 
 impl Limits {
-    /// The candidate change that raises the minimum to the maximum, unless they are equal.
+    /// Suggests raising the minimum replica count to the maximum. Returns `None` if they are already equal.
     fn raise_min_to_max(self) -> Option<CandidateChange> {
         let description = format!("raise the autoscaler's minimum to {} replicas", self.max);
         (self.min < self.max).then(|| CandidateChange::new("min", self.max, description))
     }
 
-    /// The candidate change that schedules the maximum replica count for a known traffic peak, from `from` to `until`.
+    /// Suggests scheduled scaling to the maximum replica count during a known traffic peak, from `from` to `until`.
     pub fn schedule_for_peak(self, from: SimDuration, until: SimDuration) -> CandidateChange {
         let Limits { min, max, .. } = self;
         let window = format!("(from: \"{from}\", until: \"{until}\", replicas: {max})");

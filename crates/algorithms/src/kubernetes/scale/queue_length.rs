@@ -81,7 +81,8 @@ impl QueueLength {
         Bounds { min: self.min, max: self.max }
     }
 
-    /// The HPA that KEDA sets up; it never goes below one.
+    /// Returns the HPA that KEDA would create. Its minimum is at least one replica, because KEDA itself handles scaling
+    /// to zero.
     fn hpa(&self) -> Hpa {
         let signal = Signal::Waiting(self.queue.clone());
         Hpa {

@@ -56,16 +56,16 @@ impl PodReading {
 pub struct ContainerReading<'a> {
     /// The name of the container.
     pub name: &'a str,
-    /// Its CPU request.
+    /// The container's CPU request.
     pub cpu: Option<Cores>,
-    /// Its memory request.
+    /// The container's memory request.
     pub memory: Option<Bytes>,
     /// The pods of [`Reading::pods`], each with the requests and usage of this container alone.
     pub pods: Vec<PodReading>,
 }
 
 impl<'a> ContainerReading<'a> {
-    /// Creates the reading of a container, and gives `pods` its requests.
+    /// Creates a container's reading, replacing the resource requests in each of `pods` with this container's requests.
     pub fn new(name: &'a str, cpu: Option<Cores>, memory: Option<Bytes>, mut pods: Vec<PodReading>) -> Self {
         let requests = Resources { cpu: cpu.unwrap_or_default(), memory: memory.unwrap_or_default() };
         pods.iter_mut().for_each(|pod| pod.requests = Some(requests));

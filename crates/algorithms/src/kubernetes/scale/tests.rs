@@ -65,7 +65,7 @@ fn the_default_autoscaler_keeps_the_replica_count() {
 }
 
 #[test]
-fn thresholds_wait_for_their_cooldowns() {
+fn threshold_autoscaler_waits_for_the_cooldown_between_scaling_steps() {
     let steps = [(0, 0.0, 800), (100, 0.0, 300)];
     insta::assert_snapshot!(script(r#"Threshold(min: 2, max: 9, step: Pods(2))"#, 4, 1_100, &steps), @r"
     0s: 4 -> 6 AboveThreshold
@@ -81,7 +81,7 @@ fn thresholds_wait_for_their_cooldowns() {
 }
 
 #[test]
-fn scale_out_needs_either_threshold_and_scale_in_needs_both() {
+fn scale_out_needs_high_cpu_or_memory_and_scale_in_needs_both_low() {
     // Pods use half of the memory that they request, whatever their CPU does.
     let steps = [(0, 0.0, 100), (400, 0.0, 800)];
     let with = |memory: &str| script(&format!("Threshold(max: 9, step: Pods(1), memory: {memory})"), 4, 450, &steps);
@@ -135,7 +135,7 @@ fn queue_length_scales_from_and_to_zero() {
 }
 
 #[test]
-fn work_between_two_polls_is_not_overlooked() {
+fn a_request_between_two_keda_polls_triggers_a_scale_up_from_zero() {
     let settings: Autoscaler = ron("QueueLength(average: 5)");
     let mut scaler = settings.build(&ScaleContext::default());
     // A single request arrives and is rejected before 15 s. The next poll is at 30 s.
@@ -194,7 +194,8 @@ fn the_forecast_follows_the_trend_before_a_full_season() {
     }
     let last = last.unwrap();
     let forecast = last.forecast.unwrap();
-    // The step in which the horizon ends is the fifth from the last one measured.
+    // The load rises by 1 per step and has reached 100. The 60 s horizon ends in the fifth step from here, so expect
+    // 105.
     assert!((forecast.value - 105.0).abs() < 0.01, "{forecast:?}");
     assert!(forecast.error.unwrap() < 0.001);
     assert_eq!((last.replicas, last.reason), (105, Reason::Forecast));

@@ -161,7 +161,7 @@ struct ResourceUsage {
 }
 
 impl ResourceUsage {
-    /// What the ready pods use of a resource, as a share of what they request of it.
+    /// Computes the utilisation of one resource: the ready pods' total usage divided by their total requests.
     fn new(reading: &Reading<'_>, amount: fn(&Resources) -> u64, above: Ratio, below: Option<Ratio>) -> ResourceUsage {
         let ready = reading.pods.iter().filter(|pod| pod.is_ready() && !pod.deleting);
         let (used, requested) = ready.fold((0, 0), |(used, requested), pod| match (pod.sample, pod.requests) {

@@ -6,10 +6,11 @@ use super::plugin::{Filter, FilterPlugin};
 use super::reasons::{Reason, Rejection};
 use crate::place::NodeId;
 
-/// Stands for the volume check among the indices of filters. It applies whichever plugins are configured.
+/// The filter index reported when a node is rejected because it cannot use the pod's volume. That check runs whichever
+/// plugins are configured.
 pub(super) const VOLUME_FILTER: usize = 32;
 
-/// The filters of a profile, prepared for one class at a time.
+/// The scheduler's filter plugins. They are prepared for one class of identical pods at a time.
 #[derive(Clone)]
 pub struct FilterChain {
     filters: Vec<Box<dyn Filter>>,
@@ -51,7 +52,7 @@ impl FilterChain {
         self.check(cluster, class, node)
     }
 
-    /// Drops the nodes on which a pod of the class that was prepared may not run.
+    /// Removes from `nodes` those on which a pod of `class` cannot run. `prepare` must have been called for that class.
     pub(super) fn retain(&self, cluster: &Cluster, class: ClassId, nodes: &mut Vec<NodeId>) {
         if cluster.is_pinned(class) {
             nodes.retain(|&node| cluster.reaches_volume(class, node));
@@ -67,7 +68,7 @@ impl FilterChain {
     }
 }
 
-/// The bit of a filter in a set of filters. [`VOLUME_FILTER`] has none.
+/// Returns the bit that represents a filter in a bit set, or 0 for [`VOLUME_FILTER`].
 pub(super) fn bit(index: usize) -> u32 {
     1u32.checked_shl(index as u32).unwrap_or(0)
 }

@@ -16,7 +16,7 @@ use crate::kubernetes::pod::Resources;
 pub struct ClassId(pub u32);
 
 impl ClassId {
-    /// The index into vectors kept beside the classes.
+    /// Returns the ID as an index into per-class vectors.
     pub const fn index(self) -> usize {
         self.0 as usize
     }
@@ -86,7 +86,8 @@ pub struct PodTerm {
 pub struct PodAffinity {
     /// The terms that must all be satisfied.
     pub required: Vec<PodTerm>,
-    /// Raises (or, as anti-affinity, lowers) a node's score by the weights.
+    /// The preferred terms and their weights. A matching term raises a node's score by its weight, or lowers it for
+    /// anti-affinity.
     pub preferred: Vec<(i64, PodTerm)>,
 }
 
@@ -104,7 +105,7 @@ pub enum WhenUnsatisfiable {
 /// Whether a topology spread constraint takes the pod's node affinity, or the nodes' taints, into account.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum NodePolicy {
-    /// Excludes the nodes that the pod cannot run on for this reason from the skew calculation.
+    /// Excludes the nodes that the pod's node affinity, or the nodes' taints, rule out from the skew calculation.
     Honor,
     /// Includes all nodes in the skew calculation.
     Ignore,
@@ -123,9 +124,9 @@ pub struct SpreadConstraint {
     pub selector: Selector,
     /// With fewer eligible domains than this, the lowest pod count is taken to be zero.
     pub min_domains: u32,
-    /// Whether nodes that the pod's node affinity excludes count.
+    /// Whether the skew calculation includes nodes that the pod's node affinity excludes.
     pub node_affinity_policy: NodePolicy,
-    /// Whether nodes with taints that the pod does not tolerate count.
+    /// Whether the skew calculation includes nodes with taints that the pod does not tolerate.
     pub node_taints_policy: NodePolicy,
 }
 
@@ -147,10 +148,10 @@ impl SpreadConstraint {
 /// The kind of a pod's owner, which determines what happens when its node is drained.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Owner {
-    /// A controller that replaces it elsewhere when it is evicted.
+    /// A controller that recreates the pod on another node when it is evicted.
     #[default]
     Replicated,
-    /// A daemon set, which runs one on each node and none once the node is gone.
+    /// A DaemonSet, which runs one pod per node. The pod is not rescheduled when its node is removed.
     DaemonSet,
     /// The node itself: the mirror of a static pod.
     Node,

@@ -266,7 +266,7 @@ impl Cluster {
         Resources { cpu: Cores::milli(request_for(CPU)), memory: Bytes::new(request_for(MEMORY)) }
     }
 
-    /// The index of a resource, which need not be on any node yet.
+    /// Returns the index of the resource with this name, registering the resource if it is new.
     pub(super) fn resource(&mut self, name: &str) -> usize {
         let known = self.resource_names.iter().position(|known| known == name);
         known.unwrap_or_else(|| {
@@ -285,12 +285,13 @@ impl Cluster {
         self.columns.values(key)
     }
 
-    /// How well a class tolerates the taints of a node.
+    /// Returns the cached result of checking a pod class's tolerations against a node's taints.
     pub(super) fn tolerance(&self, class: ClassId, node: NodeId) -> Tolerance {
         self.classes[class.index()].tolerances[self.nodes.taints[node.0 as usize].index()]
     }
 
-    /// The domain of a node in a tally.
+    /// Returns the topology domain (such as a zone) under which a node's pods are counted, or `NONE` if the node is
+    /// removed or not eligible.
     pub(super) fn domain(&self, domains: &Domains, node: usize) -> u32 {
         match domains {
             _ if !self.nodes.present[node] => NONE,
@@ -300,7 +301,7 @@ impl Cluster {
         }
     }
 
-    /// The pods on a node that a tally counts.
+    /// Returns the number of pods on `node` that the pod counter `tally` includes.
     pub(super) fn counted(&self, tally: TallyId, node: usize) -> u32 {
         if self.nodes.pods[node].is_empty() {
             return 0;
@@ -343,7 +344,7 @@ impl Cluster {
         Resources { cpu: Cores::milli(amount(CPU)), memory: Bytes::new(amount(MEMORY)) }
     }
 
-    /// Taints that have changed may change which nodes count for a spread constraint.
+    /// Applies a change to a node's taints, and updates the topology spread constraints that exclude tainted nodes.
     fn retaint(&mut self, node: usize) {
         self.intern_taints(node);
         self.update_domains(node, |domains| matches!(domains, Domains::Values(_, Some(rule)) if rule.by_taints));
@@ -360,7 +361,7 @@ impl Cluster {
         }
     }
 
-    /// Recomputes a node's domain in each affected tally.
+    /// Recomputes a node's topology domain in each pod counter for which `affected` returns true.
     fn update_domains(&mut self, node: usize, affected: impl Fn(&Domains) -> bool) {
         for index in 0..self.tallies.len() {
             if affected(&self.tallies[index].domains) {

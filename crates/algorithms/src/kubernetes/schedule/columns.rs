@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 
 use super::selector::Labels;
 
-/// A label's key.
+/// The interned ID of a node label key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct KeyId(u32);
 
-/// No value, or no domain.
+/// A sentinel for a node that lacks a label, or belongs to no topology domain.
 pub(super) const NONE: u32 = u32::MAX;
 
 #[derive(Clone, Debug, Default)]
@@ -26,7 +26,7 @@ pub(super) struct Columns {
 }
 
 impl Columns {
-    /// The id of a key, which need not be on any node yet.
+    /// Returns the ID of a label key, registering the key if it is new.
     pub(super) fn key(&mut self, key: &str) -> KeyId {
         let known = self.columns.iter().position(|column| column.key == key);
         let index = known.unwrap_or_else(|| {
@@ -50,12 +50,12 @@ impl Columns {
         }
     }
 
-    /// The value of each node under `key`, or [`NONE`].
+    /// Returns each node's interned value of the label `key`, or [`NONE`] for a node without that label.
     pub(super) fn values(&self, key: KeyId) -> &[u32] {
         &self.columns[key.0 as usize].values
     }
 
-    /// How many values there are under `key`.
+    /// Returns the number of distinct values of the label `key`.
     pub(super) fn count(&self, key: KeyId) -> usize {
         self.columns[key.0 as usize].names.len()
     }

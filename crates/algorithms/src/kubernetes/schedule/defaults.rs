@@ -6,11 +6,13 @@ use sim_core::{Bytes, Cores};
 
 /// The minimum number of feasible nodes to search for. Smaller clusters are searched in full.
 pub const MIN_FEASIBLE_NODES: usize = 100;
-/// The share of nodes to find, in percent, for the smallest cluster that is not searched in full.
+/// The search for feasible nodes stops once it has found this percentage of all nodes. `NODES_A_PERCENT` lowers the
+/// percentage as the cluster grows.
 pub const NODES_TO_FIND_PERCENTAGE: usize = 50;
-/// The percentage of nodes to find drops by one point per this many nodes in the cluster.
+/// The percentage of feasible nodes at which the search stops drops by one point for every this many nodes in the
+/// cluster.
 pub const NODES_A_PERCENT: usize = 125;
-/// The share of nodes to find, in percent, for the largest clusters.
+/// The lower limit on the percentage of feasible nodes at which the search stops. It applies to the largest clusters.
 pub const MIN_NODES_TO_FIND_PERCENTAGE: usize = 5;
 
 /// The best score that a plug-in gives.

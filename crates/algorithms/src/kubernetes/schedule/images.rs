@@ -25,7 +25,7 @@ impl Images {
         }
     }
 
-    /// The index of an image, which need not be on any node yet.
+    /// Returns the index of the image with this name, registering the image if it is new.
     pub(super) fn intern(&mut self, name: &str) -> usize {
         let known = self.names.iter().position(|known| known == name);
         known.unwrap_or_else(|| {

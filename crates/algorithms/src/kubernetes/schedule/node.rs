@@ -18,13 +18,13 @@ pub struct NodeSpec {
     pub extended: Vec<(String, u64)>,
     /// The maximum number of pods.
     pub pods: u32,
-    /// Its labels: kubernetes.io/hostname, topology.kubernetes.io/zone and .../region among them.
+    /// The node's labels, including its hostname, zone and region.
     pub labels: Labels,
-    /// Its taints.
+    /// The node's taints.
     pub taints: Vec<Taint>,
-    /// The images that it has, with their sizes.
+    /// The container images already on the node, with their sizes.
     pub images: Vec<(String, Bytes)>,
-    /// Whether it is cordoned.
+    /// Whether the node is cordoned.
     pub cordoned: bool,
     /// Whether the node is ready.
     pub ready: bool,
@@ -53,7 +53,7 @@ impl NodeSpec {
         NodeSpec { allocatable, labels, ..NodeSpec::default() }
     }
 
-    /// The same node under another name.
+    /// Returns a copy of this specification with the hostname label set to `name`.
     #[doc(hidden)]
     pub fn named(&self, name: &str) -> NodeSpec {
         let mut node = self.clone();

@@ -21,9 +21,9 @@ use crate::place::NodeId;
 pub struct Victim {
     /// The pod.
     pub pod: PodKey,
-    /// Its priority.
+    /// The pod's priority.
     pub priority: i32,
-    /// When it was placed.
+    /// When the pod was bound to its node.
     pub start: Time,
 }
 
@@ -45,7 +45,7 @@ pub fn pick_node(candidates: &[Candidate]) -> Option<usize> {
     let rank = |candidate: &Candidate| {
         let victims = &candidate.victims;
         let highest = victims.iter().map(|victim| victim.priority).max();
-        // Shifted, so that each victim adds to the sum, whatever its priority.
+        // Add 2^31 to each priority, so that a victim with a negative priority cannot lower the sum.
         let sum: i64 = victims.iter().map(|victim| i64::from(victim.priority) + (1 << 31)).sum();
         let most_important = victims.iter().filter(|victim| Some(victim.priority) == highest);
         let earliest = most_important.map(|victim| victim.start).min();
@@ -77,7 +77,8 @@ impl Scheduler {
         pick_node(&clean).map(|index| clean.swap_remove(index))
     }
 
-    /// False if preemption is disabled, no pod has a lower priority, or earlier victims are still terminating.
+    /// Whether `pod` may preempt other pods. It may not if preemption is disabled, no pod has a lower priority, or its
+    /// earlier victims are still terminating.
     fn may_preempt(&self, pod: PodKey, class: ClassId) -> bool {
         let spec = self.cluster.class(class);
         let is_terminating_victim =
@@ -129,7 +130,8 @@ impl Scheduler {
         (Reverse(self.cluster.class(placed.class).priority), placed.start, placed.pod)
     }
 
-    /// Adds back as many pods as still fit. Returns the remaining victims, and how many of them violate a budget.
+    /// Puts as many lower-priority pods back on the node as still leave room for `pod`. Returns the pods that must be
+    /// evicted, and how many of those evictions violate a disruption budget.
     fn reprieve(&mut self, pod: PodKey, class: ClassId, node: NodeId, lower_priority: &[Placed]) -> (Vec<Placed>, u32) {
         let mut budgets = self.cluster.budgets_left();
         let (free, protected): (Vec<Placed>, Vec<Placed>) =

@@ -44,7 +44,7 @@ type Ordered<P> = PriorityQueue<PodKey, P, BuildHasherDefault<KeyHasher>>;
 pub struct Unplaced {
     /// The pod.
     pub pod: PodKey,
-    /// Its class.
+    /// The pod's scheduling class, which it shares with all pods of the same template.
     pub class: ClassId,
     /// The time at which the pod became pending.
     pub since: Time,
@@ -52,7 +52,7 @@ pub struct Unplaced {
 
 #[derive(Clone, Copy, Debug)]
 enum State {
-    /// In the active queue, or being tried.
+    /// The pod is in the active queue, or the scheduler is trying to place it.
     Active,
     BackingOff,
     Parked {
@@ -71,7 +71,7 @@ struct Waiting {
     state: State,
 }
 
-/// The parked pods of one class.
+/// The unschedulable pods of one class, which wait for a cluster event before they are retried.
 #[derive(Clone, Debug, Default)]
 struct Parked {
     pods: BTreeSet<PodKey>,
@@ -106,7 +106,7 @@ impl Queue {
         self.active.push(pod, (priority, Reverse(arrival)));
     }
 
-    /// The pod to try next; `done` or `park` must follow.
+    /// Takes the next pod to schedule. The caller must then call `done` if it was placed, or `park` if not.
     pub(super) fn pop(&mut self) -> Option<(PodKey, ClassId)> {
         let (pod, _) = self.active.pop()?;
         let waiting = self.waiting.get_mut(&pod).expect("an active pod is queued");
@@ -127,7 +127,8 @@ impl Queue {
         true
     }
 
-    /// Parks a pod after a failed attempt. `refused_by` is the bit set of the filters that rejected it.
+    /// Moves a pod to the unschedulable queue after a failed attempt. `refused_by` is the bit set of the filters that
+    /// rejected it.
     pub(super) fn park(&mut self, pod: PodKey, now: Time, refused_by: u32) {
         let arrival = self.arrive();
         let flush_at = now + self.flush;
@@ -141,7 +142,7 @@ impl Queue {
         parked.refused_by |= refused_by;
     }
 
-    /// The classes with parked pods, and the filters that refused them.
+    /// Returns the classes that have unschedulable pods, each with the bit set of the filters that rejected them.
     pub(super) fn parked(&self) -> impl Iterator<Item = (ClassId, u32)> + '_ {
         self.parked.iter().map(|(&class, parked)| (class, parked.refused_by))
     }
@@ -152,7 +153,7 @@ impl Queue {
         tried.map(|(&pod, waiting)| Unplaced { pod, class: waiting.class, since: waiting.since })
     }
 
-    /// Requeues the parked pods of a class, after an event that may make them schedulable.
+    /// Requeues the unschedulable pods of a class, after an event that may let them fit.
     pub(super) fn wake_class(&mut self, class: ClassId, now: Time) {
         let parked: Option<Vec<PodKey>> = self.parked.get(&class).map(|parked| parked.pods.iter().copied().collect());
         for pod in parked.unwrap_or_default() {
@@ -160,7 +161,7 @@ impl Queue {
         }
     }
 
-    /// Moves a parked pod to the active queue, or to the backoff queue if its backoff has not expired.
+    /// Moves an unschedulable pod to the active queue, or to the backoff queue if its backoff has not expired.
     pub(super) fn wake_pod(&mut self, pod: PodKey, now: Time) {
         let Some(waiting) = self.waiting.get(&pod).copied() else { return };
         if !matches!(waiting.state, State::Parked { .. }) {
@@ -177,7 +178,7 @@ impl Queue {
         }
     }
 
-    /// Requeues the pods whose backoff has expired, or that have been parked for the flush interval.
+    /// Requeues the pods whose backoff has expired, or that have been unschedulable for the `flush` interval.
     pub(super) fn wake(&mut self, now: Time) {
         while let Some((_, &Reverse((ready_at, _)))) = self.backoff.peek()
             && ready_at <= now
@@ -254,7 +255,7 @@ mod tests {
     }
 
     #[test]
-    fn priority_goes_first_and_arrival_breaks_ties() {
+    fn pods_are_dequeued_by_priority_and_then_in_arrival_order() {
         let mut queue = Queue::new(SECOND, SECOND, SECOND);
         for (pod, priority) in [(1, 0), (2, 5), (3, 0), (4, 5)] {
             queue.push(PodKey(pod), ClassId(0), priority, Time::ZERO);
@@ -264,7 +265,7 @@ mod tests {
     }
 
     #[test]
-    fn a_parked_pod_waits_for_a_cluster_event_and_its_backoff() {
+    fn an_unschedulable_pod_is_retried_after_a_cluster_event_and_its_backoff() {
         let mut queue = Queue::new(SECOND, SimDuration::from_secs(10), SimDuration::from_secs(300));
         queue.push(PodKey(1), ClassId(0), 0, Time::ZERO);
         queue.pop();

@@ -16,7 +16,7 @@ struct CachedScore {
     sum: i32,
 }
 
-/// The score plug-ins of a profile.
+/// The scheduler's weighted score plugins, with a cache of their scores.
 #[derive(Clone, Default)]
 pub(super) struct Ranking {
     plugins: Vec<(Box<dyn Score>, i64)>,

@@ -81,7 +81,8 @@ impl Rejection {
 pub struct Unfit {
     /// The total number of nodes.
     pub nodes: usize,
-    /// Reasons and how many nodes each applies to; a node short of two resources is in both.
+    /// Each rejection reason, with the number of nodes that it applies to. A node that is short of two resources is
+    /// counted under both.
     pub reasons: Vec<(Reason, u32)>,
     /// The nodes that cannot use the pod's volume. They are not in `reasons`.
     volume_conflicts: u32,
@@ -138,7 +139,8 @@ impl Unfit {
 }
 
 impl fmt::Display for Unfit {
-    /// "0/5 nodes are available: 2 node(s) had untolerated taint, 3 Insufficient cpu."
+    /// Formats the reasons as Kubernetes does: "0/5 nodes are available: 2 node(s) had untolerated taint, 3
+    /// Insufficient cpu."
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut parts: Vec<String> =
             self.reasons.iter().map(|(reason, nodes)| format!("{nodes} {}", self.text(*reason))).collect();

@@ -16,7 +16,8 @@ use super::taints::{Effect, Taint, Tolerance};
 use super::tally::{Domains, Eligibility, Match, Members, Tally, TallyId};
 use super::volumes::Pin;
 
-/// A class, resolved against all nodes and all other classes.
+/// A class of identical pods, with its selectors and tolerations already evaluated against all nodes and all other
+/// classes.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Class {
     pub(super) spec: ClassSpec,
@@ -24,23 +25,25 @@ pub(super) struct Class {
     pub(super) requests: Vec<(usize, i64)>,
     /// The CPU and memory requests used for scoring.
     pub(super) scored: [i64; 2],
-    /// How the class tolerates each taint list, indexed by `TaintsId`.
+    /// The result of checking this class's tolerations against each distinct list of node taints, indexed by
+    /// `TaintsId`.
     pub(super) tolerances: Vec<Tolerance>,
     pub(super) tolerates_cordon: bool,
     /// Whether the node affinity allows each node. `None` if it has no requirements.
     pub(super) allowed: Option<Vec<bool>>,
-    /// The nodes that can use the volumes of its pods, if not all can.
+    /// Restricts this class's pods to the nodes that can use their volumes. `None` if every node can.
     pub(super) pin: Option<Pin>,
     /// The node affinity score of each node. `None` if it has no preferred terms.
     pub(super) preference: Option<Vec<i64>>,
     pub(super) hard_spread: Vec<Spread>,
     pub(super) soft_spread: Vec<Spread>,
-    /// Whether only nodes with the labels of all soft constraints are scored by them.
+    /// Whether a node must have the topology labels of all `ScheduleAnyway` spread constraints to get a spread score.
     pub(super) spread_needs_all: bool,
-    /// The tallies of the class's required pod affinity terms.
+    /// For each required pod affinity term, its topology key and the counter of matching pods.
     pub(super) affinity: Vec<(KeyId, TallyId)>,
     pub(super) matches_own_affinity: bool,
-    /// The tallies of required anti-affinity terms: first the class's own, then those that match it from other pods.
+    /// The topology key and pod counter of each required anti-affinity term of this class. `existing_anti_affinity` has
+    /// the same for other pods' terms that match this class.
     pub(super) anti_affinity: Vec<(KeyId, TallyId)>,
     pub(super) existing_anti_affinity: Vec<(KeyId, TallyId)>,
     pub(super) scoring_terms: Vec<ScoringTerm>,
@@ -53,27 +56,29 @@ pub(super) struct Class {
     pub(super) pods: u64,
 }
 
-/// A spread constraint, resolved.
+/// A topology spread constraint, with its topology key interned and its selector replaced by a counter of matching
+/// pods.
 #[derive(Clone, Debug)]
 pub(super) struct Spread {
     pub(super) key: KeyId,
     pub(super) tally: TallyId,
     pub(super) max_skew: u32,
     pub(super) min_domains: u32,
-    /// Whether the class counts its own pods.
+    /// Whether the constraint's selector matches the pods that have the constraint.
     pub(super) counts_itself: bool,
     /// Whether this is a soft constraint in which each node is its own domain.
     pub(super) by_node: bool,
 }
 
-/// A term that raises or lowers the score of nodes near the pods that a tally counts.
+/// A pod affinity or anti-affinity term that raises or lowers the score of nodes in the same topology domain as the
+/// pods that `tally` counts.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ScoringTerm {
     pub(super) key: KeyId,
     pub(super) tally: TallyId,
     /// The term's weight. `None` for an existing pod's required affinity, which uses `hard_pod_affinity_weight`.
     pub(super) weight: Option<i64>,
-    /// Whether the term is the class's own.
+    /// Whether the term belongs to the pod being scheduled, rather than to an existing pod.
     pub(super) own: bool,
 }
 
@@ -82,7 +87,7 @@ pub(super) struct ScoringTerm {
 pub(super) struct OwnedTerm {
     wanted: Match,
     key: KeyId,
-    /// The owner's pods.
+    /// The counter of the pods whose class declares this term.
     tally: TallyId,
     effect: TermEffect,
 }
@@ -157,7 +162,8 @@ impl Cluster {
         amounts
     }
 
-    /// Adds a new class to the tallies whose selectors match it, and applies the existing affinity terms to it.
+    /// Adds a new pod class to the pod counters whose selectors match it, and applies other classes' affinity terms to
+    /// it.
     fn join_tallies(&mut self, id: ClassId) {
         for index in 0..self.tallies.len() {
             if self.is_member(&self.tallies[index].members, id) {
@@ -179,7 +185,8 @@ impl Cluster {
         self.classes[id.index()].soft_spread = self.spread(id, &soft, !system);
     }
 
-    /// A class's own constraints or the default ones, and whether these are the system's.
+    /// Returns a pod class's topology spread constraints, or the cluster's defaults if it has none. The flag is true
+    /// for Kubernetes' built-in defaults.
     fn constraints(&self, id: ClassId) -> (Vec<SpreadConstraint>, bool) {
         let spec = &self.classes[id.index()].spec;
         match &spec.spread_with {
@@ -278,7 +285,7 @@ impl Cluster {
         }
     }
 
-    /// Returns the tally of these members over these domains, reusing an identical one if it exists.
+    /// Returns a counter of the pods in `members` per topology domain, reusing an identical counter if one exists.
     fn new_tally(&mut self, members: Members, skips_terminating: bool, domains: Domains) -> TallyId {
         let same = |tally: &Tally| {
             tally.skips_terminating == skips_terminating && tally.domains == domains && tally.members == members

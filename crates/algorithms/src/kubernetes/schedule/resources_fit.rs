@@ -148,7 +148,8 @@ impl Filter for NodeResourcesFit {
         Err(shortage(cluster, requests, node))
     }
 
-    /// Filters by one resource at a time, because reading by column is faster than reading by node.
+    /// Filters the nodes by one resource at a time. Amounts are stored per resource, so this is faster than checking
+    /// each node in turn.
     fn retain(&self, cluster: &Cluster, class: ClassId, nodes: &mut Vec<NodeId>) {
         nodes.retain(|node| has_pod_slot(cluster, node.0 as usize));
         for &(resource, amount) in &cluster.classes[class.index()].requests {
@@ -227,7 +228,8 @@ impl Score for NodeResourcesFit {
     }
 }
 
-/// The weighted mean over the resources that the node has, rounded down.
+/// Scores a node as the weighted mean of its per-resource scores, rounded down. Resources that the node lacks are
+/// skipped.
 #[inline]
 fn mean(scored: &[Scored<'_>], node: usize, score: impl Fn(i64, i64) -> i64) -> i64 {
     let mut sum = 0;
@@ -271,7 +273,7 @@ fn curve_score(curve: &[(i64, i64)], scored: &[Scored<'_>], node: usize) -> i64 
     if weights == 0 { 0 } else { (sum as f64 / weights as f64).round() as i64 }
 }
 
-/// The score from 0 to 100 at a utilization.
+/// Interpolates the scoring curve at `utilization`, and scales the result to a score from 0 to 100.
 fn on_curve(curve: &[(i64, i64)], utilization: i64) -> i64 {
     const SCALE: i64 = MAX_NODE_SCORE / 10;
     match curve.iter().position(|&(at, _)| utilization <= at) {

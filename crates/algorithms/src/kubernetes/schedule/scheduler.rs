@@ -55,8 +55,8 @@ pub struct Scheduler {
 }
 
 impl Scheduler {
-    /// A scheduler of an empty cluster; `ties` decides between equal nodes. The settings have been
-    /// checked.
+    /// Creates a scheduler with an empty cluster. `ties` breaks ties between equally good nodes. The settings must have
+    /// been validated.
     pub fn new(settings: &SchedulerSettings, ties: Rng) -> Scheduler {
         let settings = settings.clone();
         Scheduler {
@@ -73,7 +73,7 @@ impl Scheduler {
         }
     }
 
-    /// The filters of its profile.
+    /// Returns the scheduler's configured filter plugins.
     pub fn filters(&self) -> &[FilterPlugin] {
         &self.settings.filters
     }
@@ -106,7 +106,8 @@ impl Scheduler {
         let pods = self.cluster.remove_node(node);
         self.nominations.retain(|_, (_, nominated)| *nominated != node);
         self.wake_where(now, |scheduler, class, refused_by| {
-            // The emptiest topology domain may have gone with the node, which reduces the skew.
+            // Retry pods blocked by a topology spread constraint: removing the node may have removed the emptiest
+            // domain, which reduces the skew.
             let non_local = scheduler.filters.any_non_local(refused_by);
             non_local && !scheduler.cluster.classes[class.index()].hard_spread.is_empty()
                 || pods.iter().any(|placed| scheduler.cluster.is_affected_by(class, placed.class))
@@ -192,7 +193,7 @@ impl Scheduler {
         self.unschedulable_reasons()
     }
 
-    /// Whether a pod waits for a node, tried or not.
+    /// Whether a pod is waiting for a node, regardless of whether scheduling has been attempted yet.
     pub fn is_pending(&self, pod: PodKey) -> bool {
         self.queue.contains(pod)
     }
@@ -268,7 +269,7 @@ impl Scheduler {
         });
     }
 
-    /// Requeues the parked pods of the classes for which `helps` returns true.
+    /// Requeues the unschedulable pods of the classes for which `helps` returns true.
     fn wake_where(&mut self, now: Time, helps: impl Fn(&mut Scheduler, ClassId, u32) -> bool) {
         let parked: Vec<(ClassId, u32)> = self.queue.parked().collect();
         for (class, refused_by) in parked {

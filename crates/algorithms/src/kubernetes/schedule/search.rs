@@ -24,7 +24,7 @@ pub(super) struct Diagnosis {
 }
 
 impl Scheduler {
-    /// Fills `feasible` with enough nodes on which the pod may run.
+    /// Fills `feasible` with nodes on which the pod can run, stopping at the number given by `nodes_to_find`.
     pub(super) fn find(&mut self, pod: PodKey, class: ClassId) {
         self.feasible.clear();
         self.filters.prepare(&self.cluster, class);

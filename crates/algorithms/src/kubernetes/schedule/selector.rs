@@ -48,7 +48,7 @@ impl Requirement {
         Requirement { key: key.to_owned(), operator: Operator::In, values: vec![value.to_owned()] }
     }
 
-    /// Whether `labels` satisfy it.
+    /// Whether `labels` satisfy this requirement.
     pub fn matches(&self, labels: &Labels) -> bool {
         let value = labels.get(&self.key);
         match self.operator {
@@ -79,7 +79,7 @@ pub enum Selector {
 }
 
 impl Selector {
-    /// The pods that carry all of `labels`.
+    /// Creates a selector that matches the pods with all of `labels`.
     pub fn labels<'a>(labels: impl IntoIterator<Item = (&'a str, &'a str)>) -> Selector {
         Selector::Where(labels.into_iter().map(|(key, value)| Requirement::equal(key, value)).collect())
     }
@@ -112,7 +112,7 @@ pub struct NodeAffinity {
 pub type NodeTerm = Vec<Requirement>;
 
 impl NodeAffinity {
-    /// Whether any node could be refused.
+    /// Whether the pod has a node selector or required node affinity, either of which can exclude nodes.
     pub(super) fn is_strict(&self) -> bool {
         !self.selector.is_empty() || !self.required.is_empty()
     }
@@ -142,7 +142,7 @@ mod tests {
     }
 
     #[test]
-    fn a_missing_label_satisfies_the_negative_requirements_only() {
+    fn a_missing_label_matches_only_the_not_in_and_does_not_exist_operators() {
         let none = Labels::new();
         let four = Labels::from([("size".to_owned(), "4".to_owned())]);
         let cases = [

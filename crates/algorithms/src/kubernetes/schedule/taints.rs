@@ -82,7 +82,7 @@ impl Default for TaintLists {
 }
 
 impl TaintLists {
-    /// The id of a list, and whether it is new.
+    /// Returns the ID of this list of taints, and whether the list had to be added.
     pub(super) fn intern(&mut self, taints: Vec<Taint>) -> (TaintsId, bool) {
         let known = self.0.iter().position(|list| *list == taints);
         let index = known.unwrap_or(self.0.len());

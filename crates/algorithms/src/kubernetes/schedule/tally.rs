@@ -7,7 +7,7 @@ use super::class::ClassId;
 use super::columns::{KeyId, NONE};
 use super::selector::{Labels, Selector};
 
-/// The index of a tally.
+/// The index of a `Tally`, which counts matching pods per topology domain.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct TallyId(pub(super) u32);
 
@@ -56,11 +56,12 @@ pub(super) struct Eligibility {
 pub(super) enum Domains {
     /// Each node is its own domain.
     Nodes,
-    /// The values of a label, over all nodes or the eligible ones.
+    /// Each value of this node label is a domain. If an `Eligibility` is given, only the nodes that meet it are
+    /// counted.
     Values(KeyId, Option<Eligibility>),
 }
 
-/// The count of some classes' pods by domain.
+/// Counts the pods that `members` selects in each topology domain, such as each zone.
 #[derive(Clone, Debug)]
 pub(super) struct Tally {
     pub(super) members: Members,
@@ -110,7 +111,7 @@ impl Tally {
         }
     }
 
-    /// No longer counts a pod on `node`.
+    /// Removes one pod on `node` from the count.
     pub(super) fn subtract(&mut self, node: usize) {
         let domain = self.domain[node];
         if domain != NONE {
@@ -119,17 +120,17 @@ impl Tally {
         }
     }
 
-    /// The pods in a domain; none in one that was never eligible.
+    /// Returns the number of matching pods in a topology domain, or 0 if the domain has never had an eligible node.
     pub(super) fn count(&self, domain: u32) -> u32 {
         self.counts.get(domain as usize).copied().unwrap_or(0)
     }
 
-    /// The pods in all domains.
+    /// Returns the total number of matching pods over all topology domains.
     pub(super) fn sum(&self) -> u64 {
         self.sum
     }
 
-    /// The number of domains with eligible nodes, and the fewest pods in one.
+    /// Returns the number of topology domains that have eligible nodes, and the lowest pod count among those domains.
     pub(super) fn least(&self) -> (u32, u32) {
         let eligible = self.counts.iter().zip(&self.nodes).filter(|&(_, &nodes)| nodes > 0);
         eligible.fold((0, u32::MAX), |(domains, least), (&count, _)| (domains + 1, least.min(count)))

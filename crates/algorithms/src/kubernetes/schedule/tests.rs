@@ -83,7 +83,7 @@ fn an_unschedulable_pod_reports_reasons_and_binds_when_room_is_freed() {
 }
 
 #[test]
-fn irrelevant_events_do_not_requeue_parked_pods() {
+fn events_that_cannot_make_a_pod_fit_do_not_requeue_it() {
     let mut scheduler = scheduler(1);
     let small = scheduler.add_class(class("small", 100));
     let large = scheduler.add_class(class("large", 2_000));
@@ -117,7 +117,7 @@ fn a_high_priority_pod_preempts_the_lowest_priority_pod() {
 }
 
 #[test]
-fn lower_priority_pods_cannot_use_nominated_capacity() {
+fn lower_priority_pods_cannot_take_capacity_freed_for_a_preempting_pod() {
     let mut scheduler = scheduler(1);
     let low = scheduler.add_class(ClassSpec { priority: 1, ..class("low", 400) });
     let high = scheduler.add_class(ClassSpec { priority: 3, ..class("high", 800) });

@@ -32,7 +32,8 @@ pub struct PodTopologySpread {
 }
 
 impl Filter for PodTopologySpread {
-    /// Finds how many pods a domain may hold now, for each constraint.
+    /// For each `DoNotSchedule` constraint, computes how many matching pods a domain may already hold and still accept
+    /// this pod.
     fn prepare(&mut self, cluster: &Cluster, class: ClassId) -> bool {
         self.rooms.clear();
         for spread in &cluster.classes[class.index()].hard_spread {
@@ -85,7 +86,8 @@ impl Score for PodTopologySpread {
 }
 
 impl PodTopologySpread {
-    /// How many domains the nodes lie in; those without the label count as one more.
+    /// Counts the distinct topology domains of `nodes`. All nodes without the topology label together count as one
+    /// domain.
     fn domains<'a>(&mut self, cluster: &Cluster, spread: &Spread, nodes: impl Iterator<Item = &'a NodeId>) -> usize {
         let values = cluster.values(spread.key);
         let none = cluster.columns.count(spread.key);

@@ -1,7 +1,8 @@
 //! Volume node affinity: a pod with a bound volume can only run on the nodes that can use it.
 //!
-//! Source: `framework/plugins/volumebinding`. Such a pod belongs to a pinned copy of its class. The pin is separate
-//! from the pod's own node affinity, because it does not narrow the domains of topology spread constraints.
+//! Source: `framework/plugins/volumebinding`. Such a pod uses a copy of its scheduling class that is restricted
+//! ("pinned") to those nodes. The restriction is kept separate from the pod's own node affinity, because it does not
+//! narrow the domains of topology spread constraints.
 
 use super::class::{ClassId, PodKey};
 use super::cluster::Cluster;
@@ -9,7 +10,7 @@ use super::node::Placed;
 use super::selector::Labels;
 use crate::place::NodeId;
 
-/// The restriction of a class to the nodes that have a label.
+/// Restricts a class of pods to the nodes that can use their volume: those whose label `key` equals `value`.
 #[derive(Clone, Debug)]
 pub(super) struct Pin {
     base: ClassId,
@@ -24,8 +25,8 @@ impl Pin {
 }
 
 impl Cluster {
-    /// The copy of `base` for pods whose volume needs the label `key` that `home` has. If `home` lacks the label, any
-    /// node will do.
+    /// Returns a copy of the pod class `base` that can run only on nodes with the same value of the label `key` as
+    /// `home`, the node where the volume was provisioned. Returns `base` itself if `home` lacks that label.
     #[doc(hidden)]
     pub fn pinned(&mut self, base: ClassId, key: &'static str, home: NodeId) -> ClassId {
         let Some(value) = self.nodes.labels[home.0 as usize].get(key).cloned() else { return base };
@@ -38,7 +39,7 @@ impl Cluster {
         id
     }
 
-    /// The class of which `class` is a pinned copy, or `class` itself.
+    /// If `class` is a copy restricted to a volume's nodes, returns the original class. Otherwise returns `class`.
     #[doc(hidden)]
     pub fn unpinned(&self, class: ClassId) -> ClassId {
         self.classes[class.index()].pin.as_ref().map_or(class, |pin| pin.base)

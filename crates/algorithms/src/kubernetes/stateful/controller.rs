@@ -13,15 +13,15 @@ use crate::ids::ReplicaSetId;
 #[doc(hidden)]
 pub struct Spec {
     pub replicas: u32,
-    /// The revision of the ordinals below the partition.
+    /// The old revision, which pods with an ordinal below the partition keep.
     pub current: ReplicaSetId,
-    /// The revision of all other ordinals.
+    /// The new revision, for pods with an ordinal at or above the partition.
     pub update: ReplicaSetId,
     /// The number of pods that can be unavailable during an update. At least 1.
     pub max_unavailable: u32,
 }
 
-/// A pod that exists.
+/// An existing pod of the StatefulSet.
 #[derive(Clone, Copy, Debug)]
 #[doc(hidden)]
 pub struct Member {
@@ -78,14 +78,16 @@ impl Controller {
         created.into_iter().map(create).chain(steps).collect()
     }
 
-    /// Returns the ordinal for a [`Step::Create`] that takes effect, or `None` if it was scaled in meanwhile.
+    /// Returns the ordinal of the pod to create when the control plane applies a [`Step::Create`]. Returns `None` if a
+    /// scale-in has since removed that ordinal.
     pub fn admit(&mut self, revision: ReplicaSetId, replicas: u32) -> Option<u32> {
         let (&ordinal, _) = self.creating.iter().find(|(_, pending)| **pending == revision)?;
         self.creating.remove(&ordinal);
         (ordinal < replicas).then_some(ordinal)
     }
 
-    /// The revision that an ordinal has, or that its next pod gets.
+    /// Returns the revision of the pod with this ordinal or, if there is no such pod, the revision that it would be
+    /// created with.
     pub fn revision(&self, spec: &Spec, ordinal: u32, pods: &Members) -> ReplicaSetId {
         let known = pods.get(&ordinal).map(|pod| pod.revision).or_else(|| self.creating.get(&ordinal).copied());
         known.unwrap_or(if ordinal < self.settings.partition { spec.current } else { spec.update })
@@ -173,7 +175,7 @@ mod tests {
     }
 
     #[test]
-    fn each_policy_takes_the_steps_of_the_upstream_controller() {
+    fn ordered_ready_and_parallel_create_and_delete_the_same_pods_as_kubernetes() {
         use Step::{Create, Delete};
         type Steps<'a> = &'a [Step];
         let cases: [(&str, u32, u32, Steps<'_>, Steps<'_>); 10] = [

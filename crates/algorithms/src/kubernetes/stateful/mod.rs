@@ -59,7 +59,8 @@ impl StatefulSet {
         Ok(())
     }
 
-    /// The number of pods that a release does not replace by itself.
+    /// The number of pods that a release leaves on the old version: those below the partition, or all pods with
+    /// `OnDelete`.
     #[doc(hidden)]
     pub fn held_back(&self) -> u32 {
         match self.update {
@@ -154,7 +155,7 @@ impl VolumeScope {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Stall {
-    /// The first replica set of the StatefulSet, which stands for all its versions.
+    /// Identifies the StatefulSet by the replica set of its first revision, whichever revision the pod has.
     pub replica_set: ReplicaSetId,
     /// The ordinal of the pod.
     pub ordinal: u32,
@@ -178,15 +179,16 @@ impl Stall {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum StallReason {
-    /// Its pod still exists, on a node that is down.
+    /// The ordinal's previous pod still exists, on a node that is down.
     NodeUnreachable,
-    /// Its volume is still attached to a lost node.
+    /// The pod's volume is still attached to a lost node.
     VolumeNotDetached,
-    /// Its volume is being attached.
+    /// The pod's volume is being attached.
     VolumeAttaching,
-    /// No node that can use its volume, which was created at this place, accepts the pod.
+    /// The pod cannot be scheduled on any node that can use its volume. The `Place` is where the volume was
+    /// provisioned.
     VolumeOutOfReach(VolumeScope, Place),
-    /// Its pod is not created until the pod with this ordinal is ready.
+    /// The pod is not created until the pod with the given lower ordinal is ready.
     Predecessor(u32),
 }
 

@@ -27,7 +27,7 @@ enum State {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[doc(hidden)]
 pub enum Wait {
-    /// The forced detachment from a lost node, at this time.
+    /// The pod waits for its volume to be force-detached from a lost node, which happens at this time.
     Detach(Time),
     Attach,
 }
@@ -40,7 +40,7 @@ pub struct Claim {
 }
 
 impl Claim {
-    /// The place of the first pod, where the volume was provisioned.
+    /// Returns where the volume was provisioned, which is where the first pod that used it ran.
     pub fn home(&self) -> Option<Place> {
         self.home
     }
@@ -50,7 +50,7 @@ impl Claim {
         self.home.get_or_insert(place);
     }
 
-    /// What the current pod waits for, if anything.
+    /// Returns the volume operation that must finish before the pod can start, if there is one.
     pub fn wait(&self) -> Option<Wait> {
         match self.state {
             State::Abandoned(_, until) => Some(Wait::Detach(until)),
@@ -78,7 +78,7 @@ impl Claim {
         self.state = State::Mounted;
     }
 
-    /// The node of the current pod has stopped without unmounting anything.
+    /// Records that the pod's node has failed without unmounting the volume.
     pub fn strand(&mut self, node: NodeId) {
         if self.state == State::Mounted {
             self.state = State::Stranded(node);
@@ -94,7 +94,8 @@ impl Claim {
         };
     }
 
-    /// `node` has returned or is out of service, so it is safe to detach from it. Returns whether that ends a wait.
+    /// Allows the volume to be detached from `node`, which has recovered or been tainted out-of-service. Returns true
+    /// if the volume was waiting for the force-detach timeout.
     pub fn release(&mut self, node: NodeId) -> bool {
         let was_abandoned = matches!(self.state, State::Abandoned(lost, _) if lost == node);
         if was_abandoned {

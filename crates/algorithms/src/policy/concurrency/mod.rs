@@ -136,7 +136,7 @@ impl Settings for AdaptiveConcurrency {
     }
 }
 
-/// A running limit.
+/// The running state of an adaptive concurrency limit.
 #[derive(Clone)]
 struct ConcurrencyLimiter {
     estimate: Box<dyn Estimate>,
@@ -163,7 +163,8 @@ impl Policy for ConcurrencyLimiter {
         self.in_flight -= 1;
         let late = matches!(outcome, Outcome::Timeout | Outcome::DeadlineExceeded);
         let dropped = late || outcome.is_refusal() || outcome == Outcome::Throttled;
-        // A call cancelled by an outer layer is not a sample.
+        // Report successes and overload failures to the estimator, and other failures only if it wants them. Cancelled
+        // calls are never reported.
         if dropped || outcome.is_ok() || (outcome.is_failure() && self.estimate.heeds_errors()) {
             let latency = now.since(Time::ZERO + call.memo.span);
             self.estimate.ended(now, Sample { latency, in_flight: call.memo.count, dropped }, call.draws);

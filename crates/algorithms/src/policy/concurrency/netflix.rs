@@ -164,7 +164,8 @@ impl Estimate for GradientLimit {
         if long / short > 2.0 {
             self.long.value *= 0.95;
         }
-        // With less than half of the limit in use, the sample says nothing about the capacity.
+        // Leave the limit unchanged while less than half of it is in use: such a sample says nothing about the
+        // capacity.
         if f64::from(sample.in_flight) < self.limit / 2.0 {
             return;
         }

@@ -104,7 +104,7 @@ impl LimitSettings for LeakyBucket {
 #[derive(Clone, Copy, Debug)]
 struct Bucket {
     interval: SimDuration,
-    /// How far ahead of the rate calls may be.
+    /// The burst allowance: how far calls may run ahead of the steady rate's schedule before they are rejected.
     max_ahead: SimDuration,
     /// How far ahead of the rate calls may be before they are delayed.
     undelayed: SimDuration,

@@ -51,7 +51,7 @@ fn liveness_probes_wait_for_the_startup_probe() {
 }
 
 #[test]
-fn a_restarted_container_gets_the_full_threshold_again() {
+fn the_liveness_failure_count_resets_after_a_container_restart() {
     let mut liveness = Prober::new(ProbeKind::Liveness, ProbeSettings::default());
     assert_eq!(verdicts(&mut liveness, &running(1, true), "---"), "SS".to_owned() + &"F".repeat(28));
     assert_eq!(liveness.verdict_of(ContainerId(2)), Verdict::Success);

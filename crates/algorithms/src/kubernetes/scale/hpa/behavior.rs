@@ -173,14 +173,14 @@ impl Behavior {
 }
 
 impl Rules {
-    /// Allows adding 4 pods or 100% per period, whichever is more.
+    /// The default scale-up rules, which allow adding 4 pods or 100% per period, whichever is more.
     fn up_default() -> Rules {
         let pods = Policy::Pods { value: 4, period: POLICY_PERIOD };
         let percent = Policy::Percent { value: Ratio::ONE, period: POLICY_PERIOD };
         Rules { window: SimDuration::ZERO, policies: vec![pods, percent], select: Select::Max }
     }
 
-    /// Allows removing all pods at once after the stabilisation window.
+    /// The default scale-down rules, which allow removing all pods at once after the stabilisation window.
     fn down_default(window: SimDuration) -> Rules {
         let percent = Policy::Percent { value: Ratio::ONE, period: POLICY_PERIOD };
         Rules { window, policies: vec![percent], select: Select::Max }

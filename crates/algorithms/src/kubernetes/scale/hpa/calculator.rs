@@ -49,7 +49,7 @@ pub struct Proposal {
 type Sample = (i64, Option<i64>);
 
 impl Calculator {
-    /// Computes the proposal of `measure`. `strays` are samples of pods that no longer exist.
+    /// Computes the replica count that one metric calls for. `strays` are metric samples of pods that no longer exist.
     pub fn propose(
         &self,
         now: Time,
@@ -106,7 +106,8 @@ impl Calculator {
         Ok(proposal(self.conservative_count(reading.desired, seen.ratio, filled.ratio, samples.len())))
     }
 
-    /// Returns the replica count after missing samples are filled in, or `current` if that reverses the direction.
+    /// Returns the replica count for `filled`, the usage ratio with values assumed for missing samples. Keeps `current`
+    /// if that ratio is within tolerance, or would scale in the opposite direction to the measured ratio `seen`.
     fn conservative_count(&self, current: u32, seen: f64, filled: f64, count: usize) -> u32 {
         let reversed = (seen < 1.0 && filled > 1.0) || (seen > 1.0 && filled < 1.0);
         if self.tolerances.permit(filled) || reversed {
@@ -134,7 +135,7 @@ impl Calculator {
         Ok(proposal(round_up(ratio * ready as f64)))
     }
 
-    /// The value is split evenly over all replicas that there are.
+    /// Proposes the replica count at which `value`, divided evenly over the replicas, meets the per-replica `target`.
     fn per_replica(&self, value: i64, target: i64, reading: &Reading<'_>) -> Proposal {
         let replicas = reading.current;
         let ratio = value as f64 / (target as f64 * f64::from(replicas));
@@ -163,7 +164,7 @@ impl Pods {
         pods.iter().map(|pod| resource.requested(pod).map(Some).ok_or(Failure::NoRequest(resource))).collect()
     }
 
-    /// Returns the samples of ready pods, followed by `strays`.
+    /// Returns the metric samples of ready pods, followed by the samples of pods that no longer exist (`strays`).
     fn samples(
         self,
         groups: &Groups,
@@ -205,7 +206,7 @@ fn round_up(replicas: f64) -> u32 {
     replicas.ceil().clamp(0.0, f64::from(i32::MAX)) as u32
 }
 
-/// A replica's share of the value, rounded up.
+/// Divides a metric's value by the number of replicas, rounding up.
 fn share(value: i64, replicas: u32) -> i64 {
     if value as f64 >= i64::MAX as f64 {
         return i64::MAX;

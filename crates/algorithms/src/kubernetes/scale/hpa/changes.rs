@@ -13,24 +13,25 @@ pub struct Change {
     pub replicas: u32,
 }
 
-/// The changes in one direction.
+/// The recent scaling events in one direction (up or down).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Changes {
     slots: Vec<Change>,
 }
 
 impl Changes {
-    /// Creates a record from changes in slot order.
+    /// Creates a record from scaling events, given in storage order.
     pub fn new(slots: Vec<Change>) -> Changes {
         Changes { slots }
     }
 
-    /// Returns the recorded changes in slot order.
+    /// Returns the recorded scaling events in storage order. It is not chronological, because new events overwrite
+    /// expired ones.
     pub fn slots(&self) -> &[Change] {
         &self.slots
     }
 
-    /// The sum of the changes younger than `period`.
+    /// Returns the total number of replicas added or removed in the last `period`.
     pub fn within(&self, now: Time, period: SimDuration) -> i64 {
         self.slots.iter().filter(|change| now.since(change.at) < period).map(|change| i64::from(change.replicas)).sum()
     }

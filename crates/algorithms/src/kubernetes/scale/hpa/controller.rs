@@ -15,11 +15,11 @@ use crate::kubernetes::scale::{Bounds, ContainerReading, Decision, PodReading, R
 pub struct Spec {
     /// The minimum and maximum replica counts.
     pub bounds: Bounds,
-    /// The metrics; without any nothing is ever proposed.
+    /// The metrics to scale on. If there are none, no replica count is ever proposed.
     pub measures: Vec<Measure>,
     /// Converts metrics into replica counts.
     pub calculator: Calculator,
-    /// `behavior`, if it is given.
+    /// The scale-up and scale-down rules from the HPA's `behavior` field, if it is set.
     pub rules: Option<Directions>,
     /// The scale-down stabilisation window that applies without `behavior`.
     pub downscale_stabilization: SimDuration,
@@ -42,7 +42,7 @@ pub struct Conditions {
 #[derive(Clone, Debug)]
 pub struct Controller {
     spec: Spec,
-    /// The container that each metric is restricted to, if any. It can be shorter than the metrics.
+    /// The container that each metric is restricted to, if any. Metrics beyond the end of this list cover whole pods.
     scopes: Vec<Option<String>>,
     /// The stabilisation history, or `None` before the first evaluation.
     recommendations: Option<Recommendations>,
@@ -57,7 +57,8 @@ impl Controller {
         Controller { spec, scopes: Vec::new(), recommendations: None, recent: Recent::default(), conditions }
     }
 
-    /// Restricts each metric to the container that is given for it, as a `ContainerResource` metric is.
+    /// Restricts each metric to the container named at the same index of `scopes`, like a Kubernetes
+    /// `ContainerResource` metric.
     pub(super) fn scoped(self, scopes: Vec<Option<String>>) -> Controller {
         Controller { scopes, ..self }
     }
@@ -72,7 +73,7 @@ impl Controller {
         self.conditions
     }
 
-    /// The highest proposal of the metrics, or the reason why they cannot be used.
+    /// Returns the highest replica count that any metric proposes, or the reason why the metrics cannot be used.
     fn propose(&self, now: Time, reading: &Reading<'_>, containers: &[ContainerReading<'_>]) -> Result<u32, Reason> {
         let mut largest = None;
         let mut failure = None;
@@ -130,7 +131,8 @@ impl Controller {
     }
 }
 
-/// The pods as a metric sees them. `None` if its container does not exist, or a request that it needs is missing.
+/// Returns the readings that a metric uses: those of whole pods, or of the container named by `scope`. Returns `None`
+/// if that container does not exist, or a required resource request is missing.
 fn measured_pods<'a>(
     measure: &Measure,
     scope: Option<&str>,
@@ -143,7 +145,8 @@ fn measured_pods<'a>(
                 Resource::Cpu => reading.cpu.map(Cores::as_milli),
                 Resource::Memory => reading.memory.map(Bytes::count),
             };
-            // Only the presence of each request matters here, and this keeps their sum in range.
+            // Only the presence of each request matters here, so reduce it to 0 or 1, which keeps the sum from
+            // overflowing.
             Container { name: reading.name.to_owned(), request: request.map(|request| i64::from(request > 0)) }
         };
         PodContainers { containers: containers.iter().map(container).collect(), pod_level: None }
@@ -169,7 +172,8 @@ impl Scale for Controller {
         let current = reading.desired;
         let bounds = self.spec.bounds;
         self.conditions = Conditions { able: Reason::SucceededGetScale, active: None, limited: None };
-        // A newly started controller must observe a whole window before it scales down.
+        // Seed the history with the current replica count, so that a new controller waits a whole stabilisation window
+        // before it scales down.
         let first = || Recommendations::new(vec![Recommendation { at: now, replicas: current }]);
         self.recommendations.get_or_insert_with(first);
         let (replicas, reason) = if current == 0 && bounds.min != 0 {

@@ -13,7 +13,7 @@ use crate::kubernetes::scale::reading::{PodReading, PodSample};
 pub struct Startup {
     /// The time after a pod starts in which its CPU sample counts only if it was taken after the pod became ready.
     pub cpu_initialization: SimDuration,
-    /// A pod that became unready within this span of its start was never ready.
+    /// An unready pod whose readiness last changed within this time of its start is treated as never having been ready.
     pub initial_readiness_delay: SimDuration,
 }
 

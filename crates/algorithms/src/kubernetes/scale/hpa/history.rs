@@ -30,17 +30,19 @@ pub struct Recommendations {
 }
 
 impl Recommendations {
-    /// Creates a history from recommendations in slot order.
+    /// Creates a history from recommendations, given in storage order.
     pub fn new(slots: Vec<Recommendation>) -> Recommendations {
         Recommendations { slots }
     }
 
-    /// Returns the stored recommendations in slot order.
+    /// Returns the recommendations in storage order. It is not chronological, because new entries overwrite expired
+    /// ones.
     pub fn slots(&self) -> &[Recommendation] {
         &self.slots
     }
 
-    /// Without `behavior`: the highest recommendation that is not older than `window`.
+    /// Stabilises an HPA that has no `behavior` field: records `proposed`, and returns the highest recommendation
+    /// within `window`.
     pub fn stabilize(&mut self, now: Time, window: SimDuration, proposed: u32) -> u32 {
         let (old, recent): (Vec<_>, Vec<_>) =
             (0..self.slots.len()).partition(|&slot| now.since(self.slots[slot].at) > window);

@@ -33,11 +33,11 @@ pub enum PodMetric {
 pub struct Shared {
     /// Whether it is an object or an external metric. Both are evaluated in the same way.
     pub kind: SharedKind,
-    /// The index of its signal.
+    /// The index of this metric's value in `Reading::signals`.
     pub signal: usize,
 }
 
-/// Where a shared metric comes from.
+/// The source of a metric that has a single value instead of one per pod.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SharedKind {
     /// An object of the cluster.
@@ -110,7 +110,7 @@ pub fn total(values: &[i64]) -> i64 {
     values.iter().fold(0, |sum: i64, &value| sum.saturating_add(value))
 }
 
-/// The reason why a metric has no proposal. The messages match those of Kubernetes.
+/// Why no replica count could be computed from a metric. The messages match those of Kubernetes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Failure {
     /// Nothing was measured.

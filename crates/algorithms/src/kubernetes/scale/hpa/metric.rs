@@ -99,11 +99,11 @@ pub enum Metric {
 #[derive(Clone, Debug, PartialEq)]
 #[non_exhaustive]
 pub struct ResourceMetric<'a> {
-    /// The field that defines it, such as `cpu` or `metrics[0]`. Empty for the default metric.
+    /// The settings field that defines this metric, such as `cpu` or `metrics[0]`. Empty for the default metric.
     pub field: String,
-    /// The resource.
+    /// The measured resource: CPU or memory.
     pub resource: Resource,
-    /// The container that it measures, or `None` for whole pods.
+    /// The container that this metric measures, or `None` for whole pods.
     pub container: Option<&'a str>,
     /// The target as a percentage of the request, unless the target is an absolute amount.
     pub utilization: Option<Ratio>,
@@ -123,7 +123,7 @@ impl Metric {
         }
     }
 
-    /// Whether it can be measured while there are no pods.
+    /// Whether this is an `Object` or `External` metric, which can be measured even while there are no pods.
     pub(super) fn is_shared(&self) -> bool {
         matches!(self, Metric::Object { .. } | Metric::External { .. })
     }
@@ -161,7 +161,7 @@ pub(super) fn whole_percent(share: Ratio) -> Result<i32, SettingsError> {
     Ok(whole as i32)
 }
 
-/// A target in thousandths.
+/// Converts a metric's target value to thousandths. Fails if it rounds to less than 0.001.
 pub(in crate::kubernetes::scale) fn target(field: &str, value: f64) -> Result<i64, SettingsError> {
     let milli = (value * 1e3).round();
     if milli >= 1.0 {

@@ -42,7 +42,7 @@ use super::bounds::min_default;
 use super::{Bounds, Limits, Need, Scale, ScaleContext, Settings, Signal};
 use crate::support::refuse::refuse;
 
-/// The target where no metric is given: percent of the CPU request.
+/// The target CPU utilisation of an HPA that has no metrics configured, as a percentage of the CPU request.
 pub const CPU_UTILIZATION: i32 = 80;
 
 /// A Kubernetes HorizontalPodAutoscaler (HPA), with the controller flags that affect it.
@@ -151,7 +151,8 @@ impl Hpa {
         Ok((measures, signals))
     }
 
-    /// Returns its CPU and memory metrics, including the shorthands and the default.
+    /// Returns the HPA's CPU and memory metrics, including those from the `cpu` and `memory` shorthand fields and the
+    /// default CPU metric.
     pub fn resource_metrics(&self) -> Vec<ResourceMetric<'_>> {
         let is_default = self.cpu.is_none() && self.memory.is_none() && self.metrics.is_empty();
         let default = is_default.then(|| Ratio::new(f64::from(CPU_UTILIZATION) / 100.0));
@@ -225,7 +226,7 @@ impl Settings for Hpa {
         candidates
     }
 
-    /// Kubernetes disables an HPA at zero replicas, unless its minimum is zero too.
+    /// An HPA scales up from zero replicas only if `min` is 0. Otherwise Kubernetes disables it at zero replicas.
     fn wakes(&self) -> bool {
         self.min == 0
     }
@@ -244,7 +245,8 @@ impl Settings for Hpa {
                 Metric::Object { signal, .. } | Metric::External { signal, .. } => {
                     needs.push((format!("{place}.signal"), Need::Signal(signal.clone())));
                 }
-                // What a container metric needs depends on its container; see `resource_metrics`.
+                // Skip container metrics: their requirements depend on the named container, and are exposed through
+                // `resource_metrics`.
                 Metric::ContainerCpu { .. } | Metric::ContainerMemory { .. } => {}
                 Metric::Cpu { .. } | Metric::Requests { .. } | Metric::InFlight { .. } => {}
             }

@@ -9,9 +9,10 @@ use super::behavior::{Directions, Policy, Rules, Select};
 use super::changes::Changes;
 use crate::kubernetes::scale::{Bounds, Reason};
 
-/// Without `behavior`, the largest factor by which one step multiplies the replica count.
+/// For an HPA without a `behavior` field, one scale-up multiplies the replica count by at most this factor.
 pub const LEGACY_SCALE_UP_FACTOR: u32 = 2;
-/// Without `behavior`, the replica count that one step can always reach, whatever the factor allows.
+/// For an HPA without a `behavior` field, one scale-up may always reach this replica count, even if that exceeds
+/// `LEGACY_SCALE_UP_FACTOR`.
 pub const LEGACY_SCALE_UP_MINIMUM: u32 = 4;
 
 /// The recent scaling events in both directions.
@@ -24,7 +25,7 @@ pub struct Recent {
 }
 
 impl Recent {
-    /// The replicas when the policy's period began.
+    /// Reconstructs the replica count at the start of the policy's period, by undoing the scaling events since then.
     fn at_start(&self, now: Time, current: u32, policy: &Policy) -> i64 {
         let period = policy.period();
         i64::from(current) - self.ups.within(now, period) + self.downs.within(now, period)

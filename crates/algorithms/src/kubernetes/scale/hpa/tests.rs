@@ -1,5 +1,5 @@
-//! Tests of HPA settings, sequences of evaluations, and a trace from another simulator. The conformance families
-//! `hpa-*` check single evaluations against the Kubernetes test suite.
+//! Tests of HPA settings, of sequences of evaluations, and against a trace from the Kubernetriks simulator. The `hpa-*`
+//! conformance tests check single evaluations against the Kubernetes test suite.
 
 use sim_core::{Bytes, Cores, Ratio, Time};
 
@@ -54,8 +54,9 @@ fn replica_counts(
     times.iter().map(evaluate).collect()
 }
 
-/// Replays Kubernetriks' HPA test (tests/test_hpa.rs). The load alternates between 8 pods' requests for 500 s and 2
-/// pods' for 200 s. The HPA evaluates every minute once the pods run, with a 60% target and no stabilisation.
+/// Replays the HPA test of the Kubernetriks simulator (tests/test_hpa.rs). The CPU load alternates between 8 times a
+/// pod's CPU request for 500 s and twice that request for 200 s. The HPA evaluates every minute once the pods run, with
+/// a 60% target and no stabilisation.
 fn kubernetriks(target: Metric) -> Vec<u32> {
     let settings = Hpa { metrics: vec![target], downscale_stabilization: SimDuration::ZERO, ..Hpa::up_to(100) };
     let requested = 100_000;
@@ -75,7 +76,8 @@ fn an_average_value_target_reproduces_the_kubernetriks_trace() {
 
 #[test]
 fn percentage_rounding_stops_the_kubernetriks_trace_at_twelve_replicas() {
-    // 8 of 12 is 66 in whole percent, and 66/60 is just within the tolerance; Kubernetriks has 66.7.
+    // With the load of 8 pods on 12 replicas, utilisation truncates to 66%, which is just within the tolerance of the
+    // 60% target, so scaling stops. Kubernetriks uses 66.7% and scales further.
     let utilization = Metric::Cpu { utilization: Some(Ratio::new(0.6)), average: None };
     assert_eq!(kubernetriks(utilization), [5, 9, 14, 4, 7, 12]);
 }

@@ -50,7 +50,8 @@ pub(super) struct HoltWinters {
     line: Line,
 }
 
-/// Steps with a smaller seasonal index do not correct the level, because dividing by it would amplify noise.
+/// An observation updates the level only if its seasonal index is not below this value. Dividing by a smaller index
+/// would amplify noise.
 const INDEX_MIN: f64 = 1e-3;
 
 impl HoltWinters {
@@ -64,7 +65,7 @@ impl HoltWinters {
         self.observed >= self.season as u64
     }
 
-    /// The index of the step `ahead` of the last one observed.
+    /// Returns the position within the season that is `ahead` steps after the last observation.
     fn slot(&self, ahead: u64) -> usize {
         ((self.observed + ahead - 1) % self.season as u64) as usize
     }

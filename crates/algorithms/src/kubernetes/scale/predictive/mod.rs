@@ -98,7 +98,8 @@ fn hold_default() -> SimDuration {
     SimDuration::from_secs(300)
 }
 
-/// More steps than any season needs; a backstop against typing errors.
+/// The maximum number of steps in a season. It is far above any real need, and only catches typing errors in the
+/// settings.
 const SEASON_STEPS_MAX: u64 = 1_000_000;
 
 impl Predictive {
@@ -202,10 +203,11 @@ impl PredictiveScaler {
         time.as_nanos() / self.settings.step.as_nanos()
     }
 
-    /// Records the load measured up to `now`, and closes the steps that have ended. Returns the relative forecast error
-    /// of the last one.
+    /// Records the load measured up to `now`, and passes each completed averaging interval (`step`) to the forecaster.
+    /// Returns the relative forecast error of the last completed interval.
     fn observe(&mut self, now: Time, load: Option<f64>) -> Option<f64> {
-        // The sample covers the interval that ends at `now`.
+        // The sample covers the time just before `now`, so subtract 1 ns to assign a sample on a boundary to the
+        // earlier step.
         let sampled = self.step_at(Time::from_nanos(now.as_nanos().saturating_sub(1)));
         let mut error = None;
         while self.step < sampled {
@@ -231,7 +233,7 @@ impl PredictiveScaler {
         Some((predicted? - actual).abs() / actual)
     }
 
-    /// The load of the step in which the horizon ends.
+    /// Forecasts the load at `now + horizon`, and saves the forecast so that its error can be measured later.
     fn predict(&mut self, now: Time) -> Option<f64> {
         let target = self.step_at(now + self.settings.horizon);
         let value = self.forecaster.forecast(target - self.step + 1)?;
