@@ -24,7 +24,7 @@ pub fn load(path: &str, overrides: &[String]) -> Result<Loaded, Diagnostics> {
 ///
 /// # Errors
 ///
-/// As [`load`].
+/// Returns the same validation and syntax errors as [`load`].
 pub fn warnings(path: &str, overrides: &[String]) -> Result<Diagnostics, Diagnostics> {
     let template = Template::read(path, overrides)?;
     Ok(warnings_of(&template.load(&[])?, template.source()))
@@ -57,7 +57,7 @@ pub fn warnings_of(Loaded { scenario, inputs, .. }: &Loaded, source: &Source) ->
 ///
 /// # Errors
 ///
-/// As [`load`].
+/// Returns the same validation and syntax errors as [`load`].
 pub fn load_from(reader: &mut dyn Read, name: &str, overrides: &[String]) -> Result<Loaded, Diagnostics> {
     Template::new(Source::read_from(reader, name)?.set_all(overrides)?, Path::new(""))?.load(&[])
 }
@@ -66,7 +66,7 @@ pub fn load_from(reader: &mut dyn Read, name: &str, overrides: &[String]) -> Res
 ///
 /// # Errors
 ///
-/// As [`load`].
+/// Returns the same validation and syntax errors as [`load`].
 pub fn parse(source: &Source, folder: &Path) -> Result<Loaded, Diagnostics> {
     Template::new(source.clone(), folder)?.load(&[])
 }
@@ -75,7 +75,7 @@ pub fn parse(source: &Source, folder: &Path) -> Result<Loaded, Diagnostics> {
 ///
 /// # Errors
 ///
-/// As [`load`].
+/// Returns the same validation and syntax errors as [`load`].
 pub fn explain(path: &str, overrides: &[String]) -> Result<String, Diagnostics> {
     let template = Template::read(path, overrides)?;
     let Loaded { scenario, inputs, .. } = template.load(&[])?;

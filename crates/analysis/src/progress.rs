@@ -5,7 +5,8 @@ pub trait Progress: Sync {
     /// Reports that `cells` more replications were planned.
     fn planned(&self, _cells: usize) {}
 
-    /// Reports that `share` more cells were completed, by executing `events` events (zero for a stored cell).
+    /// Reports that `share` more replications (possibly a fraction) were completed, by executing `events` events.
+    /// `events` is zero for a stored replication.
     fn advanced(&self, _share: f64, _events: u64) {}
 }
 

@@ -58,8 +58,8 @@ pub fn run(scenario: &Scenario, inputs: &Inputs, progress: &dyn Progress, stop: 
     run_with(scenario, inputs, &|_| {}, progress, stop)
 }
 
-/// As [`run`], but `prepare` can modify each replication's world before it starts, for example to install a custom
-/// strategy.
+/// Runs all replications like [`run`], and calls `prepare` on each replication's world before it starts, for example to
+/// install a custom strategy.
 pub fn run_with(
     scenario: &Scenario,
     inputs: &Inputs,
@@ -154,7 +154,7 @@ pub struct Assessment {
     pub events: u64,
 }
 
-/// As [`checked`], but also detects the incidents of the replication.
+/// Runs replication `index` like [`checked`], and returns its incidents as well as its check results.
 pub fn assess(
     (scenario, inputs): (&Scenario, &Inputs),
     index: u32,
@@ -203,7 +203,7 @@ pub fn monitor(layout: &Layout<'_>, inputs: &Inputs, seed: Seed) -> Option<Box<M
     monitor_with(layout, inputs, seed, setup.prior_control().as_ref())
 }
 
-/// As [`monitor`]. Operator actions do not respond to the false alarms of the `control`.
+/// Creates a replication's monitor. Operator actions ignore the false alarms of the fault-free `control` run.
 fn monitor_with(layout: &Layout<'_>, inputs: &Inputs, seed: Seed, control: Option<&Control>) -> Option<Box<Monitor>> {
     let (settings, mut watch) = layout.scenario.monitoring.as_ref().zip(inputs.watch.clone())?;
     let prompts = alerting::prompts(layout.scenario);
@@ -238,20 +238,21 @@ impl Setup<'_> {
         simulate(self, Time::ZERO + self.scenario.duration, self.prior_control(), observer, advanced)
     }
 
-    /// The [control](alerting), if it must run first because an operator action waits for an alert.
+    /// Runs the fault-free [control](alerting) replication in advance if an operator action waits for an alert.
     fn prior_control(self) -> Option<Control> {
         let is_needed = !alerting::prompts(self.scenario).is_empty();
         is_needed.then(|| self.control(Time::ZERO + self.scenario.duration)).flatten()
     }
 
-    /// Adds the control to a replication in which an alert fired.
+    /// If an alert fired, runs the replication again without faults, to find the alerts that would have fired anyway.
     fn controlled(self, mut finished: Finished) -> Finished {
         if let Some(alerts) =
             finished.replication.alerts.as_mut().filter(|alerts| finished.is_complete && alerts.control.is_none())
             && let Some(end) = alerts.control_end()
         {
             alerts.control = self.control(end);
-            // An interrupted control would leave later alerts unverified.
+            // Mark the replication as incomplete if its fault-free control run was interrupted, because later alerts
+            // are then unverified.
             finished.is_complete = alerts.control.is_none() || !self.stop.load(Ordering::Relaxed);
         }
         finished
@@ -369,7 +370,8 @@ fn results(scenario: &Scenario, finished: Vec<(u32, Finished)>) -> Results {
         indices.into_iter().zip(&replications).map(|indexed| (indexed, metrics::detect_incidents(&layout, indexed.1)));
     let affected: Vec<_> = detected.filter(|(_, found)| !found.is_empty()).collect();
     let incident_replications = affected.len() as u32;
-    // Harm that cannot be undone must not be hidden behind an earlier replication that has none.
+    // Describe the replication with the most kinds of permanent harm, so that an earlier one without any does not hide
+    // it.
     let permanent = |found: &[DegradedPeriod]| {
         Harm::ALL
             .iter()

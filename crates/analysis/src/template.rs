@@ -35,7 +35,7 @@ impl Template {
     ///
     /// # Errors
     ///
-    /// As [`read`](Template::read).
+    /// Returns the first syntax or type error. Nothing is validated yet.
     pub fn new(source: Source, folder: &Path) -> Result<Template, Diagnostics> {
         let files = built_in::data_files(source.name(), folder);
         Ok(Template(language::Template::new(source, files)?))
@@ -67,7 +67,8 @@ impl Template {
         self.0.reload(overrides)
     }
 
-    /// [`Fingerprint::of`] the `variant` that was loaded with `overrides`. Unchanged services are hashed only once.
+    /// Computes [`Fingerprint::of`] for a `variant` that was loaded with `overrides`, reusing the hashes of unchanged
+    /// services.
     pub fn fingerprint(&self, variant: &Loaded, overrides: &[String]) -> Fingerprint {
         Fingerprint(self.0.identity(variant, overrides))
     }

@@ -1,7 +1,8 @@
 //! Alerting metrics: which alerts fired, the delay from incident to page, the receivers, and false alarms.
 //!
-//! An alert belongs to an incident if it fires during the incident or within ten minutes after it, unless it
-//! [would have fired anyway](gameday_engine::alerting). In the second case it is late, but not a false alarm.
+//! An alert belongs to an incident if it fires during the incident or within ten minutes after it, unless it [would
+//! have fired anyway](gameday_engine::alerting). An alert that fires in those ten minutes is late, but not a false
+//! alarm.
 
 mod detections;
 mod limits;
@@ -138,7 +139,7 @@ fn notice(detections: &Detections<'_>, incident: &DegradedPeriod) -> Notice {
     })
 }
 
-/// The alerts and notifications in order, the outcome of each rule, and what did not work as written.
+/// Builds the alerting tables: alerts and notifications in order, each rule's outcome, and the problems with the rules.
 pub(super) fn tables(alerts: &Alerting, incidents: &[DegradedPeriod]) -> Vec<Table> {
     let seconds = |time: Option<Time>| time.map_or_else(String::new, |time| time.as_secs_f64().to_string());
     let labels = |labels: &BTreeMap<String, String>| {

@@ -4,8 +4,9 @@
 //! [estimate](super::intervals) meets the limit, fails if the whole range misses it, and is inconclusive otherwise. The
 //! range is the confidence interval or, where the data supports none, a more cautious one that is not reported.
 //!
-//! A fault or an incident widens the range, but that is not sampling noise. In such a run, a check whose observed
-//! value misses the limit fails. The exception is a latency check on a steady queue, whose busy periods are that noise.
+//! A fault or an incident widens the range, but that is not sampling noise. In such a run, a check whose observed value
+//! misses the limit fails. The exception is a latency check on a queue under constant load, whose random busy periods
+//! are sampling noise.
 //!
 //! A count that must be below 1 must be zero in every replication, not only on average.
 //!
@@ -103,7 +104,7 @@ fn check(
     let mut is_latency = false;
     let mut occurrences = 0;
     let mut objection = None;
-    // Nothing fails in an empty window, but that must not pass a check.
+    // Ignore replications whose window is empty: nothing fails in such a window, which must not pass the check.
     let measured = |values: &mut dyn Iterator<Item = f64>| -> Vec<f64> {
         let values =
             values.zip(replications).filter(|(value, replication)| !value.is_nan() && !is_empty(replication, during));
@@ -161,7 +162,8 @@ fn check(
         },
     };
     let objection = objection.filter(|_| verdict != Verdict::Fail);
-    // The value would seem to meet the limit, to a reader and to the studies that judge checks by their values.
+    // Omit the value if there is an objection. Otherwise readers, and studies that evaluate checks by value, would
+    // think that the limit was met.
     let estimate = estimate.filter(|_| objection.is_none());
     let (verdict, reason) = objection.unwrap_or((verdict, reason));
     let (low, high) = estimate.and_then(|estimate| estimate.interval()).unzip();
@@ -263,7 +265,8 @@ fn good(scenario: &Scenario, replication: &Replication, workload: &str, expect: 
     (share(&Tally::total(tallies)).unwrap_or(f64::NAN), tallies.iter().filter_map(share).collect())
 }
 
-/// The batches of a subject's requests in a part of the run. A window has them only if one of its checks names it.
+/// The batches of request outcomes for `subject` in a part of the run. A window records them only for the subjects that
+/// its checks name.
 pub(super) fn tallies(measure: &Measure, subject: Subject, during: During) -> &[Tally] {
     match during {
         During::Whole => &subject.meter(measure).sections,
@@ -271,7 +274,8 @@ pub(super) fn tallies(measure: &Measure, subject: Subject, during: During) -> &[
     }
 }
 
-/// The metrics of the whole run or, in a window, those of the requests and the load of `subjects`.
+/// Returns all metrics if `during` is the whole run. For a window, returns only the request and load metrics of
+/// `subjects`.
 fn window_metrics(
     layout: &Layout<'_>,
     (replication, totals): (&Replication, &Totals),

@@ -122,7 +122,8 @@ pub(super) fn metrics(layout: &Layout<'_>, replication: &Replication) -> Vec<Met
         let Replication { end, on_demand_hours, warm: (measured_from, hours_before), .. } = replication;
         let cost = cost(scenario, *end, on_demand_hours);
         list.push(metric("cost", "$", cost).lower().headline());
-        // Unit costs exclude the warm-up, as the counts do. They are NaN if the count is zero.
+        // Exclude the warm-up from the cost per request or token, because the counts exclude it too. The result is NaN
+        // if the count is zero.
         let since = cost - self::cost(scenario, *measured_from, hours_before);
         let cost_of_one = |all: u128| if all > 0 { since / all as f64 } else { f64::NAN };
         list.push(metric("cost_per_request", "$", cost_of_one(replication.measure.run.total().ok().into())).lower());
@@ -195,7 +196,7 @@ fn pods_of<'a>(
     cluster: &'a ClusterMeter,
 ) -> impl Iterator<Item = &'a ReplicaSetMeter> {
     let groups = layout.scenario.services[index].groups.len().max(1);
-    // Each service before it has at least one replica set, so the search can start there.
+    // Start the search at `index`, because every earlier service has at least one replica set.
     let first = (index..layout.pods.len()).find(|at| layout.pods[*at].service == ServiceId(index as u16));
     cluster.replica_sets.iter().skip(first.unwrap_or(usize::MAX)).take(groups)
 }

@@ -24,7 +24,7 @@ pub(super) struct Totals {
     running: Running,
 }
 
-/// A mean number of replicas, and that of each step.
+/// The mean number of running replicas, and the number in each sampling step.
 type Running = (f64, Vec<(Time, f64)>);
 
 impl Totals {
@@ -74,7 +74,7 @@ pub(super) fn metrics(
     list
 }
 
-/// A window, or the whole run.
+/// The part of a run over which metrics are derived: a check's time window, or the whole run.
 struct Part<'a> {
     measure: &'a Measure,
     during: During,
@@ -91,7 +91,8 @@ impl Part<'_> {
     fn requests(&self, subject: Subject, (kind, name): (&str, &str)) -> [MetricValue; 2] {
         let batches = tallies(self.measure, subject, self.during);
         let total = Tally::total(batches);
-        // A request of a window may get its response long after the window has ended.
+        // For throughput, count the responses within the window, because a request that starts in the window may finish
+        // long after it.
         let ok = self.measure.windows.requests(self.during, subject).map_or(total.ok(), |window| window.responses);
         let percent = |tally: &Tally| tally.success_ratio(None).map(|share| 100.0 - 100.0 * share);
         let error_rate = MetricValue {
@@ -120,10 +121,11 @@ fn replicas((kind, name): (&str, &str), count: f64, steps: &[(Time, f64)]) -> Me
     MetricValue { sections: chunk_means(steps), ..MetricValue::new(kind, name, REPLICAS, "replicas", count).lower() }
 }
 
-/// The metrics of the incidents that are in progress during any step of a window. Each counts with its whole size.
+/// Computes the metrics of the incidents that overlap `window`. Each incident counts in full, including its part
+/// outside the window.
 fn incidents(layout: &Layout<'_>, replication: &Replication, window: &Covered) -> Vec<MetricValue> {
     let step = layout.scenario.step().as_secs_f64();
-    // Rounding must not let an incident that only touches the window overlap it.
+    // Use a small margin, so that rounding cannot make an incident that is adjacent to the window overlap it.
     let margin = 1e-6 * step;
     let overlapping = detect_incidents(layout, replication).iter().filter(|incident| {
         let from = incident.from_s.unwrap_or(0.0);

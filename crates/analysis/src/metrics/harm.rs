@@ -28,7 +28,8 @@ pub(super) fn metrics<'a>(incidents: impl IntoIterator<Item = &'a DegradedPeriod
     totals.into_iter().chain(Harm::ALL.iter().map(size)).collect()
 }
 
-/// The size of each kind of harm that a component or workload can suffer, so that harm to one cannot hide another's.
+/// Reports the size of each kind of harm separately for each component and workload, so that a total cannot hide which
+/// one was harmed.
 pub(super) fn by_subject(scenario: &Scenario, incidents: &[DegradedPeriod]) -> Vec<MetricValue> {
     let mut subjects = BTreeSet::new();
     for (name, component) in &scenario.components {
@@ -37,7 +38,8 @@ pub(super) fn by_subject(scenario: &Scenario, incidents: &[DegradedPeriod]) -> V
     }
     for name in scenario.workloads.keys() {
         subjects.insert((name, Harm::DegradedResponses));
-        // With several regions, an incident of requests may be reported for a region instead.
+        // Omit the per-workload metric if there are several regions, because bad requests may then be attributed to a
+        // region.
         subjects.extend((scenario.regions.len() <= 1).then_some((name, Harm::Requests)));
     }
     let mut sizes: BTreeMap<(&String, Harm), u64> = BTreeMap::new();

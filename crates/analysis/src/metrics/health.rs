@@ -35,24 +35,26 @@ use super::incidents::requests::rates::{self, Count, Tolerance};
 use super::incidents::requests::{BAD, Stream};
 use super::{Replication, reading};
 
-/// A part is down from this fraction of bad requests, or of time without a leader.
+/// A part of the system is down if at least this fraction of its requests is bad, or it has no leader for this fraction
+/// of a step.
 const DOWN: f64 = 0.5;
-/// A service is available from this fraction of ready replicas.
+/// A service is degraded if less than this fraction of its replicas is ready.
 const AVAILABLE: f64 = 0.75;
-/// This multiple of the baseline latency is slow.
+/// A step counts as slow if its p95 latency exceeds this multiple of the baseline.
 const SLOW: f64 = 3.0;
-/// The fewest events with which a single step is evidence.
+/// A single step needs at least this many events to change the health state by itself.
 const EVENTS_MIN: u64 = 20;
-/// A noisy value counts where it misses its baseline in this fraction of the steps.
+/// The fraction of steps in which a noisy value must miss its baseline to affect the health state.
 const PERSISTENT: Tolerance = Tolerance { floor: 0.5, budget: 0.6 };
-/// It must do so in this many steps, because the queues behind consecutive steps are not independent.
+/// A noisy value must miss its baseline in at least this many steps, because queueing makes consecutive steps
+/// correlated.
 const STEPS_MIN: f64 = 4.0;
 /// A state improves after this many consecutive better steps.
 const SETTLED: usize = 6;
 /// A lower-is-better reading is too high above this multiple of its baseline plus this margin.
 const MUCH: (f64, f64) = (10.0, 10.0);
 
-/// The health of a part.
+/// The health of a part of the system, such as a service or a node pool.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum State {
     Up,
@@ -73,7 +75,7 @@ impl State {
 /// An observation in a step: the state that it implies, its severity within that state, and its description.
 type Finding = (State, f64, String);
 
-/// One kind of observation in each step. It may be shorter than the run.
+/// The findings of one health signal, indexed by step. The list may end before the run does.
 type Track = Vec<Option<Finding>>;
 
 /// The periods in which each part had one state, with the evidence of their worst step.
@@ -95,7 +97,7 @@ pub(super) fn table(layout: &Layout<'_>, replication: &Replication) -> Table {
     for (index, (name, meter)) in scenario.services.keys().zip(&measure.services).enumerate() {
         let pods = super::cluster::pods_over_time(layout, index, &measure.cluster);
         let ready = steps.iter().map(|step| missing("replicas", counts_at(&pods, step.end)?, AVAILABLE)).collect();
-        // Callers may retry, so a steady error rate of a service need not meet their SLO.
+        // Tolerate a steady error rate above the SLO's budget here, because the service's callers may retry.
         let _span = tracing::debug_span!("health", service = name).entered();
         let calls = bad("calls", &Stream::new(&meter.calls, meter.slow.objective, BAD));
         timeline.add("service", name, &[calls, ready, incidents.of_service(name), slow(&meter.calls.steps)]);
@@ -121,7 +123,7 @@ struct Timeline<'a> {
 }
 
 impl Timeline<'_> {
-    /// Adds the rows of a part.
+    /// Adds a row for each period in which `subject` stayed in one health state.
     fn add(&mut self, kind: &str, subject: &str, tracks: &[Track]) {
         let findings = |at: usize| tracks.iter().filter_map(|track| track.get(at)?.clone()).collect();
         let found: Vec<Finding> = (0..self.steps.len()).map(|at| combine(findings(at))).collect();
@@ -181,7 +183,7 @@ fn slow(steps: &[StepMetrics]) -> Track {
     let finding = |step: &StepMetrics| {
         let p95 = p95(step).filter(|p95| *p95 > SLOW * baseline)?;
         let evidence = format!("p95 latency {} ms (baseline {} ms)", short(p95 / 1e6), short(baseline / 1e6));
-        // It has the least severity, because bad requests and missing replicas say more.
+        // Give high latency the lowest severity, because bad requests and missing replicas are more informative.
         Some((State::Degraded, 0.0, evidence))
     };
     let is_certain = |at: usize| {
@@ -190,7 +192,8 @@ fn slow(steps: &[StepMetrics]) -> Track {
     significant(steps.iter().map(finding).collect(), &|at| steps[at].ok > 0, &is_certain)
 }
 
-/// Keeps the findings that are certain by themselves, and those of periods in which they are significantly frequent.
+/// Filters noise out of `track`. Keeps a finding if `is_certain` accepts its step, or if findings are significantly
+/// frequent in its period.
 fn significant(track: Track, is_observed: &dyn Fn(usize) -> bool, is_certain: &dyn Fn(usize) -> bool) -> Track {
     let count = |at: usize| Count { bad: f64::from(track[at].is_some()), all: f64::from(is_observed(at)) };
     let counts: Vec<Count> = (0..track.len()).map(count).collect();
@@ -220,7 +223,8 @@ fn readings(meter: &ReadingMeter, steps: &[StepMetrics]) -> Track {
         Kind::Count(_) => significant(track, &is_observed, &|at| sum(at).sum >= u128::from(EVENTS_MIN)),
         Kind::Span => significant(track, &is_observed, &|at| sum(at).weight >= u128::from(EVENTS_MIN)),
         Kind::Share => {
-            // A cache is empty when the run starts, which is not a loss of health.
+            // Ignore the steps before the ratio first reaches its baseline: a cache starts empty, which is not
+            // unhealthy.
             let filled = values.iter().position(|value| *value >= baseline).unwrap_or(0);
             if meter.reading.better == Better::Higher {
                 track[..filled].fill(None);
@@ -276,7 +280,7 @@ fn leaderless(leaders: &LeaderMeter, step: &StepMetrics, end: Time) -> Option<Fi
     (missing > SimDuration::ZERO).then(|| (state, share, format!("no leader for {} s", short(missing.as_secs_f64()))))
 }
 
-/// The last count at this time or before.
+/// The latest desired and ready counts sampled at or before `time`.
 fn counts_at(counts: &[(Time, u32, u32)], time: Time) -> Option<(u32, u32)> {
     let next = counts.partition_point(|(at, ..)| *at <= time);
     counts[..next].last().map(|&(_, wanted, ready)| (wanted, ready))

@@ -16,7 +16,7 @@ use sim_core::results::{DegradedPeriod, Notice};
 
 use super::{Replication, alerts};
 
-/// From this fraction of bad requests on, an incident of requests ranks above all other harm.
+/// An incident with at least this fraction of bad requests is major, and ranks above all other kinds of incident.
 const MAJOR: f64 = 0.05;
 /// At most this many incidents rank as major, so that a series of outages cannot push other harm out of the summary.
 const MAJOR_MAX: usize = 2;
@@ -69,7 +69,7 @@ fn rank(incident: &DegradedPeriod) -> u8 {
     }
 }
 
-/// An incident without a period, in which `size` of `total` units were harmed.
+/// Creates an incident in which `size` of `total` units were harmed. Its start and end are left unset.
 fn incident(harm: Harm, subject: &str, size: u64, total: u64) -> DegradedPeriod {
     DegradedPeriod {
         kind: harm.id().to_owned(),

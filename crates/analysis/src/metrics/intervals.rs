@@ -29,7 +29,7 @@ pub(super) struct Estimate {
     pub(super) support: Support,
 }
 
-/// What the range of an [`Estimate`] is. Only a confidence interval is reported.
+/// The statistical basis of an [`Estimate`]'s range. Results show the range only if it is a confidence interval.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Support {
     /// A confidence interval.
@@ -55,8 +55,8 @@ impl Estimate {
     }
 }
 
-/// Estimates `metric`, which is taken from the first replication in the window `during`. `values` has its value in each
-/// replication in which it is defined. `None` if there are none.
+/// Estimates a metric over all replications in the window `during`. `metric` comes from the first replication, and
+/// `values` has one entry per replication that defines the metric. Returns `None` if `values` is empty.
 pub(super) fn estimate(
     layout: &Layout<'_>,
     replications: &[Replication],
@@ -88,20 +88,22 @@ pub(super) fn from_values(values: &[f64], batches: &[f64], replications: usize, 
         };
         return Some(Estimate { value, range, support: Support::Interval });
     }
-    // The value can include what no batch has, such as messages that were still waiting at the end.
+    // Give no interval if the value lies outside all batch means. It then includes data that the batches lack, such as
+    // messages still waiting at the end.
     let slack = 1e-6 * value.abs();
     if batches.iter().all(|batch| *batch < value - slack) || batches.iter().all(|batch| *batch > value + slack) {
         return Some(Estimate::alone(value));
     }
     let residuals = [batches.iter().map(|batch| batch - interval.value).collect()];
-    // Rounding errors of a constant metric are perfectly correlated.
+    // Ignore the autocorrelation of a constant metric, because its rounding errors are perfectly correlated.
     let is_constant = interval.half_width() <= 1e-9 * value.abs();
     let correlation = if is_constant { 0.0 } else { autocorrelation(&residuals) };
     let (low, high) = possible(unit, value, interval.half_width() * variance_factor(correlation).sqrt());
     if correlation <= CORRELATED {
         return Some(Estimate { value, range: (low, high), support: Support::Interval });
     }
-    // A limit that every batch meets is met, however the metric drifts.
+    // Clamp the range to the batch means, so that a check passes if every batch meets its limit, however the metric
+    // drifts.
     let (least, most) =
         batches.iter().fold((value, value), |(least, most), batch| (least.min(*batch), most.max(*batch)));
     Some(Estimate { value, range: (low.max(least), high.min(most)), support: Support::CorrelatedBatches })
@@ -143,8 +145,8 @@ impl SamplingError {
     /// Estimates the error from residuals that sum to zero. There is one row per replication, all of equal length, with
     /// at least two residuals in total.
     ///
-    /// The differences between replications are unbiased, but a few of them say little. Batches are many, but may be
-    /// correlated. The larger of the two estimates counts.
+    /// Uses the larger of two variance estimates. The variance between replications is unbiased, but noisy if they are
+    /// few. The variance between batches has more samples, but they may be correlated.
     fn from_residuals(mut rows: Vec<Vec<f64>>) -> SamplingError {
         let count = rows.len() as f64;
         let batches = rows[0].len();
@@ -159,17 +161,19 @@ impl SamplingError {
         let freedom = count - 1.0;
         let sums = rows.iter().map(|row| row.iter().sum::<f64>());
         let between = sums.map(|sum| sum * sum).sum::<f64>() * count / freedom;
-        // What all replications have in common at one time, such as a scheduled fault, is not sampling error.
+        // Subtract each batch's mean across replications: an effect that they all share, such as a scheduled fault, is
+        // not sampling error.
         for batch in 0..batches {
             let mean = rows.iter().map(|row| row[batch]).sum::<f64>() / count;
             rows.iter_mut().for_each(|row| row[batch] -= mean);
         }
-        // A fault at a random time still inflates this. From five replications on, the true variance exceeds this
-        // multiple of the one between them in less than 1% of runs (chi-squared distribution).
+        // Cap the batch variance, which a fault at a random time still inflates. With five or more replications, the
+        // true variance exceeds this multiple of `between` in less than 1% of runs (chi-squared distribution).
         let most = if rows.len() >= 5 { between * (1.0 + 50.0 / freedom) } else { f64::INFINITY };
         let within = (squares(&rows) * count / freedom).min(most);
         let variance = between.max(within);
-        // Student's t for one batch fewer than a replication has also covers the error of the correlation.
+        // Count the degrees of freedom of only one replication's batches. The larger t covers the error in the
+        // estimated correlation.
         let t_between = student(freedom, LEVEL);
         let t_within = student(freedom.max(batches as f64 - 1.0), LEVEL);
         let t = if variance > 0.0 { t_within.max(t_between * (between / variance).sqrt()) } else { t_within };

@@ -1,7 +1,7 @@
 //! Finds the faults and operator actions that hit nothing in a replication.
 //!
-//! Use is judged by service, by pair of services and by component. A fault on an idle pod of a busy service, or on a
-//! node without pods, is not detected.
+//! Whether a fault's target was in use is decided per service, pair of services or component. A fault on an idle pod of
+//! a busy service, or on a node without pods, is therefore not detected.
 
 use gameday_engine::measure::chaos::AROUND;
 use language::layout::{Caller, Layout};
@@ -21,7 +21,7 @@ use super::Replication;
 /// One injection of a fault, or one execution of an action.
 struct Firing<'a> {
     begun: Time,
-    /// Equal to `begun` if it is instantaneous.
+    /// When the fault or action ended. Equal to `begun` if it was instantaneous.
     ended: Option<Time>,
     victims: u32,
     hit: &'a [Affected],
@@ -53,7 +53,7 @@ struct MissDetector<'a> {
 impl MissDetector<'_> {
     fn miss(&self, index: usize) -> Option<Miss> {
         let chaos = &self.replication.measure.chaos;
-        // Later firings are not recorded, so any of them may have hit something.
+        // Report no miss if the log is truncated, because an unrecorded injection may have hit something.
         if chaos.is_truncated() {
             return None;
         }
@@ -72,7 +72,8 @@ impl MissDetector<'_> {
         if firings.is_empty() && pending.iter().any(|action| usize::from(action.0) == index) {
             return Some(Miss::NotApplied);
         }
-        // Each test removes the firings that it explains. The reason is that of the firing that got furthest.
+        // Each test removes the injections whose miss it explains. Report the reason of the test that removes the last
+        // one.
         type Test<'t> = &'t dyn Fn(&Firing<'_>) -> bool;
         let tests: [(Miss, Test<'_>); 4] = [
             (Miss::NeverFired, &|firing| firing.begun >= self.replication.end),
@@ -91,9 +92,11 @@ impl MissDetector<'_> {
         firing.victims == 0
             && match self.spec.what.hits() {
                 Hits::Messages | Hits::Calls | Hits::Named => false,
-                // The members of a consensus group are lost with their zone, but are not counted as victims.
+                // Do not report a miss: consensus members go down with their zone, although they are not counted as
+                // victims.
                 Hits::Zones | Hits::Regions if has_members => false,
-                // An empty place stays closed to new nodes, and a brown-out also affects pods that start later.
+                // These faults can do harm without initial victims: an empty zone or region stays closed to new nodes,
+                // and a brown-out also affects pods that start later.
                 Hits::Zones | Hits::Regions | Hits::Nodes => !self.may_have_harmed(firing),
                 Hits::Pods if self.spec.kind == "BrownOut" => !self.may_have_harmed(firing),
                 Hits::Pods | Hits::Members | Hits::Seats => true,
@@ -111,7 +114,8 @@ impl MissDetector<'_> {
 
     fn is_unused(&self, firing: &Firing<'_>) -> bool {
         let (layout, InjectionSpec { target, from, .. }) = (self.layout, self.spec);
-        // A target can matter without requests: as a neighbour on a node, or to clients that stay connected.
+        // Do not report the target as unused if it may matter without requests: to other pods on its node, or to
+        // clients that stay connected.
         if self.may_have_harmed(firing) || layout.scenario.workloads.values().any(|workload| workload.clients.is_some())
         {
             return false;
@@ -137,7 +141,7 @@ impl MissDetector<'_> {
         }
     }
 
-    /// Whether an incident began while the firing was in effect, or soon after.
+    /// Whether an incident began while this fault or action was in effect, or soon after.
     fn may_have_harmed(&self, firing: &Firing<'_>) -> bool {
         let from = firing.begun.as_secs_f64() - self.layout.scenario.step().as_secs_f64();
         let to = (firing.ended.unwrap_or(self.replication.end) + AROUND).as_secs_f64();
@@ -145,12 +149,12 @@ impl MissDetector<'_> {
         self.incidents.iter().any(|incident| (from..=to).contains(&incident.from_s.unwrap_or(measured_from)))
     }
 
-    /// Whether the service got no call and did no work while the firing was in effect.
+    /// Whether the service got no call and did no work while this fault or action was in effect.
     fn is_idle(&self, service: ServiceId, firing: &Firing<'_>) -> bool {
         let meter = &self.replication.measure.services[usize::from(service.0)];
         let until = firing.ended.filter(|ended| *ended > firing.begun).unwrap_or(self.replication.end);
         let overlaps = |end: Time| end > firing.begun && end < until + self.layout.scenario.step();
-        // A consumer that is down gets no calls, although its queue has work for it.
+        // Never treat a consumer as idle: while it is down it gets no calls, although its queue has work for it.
         let consumes =
             self.layout.sites.iter().any(|site| site.callee == service && matches!(site.caller, Caller::Component(_)));
         !consumes

@@ -44,7 +44,7 @@ pub struct Catalogue {
 }
 
 impl Catalogue {
-    /// `has_nodes` is whether the scenario declares node pools.
+    /// Indexes `metrics` and adds their aliases. `has_nodes` is whether the scenario declares node pools.
     pub fn new(metrics: Vec<Metric>, has_nodes: bool) -> Catalogue {
         let has_price = metrics.iter().any(|known| known.kind == "cluster" && known.name == metric::COST);
         let alias = |(index, known): (usize, &Metric)| {
@@ -68,7 +68,7 @@ impl Catalogue {
         Catalogue { metrics, aliases, by_subject }
     }
 
-    /// The names of every subject that `text` could mean, in order, each with the index of its metric.
+    /// Lists the metrics and aliases of every subject that `text` could refer to, each with the index of its metric.
     fn candidates(&self, text: &str) -> impl Iterator<Item = (&Metric, usize)> {
         let subjects = possible_names(text).chain([""]);
         let positions: BTreeSet<usize> =
@@ -89,7 +89,7 @@ impl Catalogue {
         Ok(&self.metrics[self.position(text)?])
     }
 
-    /// As [`find`](Catalogue::find), but returns the index in [`metrics`](Catalogue::metrics).
+    /// The index in [`metrics`](Catalogue::metrics) of the metric that `text` names.
     pub(crate) fn position(&self, text: &str) -> Result<usize, NameError> {
         let aliases = self.aliases.iter().map(|(alias, index)| (alias, *index));
         let names = self.metrics.iter().zip(0..).chain(aliases);

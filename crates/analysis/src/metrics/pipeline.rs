@@ -38,7 +38,7 @@ fn pipeline_metrics(
     let pushes: Vec<&Push> = measure.pushes.range((id, 0)..=(id, u32::MAX)).map(|(_, push)| push).collect();
     let seconds = |from: Option<Time>, to: Option<Time>| Some(to?.since(from?).as_secs_f64());
     let deployed: Vec<&&Push> = pushes.iter().filter(|push| push.deploying.is_some()).collect();
-    // The outcome of a deployment that is still in progress is not known.
+    // Exclude the last deployment if it is still in progress, because its outcome is unknown.
     let last = deployed.iter().max_by_key(|push| push.deploying);
     let concluded = deployed.len() - usize::from(last.is_some_and(|push| push.deployed.or(push.failed).is_none()));
     let failed = deployed.iter().filter(|push| push.failed.is_some()).count() as f64;

@@ -23,7 +23,7 @@ pub(super) fn kind(reason: StallReason) -> &'static str {
     }
 }
 
-/// "pod db-1 is not replaced while its node is unreachable".
+/// Describes a stall, for example "pod db-1 is not replaced while its node is unreachable".
 pub(super) fn describe(layout: &Layout<'_>, stall: &Stall) -> String {
     let pod = pod_name(layout, stall, stall.ordinal);
     let reason = match stall.reason {

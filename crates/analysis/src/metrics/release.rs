@@ -49,7 +49,7 @@ fn untraced(incidents: &[&DegradedPeriod]) -> u64 {
 
 fn release_metrics(name: &str, meter: &ReleaseMeter, incidents: &[&DegradedPeriod]) -> Vec<MetricValue> {
     let harmed = meter.harmed.max(untraced(incidents));
-    // An incident does not record whose requests it affected.
+    // Report NaN users if the harm is known only from incidents, which do not record the affected users.
     let users = if meter.harmed == 0 && harmed > 0 { f64::NAN } else { meter.users.len() as f64 };
     let metric = |metric: &str, unit, value| MetricValue::new("release", name, metric, unit, value);
     let ended = |phase| f64::from(meter.ended.is_some_and(|(_, end)| end == phase));
@@ -60,7 +60,7 @@ fn release_metrics(name: &str, meter: &ReleaseMeter, incidents: &[&DegradedPerio
     };
     // Without a rollback, there is no detection and no recovery.
     let rolled_back = meter.detected.is_some();
-    // The last harmed request can precede the detection.
+    // Recovery cannot precede detection, so take the later of the last harmed request and the detection.
     let recovered = meter.harmed_last.max(meter.detected).filter(|_| rolled_back);
     vec![
         metric("promoted", PROBABILITY, ended(Phase::Promoted)),
@@ -89,7 +89,7 @@ pub(super) fn series(layout: &Layout<'_>, replication: &Replication) -> Option<S
             let version = format!("{name} {}", layout.pods[usize::from(id.0)].version);
             let samples = replication.measure.releases.versions.get(&id.0).cloned().unwrap_or_default();
             match counts.iter_mut().find(|(name, _)| *name == version) {
-                // A version that is deployed repeatedly has two replica sets.
+                // Sum the samples, because a version that is deployed repeatedly has two replica sets.
                 Some((_, first)) => first.iter_mut().zip(&samples).for_each(|(sum, more)| sum.add(more)),
                 None => counts.push((version, samples)),
             }

@@ -9,7 +9,7 @@ use sim_core::results::{Group, Series};
 
 use super::cpu::{starved_share, throttled_share};
 
-/// The series that have at least one subject.
+/// Builds the CPU, sidecar and connection series, omitting any that apply to no service.
 pub(super) fn series(scenario: &Scenario, measure: &Measure) -> Vec<Series> {
     let mut cpu = Vec::new();
     let mut sidecars = Vec::new();
@@ -48,7 +48,7 @@ pub(super) fn series(scenario: &Scenario, measure: &Measure) -> Vec<Series> {
     all.into_iter().filter(|series| !series.groups.is_empty()).collect()
 }
 
-/// Connections that could not be opened, and requests that their connection reset.
+/// Counts the connections that could not be opened and the requests that failed with a connection reset.
 fn errors(stats: &ConnectionStats) -> u64 {
     stats.connect_failures + stats.connect_timeouts + stats.worker_refusals + stats.resets + stats.idle_resets
 }

@@ -72,9 +72,9 @@ const MENTIONED: f64 = 0.1;
 const SEEN_MIN: f64 = 5.0;
 /// The number of incidents that are explained, from the worst down. The worst of each kind is explained too.
 const EXPLAINED: usize = 20;
-/// From this mean number of replicas in a state, at least one replica counts as being in it.
+/// A service counts as having a replica in some state if the mean number of such replicas is at least this value.
 const REPLICA_PRESENT: f64 = 0.5;
-/// A cause, caller or partition dominates from this fraction of the total.
+/// A cause, caller or partition counts as dominant if it accounts for at least this fraction of the total.
 const DOMINANT_SHARE: f64 = 0.5;
 
 /// Adds the causal chain and the preceding event to the incidents of a replication.
@@ -149,7 +149,7 @@ fn is_overload(kind: Kind) -> bool {
     matches!(kind, Kind::Queue | Kind::FullQueue | Kind::Shed | Kind::Contention)
 }
 
-/// The sum of each key, the largest first.
+/// Sums the counts by key, and returns the positive sums in descending order.
 fn ranked<K: Ord>(counts: impl IntoIterator<Item = (K, f64)>) -> Vec<(K, f64)> {
     let mut sums: BTreeMap<K, f64> = BTreeMap::new();
     counts.into_iter().for_each(|(key, count)| *sums.entry(key).or_default() += count);
@@ -197,7 +197,8 @@ impl<'a> Analysis<'a> {
         Analysis { layout, topology, places, replication, measure, onset, during, counted: None }
     }
 
-    /// The causes, and the part at their root.
+    /// Explains an incident of failed or slow requests. Returns the causal chain and the service or component at its
+    /// root.
     fn explain_requests(mut self, incident: &DegradedPeriod) -> (Why, Option<Part>) {
         let until_s = self.leave_out_throttling();
         let scenario = self.layout.scenario;
@@ -216,7 +217,8 @@ impl<'a> Analysis<'a> {
         (Why { until_s: until_s.filter(|_| root.is_some()), ..why }, root)
     }
 
-    /// Ends the period when operators throttle a workload, which is a reaction and not a cause. Returns that time.
+    /// Cuts the analysed period short when operators throttle a workload, because that is a reaction and not a cause.
+    /// Returns the time of the cut.
     fn leave_out_throttling(&mut self) -> Option<f64> {
         let specs: Vec<_> = self.layout.scenario.injections().collect();
         let throttles = self
@@ -235,7 +237,8 @@ impl<'a> Analysis<'a> {
     }
 
     fn holders(&self, held: Held) -> impl Iterator<Item = (&Holder, f64)> {
-        // A circuit breaker opens before it rejects calls.
+        // For failures, look back one more step, because the failures that open a circuit breaker precede its
+        // rejections.
         let from = self.during.start.saturating_sub(usize::from(matches!(held, Held::Failure(_))));
         let all = self.measure.causes[from..self.during.end].iter().flat_map(|step| &step.holders);
         all.filter(move |(holder, _)| holder.held == held).map(|(holder, count)| (holder, *count as f64))

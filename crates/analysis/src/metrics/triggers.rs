@@ -1,7 +1,7 @@
 //! Infers the event that triggered an incident: the one that best fits its root cause in place, mechanism and time.
 //!
-//! An event counts for more the closer it is to the root cause, if the symptoms that it produces were observed, if it
-//! is severe, and if it is recent. A mild event without its symptoms is never named, nor is a fault that was injected
+//! An event scores higher if it is close to the root cause, its typical symptoms were observed, it is severe, and it is
+//! recent. Two kinds of event are never chosen: a mild one whose symptoms are absent, and a fault that was injected
 //! repeatedly without an incident. The result is a correlation, which `gameday_experiments::confirm` can test.
 
 mod candidates;
@@ -47,7 +47,7 @@ pub(super) fn find(layout: &Layout<'_>, replication: &Replication, incidents: &m
     }
 }
 
-/// The inferred attribution of each incident of the replication with this `index`.
+/// Attributes each incident of replication number `index` to its most likely trigger.
 pub(crate) fn attributions(
     layout: &Layout<'_>,
     (index, replication): (u32, &Replication),
@@ -111,13 +111,13 @@ pub fn injection_event(layout: &Layout<'_>, index: usize, spec: &InjectionSpec<'
     Event::new(format!("{kind} {}", layout.faults[index]), spec.path.clone(), release, at.as_secs_f64())
 }
 
-/// The start of the release with this index.
+/// Creates the trigger event for the start of the release with this index.
 pub fn release_event(layout: &Layout<'_>, index: usize, at: Time) -> Event {
     let name = &layout.releases[index];
     Event::new(format!("release {name}"), format!("releases[{index}]"), Some(name.clone()), at.as_secs_f64())
 }
 
-/// The pushes to a pipeline.
+/// Creates the trigger event that represents all deployments of `pipeline`.
 pub fn pushes_event(pipeline: &str, at: Time) -> Event {
     let path = format!("pipelines.{}", key(pipeline));
     Event::new(format!("deployments of pipeline {pipeline}"), path, None, at.as_secs_f64())

@@ -60,7 +60,8 @@ fn a_confidence_interval_that_contains_the_limit_is_inconclusive() {
     assert!(low < value && value < high);
     let verdicts = |limits: &[f64]| {
         let expect: String = limits.iter().map(|limit| p99(*limit)).collect();
-        // Without an SLO, the limits would be the threshold of incidents, and an observed miss would then fail.
+        // Add a loose SLO. Without it the p99 limits would define incidents, and an observed miss would fail instead of
+        // being inconclusive.
         let slo = r#"(slo: "crowd", good: "50%", within: "10s"),"#;
         checks(&(expect + slo), 5).iter().take(limits.len()).map(|check| check.verdict).collect::<Vec<_>>()
     };

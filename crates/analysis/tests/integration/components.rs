@@ -28,7 +28,7 @@ fn cache_hit_ratio_follows_from_capacity_and_ttl() {
     let ratio = |cache: &str, servers| value(&run(cache, servers, "100/s", FETCH, ""), "component", "it", "hit_ratio");
     // Each key is requested once per second, so each miss is followed by nine seconds of hits.
     near(ratio(r#"Cache(entries: 1000, ttl: "9s")"#, 1), 90.0, 0.005);
-    // With three servers, each sees a third of that.
+    // With three servers, each local cache sees a third of the requests, so a miss is followed by three hits.
     near(ratio(r#"Cache(entries: 1000, ttl: "9s")"#, 3), 75.0, 0.01);
     near(ratio(r#"Cache(entries: 1000, ttl: "9s", shared: true)"#, 3), 90.0, 0.005);
     // The cache holds 30 of 100 equally popular keys.
@@ -237,7 +237,7 @@ fn a_store_commits_each_write_once_and_stays_consistent_under_faults() {
         let metric = |name| value(&results, "component", "it", name);
         assert_eq!((metric("violations"), metric("stale")), (0.0, 0.0), "{store}");
         assert!(metric("leader_changes") > 100.0 && metric("gave_up") < 100.0, "{store}: {}", metric("gave_up"));
-        // A write may have committed even though its client crashed or timed out.
+        // Allow some slack in the commit count: a write may have committed even though its client crashed or timed out.
         let answered = value(&results, "service", "shop", "ok");
         assert!(answered > 135_000.0 && (metric("committed") - answered).abs() < 300.0, "{store}");
     }

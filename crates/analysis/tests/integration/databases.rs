@@ -80,7 +80,7 @@ fn replica_reads_are_stale_in_proportion_to_replication_lag() {
     };
     assert_eq!(stale("Leader"), 0.0);
     near(stale("Any"), 2.0 / 3.0 * (1.0 - libm::exp(-0.05)), 0.05);
-    // A replica that was up to date when the request was sent may lag by the time it arrives.
+    // Allow a few stale reads: a replica that was up to date when a request was sent may lag by the time it arrives.
     assert!(stale(r#"Within("0s")"#) < 0.001);
 }
 

@@ -35,7 +35,7 @@ fn values<const N: usize>(results: &Results) -> [f64; N] {
 }
 
 #[test]
-fn a_static_system_has_the_declared_values() {
+fn derived_metrics_match_the_configured_rates_and_replica_counts() {
     let expect = [
         r#""error_rate", below: "12%""#,
         r#""customers.throughput", above: "170/s""#,
@@ -65,7 +65,7 @@ fn a_static_system_has_the_declared_values() {
 }
 
 #[test]
-fn windows_have_their_own_values() {
+fn derived_metrics_are_computed_separately_for_each_time_window() {
     let events = r#"
         faults: [(what: Errors("50%"), target: (service: "shop"), when: At("2min"), lasts: "2min")],
         actions: [(do: Scale(service: "stock", to: 6), when: At("10s"), takes: "1s")],"#;
@@ -99,7 +99,7 @@ fn requests_that_hang_count_as_errors() {
 }
 
 #[test]
-fn cost_is_the_price_of_nodes_or_else_their_hours() {
+fn cost_uses_node_prices_and_falls_back_to_node_hours() {
     for (price, name, unit, expected) in [("", "cost (node_hours)", "h", 0.4), ("price: 2.0", "cost", "$", 0.8)] {
         let nodes = format!(r#"nodes: {{ "pool": (count: 4, cpu: "8", memory: "16GiB", {price}) }},"#);
         let results = checked(&nodes, &[r#""cost", below: 1"#]);
@@ -109,7 +109,7 @@ fn cost_is_the_price_of_nodes_or_else_their_hours() {
 }
 
 #[test]
-fn recorded_means_give_the_same_estimates_as_replications() {
+fn metrics_derived_from_stored_means_match_those_derived_from_replications() {
     let expect = [r#""error_rate", below: "1%""#, r#""throughput", above: "1/s""#, r#""replicas", below: 1"#];
     let results = checked("replications: 3,", &expect);
     let row = |MetricValue { metric, value, high, .. }: &MetricValue| {

@@ -190,7 +190,7 @@ fn vote_weights_are_independent_of_scale() {
         let vote = format!(r#"Vote(of: [(to: "a/ask"), (to: "b/ask"), (to: "c/ask")], weights: [{weights}])"#);
         value(&run(&vote, accuracies, "0%"), "workload", "crowd", "accuracy")
     };
-    // These weights tie at any scale.
+    // In each case the first model's weight equals the other two together, so the vote is a tie.
     for weights in ["2, 1, 1", "0.5, 0.25, 0.25", "0.3, 0.1, 0.2"] {
         assert!((right(weights, ["0%", "100%", "100%"]) - 50.0).abs() < 1.0, "{weights}");
     }

@@ -43,7 +43,7 @@ fn each_of_many_simultaneous_incidents_has_its_own_trigger() {
 }
 
 #[test]
-fn each_of_many_components_belongs_to_its_own_service() {
+fn only_the_used_cache_among_hundreds_reports_a_hit_ratio() {
     const SERVICES: usize = 300;
     let services = each(SERVICES, &|at| {
         format!(r#""s{at}": (endpoints: {{ "idle": [], "get": [Use(of: "c{at}", steps: [Work("1ms")])] }})"#)
@@ -129,7 +129,7 @@ fn degraded_responses_that_are_spread_over_many_workloads_are_an_incident() {
 }
 
 #[test]
-fn a_window_gives_each_check_the_requests_of_its_own_subject() {
+fn each_windowed_check_measures_only_its_own_service_or_workload() {
     let services = each(20, &|at| format!(r#""s.{at}": (endpoints: {{ "get": [Work("{}ms")] }})"#, at + 1));
     let workloads = each(20, &|at| format!(r#""users{at}": (to: "s.{at}", rate: "10/s")"#));
     let checks = each(20, &|at| {
@@ -145,7 +145,8 @@ fn a_window_gives_each_check_the_requests_of_its_own_subject() {
     }
 }
 
-/// A rule file, as a RON string, in which each service has a recording rule of one name and an alert on its result.
+/// Builds a rule file as a RON string. Each service gets a recording rule, all with the same name, and an alert on its
+/// result.
 fn rules_by_service(count: usize) -> String {
     let group = |at| {
         let rate = |more| format!(r#"sum by (job) (rate(http_requests_total{{job="s{at}"{more}}}[1m]))"#);
@@ -196,7 +197,7 @@ fn rules_give_the_same_alerts_on_a_second_thread_and_when_a_fault_waits_for_them
 }
 
 #[test]
-fn a_service_with_the_name_of_a_metric_does_not_hide_that_of_the_run() {
+fn a_service_named_like_a_metric_does_not_shadow_the_run_wide_metric() {
     let results = run(r#"duration: "10s", workloads: { "users": (to: "web", rate: "10/s") },
         services: {
             "web": (error_rate: "50%", endpoints: { "get": [Work("20ms")] }),

@@ -1,4 +1,4 @@
-//! Matches incidents with the alerts that detect them, and those with their first notifications.
+//! Finds the alerts that detected each incident, and the first notification of each alert.
 
 use std::cell::LazyCell;
 use std::collections::BTreeMap;
@@ -13,9 +13,9 @@ use sim_core::results::DegradedPeriod;
 /// An alert that fired.
 pub(super) struct Firing<'a> {
     pub(super) alert: &'a Alert,
-    /// Its index among all alerts.
+    /// The alert's index among all alerts of the replication.
     pub(super) index: usize,
-    /// The index of the first notification that contains it.
+    /// The index of the first notification that contains this alert.
     page: Option<usize>,
     fires_in_control: bool,
 }
@@ -38,7 +38,7 @@ impl<'a> Detections<'a> {
             notification.firing.iter().for_each(|labels| sent.entry(labels).or_default().push(index));
         }
         let firing = |(index, alert): (usize, &'a Alert)| {
-            // Earlier and later alerts can have the same labels.
+            // Match only notifications sent while this alert fired: earlier and later alerts can have the same labels.
             let (from, to) = alerts.span(alert);
             let is_during = |at: &usize| (from..=to).contains(&notifications[*at].at.as_secs_f64());
             let page = sent.get(&alert.labels).and_then(|all| all.iter().copied().find(is_during));
@@ -51,8 +51,8 @@ impl<'a> Detections<'a> {
         Detections { alerts, incidents, firings: fired.map(firing).collect(), starts, has_outage }
     }
 
-    /// Whether `pager.delay` includes this incident. Other harm can last for hours, so a page for an outage in that
-    /// time would look like a very late page for it.
+    /// Whether `pager.delay` includes this incident. A run with an outage times only its outages: other incidents can
+    /// last for hours, so the page for an outage would look like a very late page for them.
     pub(super) fn is_timed(&self, incident: &DegradedPeriod) -> bool {
         incident.harm() == Harm::Requests || !self.has_outage
     }

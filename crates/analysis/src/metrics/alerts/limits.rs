@@ -16,7 +16,8 @@ use crate::metrics::{Replication, detect_incidents};
 /// The alerts and incidents of one replication.
 pub(super) type AlertRun<'a> = (&'a Alerting, &'a [DegradedPeriod]);
 
-/// Why the `values` of `metric`, one for each replication that has one, cannot pass a check with these limits.
+/// Returns a verdict and a reason if a check on the alerting metric `metric` must not pass with these limits. `values`
+/// has one entry per replication that reported the metric.
 pub(in crate::metrics) fn objection(
     layout: &Layout<'_>,
     metric: &Metric,
@@ -48,7 +49,8 @@ fn rules<'a>(metric: &'a Metric, alerts: &'a Alerting) -> impl Iterator<Item = &
     alerts.seen.statuses.iter().filter(|status| metric.kind == PAGER || status.name == metric.subject)
 }
 
-/// Why a low or missing value of `metric` does not show that the real alerts would stay silent, if it does not.
+/// Returns a reason why the real alerts could fire although the simulated value of `metric` is low or missing, if there
+/// is one.
 fn blind_spot(metric: &Metric, (alerts, incidents): &AlertRun<'_>) -> Option<String> {
     let of_pager = metric.kind == PAGER;
     let is_firing = |status| alerts.of_rule(status).any(|alert| alert.firing_since.is_some() && alert.ended.is_none());
@@ -72,7 +74,8 @@ fn blind_spot(metric: &Metric, (alerts, incidents): &AlertRun<'_>) -> Option<Str
     })
 }
 
-/// Objects if `metric` exceeds `least` only through alerts that fire without the faults too, or that are uncertain.
+/// Returns a verdict and a reason against the check if `metric` exceeds `least` only because of alerts that are
+/// uncertain or that also fire without the faults.
 fn too_few(metric: &Metric, runs: &[AlertRun<'_>], least: f64) -> Option<(Verdict, String)> {
     let mut caused = 0.0;
     let mut certain = 0.0;

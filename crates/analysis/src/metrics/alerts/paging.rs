@@ -18,7 +18,8 @@ use crate::metrics::incidents::call_paths::{Graph, Node};
 const SERVICE_LABELS: &str = "job service service_name app application deployment statefulset daemonset \
                               horizontalpodautoscaler destination_workload destination_service_name destination_app";
 
-/// Why a `pager.delay` below `limit_s` does not show that every incident pages in time. A failure comes first.
+/// Looks for an incident that did not, or might not, page within `limit_s`, and returns a verdict with its reason. A
+/// failure takes precedence over an inconclusive verdict.
 pub(super) fn objection(layout: &Layout<'_>, runs: &[AlertRun<'_>], limit_s: f64) -> Option<(Verdict, String)> {
     let graph = Graph::new(layout);
     let exports = Exports::of(layout.scenario);
@@ -56,7 +57,7 @@ struct Source<'a> {
     services: BTreeSet<usize>,
 }
 
-/// The source of each alert, by its index.
+/// Finds the rule and the services of each alert. The result is indexed like the list of all alerts.
 fn sources<'a>(detections: &Detections<'a>, exports: &Exports) -> Vec<Option<Source<'a>>> {
     let mut by_name: BTreeMap<&str, Vec<usize>> = BTreeMap::new();
     for (index, service) in exports.services().iter().enumerate() {
@@ -95,12 +96,14 @@ impl PagingCheck<'_> {
             let doubt = self.doubt(incident, &new)?;
             return Some((Verdict::Inconclusive, format!("may not page in time: {doubt}")));
         }
-        // The metric has this delay, so the check judges it with those of the other replications.
+        // Do not object to this late page: `pager.delay` includes it, so the check already evaluates it across
+        // replications.
         if waited.is_some() && detections.is_timed(incident) {
             return None;
         }
         if let Some(Firing { alert, .. }) = earlier.iter().find(|firing| detections.first_page(&[firing]).is_some()) {
-            // Other harm that starts during an outage is part of it, and the outage is judged by itself.
+            // An incident of another kind that starts during an outage needs no page of its own, because the outage is
+            // checked separately.
             let is_outage = |other: &DegradedPeriod| {
                 other.harm() == Harm::Requests
                     && (other.from_s.unwrap_or(0.0)..other.to_s.unwrap_or(f64::INFINITY)).contains(&start)
@@ -153,7 +156,7 @@ impl PagingCheck<'_> {
         Some(format!("{}: {}", first.0.rule.1.name, doubt(first)?))
     }
 
-    /// The services that the affected workload calls. `None` if the incident is not one of a workload.
+    /// The services that the affected workload calls. `None` if the incident does not concern a workload.
     fn called(&self, incident: &DegradedPeriod) -> Option<BTreeSet<usize>> {
         let workloads = &self.layout.scenario.workloads;
         let (workload, _) = workloads.get_key_value(&incident.subject).filter(|_| incident.kind == "workload")?;

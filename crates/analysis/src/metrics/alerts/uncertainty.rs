@@ -5,7 +5,8 @@ use monitoring::rules::{Alert, History, Status};
 use sim_core::Time;
 use sim_core::results::DegradedPeriod;
 
-/// Why a longer or later run of the same incidents could make the rule fire more often, if it could.
+/// Returns a caveat if the rule might fire more often in a longer run, or if the same incidents happened later in the
+/// run.
 pub(super) fn silence_caveat(alerts: &Alerting, status: &Status, incidents: &[DegradedPeriod]) -> Option<String> {
     let end = alerts.end;
     let hold = status.hold;
@@ -23,7 +24,8 @@ pub(super) fn silence_caveat(alerts: &Alerting, status: &Status, incidents: &[De
         let why = if lookback.as_nanos() == 0 { "it is not evaluated in time" } else { &needs };
         return Some(format!("{why}, so the run must last at least {earliest}"));
     }
-    // A single complete window covers all earlier events, so only the rule's `for` period may have started late.
+    // Missing history matters only if the rule compares periods or its `for` timer may have started late. Otherwise the
+    // first complete lookback window covers all earlier events.
     let is_affected = compares_periods || pending().any(|alert| alert.pending_since <= complete_from);
     if lookback.as_nanos() > 0 && is_affected {
         let complete = complete_from.since(Time::ZERO);

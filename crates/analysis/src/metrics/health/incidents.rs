@@ -57,7 +57,7 @@ impl<'a> Incidents<'a> {
         Incidents { run: &replication.measure.run, all, by_part }
     }
 
-    /// The fraction of bad requests of the whole system, during any incident of requests.
+    /// Marks the steps of each incident of failed or slow requests with the system-wide fraction of bad requests.
     pub(super) fn requests(&self) -> Track {
         let count = |step: &Outcomes| Count { bad: (step.failed + step.late) as f64, all: step.all() as f64 };
         let counts: Vec<Count> = self.run.outcomes.iter().map(count).collect();
@@ -69,7 +69,7 @@ impl<'a> Incidents<'a> {
         track
     }
 
-    /// The incidents of degraded responses of one workload, or of all.
+    /// Marks the steps in which `workload` had an incident of degraded responses. `None` selects all workloads.
     pub(super) fn responses(&self, workload: Option<&str>) -> Track {
         workload.map_or_else(|| self.track("run", ""), |name| self.track("workload", name))
     }
@@ -99,7 +99,7 @@ impl<'a> Incidents<'a> {
 
     /// The steps that overlap an incident.
     fn steps(&self, incident: &DegradedPeriod) -> Range<usize> {
-        // Times in seconds are rounded, which must not add a step.
+        // A tolerance in seconds, so that rounding errors in the incident's times do not add a step.
         const ROUNDING: f64 = 1e-6;
         let from = incident.from_s.unwrap_or(0.0);
         let to = incident.to_s.unwrap_or(f64::INFINITY);

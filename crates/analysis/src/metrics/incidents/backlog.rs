@@ -1,8 +1,9 @@
 //! Detects backlogs: periods in which messages waited much longer than normal, or in which the backlog kept growing.
 //!
-//! The wait is the time in which the waiting messages arrived: the age of the oldest, if they are processed in order.
-//! Unlike the delay of processed messages, it also grows while nothing is processed. If the processed messages have
-//! waited much less, they bypass the backlog, as the other partitions of a stream do when one is stuck.
+//! The wait is estimated as the time that the queued messages took to arrive, which is the age of the oldest message if
+//! they are processed in order. Unlike the delay of processed messages, the wait also grows while nothing is processed.
+//! If processed messages waited much less, they bypassed the backlog, as a stream's other partitions do when one is
+//! stuck.
 
 use std::ops::Range;
 
@@ -11,7 +12,7 @@ use sim_core::results::DegradedPeriod;
 
 /// The normal delay is the lowest mean of this many consecutive messages.
 const SAMPLES_MIN: f64 = 20.0;
-/// A smaller backlog is never an incident.
+/// A backlog of fewer messages than this is never an incident.
 const MESSAGES_MIN: f64 = 10.0;
 /// A wait is harmful once it reaches twice the normal delay plus this many seconds.
 const WAIT: f64 = 30.0;
@@ -21,19 +22,21 @@ const WAIT_GROWING: f64 = 5.0;
 const SIGNIFICANT: f64 = 4.0;
 /// Messages bypass a backlog whose wait is this many times their delay. By Little's law, the two are normally equal.
 const BYPASSED: f64 = 4.0;
-/// A batch arrives within this fraction of the time that it takes to drain, and drains within this many seconds.
+/// A backlog counts as a harmless batch only if it arrives within this fraction of its drain time, and drains within
+/// this many seconds.
 const BATCH: (f64, f64) = (0.2, 1_800.0);
-/// The multiple of the normal delay that every limit on a wait allows for.
+/// Each limit on message waiting time is this multiple of the normal delay, plus a fixed margin.
 const DELAY_FACTOR: f64 = 2.0;
-/// A backlog counts as being at its peak from this fraction of it.
+/// A backlog counts as having peaked once it reaches this fraction of its maximum size.
 const NEAR_PEAK: f64 = 0.9;
 /// A backlog that lasts to the end of the run is significant if it holds this fraction of its arrivals.
 const UNPROCESSED_SHARE: f64 = 0.8;
-/// A batch arrives at more than this multiple of the arrival rate while it drains.
+/// A backlog counts as a batch only if the arrival rate while it grows exceeds this multiple of the arrival rate while
+/// it drains.
 const BURST_FACTOR: f64 = 3.0;
 /// A batch must be draining from this many steps after its peak.
 const DRAIN_DELAY_STEPS: usize = 2;
-/// A batch may take this many extra steps to arrive, since it is not aligned with them.
+/// A batch may take this many extra steps to arrive, because it is not aligned with step boundaries.
 const BATCH_MARGIN_STEPS: f64 = 2.0;
 
 /// The state of a queue in each step.
@@ -45,11 +48,11 @@ pub(super) struct Backlog<'a> {
     pub(super) arrivals: &'a [f64],
     /// The number of messages that were processed, and the sum of their delays in seconds.
     pub(super) delays: &'a [(f64, f64)],
-    /// Like `delays`, for the steps of the warm-up, in which a backlog may have begun.
+    /// The processed messages and their total delay in each step of the warm-up, during which a backlog may have begun.
     pub(super) warm_up: &'a [(f64, f64)],
 }
 
-/// Of the `unprocessed` messages in each step, those that wait or hang.
+/// Counts the `unprocessed` messages in each step that are queued or stuck in a consumer.
 ///
 /// A message that one of the `busy` workers is processing does not count, unless it has taken much longer than any
 /// before it.
@@ -72,7 +75,8 @@ pub(super) fn waiting(unprocessed: &Backlog<'_>, busy: &[f64]) -> Vec<f64> {
 }
 
 impl Backlog<'_> {
-    /// `allowed` is the wait in seconds that a check allows. It can only lower the limit.
+    /// Finds the backlog incidents of the queue `subject`. `allowed` is the wait in seconds that the scenario's checks
+    /// allow, and applies only if it is below the default limit.
     pub(super) fn incidents(&self, subject: &str, allowed: f64) -> Vec<DegradedPeriod> {
         let normal = self.normal_delay();
         let waits = self.waits();
@@ -115,7 +119,8 @@ impl Backlog<'_> {
         let size = self.waiting[peak];
         let last = steps.end - 1;
         let is_open = steps.end == self.times.len();
-        // The first messages of the backlog arrived before their wait was noticeable.
+        // Backdate the start by the wait, because the backlog's first messages arrived before their wait was
+        // noticeable.
         let began = self.middle(steps.start) - waits[steps.start];
         let first = self.times.partition_point(|(_, end)| *end <= began);
         // A backlog may stay at a limit, so its growth is measured until it is close to its peak.
@@ -172,7 +177,7 @@ impl Backlog<'_> {
         let began = self.times[steps.start].0;
         let ended = self.times[steps.end - 1].1;
         let rise = self.times[grown].1 - began;
-        // An outage of consumers with little spare capacity has the same shape, but not the burst of arrivals.
+        // Require a burst of arrivals too. After a consumer outage, a backlog can also rise quickly and drain slowly.
         let rate = |steps: Range<usize>, seconds: f64| self.arrivals[steps].iter().sum::<f64>() / seconds;
         let is_burst =
             rate(steps.start..grown + 1, rise) > BURST_FACTOR * rate(grown + 1..steps.end, ended - began - rise);
@@ -203,12 +208,13 @@ impl Backlog<'_> {
                 (lowest, count, seconds) = (lowest.min(seconds / count), 0.0, 0.0);
             }
         }
-        // With fewer messages, a backlog would dominate the mean.
+        // If there were too few messages for one sample, use the best step, because a backlog would dominate the
+        // overall mean.
         let steps = self.delays.iter().filter(|(count, _)| *count > 0.0).map(|(count, seconds)| seconds / count);
         if lowest.is_finite() { lowest } else { steps.reduce(f64::min).unwrap_or(0.0) }
     }
 
-    /// The arrivals until the end of each step.
+    /// The cumulative number of arrivals at the end of each step.
     fn arrived(&self) -> Vec<f64> {
         let add = |total: &mut f64, count: &f64| {
             *total += count;
@@ -222,9 +228,10 @@ impl Backlog<'_> {
         let arrived = self.arrived();
         let rate = arrived[arrived.len() - 1] / (self.times[self.times.len() - 1].1 - self.times[0].0);
         let wait = |at: usize| {
-            // The half message keeps rounding from dating the oldest back to the arrivals before an idle period.
+            // Add half a message, so that a rounding error cannot date the oldest message to before an idle period.
             let oldest = (arrived[at] - self.arrivals[at] / 2.0 - self.waiting[at] + 0.5).min(arrived[at]);
-            // A burst early in a step makes its mean level exceed half of its arrivals, although none of it is old.
+            // If the queue was empty in the previous step, date the oldest message to this step. A burst early in the
+            // step raises the mean level, and would otherwise look like older messages.
             let was_empty = at > 0 && self.waiting[at - 1] < 1.0;
             let step = if was_empty { at } else { arrived[..at].partition_point(|count| *count < oldest) };
             let (start, end) = self.times[step];

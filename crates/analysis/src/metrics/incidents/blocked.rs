@@ -25,11 +25,11 @@ use crate::metrics::Replication;
 const NEVER_ALLOWED: f64 = 30.0;
 /// A drain or rollout that never continues is blocked after this many seconds, plus the startup time of a pod.
 const UNRESOLVED: f64 = 120.0;
-/// Like [`UNRESOLVED`], for a drain that eventually continues.
+/// A drain that eventually continues counts as blocked after this many seconds, plus the startup time of a pod.
 const RESOLVED: f64 = 300.0;
 
-/// The incidents of blocked drains, each with its refused evictions. A drain without any is waiting for the control
-/// plane.
+/// Finds the blocked drains, and returns each incident with its refused evictions. A drain without refused evictions is
+/// waiting for the control plane.
 pub(in crate::metrics) fn drains<'a>(
     layout: &Layout<'_>,
     replication: &'a Replication,
@@ -128,7 +128,8 @@ fn long_waits(mut delayed: Vec<&DelayedCommand>) -> Vec<Wait> {
     found
 }
 
-/// The mean time in seconds from the scheduling of a pod until its probes can pass. Recorded times are not known here.
+/// The mean time in seconds from the scheduling of a pod until its probes can pass. Distributions that use recorded
+/// samples are ignored, because the recordings are not available here.
 pub(super) fn startup(service: &Service, of_version: Option<&Distribution>) -> f64 {
     let times = [service.pod.pull.as_ref(), of_version.or(service.pod.startup.as_ref())].into_iter().flatten();
     let times = times.chain(service.pod.containers.iter().filter_map(|container| container.startup.as_ref()));

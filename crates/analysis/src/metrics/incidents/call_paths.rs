@@ -44,7 +44,7 @@ impl Graph {
         let scenario = layout.scenario;
         let endpoint = |to: &str| scenario.resolve(to).map(|(service, endpoint)| Node::Endpoint(service, endpoint));
         let mut edges = Vec::new();
-        // The sites of endpoints come first, in this order.
+        // Collect the callers in the order of `layout.sites`, which lists the call sites of endpoints first.
         let mut callers = Vec::new();
         for (service, settings) in scenario.services.values().enumerate() {
             for (index, steps) in settings.endpoints.values().enumerate() {

@@ -18,9 +18,10 @@ const START: (f64, f64) = (2.0, 5.0);
 #[derive(Clone, Copy)]
 enum Phase {
     Running,
-    /// No replica is desired, or the first one is starting. Since this time, the autoscaler has had a reason to act.
+    /// No replica is desired, or the first one is starting. Holds the time since which the autoscaler has had a reason
+    /// to scale up, if any.
     Cold(Option<f64>),
-    /// The start has taken too long.
+    /// Scaling from zero has taken longer than the settings explain.
     Overdue,
     Draining,
 }
@@ -42,12 +43,13 @@ pub(super) fn steps(layout: &Layout<'_>, measure: &Measure, id: ServiceId, queue
         phase = match phase {
             Phase::Running | Phase::Draining if is_zero[at] => Phase::Cold(is_active.then_some(end)),
             Phase::Cold(Some(since)) if start - since > allowed => Phase::Overdue,
-            // Too few messages to activate the autoscaler must not wait for ever.
+            // A long wait is overdue even if there are too few messages to activate the autoscaler.
             Phase::Cold(None) if stalled_since.is_some_and(|since| start - since > allowed) => Phase::Overdue,
             Phase::Cold(_) if has_progress => Phase::Draining,
             Phase::Cold(since) => Phase::Cold((is_active || !is_zero[at]).then(|| since.unwrap_or(end))),
             Phase::Overdue if !has_progress => Phase::Overdue,
-            // The mean level of the step in which the consumer starts may be lower than that of the next.
+            // Compare with the two previous steps, because the mean backlog can still rise just after the consumer
+            // starts.
             Phase::Draining if has_progress && level < peak(&queue.waiting[..at]) => Phase::Draining,
             Phase::Running | Phase::Overdue | Phase::Draining => Phase::Running,
         };
@@ -60,7 +62,8 @@ pub(super) fn steps(layout: &Layout<'_>, measure: &Measure, id: ServiceId, queue
 fn peak(earlier: &[f64]) -> f64 {
     match *earlier {
         [.., last] if last < 1.0 => 0.0,
-        // After a rise, the backlog goes on growing for the part of a step in which the consumer has not yet started.
+        // Take the higher of the last two levels, because the backlog keeps growing in the part of a step before the
+        // consumer starts.
         [.., before, last] => before.max(last),
         _ => 0.0,
     }
@@ -68,7 +71,7 @@ fn peak(earlier: &[f64]) -> f64 {
 
 /// Whether no replica of a service is desired at the start or the end of each step.
 fn at_zero(layout: &Layout<'_>, measure: &Measure, id: ServiceId, times: &[(f64, f64)]) -> Vec<bool> {
-    // The counts of the first version include those of all later ones.
+    // Read only the first version's replica sets, because their counts include all later versions.
     let sets = layout.pods_of(id).take(layout.scenario.services[usize::from(id.0)].groups.len().max(1));
     let sets: Vec<_> = sets.filter_map(|set| measure.cluster.replica_sets.get(usize::from(set.0))).collect();
     let is_zero = |time: f64| {

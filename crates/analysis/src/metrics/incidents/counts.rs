@@ -16,15 +16,16 @@ const SAMPLES_MIN: f64 = 20.0;
 const GROUPS_MAX: usize = 3;
 /// The normal rate is the lowest of this many equal parts of the run.
 const PARTS: usize = 8;
-/// A rate is raised from this multiple of the normal rate on.
+/// An event rate counts as raised if it is at least this multiple of the normal rate.
 const RAISED: f64 = 2.0;
 /// A rise must be this many standard errors above the rate in the rest of the run.
 const SIGNIFICANT: f64 = 4.0;
-/// This many failures in one period are repeated failures.
+/// A period needs at least this many failures to count as one with repeated failures.
 const FAILURES_MIN: f64 = 3.0;
 /// A pause of up to this many steps never ends an incident.
 const PAUSE_STEPS_MIN: f64 = 2.0;
-/// A gap longer than this many pauses ends an incident, however few operations it has.
+/// A gap without events ends an incident if it exceeds this multiple of the pause limit, however few operations ran in
+/// the gap.
 const IDLE_PAUSES: f64 = 10.0;
 /// Events are frequent if their rate in the rest of the run exceeds the floor divided by this.
 const FREQUENT_DIVISOR: f64 = 10.0;
@@ -36,16 +37,16 @@ const RARE_MARGIN_DIVISOR: f64 = 2.0;
 const QUIET_FACTOR: usize = 2;
 /// A healthy start or end of the run is longer than this many steps.
 const QUIET_STEPS_MIN: usize = 2;
-/// A healthy start or end need not be longer than the run divided by this.
+/// The event-free period that shows a healthy start or end is capped at the run's length divided by this number.
 const QUIET_RUN_DIVISOR: usize = 4;
 
 /// The thresholds that decide whether the rate of an event is harmful.
 struct RateThresholds {
     /// The fewest events in an incident.
     events: f64,
-    /// A lower rate is never harm.
+    /// An event rate below this value is never an incident.
     floor: f64,
-    /// A higher rate is harm even if it is the normal one.
+    /// An event rate above this value is an incident even if it is normal for the run.
     ceiling: f64,
     /// The rate is taken over at least this many seconds.
     window: f64,
@@ -62,7 +63,7 @@ impl RateThresholds {
     }
 }
 
-/// Events and the operations of which they are a part, in each step.
+/// The number of harmful events and the total number of operations in each step.
 pub(super) struct Counts<'a> {
     /// The start and end of each step, in seconds. Not empty.
     pub(super) times: &'a [(f64, f64)],
@@ -75,7 +76,7 @@ fn sum(values: &[f64], steps: &Range<usize>) -> f64 {
 }
 
 impl Counts<'_> {
-    /// The incidents if every event is harm.
+    /// Groups all events into incidents, for kinds of harm where even one event matters.
     pub(super) fn every(&self, harm: Harm, subject: &str) -> Vec<DegradedPeriod> {
         let mut groups = self.groups(0.0);
         if groups.len() > GROUPS_MAX {
@@ -85,7 +86,8 @@ impl Counts<'_> {
         groups.iter().map(|steps| self.incident(harm, subject, steps)).collect()
     }
 
-    /// The incidents if only a high or rising rate is harm, or any rate during repeated `failures`.
+    /// Finds the incidents for kinds of harm where a low rate is normal: periods with a high or rising rate, or with
+    /// any rate during repeated `failures`.
     pub(super) fn rate(&self, harm: Harm, subject: &str, failures: &[f64]) -> Vec<DegradedPeriod> {
         let _span = tracing::debug_span!("harm", kind = harm.id(), subject).entered();
         let limits = RateThresholds::for_harm(harm);
@@ -185,7 +187,8 @@ impl Counts<'_> {
             tracing::debug!(rate, floor = limits.floor, "incident dismissed: rate below the floor");
             return false;
         }
-        // Random clusters of a steady rate below the ceiling must not count, so a part of the run needs a margin.
+        // Require a margin above the ceiling, so that a random cluster of events at a steady lower rate is not an
+        // incident.
         let margin = SIGNIFICANT * (limits.ceiling * (1.0 - limits.ceiling) / total).sqrt();
         if overall >= limits.ceiling || rate >= limits.ceiling + margin {
             tracing::debug!(
@@ -199,7 +202,8 @@ impl Counts<'_> {
         }
         let elsewhere = (all_events - events) / rest;
         let error = (overall * (1.0 - overall) * (1.0 / total + 1.0 / rest)).sqrt();
-        // The period was chosen for its rate. Among frequent events, that takes a larger margin.
+        // Require a larger margin if events are frequent: the period was selected for its high rate, which may then be
+        // chance.
         let margin = if elsewhere > limits.floor / FREQUENT_DIVISOR {
             FREQUENT_MARGIN_FACTOR * SIGNIFICANT
         } else {
@@ -219,7 +223,8 @@ impl Counts<'_> {
 
     fn incident(&self, harm: Harm, subject: &str, steps: &Range<usize>) -> DegradedPeriod {
         let with_events: Vec<usize> = steps.clone().filter(|at| self.events[*at] > 0.0).collect();
-        // A quiet start or end shows nothing unless it is clearly longer than the pauses between the events.
+        // Treat an event-free start or end of the run as healthy only if it is clearly longer than the pauses between
+        // events.
         let longest = with_events.windows(2).map(|pair| pair[1] - pair[0] - 1).max().unwrap_or(0);
         let quiet = (QUIET_FACTOR * longest)
             .clamp(QUIET_STEPS_MIN, (self.times.len() / QUIET_RUN_DIVISOR).max(QUIET_STEPS_MIN));

@@ -32,7 +32,7 @@ pub(in crate::metrics) struct History<'a> {
 }
 
 impl<'a> History<'a> {
-    /// Returns `None` unless `signal` is that of a backlog.
+    /// Builds a queue's history from its readings. Returns `None` unless `signal` is a backlog signal.
     pub(in crate::metrics) fn from_signal(
         layout: &Layout<'a>,
         readings: Readings<'_>,
@@ -79,7 +79,8 @@ impl<'a> History<'a> {
 
     /// The greatest age of an unprocessed message, in seconds. NaN if no message was processed or overdue.
     pub(in crate::metrics) fn oldest_age(&self) -> f64 {
-        // A message that is processed during a cold start may have waited before it.
+        // `longest_delay` omits messages processed during a cold start, which may have waited before it, so also
+        // estimate the age from the backlog.
         let estimate = if self.has_cold_starts { self.backlog().longest_wait() } else { 0.0 };
         let age = self.longest_delay.max(estimate);
         if age > 0.0 || self.has_processed { age } else { f64::NAN }

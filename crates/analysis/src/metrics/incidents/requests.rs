@@ -25,7 +25,7 @@ use crate::metrics::Replication;
 
 /// The fraction of bad requests that is harmful, unless an error budget is smaller.
 pub(in crate::metrics) const BAD: f64 = 0.01;
-/// Like [`BAD`], for slow requests if the scenario states no latency threshold.
+/// The fraction of slow requests that is harmful if the scenario states no latency threshold.
 const SLOW: f64 = 0.05;
 /// An incident starts and ends with steps that are at least this fraction as bad as its worst.
 const OF_WORST: f64 = 0.1;
@@ -37,15 +37,17 @@ pub(in crate::metrics) const PAUSE: (f64, f64) = (0.05, 60.0);
 const FEW: f64 = 10.0;
 /// An outage has at least this fraction and this number of bad requests, and lasts this many seconds.
 const OUTAGE: (f64, f64, f64) = (0.5, 3.0, 30.0);
-/// An incident affects this fraction of all requests of the run ...
+/// A period is large enough for an incident if its bad requests are at least this fraction of all requests of the run.
 const OF_ALL: f64 = 0.001;
-/// ... or this fraction of the requests during it, for this many seconds.
+/// A period is also large enough for an incident if this fraction of its requests is bad and it lasts this many
+/// seconds.
 const OF_PERIOD: (f64, f64) = (0.1, 5.0);
-/// A period without bad requests shows health only if the incident would have put this many in it.
+/// A period counts as healthy only if, at the incident's rate, it would have had at least this many bad requests.
 const EXPECTED_MIN: f64 = 5.0;
-/// A milder phase next to an incident is a separate incident if it lasts this many pauses.
+/// A milder phase next to an incident is a separate incident if it lasts this multiple of the pause that ends an
+/// incident.
 const MILD_PHASE_PAUSES: f64 = 2.0;
-/// Caps the rate of bad requests, so that a good request is finite evidence of health.
+/// Caps the rate of bad requests below 1, so that the log-likelihood of a good request stays finite.
 const RATE_MAX: f64 = 0.999;
 /// An intermittent incident comes in bursts if its bad steps average this many bad requests.
 const BURST_SIZE_MIN: f64 = 2.0;
@@ -136,7 +138,7 @@ pub(super) fn overlap(a: &DegradedPeriod, b: &DegradedPeriod) -> bool {
     begins_before_end(a, b) && begins_before_end(b, a)
 }
 
-/// A stream of requests, judged by its objective.
+/// A series of request outcomes, evaluated against its SLO to find incidents.
 pub(in crate::metrics) struct Stream<'a> {
     meter: &'a Meter,
     /// The bad requests of each step. A step in which all clients are blocked counts as if they had sent requests.
@@ -150,7 +152,8 @@ pub(in crate::metrics) struct Stream<'a> {
 }
 
 impl<'a> Stream<'a> {
-    /// A steady rate of bad requests up to `budget_min` is accepted even if the objective is stricter.
+    /// Evaluates the requests in `meter` against `objective`. A steady rate of bad requests up to `budget_min` is
+    /// accepted even if the objective is stricter.
     pub(in crate::metrics) fn new(meter: &'a Meter, objective: Objective, budget_min: f64) -> Stream<'a> {
         let tolerance = |budget: f64| Tolerance { floor: budget.min(BAD), budget: budget.max(budget_min) };
         let blocked = blocked(&meter.outcomes);
@@ -275,7 +278,8 @@ impl<'a> Stream<'a> {
         let worst = self.worst(&mut steps.clone()).unwrap_or(steps.start);
         let is_bad = |at: &usize| self.counts[*at].bad > 0.0 && self.counts[*at].rate() >= self.floor;
         let bad: Vec<usize> = steps.clone().filter(is_bad).collect();
-        // The time before or after is healthy if it is longer than the pauses within, and too clean to be chance.
+        // The time before or after the incident counts as healthy if it is longer than any pause within the incident,
+        // and has too few bad requests to be chance.
         let pauses = bad.windows(2).map(|pair| self.seconds(pair[0] + 1..pair[1]) + 1e-9);
         let quiet = pauses.fold(self.two_steps(), f64::max);
         let is_healthy = |outside: Range<usize>, unknown: f64| {
@@ -285,7 +289,8 @@ impl<'a> Stream<'a> {
             let by_time = seconds * count.bad / self.seconds(steps.clone());
             seconds > quiet + unknown && by_requests.max(by_time) >= EXPECTED_MIN
         };
-        // No request can be late before the threshold has passed once.
+        // For a latency incident, do not count the run's first `limit_s` seconds as healthy, because no request can be
+        // late yet.
         let unknown = if late > failed { limit_s } else { 0.0 };
         let start = |at: usize| self.meter.steps[at].start().as_secs_f64();
         let end = self.meter.steps[steps.end - 1].end.as_secs_f64();

@@ -27,7 +27,8 @@ pub(in crate::metrics) struct Readings<'a> {
 }
 
 impl<'a> Readings<'a> {
-    /// The meter of the component's reading of this name, or else those of its shards.
+    /// Finds the component's meter for the reading `name`. If the component has none, returns the matching meters of
+    /// its shards.
     pub(in crate::metrics) fn meters(self, name: &str) -> Vec<&'a ReadingMeter> {
         let index = usize::from(self.id.0);
         let is_named = |meter: &&ReadingMeter| meter.reading.name == name;
@@ -66,7 +67,7 @@ impl<'a> Readings<'a> {
 
 /// The service to which a component delivers its work, if there is one.
 pub(in crate::metrics) fn consumer(layout: &Layout<'_>, id: ComponentId) -> Option<ServiceId> {
-    // The sites of components come last, in their order.
+    // A binary search works because the call sites of components come last, in component order.
     let first = layout.sites.partition_point(|site| !matches!(site.caller, Caller::Component(other) if other >= id));
     layout.sites.get(first).filter(|site| site.caller == Caller::Component(id)).map(|site| site.callee)
 }
@@ -125,7 +126,8 @@ fn degraded_responses(
     let detect = |workload: &str, meter: &Meter| {
         let degraded = |(at, step): (usize, &StepMetrics)| {
             let (intended, failed) = totals[at];
-            // Stale responses stop being intended when the calls that should refresh them fail.
+            // Subtract the responses that caches serve stale by design, except as far as calls failed: a failed refresh
+            // is not by design.
             (step.degraded as f64 - intended).max(step.degraded.min(failed) as f64)
         };
         let events: Vec<f64> = meter.steps.iter().enumerate().map(degraded).collect();
@@ -135,7 +137,7 @@ fn degraded_responses(
     let has_any = |meter: &Meter| meter.steps.iter().any(|step| step.degraded > 0);
     let workloads = layout.scenario.workloads.keys().zip(&measure.workloads).filter(|(_, meter)| has_any(meter));
     let mut found: Vec<DegradedPeriod> = workloads.flat_map(|(name, meter)| detect(name, meter)).collect();
-    // Responses that are an incident only in a pool count for the workload that has the most.
+    // Attribute an incident that shows only in pooled workloads to the workload with the most degraded responses.
     for pool in Pool::all(measure) {
         let degraded = |index: &usize| measure.workloads[*index].steps.iter().map(|step| step.degraded).sum::<u64>();
         let Some(most) = pool.workloads.iter().copied().max_by_key(degraded).filter(|at| degraded(at) > 0) else {
@@ -145,7 +147,8 @@ fn degraded_responses(
         own.retain(|new| !found.iter().any(|old| overlap(old, new)));
         found.extend(own);
     }
-    // No client sees the fallback of a consumer. It counts for the busiest workload whose messages it processes.
+    // A consumer's fallback responses reach no client, so attribute them to the busiest workload whose messages it
+    // processes.
     for site in &layout.sites {
         let (Caller::Component(id), meter) = (site.caller, &measure.services[usize::from(site.callee.0)].calls) else {
             continue;

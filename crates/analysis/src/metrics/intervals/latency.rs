@@ -23,15 +23,17 @@ use crate::metrics::{PERCENTILES, PERCENTILES_OF_ALL, Replication};
 
 /// The fewest independent observations for an interval. Strongly correlated requests need twice as many.
 const OBSERVATIONS_MIN: f64 = 100.0;
-/// The fewest independent observations above a percentile.
+/// A percentile gets a confidence interval only if at least this many independent observations lie above it.
 const TAIL_MIN: f64 = 4.0;
-/// How far the upper end of a mean is extended at the limit, in half-widths.
+/// The upper end of a mean's interval is extended by this many half-widths when there are only just enough
+/// observations.
 const MEAN_EXTENSION: f64 = 7.0;
-/// Like [`MEAN_EXTENSION`], for a percentile. It is multiplied by the negative logarithm of the tail's probability.
+/// Scales the extension of a percentile interval's upper end. It is multiplied by the negative logarithm of the tail's
+/// probability.
 const TAIL_EXTENSION: f64 = 1.5;
 /// A range within this fraction of the value is an interval even with few observations: they all agree.
 const NARROW: f64 = 0.05;
-/// The upper end is at most this multiple of the slowest request.
+/// The upper end of an interval is capped at this multiple of the slowest request's latency.
 const BEYOND_MAX: f64 = 3.0;
 /// The shares of slowest requests whose clustering is measured, in addition to a percentile's own. The far tail has too
 /// few busy periods to show how long they are.
@@ -116,7 +118,7 @@ fn batches<'a>(replication: &'a Replication, subject: Subject, during: During, w
 /// The requests of one part of a replication.
 struct Batch<'a> {
     latency: &'a Histogram,
-    /// Requests that rank above every latency.
+    /// The number of failed requests, which rank as slower than every successful one.
     failed: u64,
 }
 
@@ -184,7 +186,8 @@ impl<'a> Sample<'a> {
         Some(((error.variance / (self.count * tail * (1.0 - tail))).max(1.0), error.t))
     }
 
-    /// The evidence for an estimate that depends on the slowest fraction `tail`, whose own design effect is `own`.
+    /// Measures how many independent observations support an estimate that depends on the slowest fraction `tail` of
+    /// requests. `own` is the design effect of that tail.
     fn evidence(&self, tail: f64, own: f64) -> Evidence {
         let body = BODY.iter().filter_map(|share| self.clustering(*share));
         let design_effect = body.fold(own, |most, (effect, _)| most.max(effect));

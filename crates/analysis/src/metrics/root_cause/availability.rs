@@ -53,7 +53,8 @@ impl Analysis<'_> {
             || is_main(self.replicas(id, |states| states.lost)) && self.explain_lost_nodes(chain, id)
             || self.explain_scale_in(chain, id)
             || !is_pending && self.explain_rollout(chain, id);
-        // The surge pods of a rollout also wait for their containers, but no request depends on them.
+        // Mention a blocking container only if no replica serves. A rollout's surge pods also wait for containers, but
+        // no request depends on them.
         let lacks_pods = is_explained && chain.part() == at && self.serving(id, &self.during) < REPLICA_PRESENT;
         if let Some(blocking) = self.blocking_container(id).filter(|_| lacks_pods) {
             chain.root().evidence.push(Evidence::Seen(blocking.claim));
@@ -65,16 +66,18 @@ impl Analysis<'_> {
     pub(super) fn serving(&self, id: ServiceId, steps: &Range<usize>) -> f64 {
         let running = self.gauge(id, Gauge::Running, steps);
         let (desired, ready) = self.desired_and_ready(id, steps);
-        // A container runs while its process is still starting.
+        // Prefer the ready count, because a container counts as running while its process is still starting.
         let ready = if desired > 0.0 { ready.min(running) } else { running };
         (ready - self.over(steps.clone()).replicas(id, |states| states.ejected + states.paused)).max(0.0)
     }
 
-    /// Adds that no replica of a database takes over, because all of them exceed the lag limit for a failover.
+    /// Extends `chain` if a database cannot fail over because all its replicas exceed the lag limit. Returns whether a
+    /// cause was added.
     fn explain_lag_limit(&self, chain: &mut Chain, id: ServiceId) -> bool {
         let declined = || self.steps().iter().flat_map(|step| &step.declined).filter(|offer| offer.service == id);
         let (Some(first), Some(last)) = (declined().next(), declined().next_back()) else { return false };
-        // If another replica is recent enough, it takes over within one round of offers.
+        // Ignore a short run of declined promotions: if another replica is recent enough, it takes over within one
+        // round of attempts.
         if last.at.since(first.at).as_secs_f64() < LIKELY * self.seconds(&self.during) {
             return false;
         }
@@ -98,10 +101,10 @@ impl Analysis<'_> {
         true
     }
 
-    /// Adds that a single-leader database has no primary, if that is so.
+    /// Extends `chain` if a single-leader database has no primary. Returns whether that cause was added.
     pub(super) fn explain_no_primary(&self, chain: &mut Chain, id: ServiceId) -> bool {
         let is_new = self.no_primary(id).is_some_and(|cause| chain.push(cause, Part::Service(id)));
-        // Without a standby, the question is not why no failover came, but why the only replica is gone.
+        // Without a standby no failover is possible, so explain why the only replica is gone.
         if is_new && !self.explain_lease_store(chain, id) && !self.has_standby(id) {
             _ = self.explain_terminations(chain, id) || self.explain_rollout(chain, id);
         }
@@ -114,8 +117,8 @@ impl Analysis<'_> {
         self.service(id).replica_count() > u32::from(shards)
     }
 
-    /// Adds that the store with the leader lock of a database has no leader. The primary then cannot renew its lease
-    /// and steps down, and no other replica can take over.
+    /// Extends `chain` if the store that holds a database's leader lock has lost its own leader. The primary then
+    /// cannot renew its lease and steps down, and no other replica can take over.
     fn explain_lease_store(&self, chain: &mut Chain, id: ServiceId) -> bool {
         let (Some(store), Some(first)) =
             (lease_store(self.layout, id), self.first_step_with(id, |states| states.leaderless))
@@ -124,7 +127,7 @@ impl Analysis<'_> {
         };
         let group = ConsensusGroupId::Component(store);
         let during = self.leaderless(group);
-        // The database can take longer to recover than the store.
+        // Also check the steps before the primary was lost, because the store may have recovered before the database.
         if during.is_none() && self.over(self.lead_up(first)).leaderless(group).is_none() {
             return false;
         }
@@ -175,7 +178,7 @@ impl Analysis<'_> {
         let at = Part::Service(id);
         let first = self.first_step_with(id, |states| states.unready).unwrap_or(self.during.start);
         let probed = self.over(self.lead_up(first).start..self.during.end);
-        // A pod that has just started is unready until its first probe, without any probe having failed.
+        // Blame the probe only if probes really failed: a new pod is also unready until its first probe.
         if probed.failures(&self.probes_of(id), &|cause| cause.kind != Kind::Refused).is_empty() {
             return false;
         }
@@ -188,7 +191,7 @@ impl Analysis<'_> {
         is_new
     }
 
-    /// Adds what failed a service's probes, which took effect in step `first`.
+    /// Extends `chain` with the reason why a service's probes failed. The failures took effect in step `first`.
     fn explain_probes(&self, chain: &mut Chain, id: ServiceId, first: usize) {
         let earlier = self.lead_up(first);
         _ = [earlier.clone(), earlier.start..self.during.end.max(earlier.end)].into_iter().any(|steps| {
@@ -310,7 +313,7 @@ impl Analysis<'_> {
         chain.push(cause, at)
     }
 
-    /// "83% of its replicas are ejected on average".
+    /// Builds evidence such as "83% of its replicas are ejected on average".
     fn count(&self, id: ServiceId, count: f64, state: &str) -> Evidence {
         let share = count / self.gauge(id, Gauge::Running, &self.during).max(count);
         Evidence::Share { share, of: format!("of its replicas are {state} on average") }
@@ -336,7 +339,7 @@ impl Analysis<'_> {
         ranked(self.terminations(id, steps).into_iter().map(|incident| (incident.cause, 1.0)))
     }
 
-    /// "3 pod terminations (crash)".
+    /// Summarises a service's pod terminations as evidence, such as "3 pod terminations (crash)".
     pub(super) fn termination_evidence(&self, id: ServiceId, steps: &Range<usize>) -> Option<Evidence> {
         let describe = |(cause, count): (self_healing::Cause, f64)| {
             let noun = if count == 1.0 { "termination" } else { "terminations" };

@@ -44,7 +44,7 @@ pub(super) fn explain(mut analysis: Analysis<'_>, replication: &Replication, inc
     let component = || layout.component(&incident.subject);
     match incident.harm() {
         Harm::Backlog => {
-            // What made the backlog grow may be over while it drains.
+            // Analyse only up to the backlog's peak, because the cause may be gone while the backlog drains.
             let peak = analysis.step_at(incident.worst.1) + PEAK_STEPS;
             analysis.during.end = peak.clamp(start + 1, analysis.during.end);
             analysis.why_backlog(component())
@@ -87,7 +87,7 @@ impl Finding {
         (Why { chain: vec![self.cause], share: 1.0, ..Why::default() }, self.at)
     }
 
-    /// The chain that continues with `deeper`. If that is empty, this link is the root.
+    /// Prepends this finding to a deeper causal chain. If that chain is empty, this finding is the root cause.
     fn or_deeper(self, (mut why, root): Chain) -> Chain {
         if why.chain.is_empty() {
             return self.root();
@@ -96,7 +96,8 @@ impl Finding {
         (why, root)
     }
 
-    /// As [`or_deeper`](Self::or_deeper), for a link that is only a symptom and so cannot be a certain root.
+    /// Prepends this finding, which is only a symptom, to `deeper`. If `deeper` is empty, the finding becomes an
+    /// uncertain root cause.
     fn because(self, deeper: Chain) -> Chain {
         let is_certain = self.cause.is_certain && !deeper.0.chain.is_empty();
         self.certain_if(is_certain).or_deeper(deeper)

@@ -19,9 +19,9 @@ pub(super) const CHANGED: f64 = 1.25;
 const RISEN: (f64, f64) = (1.15, 4.0);
 /// A baseline needs at least this many steps and seconds.
 const BASELINE_MIN: (usize, f64) = (3, 5.0);
-/// The time before an incident is divided into about this many blocks.
+/// The baseline is a median over about this many equal blocks of the time before an incident.
 const BLOCKS: usize = 9;
-/// The start of an incident lasts at least this many steps and seconds.
+/// The opening period of an incident, which is searched for its trigger, spans at least this many steps and seconds.
 const OPENING: (usize, f64) = (3, 10.0);
 /// The shortest period in which a trigger is looked for ends this many steps after the onset.
 const ONSET_STEPS: usize = 2;
@@ -29,7 +29,7 @@ const ONSET_STEPS: usize = 2;
 pub(super) const DROP_POINTS_MIN: f64 = 1.0;
 
 impl<'a> Analysis<'a> {
-    /// The same analysis over other steps.
+    /// Returns a copy of this analysis that covers the steps `during`.
     pub(super) fn over(&self, during: Range<usize>) -> Analysis<'a> {
         Analysis { onset: self.onset.min(during.start), during, ..self.clone() }
     }
@@ -120,13 +120,14 @@ impl<'a> Analysis<'a> {
         (during > RISEN.0 * before && during - before > RISEN.1 * noise).then_some((before, during))
     }
 
-    /// The level to which a rate has risen. The first steps of a short period can still be from before the rise.
+    /// Estimates the level at which a risen rate settled. It also looks past the end of the period, because a short
+    /// period can include steps from before the rise.
     pub(super) fn settled(&self, rate: &dyn Fn(&Range<usize>) -> f64) -> f64 {
         let last = self.during.end.saturating_sub(1);
         rate(&self.during).max(rate(&(last..(last + self.opening_steps()).min(self.measure.run.steps.len()))))
     }
 
-    /// A value as evidence, if it is clearly worse in `steps` than its baseline.
+    /// Returns evidence of a change if `value` is clearly worse in `steps` than its baseline.
     pub(super) fn changed(
         &self,
         what: &str,
@@ -139,7 +140,7 @@ impl<'a> Analysis<'a> {
         let during = value(steps);
         let is_worse = match better {
             Better::Lower => during > CHANGED * before,
-            // A fall from 99% to 90% is a tenfold rise of the remainder.
+            // Compare the distance from 100%: a fall from 99% to 90% is ten times as many misses or failures.
             Better::Higher if unit == "%" => {
                 100.0 - during > CHANGED * (100.0 - before) && before - during >= DROP_POINTS_MIN
             }

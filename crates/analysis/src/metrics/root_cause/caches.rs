@@ -18,7 +18,7 @@ const HIT_RATIO_MIN: f64 = 60.0;
 const MISSES_PER_EVICTION_MAX: f64 = 2.0;
 
 impl Analysis<'_> {
-    /// Adds a cache in front of `sites` whose hit ratio has fallen.
+    /// Extends `chain` with a cache in front of the call `sites` whose hit ratio has fallen, if there is one.
     pub(super) fn explain_cold_cache(&self, chain: &mut Chain, sites: &[SiteId]) -> bool {
         self.caches(sites).into_iter().any(|(id, share)| {
             let fallen = self.hit_ratio(id).and_then(|meter| self.reading_evidence(meter));
@@ -46,8 +46,8 @@ impl Analysis<'_> {
         chain.push(Cause { is_certain: share >= CERTAIN, ..cause }, at)
     }
 
-    /// Adds the cache whose misses are most of a service's load, if its hit ratio is low. That is only likely, because
-    /// the service could as well be too small.
+    /// Extends `chain` with a cache that has a low hit ratio and whose misses are most of the service's load. The cause
+    /// is marked as likely rather than certain, because the service may simply be too small.
     pub(super) fn explain_misses(&self, chain: &mut Chain, service: ServiceId) -> bool {
         let caches = self.caches(&self.sites_to(service));
         let Some(&(id, share)) = caches.first().filter(|(_, share)| *share >= CERTAIN) else { return false };

@@ -13,7 +13,7 @@ use super::Analysis;
 /// The indices of a service and of one of its endpoints.
 type Endpoint = (usize, usize);
 
-/// Where a call site is, and where it leads.
+/// The calling and the called endpoint of a call site, and the components that enclose it.
 pub(super) struct SitePlace {
     /// The endpoint that makes the call. Workloads, probes and components have none.
     from: Option<Endpoint>,
@@ -22,7 +22,7 @@ pub(super) struct SitePlace {
     around: Vec<ComponentId>,
 }
 
-/// The places of all call sites, by [`SiteId`].
+/// Locates every call site in the call graph. The result is indexed by [`SiteId`].
 pub(super) fn site_places(layout: &Layout<'_>) -> Vec<SitePlace> {
     fn collect(layout: &Layout<'_>, steps: &[Step], from: Endpoint, around: &[ComponentId], all: &mut Vec<SitePlace>) {
         for step in steps {
@@ -68,14 +68,14 @@ impl Analysis<'_> {
         self.sites(&|caller, callee| callee == id && caller != Caller::Probes)
     }
 
-    /// The sites that call the endpoint in which `site` is.
+    /// The call sites that call the endpoint that contains `site`.
     pub(super) fn sites_into_endpoint_of(&self, site: SiteId) -> Vec<SiteId> {
         let mut sites = self.endpoint_of(site).map_or_else(Vec::new, |(id, _)| self.sites_to(ServiceId(id as u16)));
         sites.retain(|other| self.places[usize::from(other.0)].to == self.endpoint_of(site));
         sites
     }
 
-    /// The sites in the nested steps of a component.
+    /// The call sites in the steps that are nested inside a use of the component `id`.
     pub(super) fn sites_inside(&self, id: ComponentId) -> Vec<SiteId> {
         (0..)
             .map(SiteId)

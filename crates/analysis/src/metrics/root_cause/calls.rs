@@ -8,9 +8,10 @@ use sim_core::root_cause::Why;
 
 use super::{Analysis, DOMINANT_SHARE, Link, REPLICA_PRESENT, SEEN_MIN, links};
 
-/// Failures explain a set of calls from this fraction of the calls on. Below it, their delays do.
+/// If at least this fraction of a set of calls fails, the analysis follows their failures. Otherwise it follows their
+/// delays.
 const FAILING: f64 = 0.02;
-/// Missing replicas are the cause if at most this many run for each one that is missing.
+/// Missing replicas are blamed only if at most this many replicas are running per missing replica.
 const RUNNING_PER_MISSING_MAX: f64 = 2.0;
 
 impl Analysis<'_> {
@@ -37,7 +38,8 @@ impl Analysis<'_> {
         if delays.first().is_some_and(|link| link.share >= DOMINANT_SHARE) {
             return delays;
         }
-        // Calls without policies are not sampled, and a consumer that is down gets no calls at all.
+        // Fall back to the callee's state, because samples can be missing: calls without policies are not sampled, and
+        // a consumer that is down gets no calls.
         let shown = links(sites.iter().filter_map(|site| Some((Some(self.state_of_callee(*site)?), SEEN_MIN))));
         if shown.is_empty() { delays } else { shown }
     }

@@ -12,7 +12,7 @@ use super::{Analysis, CERTAIN, LIKELY, Link, MENTIONED, evidence, is_overload, n
 
 /// At most this many first causes of an incident are followed.
 const FOLLOWED: usize = 12;
-/// At most this many questions are asked for one chain.
+/// The search for deeper causes stops after this many attempts to extend one chain.
 const QUESTIONS: u32 = 40;
 
 /// A causal chain under construction, from the symptom towards the root.
@@ -54,18 +54,18 @@ impl Chain {
         &mut self.causes.last_mut().expect("a chain starts with its symptom").0
     }
 
-    /// The part at which the root so far lies.
+    /// The service or component of the chain's current root cause.
     pub(super) fn part(&self) -> Part {
         self.causes.last().expect("a chain starts with its symptom").1
     }
 
-    /// Replaces the root so far.
+    /// Replaces the chain's current root cause with `cause`.
     pub(super) fn replace_root(&mut self, cause: Cause, part: Part) {
         self.causes.pop();
         self.push(cause, part);
     }
 
-    /// Counts a question. Returns false once too many have been asked.
+    /// Counts an attempt to extend the chain. Returns false once the limit on attempts is exceeded.
     pub(super) fn may_ask(&mut self) -> bool {
         self.questions += 1;
         self.questions <= QUESTIONS
@@ -96,7 +96,8 @@ impl<'a> Analysis<'a> {
         let Some(&(at, share)) = roots.first().filter(|(_, share)| *share >= LIKELY) else { return Default::default() };
         let mut causes: Vec<Cause> = chains[at].causes.iter().map(|(cause, _)| cause.clone()).collect();
         evidence::deduplicate(&mut causes);
-        // The symptom is as certain as its share, unless a guess has replaced it.
+        // Mark the symptom as certain if the chain explains enough requests, unless an uncertain cause has replaced the
+        // symptom.
         causes[0].is_certain = share >= CERTAIN && (causes[0].is_certain || !met[at].is_certain);
         let besides = roots.get(1).filter(|(_, share)| *share >= MENTIONED);
         let besides = besides.and_then(|(at, share)| Some((chains[*at].causes.last()?.0.claim.clone(), *share)));
@@ -127,7 +128,7 @@ impl<'a> Analysis<'a> {
         links.into_iter().take_while(|link| link.share >= LIKELY).any(|link| self.extend(chain, link))
     }
 
-    /// Extends the chain by a cause that the state of a part shows, rather than the requests.
+    /// Extends the chain with a cause inferred from the state of a service or component, not from sampled requests.
     pub(super) fn extend_at(&self, chain: &mut Chain, kind: Kind, at: Part) -> bool {
         let version = if let (Kind::SlowServer, Part::Service(id)) = (kind, at) { self.new_version(id) } else { None };
         let cause = DegradationCause { kind, at, site: None, version };
@@ -147,7 +148,7 @@ impl<'a> Analysis<'a> {
     /// Asks what brought about the last thing that requests waited for or failed on.
     fn ask(&self, chain: &mut Chain, last: &DegradationCause) {
         match (last.kind, last.at) {
-            // Neither the replicas nor the network are at fault.
+            // A connection mechanism already explains this, so do not look for a fault in the replicas or the network.
             (Kind::Refused | Kind::Reset | Kind::Network, _) if self.connection_cause(last).is_some() => {}
             (Kind::Network, _) => self.locate_network_fault(chain, last),
             (kind, Part::Component(id)) => self.explain_component(chain, id, kind),
@@ -168,7 +169,8 @@ impl<'a> Analysis<'a> {
                 self.explain_slowness(chain, id, last);
             }
             (Kind::OpenBreaker, _) => {
-                // A breaker only reacts to failures, even if no single cause dominates them.
+                // A circuit breaker only reacts to failures, so follow those. If none dominates, mark the root cause as
+                // uncertain.
                 let failures = self.failures(last.site.as_slice(), &|_| true);
                 if !self.extend_by_any(chain, failures) {
                     chain.root().is_certain = false;
@@ -182,7 +184,7 @@ impl<'a> Analysis<'a> {
     /// common to the affected routes.
     fn locate_network_fault(&self, chain: &mut Chain, last: &DegradationCause) {
         let caller = match (last.at, last.site.map(|site| self.layout.sites[usize::from(site.0)].caller)) {
-            // The user of a component is the previous link.
+            // The previous link of the chain names the service that uses this component.
             (Part::Component(_), _) => match chain.causes.iter().rev().nth(1) {
                 Some((_, Part::Service(user))) => *user,
                 _ => return,
@@ -193,7 +195,8 @@ impl<'a> Analysis<'a> {
         let at = Part::Service(caller);
         let mut causes = self.steps().iter().flat_map(|step| &step.holders).filter_map(|(holder, _)| holder.kept_by);
         let is_to_component = matches!(last.at, Part::Component(_));
-        // A component that is down does not delay its user's calls to services.
+        // Network delays on the caller's calls to services also point to the caller, because a component outage would
+        // not cause them.
         let is_other_call = |cause: &DegradationCause| {
             let from = cause.site.map(|site| self.layout.sites[usize::from(site.0)].caller);
             is_to_component && from == Some(Caller::Service(caller)) && matches!(cause.at, Part::Service(_))

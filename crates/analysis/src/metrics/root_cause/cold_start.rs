@@ -11,7 +11,7 @@ use super::{Analysis, LIKELY, name};
 const READY_MARGIN_STEPS: usize = 2;
 
 impl Analysis<'_> {
-    /// Adds the start of a service's first replica, if that takes much of the period.
+    /// Extends `chain` with a cold start if waiting for the service's first replica takes much of the analysed period.
     pub(super) fn explain_cold_start(&self, chain: &mut Chain, id: ServiceId) -> bool {
         let Some(seconds) = self.cold_start(id) else { return false };
         let at = Part::Service(id);
@@ -23,22 +23,24 @@ impl Analysis<'_> {
         if chain.root().kind == Kind::NoBackend.label() {
             return chain.push(cause, at);
         }
-        // A service without replicas only appears to be saturated.
+        // Replace the overload cause, because a service without replicas only appears to be saturated.
         chain.replace_root(cause, at);
         true
     }
 
-    /// The seconds from the end of an idle time without replicas until one is ready.
+    /// Measures the cold start: the seconds from the first requests to a service scaled to zero until a replica is
+    /// ready.
     fn cold_start(&self, id: ServiceId) -> Option<f64> {
         let service = self.service(id);
         let start = self.during.start;
-        // Pods that terminate have a problem of their own.
+        // Only autoscaled services have cold starts. If pods terminated, that is the cause instead.
         if !self.layout.scenario.is_scaled(service) || !self.incidents(id, &self.during).is_empty() {
             return None;
         }
         let counts = |step: usize| self.desired_and_ready(id, &(step..step + 1));
         let is_idle = |step: &usize| self.demand(id, &(*step..step + 1)) == 0.0 && counts(*step).0 == 0.0;
-        // An incident is noticed only when its first requests end, which can be as late as the first ready replica.
+        // Search backwards for the idle period: an incident shows only when its first requests end, which can be as
+        // late as the first ready replica.
         let recent = self.lead_up(start).start;
         let mut earlier = (0..start).rev().take_while(|step| *step >= recent || counts(*step).1 == 0.0);
         let first = match earlier.find(is_idle) {

@@ -20,11 +20,11 @@ use super::{Analysis, CERTAIN, Link, REPLICA_PRESENT, SEEN_MIN, name};
 use crate::metrics::mean;
 use crate::metrics::reading::over_time;
 
-/// The network is blamed above this multiple of the usual number of requests in transit to a lock.
+/// The network is blamed if the number of requests in transit to a lock exceeds this multiple of the usual number.
 const IN_TRANSIT_FACTOR: f64 = 2.0;
 
 impl Analysis<'_> {
-    /// Adds what is behind waits or rejections at a component.
+    /// Extends `chain` with the reason why requests wait for, or are rejected by, the component `id`.
     pub(super) fn explain_component(&self, chain: &mut Chain, id: ComponentId, kind: Kind) {
         // These requests never reached the component, so its load does not explain them.
         if matches!(kind, Kind::Network | Kind::Certificate | Kind::Error) {
@@ -136,7 +136,7 @@ impl Analysis<'_> {
         let pools = (0..).map(ComponentId).zip(self.layout.scenario.components.values());
         let pools = pools.filter(|(_, pool)| pool.connects_to() == Some(name(self.layout, server)));
         let all: f64 = pools.map(|(pool, _)| open(pool, &self.during)).sum();
-        // Pools connect only to the primary of a database.
+        // Count only one replica's connection limit for a database, because pools connect only to its primary.
         let replicas = if self.layout.scenario.keeps_data(self.service(to)) { 1.0 } else { running };
         if self.service(to).connections.is_some_and(|most| all >= FULL * f64::from(most) * replicas) {
             return self.extend_at(chain, Kind::NoConnection, server);

@@ -19,12 +19,13 @@ impl<'a> Analysis<'a> {
         self.measure.connection_stats(id, start(from), start(to))
     }
 
-    /// The counts of the period. They start one step early, because a call fails some time after its connection does.
+    /// A service's connection statistics for the analysed period. They start one step early, because a call fails some
+    /// time after its connection does.
     fn connection_counts(&self, id: ServiceId) -> ConnectionStats {
         self.connection_stats(id, self.during.start.saturating_sub(1), self.during.end)
     }
 
-    /// The mean of a level, such as the number of replicas without a connection.
+    /// Averages a connection gauge, such as the number of replicas without a connection, over the analysed period.
     pub(super) fn connection_level(&self, id: ServiceId, level: fn(&ConnectionStats) -> u64) -> f64 {
         mean(self.during.clone().map(|step| level(&self.connection_stats(id, step, step + 1)) as f64))
     }
@@ -77,7 +78,8 @@ impl<'a> Analysis<'a> {
         }
     }
 
-    /// How an unreachable replica shows on the caller's connections. It precedes `cause` in the chain.
+    /// Describes how an unreachable replica affects the caller's connections. The result goes before `cause` in the
+    /// chain.
     pub(super) fn connection_symptom(&self, cause: &DegradationCause) -> Option<Cause> {
         let (Kind::LostNode | Kind::Network, Part::Service(id)) = (cause.kind, cause.at) else { return None };
         let from = caller(self.layout, cause);

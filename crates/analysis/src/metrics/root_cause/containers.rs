@@ -16,7 +16,8 @@ use super::chain::Chain;
 use super::{Analysis, name};
 use crate::metrics::cpu::{starved_share, throttled_share};
 
-/// Throttling is a cause from this fraction of the CPU time used, and a race from this fraction of the failed calls.
+/// A sidecar is blamed if its wait for CPU exceeds this fraction of the CPU time used, or if it causes more than this
+/// fraction of the failed calls.
 const SIGNIFICANT: f64 = 0.25;
 /// A proxy is saturated from this utilisation of its threads.
 const SATURATED: f64 = 0.9;
@@ -39,7 +40,7 @@ impl Analysis<'_> {
     /// Returns a cause if a sidecar keeps the service's HPA from scaling up.
     pub(super) fn blocked_hpa(&self, id: ServiceId) -> Option<Cause> {
         let cause = self.service(id).hpas().find_map(|(_, hpa)| {
-            // One working metric is enough to scale up.
+            // If the HPA has other metrics, blame it only if it did not scale up, because one working metric is enough.
             let is_sole = hpa.metrics.len() + hpa.cpu.iter().chain(&hpa.memory).count() <= 1;
             let cause = self.missing_request(id, hpa, is_sole).or_else(|| self.unreachable_target(id, hpa));
             cause.filter(|_| is_sole || !self.scales_up(id))
@@ -82,7 +83,7 @@ impl Analysis<'_> {
         Some(self.finding("sidecar request", at, format!("{claim}, because {seen}"), Vec::new()))
     }
 
-    /// Adds the proxy of a service that is short of CPU, if there is one.
+    /// Extends `chain` with the service's sidecar proxy if that proxy is short of CPU.
     pub(super) fn explain_proxy(&self, chain: &mut Chain, id: ServiceId) -> bool {
         let at = Part::Service(id);
         let cause = |(proxy, stats): (&PodContainer, ContainerStats)| {
@@ -122,13 +123,13 @@ impl Analysis<'_> {
         true
     }
 
-    /// Adds the sidecar or init container that keeps pods of a service from serving, or that of a caller which keeps
-    /// calls from reaching them.
+    /// Extends `chain` with a sidecar or init container that keeps the service's pods from serving, or with a caller's
+    /// egress sidecar that blocks calls to them.
     pub(super) fn explain_container(&self, chain: &mut Chain, id: ServiceId) -> bool {
         self.explain_egress(chain, id) || self.explain_own_container(chain, id)
     }
 
-    /// Replaces the claim that a service refuses connections if the egress sidecar of a caller does.
+    /// If a caller's egress sidecar refuses the connections, blames that sidecar instead of the called service.
     fn explain_egress(&self, chain: &mut Chain, id: ServiceId) -> bool {
         let to = name(self.layout, Part::Service(id));
         let scenario = self.layout.scenario;
@@ -179,7 +180,8 @@ impl Analysis<'_> {
     /// The sidecar or init container that restarts during the period or is in backoff, if there is one.
     pub(super) fn restarting_container(&self, id: ServiceId) -> Option<Cause> {
         let at = Part::Service(id);
-        // A container can stay in backoff for minutes after its latest restart.
+        // Also read the statistics from before the period, because a container can stay in backoff for minutes after a
+        // restart.
         let earlier = self.containers(id, self.during.start);
         let restart = |((container, stats), (_, whole)): (&(&PodContainer, ContainerStats), &(_, ContainerStats))| {
             let cause = stats.cause.or(whole.cause.filter(|_| stats.blocking > 0))?;

@@ -15,7 +15,7 @@ use super::load::FULL;
 use super::{Analysis, name};
 use crate::metrics::cpu::{starved_share, throttled_share};
 
-/// Time lost to throttling, the node or warm-up is a cause from this fraction of the CPU time used.
+/// Throttling, a saturated node or warm-up is blamed if the time lost to it exceeds this fraction of the CPU time used.
 const SIGNIFICANT: f64 = 0.25;
 /// Without a baseline, a neighbour is noisy only if its victim's load is at most this multiple of its own.
 const VICTIM_DEMAND_RATIO_MAX: f64 = 2.0;
@@ -64,7 +64,7 @@ impl Analysis<'_> {
     /// Adds the warm-up of a service's new pods, if that takes much of its CPU.
     pub(super) fn explain_warm_up(&self, chain: &mut Chain, id: ServiceId) -> bool {
         let at = Part::Service(id);
-        // Usage is taken from the gauge, because pods without a control group have no other.
+        // Read CPU usage from the gauge, because pods without a cgroup have no other record of it.
         let used = self.gauge(id, Gauge::Working, &self.during) * self.seconds(&self.during);
         let extra = self.cpu_usage(id, &self.during).warm_up;
         let share = extra / used.max(extra);

@@ -24,11 +24,11 @@ use super::{
 use crate::metrics::mean;
 use crate::metrics::reading::{over_time, unit_over_time};
 
-/// The number of a component's readings that are shown.
+/// At most this many of a component's readings are shown as evidence.
 const READINGS: usize = 2;
 /// A backlog is reported if more than one in this many steps of the incident follow the overload.
 const DRAINING_ONE_IN: usize = 3;
-/// A smaller fraction of failed calls or of downtime is not reported.
+/// An error rate or a fraction of downtime below this value is not reported as evidence.
 const SHARE_MIN: f64 = 0.01;
 
 /// Removes repeated evidence. A measurement of a part stays with its last link, and a share with the first link.
@@ -51,7 +51,7 @@ pub(super) fn deduplicate(chain: &mut [Cause]) {
 }
 
 impl Analysis<'_> {
-    /// The cause as a clause for users.
+    /// Describes a cause in a short clause for reports, such as "stock is saturated".
     pub(super) fn claim(&self, degradation: &DegradationCause) -> String {
         let at = versioned(self.layout, degradation.at, degradation.version);
         let caller = caller(self.layout, degradation);
@@ -126,7 +126,7 @@ impl Analysis<'_> {
         };
         if let (Kind::Refused, Part::Service(id)) = (degradation.kind, degradation.at)
             && self.layout.scenario.services[usize::from(id.0)].probes.readiness.is_none()
-            // A probe would not help: no other replica can take a database's calls.
+            // Do not suggest a readiness probe for a database, because no other replica can take its calls.
             && !self.layout.scenario.keeps_data(self.service(id))
         {
             evidence.push(Evidence::Seen("no readiness probe is configured".to_owned()));
@@ -217,14 +217,16 @@ impl Analysis<'_> {
         (share >= SHARE_MIN).then_some(Evidence::Share { share, of }).into_iter().chain(slower).collect()
     }
 
-    /// How many replicas a service has lost, and why no others came. `is_outage` is set if calls found none at all.
+    /// Collects evidence of how many replicas a service lost and why they were not replaced. `is_outage` is set if
+    /// calls found no replica.
     fn replica_evidence(&self, id: ServiceId, steps: &Range<usize>, is_outage: bool) -> Vec<Evidence> {
         let running = |steps: &Range<usize>| self.gauge(id, Gauge::Running, steps);
         let fewer = self.changed("mean replica count", "", Better::Higher, steps, running);
         let (desired, ready) = self.desired_and_ready(id, steps);
         let is_short = CHANGED * ready < desired && ready.round() < desired.round();
         let short = is_short.then(|| Evidence::Seen(format!("{ready:.0} of {desired:.0} desired replicas are ready")));
-        // The mean number of ready replicas would contradict an outage that comes and goes.
+        // For an intermittent outage, report the time without replicas, because a positive mean ready count would seem
+        // to contradict the outage.
         let gaps = (is_outage && ready > REPLICA_PRESENT).then(|| self.time_without_replicas(id, steps)).flatten();
         let ended = self.termination_evidence(id, steps).filter(|_| self.counted != Some(id));
         let regions = self.layout.scenario.regions_with(self.service(id));
@@ -250,7 +252,7 @@ impl Analysis<'_> {
     /// The mean numbers of a service's desired and ready replicas.
     pub(super) fn desired_and_ready(&self, id: ServiceId, steps: &Range<usize>) -> (f64, f64) {
         let within = self.time(steps.start)..=self.time(steps.end);
-        // The counts of the first version include those of all later ones.
+        // Read only the first version's replica sets, because their counts include all later versions.
         let sets = self.layout.pods_of(id).take(self.service(id).groups.len().max(1));
         sets.filter_map(|set| self.measure.cluster.replica_sets.get(usize::from(set.0))).fold((0.0, 0.0), |sum, set| {
             let counts = || set.counts.iter().filter(|(at, ..)| within.contains(&at.as_secs_f64()));
@@ -278,7 +280,7 @@ impl Analysis<'_> {
 
     fn component_evidence(&self, id: ComponentId) -> Vec<Evidence> {
         let meters = self.measure.components[usize::from(id.0)].iter();
-        // Counters only follow the traffic.
+        // Skip counters, because they only rise and fall with the traffic.
         let meters = meters
             .filter(|meter| !matches!(meter.reading.kind, metric_spec::Kind::Count(_) | metric_spec::Kind::Loss(_)));
         let worse = meters.filter_map(|meter| self.reading_evidence(meter)).take(READINGS);
@@ -292,12 +294,13 @@ impl Analysis<'_> {
         let name = meter.reading.name.replace('_', " ");
         let unit = unit_over_time(meter.reading.kind);
         let what = if let metric_spec::Kind::Level(_) = meter.reading.kind { format!("{name} ({unit})") } else { name };
-        // Less than one request, millisecond or percent explains nothing.
+        // Ignore a reading that stays below one request, millisecond or percent: it is too small to explain anything.
         let matters = meter.reading.better == Better::Higher || mean_value(&self.during) >= 1.0;
         self.changed(&what, unit, meter.reading.better, &self.during, mean_value).filter(|_| matters)
     }
 
-    /// The other workloads that occupy a part, and the healthy dependency that it waits for.
+    /// Collects evidence of which other workloads occupy a service or component, and of which healthy dependency it
+    /// waits for.
     fn holder_evidence(&self, degradation: &DegradationCause, affected: Option<WorkloadId>) -> Vec<Evidence> {
         let holders = || self.holders(Held::Place(degradation.at));
         let all: f64 = holders().map(|(_, count)| count).sum();

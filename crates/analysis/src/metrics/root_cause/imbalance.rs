@@ -20,7 +20,7 @@ const UNEVEN: f64 = 0.25;
 const LONG_QUEUE: f64 = 10.0;
 
 impl Analysis<'_> {
-    /// Adds that load is uneven and why, if a routing or connection setting explains it.
+    /// Extends `chain` with uneven load and the routing or connection setting behind it, if there is such a setting.
     pub(super) fn explain_restricted_routing(&self, chain: &mut Chain, id: ServiceId) -> bool {
         let (Some(imbalance), Some(reason)) =
             (self.idle_replicas(id).or_else(|| self.hot_replicas(id)), self.restriction(id))
@@ -30,7 +30,7 @@ impl Analysis<'_> {
         chain.push(imbalance, Part::Service(id)) && chain.push(reason, Part::Service(id))
     }
 
-    /// Adds that some replicas are overloaded while others get almost nothing.
+    /// Extends `chain` with uneven load if some replicas are overloaded while others are almost idle.
     pub(super) fn explain_imbalance(&self, chain: &mut Chain, id: ServiceId) -> bool {
         self.idle_replicas(id).is_some_and(|cause| chain.push(cause, Part::Service(id)))
     }
@@ -75,7 +75,7 @@ impl Analysis<'_> {
         let (caller, _) = self.callers(id, &self.during).into_iter().next()?;
         let from = self.layout.caller(caller);
         let to = name(self.layout, at);
-        // With hashing, a hot key is as likely a reason.
+        // With a hashing balancer the cause is uncertain, because a hot key could equally explain the imbalance.
         let is_certain = !matches!(service.balancer, Balancer::ConsistentHash(_) | Balancer::CacheAware(_));
         let client = self.client(from, id);
         let of_ready =
@@ -100,7 +100,7 @@ impl Analysis<'_> {
                 Evidence::Seen(format!("it does not know {}", of_ready(unresolved))),
             );
         }
-        // Workloads have no zone.
+        // Same-zone routing applies only to calls from services, because workloads have no zone.
         let locality = service.routing.locality.filter(|_| matches!(caller, Caller::Service(_)))?;
         let claim = format!("same-zone routing keeps calls from {from} on the replicas of {to} in the caller's zone");
         let evidence = vec![Evidence::Seen(format!("`{locality:?}` ignores their load"))];

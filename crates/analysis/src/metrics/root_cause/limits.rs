@@ -63,7 +63,8 @@ impl<'a> Analysis<'a> {
             let Limits { max, .. } = group.autoscaler.as_ref().unwrap_or(&service.autoscaler).limits()?;
             let counts = self.measure.cluster.replica_sets.get(usize::from(set.0))?.counts.iter();
             let counts = counts.filter(|(time, ..)| within.contains(&time.as_secs_f64()));
-            // While the pods that it asked for are still starting, the maximum is not what holds it back.
+            // Require the ready count to reach the maximum too: while new pods are still starting, the maximum is not
+            // the constraint.
             let share = mean(counts.map(|(_, desired, ready)| f64::from(u8::from(*desired.min(ready) >= max))));
             (share >= LIKELY).then_some(max)
         };

@@ -30,9 +30,9 @@ const SUSTAINED: (usize, f64) = (5, 0.2);
 const SMOOTHED: usize = 3;
 /// A service is overloaded only if it is saturated in at least one in this many steps.
 const SATURATED_ONE_IN: usize = 4;
-/// A source of repeated calls is named from this fraction of the load.
+/// A source of repeated calls is reported if it accounts for at least this fraction of the load.
 const AMPLIFIER_SHARE_MIN: f64 = 0.05;
-/// Load keeps killing pods if there are more than this many kills per replica.
+/// A service is in a load-induced crash loop if it has more than this many pod kills per replica.
 const CRASH_LOOP_KILLS: f64 = 2.0;
 /// Load that is back to normal may exceed its limit by this many standard deviations.
 const USUAL_LOAD_SIGMAS: f64 = 3.0;
@@ -140,7 +140,8 @@ impl Analysis<'_> {
         let mut ends: Vec<(usize, f64)> =
             (onset..self.during.end).filter(is_saturated).map(|last| (last + 1, backlog(&(onset..last + 1)))).collect();
         ends.order_by(|a, b| a.1.total_cmp(&b.1));
-        // Means over a period with long gaps in the saturation would show spare capacity.
+        // Choose a period that is saturated on average, because long unsaturated gaps would make the evidence show
+        // spare capacity.
         ends.into_iter().rev().map(|(end, _)| onset..end).find(|steps| self.is_saturated(id, steps))
     }
 
@@ -213,7 +214,7 @@ impl Analysis<'_> {
             let done = FULL * self.throughput(id, steps);
             self.is_saturated(id, steps) && usual * first(steps) < done && self.demand(id, steps) > done
         })?;
-        // Shadow traffic does not depend on saturation.
+        // Shadow traffic is not a feedback loop, because saturation does not increase it.
         let is_copied = self.amplification(id, &steps).1.iter().any(|(how, _)| *how == Repeat::Shadow);
         let is_fed = !is_copied && self.demand(id, &steps) > self.throughput(id, &steps);
         is_fed.then(|| Metastable { from_s: self.time(steps.start), first_attempts: Some(first(&steps)) })
@@ -243,7 +244,8 @@ impl Analysis<'_> {
         let steps = self.sustained(&is_usual).filter(|_| self.during.end == self.measure.run.steps.len())?;
         let Measure { chaos, releases, .. } = self.measure;
         let is_earlier = |at: Time| at.as_secs_f64() < self.time(steps.start + 1);
-        // A new version or an operator action may be what sustains the incident.
+        // Do not call the incident self-sustaining after a release or an operator action, which may be what sustains
+        // it.
         let is_changed = releases.log.iter().any(|(at, ..)| is_earlier(*at))
             || chaos.actions.iter().any(|action| is_earlier(action.done));
         let was_triggered = chaos.injections.iter().any(|record| is_earlier(record.begun))

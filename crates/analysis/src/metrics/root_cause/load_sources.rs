@@ -22,7 +22,7 @@ use super::chain::Chain;
 use super::{Analysis, name, ranked, versioned};
 use crate::metrics::reading::over_time;
 
-/// A backlog explains a rise in calls from this many messages on.
+/// A backlog must have at least this many messages to be blamed for a rise in calls.
 const BACKLOG_MIN: f64 = 10.0;
 
 impl Analysis<'_> {
@@ -51,7 +51,8 @@ impl Analysis<'_> {
             Caller::Workload(id) => self.blame_workload(chain, id),
             Caller::Component(id) => self.explain_deliveries(chain, id, &caller_sites, rates),
             Caller::Service(id) => {
-                // An endpoint that only a new version uses has no callers of its own.
+                // Fall back to all calls to the service, because an endpoint that only a new version uses has no
+                // callers of its own.
                 let inbound = if inbound.is_empty() { self.sites_to(id) } else { inbound };
                 if self.explain_sudden_misses(chain, &caller_sites, &inbound) {
                     return true;
@@ -80,7 +81,7 @@ impl Analysis<'_> {
             None => ("traffic", format!("traffic from {at} has increased")),
         };
         let evidence = vec![change("request rate", "1/s", (self.before(rate), self.settled(&rate)))];
-        // A workload is not a part, so the part that it overloads stays the root part.
+        // A `Part` cannot be a workload, so keep the overloaded service or component as the root's location.
         chain.push(Cause { kind: kind.to_owned(), at, claim, from_s: None, is_certain: true, evidence }, chain.part())
     }
 

@@ -15,7 +15,7 @@ use super::baseline::CHANGED;
 use super::chain::Chain;
 use super::{Analysis, is_overload, ranked};
 
-/// A service with a lower utilisation does not become saturated by chance.
+/// A service whose baseline utilisation is below this value does not become saturated by chance.
 const MOSTLY_IDLE: f64 = 0.6;
 
 /// A factor of utilisation.
@@ -54,8 +54,8 @@ impl Analysis<'_> {
         {
             return;
         }
-        // A short queue at a service with spare capacity is more often an effect than a cause. So is the saturation of
-        // a service that was mostly idle before: something has changed, even if it was not found.
+        // Mark the root cause as uncertain in two cases. A short queue at a service with spare capacity is usually an
+        // effect. And if a mostly idle service became saturated, something changed that the analysis did not find.
         if self.has_headroom(id) || self.before(|steps| self.utilisation(id, steps)) < MOSTLY_IDLE {
             chain.root().is_certain = false;
         }
@@ -102,7 +102,8 @@ impl Analysis<'_> {
         blocked.is_some_and(|link| self.extend(chain, link))
             || self.replicas(id, |states| states.slow) > 0.0 && self.extend_at(chain, Kind::SlowServer, at)
             || self.slower(&self.reached_from(&[id]), None).is_some_and(|(slower, cause)| {
-                // More requests in service slow each other down, so a service's own time can be a mere effect.
+                // Blame the service's own slowness only if it runs a new version. Otherwise the slowness may just be an
+                // effect of more concurrent requests.
                 (slower != id || self.new_version(id).is_some()) && chain.push(cause, Part::Service(slower))
             })
     }

@@ -1,6 +1,7 @@
 //! Why do requests take long although they do not queue?
 //!
-//! What takes most of a request's time may always have done so. The cause is then what takes longer than before.
+//! The slowest part of a request may always have been slow, so the analysis blames what takes longer than in the
+//! baseline.
 
 use std::ops::Range;
 
@@ -15,7 +16,7 @@ use super::baseline::CHANGED;
 use super::chain::Chain;
 use super::{Analysis, Link, MENTIONED, ranked, versioned};
 
-/// A service is a suspect if the largest rise in service time is at most this multiple of its own.
+/// A service is a suspect if its service time rose by at least the largest rise of any service divided by this number.
 const RISE_RATIO_MAX: f64 = 2.0;
 
 impl Analysis<'_> {
@@ -48,8 +49,9 @@ impl Analysis<'_> {
         }
     }
 
-    /// Of the `reached` services whose service time has grown the most, one that calls no other such service.
-    /// Callers of the `distant` service take longer only because of their calls to it, which travel far or are retried.
+    /// Finds the origin of a slowdown: a `reached` service with one of the largest rises in service time that calls no
+    /// other such service. Callers of `distant` are skipped, because they are slow only through long-distance or
+    /// retried calls to it.
     pub(super) fn slower(&self, reached: &[bool], distant: Option<ServiceId>) -> Option<(ServiceId, Cause)> {
         let rise = |id: ServiceId| {
             let each = |steps: &Range<usize>| self.ms_per_request(id, Gauge::Busy, steps);
@@ -64,7 +66,8 @@ impl Analysis<'_> {
         let calls_such = |id: &ServiceId| {
             self.layout.sites.iter().any(|site| site.caller == Caller::Service(*id) && explains(site.callee))
         };
-        // Requests on shared cores also take longer when there are more of them, which is not slowness.
+        // Require service time evidence, which rules out requests that take longer only because more of them share the
+        // cores.
         let id = most().find(|id| !calls_such(id) && self.service_time_evidence(*id, &self.during).is_some())?;
         let at = Part::Service(id);
         let claim = format!("{} is slower than before", versioned(self.layout, at, self.new_version(id)));
@@ -87,7 +90,7 @@ impl Analysis<'_> {
         sets.into_iter().find(is_new).map(|(set, _)| set)
     }
 
-    /// Whether a release brings these pods, as opposed to those that exist at the start.
+    /// Whether this replica set runs a released version rather than the service's initial version.
     pub(super) fn is_released(&self, set: ReplicaSetId) -> bool {
         let pods = &self.layout.pods[usize::from(set.0)];
         pods.version != self.service(pods.service).first_version()

@@ -17,11 +17,12 @@ const FAILOVER_STEPS: usize = 2;
 const PREDECESSOR_DISCOUNT: f64 = 2.0;
 
 impl Analysis<'_> {
-    /// What held up the pods of a StatefulSet for much of the period, if anything did. Lesser reasons are evidence.
+    /// Finds the main reason why a StatefulSet's pods were stalled for much of the period, if they were. Other reasons
+    /// are attached as evidence.
     pub(super) fn stall(&self, id: ServiceId) -> Option<Cause> {
         let from = self.time(self.during.start);
         let to = self.time(self.during.end);
-        // A failover ends an outage without any pod being replaced.
+        // If a failover ended the outage, do not blame stalled pods, because recovery did not need a replacement pod.
         let near_end =
             self.time(self.during.end.saturating_sub(FAILOVER_STEPS))..=to + self.layout.scenario.step().as_secs_f64();
         let mut elections = self.measure.cluster.elected.0.iter();
@@ -57,7 +58,7 @@ impl Analysis<'_> {
         let ((main, _), others) = kinds.split_first()?;
         let rule = (main.reason == StallReason::NodeUnreachable)
             .then(|| "a StatefulSet replaces a pod only after it is gone".to_owned());
-        // The period under analysis can be only the onset of the incident.
+        // Also report the same pod's next stall, because the analysed period may cover only the start of the incident.
         let follows = |next: &&Stall| {
             (next.replica_set, next.ordinal, Some(next.from)) == (main.replica_set, main.ordinal, main.until)
                 && next.reason != StallReason::VolumeAttaching

@@ -43,11 +43,12 @@ impl Analysis<'_> {
         let held = match cause.kind {
             Kind::OpenBreaker => Held::Failure(cause.site?),
             Kind::Throttled => Held::Call(cause.site.filter(|site| self.limits_concurrency(*site))?),
-            // A request that waits for a dependency uses no CPU.
+            // For CPU contention, follow only causes at the same service, because a request that waits for a dependency
+            // uses no CPU.
             Kind::Contention => {
                 return self.kept_by(Held::Place(cause.at)).filter(|link| link.cause.at == cause.at);
             }
-            // A request that waits for a model to load does not wait for the model's users.
+            // End the chain here: a request that waits for a model to load is not waiting for other requests.
             Kind::Wait if self.is_host(cause.at) => return None,
             Kind::Queue | Kind::FullQueue | Kind::Shed | Kind::NoConnection | Kind::Wait => Held::Place(cause.at),
             _ => return None,
@@ -57,7 +58,8 @@ impl Analysis<'_> {
 
     pub(super) fn kept_by(&self, held: Held) -> Option<Link> {
         let seen = ranked(self.holders(held).map(|(holder, count)| (holder.kept_by, count)));
-        // At a service that is slow and therefore saturated, either delay can be a request's largest.
+        // Merge slowness into queueing at a service that is both slow and saturated, because either can be a request's
+        // largest delay.
         let is_crowded = |at: Part| {
             seen.iter().filter_map(|(delay, _)| *delay).any(|delay| delay.at == at && is_overload(delay.kind))
         };

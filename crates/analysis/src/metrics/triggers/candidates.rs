@@ -23,7 +23,8 @@ use crate::metrics::incidents::requests::step_counts;
 
 /// Harm to messages and data can surface this many seconds after its trigger has ended, as after a visibility timeout.
 const LINGERS: f64 = 900.0;
-/// The score for matching symptoms, and for severity, where being recent scores 1.
+/// A candidate trigger scores this many points for matching symptoms, and as many for being severe. Being recent scores
+/// 1.
 const FIT_POINTS: u8 = 2;
 /// A configured surge is measured up to this many steps after the onset.
 const SURGE_LOOKAHEAD_STEPS: f64 = 2.0;
@@ -32,7 +33,8 @@ const REPLICA_LOSS_STEPS: usize = 3;
 /// A smaller drop in the mean number of running replicas is not a loss.
 const REPLICA_LOSS_MIN: f64 = 0.01;
 
-/// Decides between events with equal scores. Operators often respond to a fault, and traffic follows their actions.
+/// Breaks ties between candidate triggers; later variants win. Faults outrank operator actions, which often respond to
+/// them, and actions outrank traffic changes, which follow them.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Precedence {
     Background,
@@ -46,13 +48,13 @@ enum Precedence {
 struct Candidate {
     precedence: Precedence,
     begun: f64,
-    /// When its effect ended, if it did.
+    /// When the event's effect ended, if it did.
     ended: Option<f64>,
     place: Involvement,
     fit: Fit,
 }
 
-/// The best event so far.
+/// Scores the candidate triggers of one incident and keeps the best.
 struct Ranking<'a> {
     scope: &'a Scope<'a>,
     specs: &'a [InjectionSpec<'a>],
@@ -100,7 +102,8 @@ impl Ranking<'_> {
         let is_recent = begun < until && (begun >= since || ended.is_some_and(|ended| (since..until).contains(&ended)));
         let lingers = if scope.incident.harm() == Harm::Requests { 0.0 } else { LINGERS };
         let is_earlier = begun < since && ended.is_none_or(|ended| ended >= since - lingers);
-        // Background errors can make an incident appear to start a little early.
+        // Also consider a severe event just after the onset, because background errors can make an incident appear to
+        // start early.
         let is_later = fit.is_severe && (until..until + scope.onset - since).contains(&begun);
         let is_plausible = match place {
             Involvement::Elsewhere => false,
@@ -139,7 +142,7 @@ impl Ranking<'_> {
     fn add_actions(&mut self) {
         for action in &self.scope.replication.measure.chaos.actions {
             let spec = &self.specs[usize::from(action.action.0)];
-            // Scaling is instantaneous, but its effect lasts.
+            // Treat a scaling action as never ending: it is instantaneous, but its effect lasts.
             let ended =
                 action.ended.filter(|ended| *ended > action.done || !matches!(spec.what.names(), Named::Scaled(..)));
             // A triggered action is a response, so it did not start the incident.
@@ -153,7 +156,7 @@ impl Ranking<'_> {
         let scope = self.scope;
         let index = usize::from(id.0);
         let begun = at.as_secs_f64();
-        // A long run can have thousands of injections, of which few are near any one incident.
+        // Skip injections far from the incident early, because a long run can have thousands.
         let is_long_over = ended.is_some_and(|ended| ended.as_secs_f64() < scope.since - LINGERS);
         if is_long_over || begun > 2.0 * scope.onset + scope.step - scope.since {
             return;
@@ -170,14 +173,14 @@ impl Ranking<'_> {
         let component = spec.target.component.as_deref().map(|name| scope.layout.component(name));
         fit.explains |= component.is_some_and(|id| mechanisms.iter().any(|mechanism| mechanism.shows_at(scope, id)));
         let precedence = if record.is_some() { Precedence::Fault } else { Precedence::Action };
-        // A blocked drain is an incident of the drain itself, whichever services it disturbs.
+        // For a blocked drain, treat the drain action as the root, whichever services it affects.
         let is_blocked = scope.incident.harm() == Harm::BlockedDrain && matches!(mechanisms[..], [Mechanism::Drain]);
         let place = if is_blocked { Involvement::Root } else { place };
         let candidate = Candidate { precedence, begun, ended: ended.map(Time::as_secs_f64), place, fit };
         self.add(candidate, &|| injection_event(scope.layout, index, spec, at));
     }
 
-    /// Adds a release twice: for the defects of its version, and for its rollout.
+    /// Adds two candidate triggers for a release: the defects of its version, and the pod churn of its rollout.
     fn add_release(&mut self, index: usize) {
         let scope = self.scope;
         let layout = self.scope.layout;
@@ -217,14 +220,16 @@ impl Ranking<'_> {
         self.add(Candidate { precedence, begun, ended: replaced.map(Time::as_secs_f64), place, fit: defects }, &|| {
             event.clone()
         });
-        // Stale addresses do harm only once the old pods have stopped, which can be long after the promotion.
+        // Keep a finished rollout as a candidate if clients have stale addresses. Those fail only once the old pods
+        // stop, which can be long after promotion.
         if !is_final || begun >= scope.since || scope.has_stale_addresses(&release.service) {
             let rollout = Candidate { precedence, begun, ended: None, place, fit: fit(&Mechanism::Churn) };
             self.add(rollout, &|| event.clone());
         }
     }
 
-    /// A release as the event that started it: its own schedule, a fault, an operator action or a pipeline.
+    /// Creates the trigger event for a release, attributed to what started it: its schedule, a fault, an operator
+    /// action or a pipeline.
     fn release_event(&self, index: usize, began: Time) -> Event {
         let layout = self.scope.layout;
         let measure = &self.scope.replication.measure;
@@ -269,7 +274,8 @@ impl Ranking<'_> {
         }
     }
 
-    /// Adds the replica counts and settings that GitOps controllers reverted. A version is added as its release.
+    /// Adds a candidate for each replica count or setting that a GitOps controller reverted. Reverted versions are
+    /// covered by their releases.
     fn add_reverts(&mut self) {
         let scope = self.scope;
         let layout = self.scope.layout;
@@ -390,7 +396,7 @@ fn affected(
     }
     let named = &scope.context.named[index];
     match (spec.what.hits(), record) {
-        // The control plane serves no client requests.
+        // A control plane fault can block a rollout, but does not affect client requests.
         (Hits::Members | Hits::Seats, _) if scope.incident.harm() == Harm::BlockedRollout => {
             (Involvement::Chain, Vec::new())
         }
@@ -401,7 +407,7 @@ fn affected(
             let (place, services) = of_services(lost.collect());
             (place.max(Involvement::Near), services)
         }
-        // The victims are known by name unless there are many.
+        // Use the recorded victims if the list is complete. It is truncated when there are many.
         (Hits::Pods, Some(record)) if record.hit.len() >= record.victims as usize => {
             let service = |victim: &Affected| match victim {
                 Affected::Pod(set, _) => Some(layout.pods[usize::from(set.0)].service),

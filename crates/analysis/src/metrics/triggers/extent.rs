@@ -10,7 +10,8 @@ use crate::metrics::{Replication, detect_incidents};
 /// Counts of bad requests differ only beyond this many standard deviations.
 const NOISE_SIGMAS: f64 = 2.0;
 
-/// The harm of one kind to one subject during the period of an incident.
+/// The size of an incident in one run: how much its workload, service or component was harmed during the incident's
+/// period.
 pub struct Extent {
     /// The number of harmed requests, messages or other units, beyond the usual background.
     size: f64,
@@ -19,7 +20,7 @@ pub struct Extent {
 }
 
 impl Extent {
-    /// The fraction of `original`, from 0 to 1, that this amounts to.
+    /// This incident size as a fraction of `original`, from 0 to 1.
     ///
     /// Requests are compared by their percentage, because less traffic alone would lower their number.
     pub fn relative_to(&self, original: &Extent) -> f64 {
@@ -29,7 +30,7 @@ impl Extent {
         };
         let expected = (traffic * original.size).max(1.0);
         let fraction = (self.size / expected).min(1.0);
-        // Two counts of requests that differ only by chance are the same incident.
+        // Treat the incident as fully reproduced if the two request counts differ only by sampling noise.
         if self.sent.is_some() && self.size > 0.0 && expected - self.size < NOISE_SIGMAS * (expected + self.size).sqrt()
         {
             return 1.0;
@@ -37,15 +38,15 @@ impl Extent {
         fraction
     }
 
-    /// Whether the subject had no traffic in the period.
+    /// Whether the affected clients sent no requests during the incident's period.
     pub fn is_idle(&self) -> bool {
         self.sent == Some(0.0)
     }
 }
 
-/// The extent in `replication` of each of `incidents`, which were detected in this run or another.
+/// Measures how large each of `incidents` is in `replication`. The incidents may come from another run.
 ///
-/// With `follows_moves`, an incident at a time at which `incidents` has none counts too: the harm has only moved.
+/// With `follows_moves`, an incident of the same kind at a new time counts too, as harm that has only shifted in time.
 pub fn for_incidents(
     layout: &Layout<'_>,
     replication: &Replication,
@@ -64,7 +65,8 @@ pub fn for_incidents(
             let size: u64 = own().filter(|other| overlap(incident, other)).map(DegradedPeriod::size).sum();
             return Extent { size: size as f64 + moved, sent: None };
         };
-        // The detector reports the same requests under either their workload or their region, so they are counted here.
+        // Count bad requests from the steps rather than from detected incidents, which may list them under either a
+        // workload or a region.
 
         let is_in =
             |step: &StepCounts, other: &DegradedPeriod| step.to > period(other).0 && step.from < period(other).1;

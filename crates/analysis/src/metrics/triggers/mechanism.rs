@@ -29,7 +29,8 @@ const BUSY: f64 = 0.85;
 const CPU_LEFT_MIN: f64 = 0.01;
 /// A mild slowdown is not blamed for saturating a service that already had this utilisation.
 const ALREADY_SATURATED: f64 = 0.98;
-/// A mild injected error rate must reach this fraction of the incident's to explain it.
+/// A mild injected error rate explains an incident only if it reaches this fraction of the incident's rate of bad
+/// requests.
 const ERRORS_EXPLAINED_MIN: f64 = 0.1;
 /// The utilisation before an event is averaged over this many steps.
 const UTILISATION_STEPS: usize = 10;
@@ -43,7 +44,7 @@ pub(super) enum Mechanism {
     Load(f64),
     /// This fraction of calls fails with this symptom.
     Failures(Kind, f64),
-    /// Messages are delayed or lost, severely or not.
+    /// Messages are delayed or lost. The flag is set if the delay or loss is severe.
     Network(bool),
     /// Replicas or members stop working.
     Outage,
@@ -60,9 +61,9 @@ pub(super) enum Mechanism {
 /// How well a mechanism matches an incident.
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Fit {
-    /// Whether its symptoms were observed.
+    /// Whether the incident showed this mechanism's symptoms.
     pub(super) explains: bool,
-    /// Whether it is strong enough to harm a system that has normal headroom.
+    /// Whether the event is strong enough to harm a system that has normal headroom.
     pub(super) is_severe: bool,
 }
 
@@ -70,9 +71,10 @@ pub(super) struct Fit {
 pub(super) fn of_injection(scenario: &Scenario, index: usize) -> Vec<Mechanism> {
     let Some(fault) = scenario.faults.get(index) else {
         return match &scenario.actions[index - scenario.faults.len()].deed {
-            // A release is judged by its version, and the end of a fault together with that fault.
+            // These actions have no mechanism of their own: a release is scored by its version, and ending a fault is
+            // scored with that fault.
             OperatorAction::Release(_) | OperatorAction::End(_) => Vec::new(),
-            // These touch only what has already failed.
+            // These actions cause no harm, because they touch only nodes and pods that have already failed.
             OperatorAction::OutOfService(_) | OperatorAction::DeleteNodes(_) | OperatorAction::ForceDeletePods(_) => {
                 Vec::new()
             }
@@ -145,8 +147,8 @@ pub(super) fn of_version(version: &Version) -> Vec<Mechanism> {
 }
 
 impl Mechanism {
-    /// How well this explains the incident, for an event at `at_s` that affected `services`. `place` is the closest
-    /// involvement of what it affected.
+    /// Rates how well this mechanism explains the incident, for an event at `at_s` that affected `services`. `place`
+    /// says how closely the event's targets are involved in the incident.
     pub(super) fn fit(self, scope: &Scope<'_>, place: Involvement, services: &[ServiceId], at_s: f64) -> Fit {
         let harm = scope.incident.harm();
         let is_in_chain = place >= Involvement::Chain;
@@ -178,7 +180,8 @@ impl Mechanism {
             Mechanism::Outage => (is_in_chain || scope.shows(services, DOWN), true),
             Mechanism::Drain if harm == Harm::BlockedDrain => (true, true),
             Mechanism::Churn | Mechanism::Drain => {
-                // Fewer or cold replicas overload the root. Rebalancing and failover disturb messages and data.
+                // Pod churn harms requests if fewer or cold replicas overload the root-cause service. It harms messages
+                // and data through rebalancing and failover.
                 let is_exposed = match harm {
                     Harm::Requests | Harm::DegradedResponses => place == Involvement::Root && is_overloaded(),
                     _ => place == Involvement::Root || (is_in_chain && scope.incident.why.chain.len() <= 1),
@@ -197,7 +200,7 @@ impl Mechanism {
     /// Whether the incident shows the symptoms of this mechanism at a component.
     pub(super) fn shows_at(self, scope: &Scope<'_>, id: ComponentId) -> bool {
         let is_root = scope.place(Part::Component(id)) == Involvement::Root;
-        // A store has this symptom if a database whose leader lease it holds has no primary.
+        // `NoBackend` at a consensus store means that a database whose leader lease it holds has no primary.
         let has_lost_lease = scope.shows_at(id, &[Kind::NoBackend]);
         match self {
             // A short delay is enough to saturate a lock, because it adds to the time for which the lock is held.

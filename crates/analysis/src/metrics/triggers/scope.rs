@@ -19,7 +19,8 @@ use crate::metrics::root_cause::lease_store;
 
 /// A symptom counts if it accounts for this fraction of the bad requests, or of the holders of one resource.
 const NOTABLE: f64 = 0.15;
-/// A recent trigger precedes its incident by at most this many of the pauses that end one, or this many steps.
+/// An event counts as recent if it precedes the incident by at most this multiple of the pause that ends an incident,
+/// or of one step.
 const DELAY_PAUSES: f64 = 2.0;
 /// A symptom must be observed this many times to count.
 const SYMPTOM_COUNT_MIN: f64 = 3.0;
@@ -27,13 +28,13 @@ const SYMPTOM_COUNT_MIN: f64 = 3.0;
 /// How closely a service or component is involved in an incident.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Involvement {
-    /// Nothing connects it with the incident.
+    /// The service or component has no connection with the incident.
     Elsewhere,
-    /// It is affected, or is a caller or dependency of an affected part.
+    /// The service or component is affected, or is a caller or dependency of an affected one.
     Near,
-    /// It is in the causal chain, or runs a component that is.
+    /// The service or component is in the causal chain, or runs a component that is.
     Chain,
-    /// It is the root cause.
+    /// The service or component is the root cause.
     Root,
 }
 
@@ -60,7 +61,8 @@ impl<'a> Scope<'a> {
         let step = layout.scenario.step().as_secs_f64();
         let start = replication.warm.0.as_secs_f64();
         let onset = incident.from_s.unwrap_or(start);
-        // A request waits before it fails, and some effects take time to show.
+        // Look for triggers before the onset too, because a request waits before it fails and some effects take time to
+        // show.
         let delay = (DELAY_PAUSES * PAUSE.0 * (replication.end.as_secs_f64() - start))
             .min(DELAY_PAUSES * PAUSE.1)
             .max(DELAY_PAUSES * step);
@@ -134,7 +136,8 @@ impl<'a> Scope<'a> {
         }
         for id in reached.iter().flat_map(|id| context.topology.used_by(*id)) {
             self.mark(Part::Component(id), Involvement::Near);
-            // A server behind a pool responds well to the calls that get a connection, so it never looks affected.
+            // Also mark the server behind a connection pool. It never looks affected, because the calls that get a
+            // connection succeed.
             if let Some(server) = self.layout.scenario.components[usize::from(id.0)].connects_to() {
                 self.mark(Part::Service(self.layout.service(server)), Involvement::Near);
             }
@@ -170,14 +173,14 @@ impl<'a> Scope<'a> {
             let kind = Kind::ALL.into_iter().find(|kind| kind.label() == cause.kind);
             let kind = kind.or(match cause.kind.as_str() {
                 "overload" | "cold start" => Some(Kind::Queue),
-                // Addresses go stale when pods are replaced.
+                // Treat stale addresses as missing replicas, because addresses go stale when pods are replaced.
                 "stale addresses" => Some(Kind::NoBackend),
                 "no primary" => Some(Kind::NoBackend),
                 _ => None,
             });
             for part in self.mark_named(&cause.at, place) {
                 self.symptoms.extend(kind.map(|kind| (part, kind)));
-                // No request uses the store behind a leader lease, but the primary depends on it.
+                // Add the store that holds the leader lease: no request uses it, but the primary depends on it.
                 if let (Part::Service(id), "no primary") = (part, cause.kind.as_str())
                     && let Some(store) = lease_store(self.layout, id)
                 {

@@ -30,7 +30,7 @@ const ONSET_DIVISOR: f64 = 4.0;
 pub struct Surge {
     /// When the rate begins to rise.
     pub(super) from: SimDuration,
-    /// When it is back at its earlier level, or the end of the run.
+    /// When the rate is back at its earlier level, or the end of the run.
     pub(super) to: SimDuration,
     /// The indices that lead through nested `Sum` and `Shaped` profiles to the one that rises.
     place: Vec<usize>,
@@ -77,7 +77,7 @@ fn collect(profile: &Profile, place: &[usize], end: SimDuration, surges: &mut Ve
     surges.extend(periods.into_iter().map(|(from, to)| Surge { from, to, place: place.to_vec() }));
 }
 
-/// A shape as the profile that it gives a rate of one request per second.
+/// Converts a traffic shape to a rate profile with a base rate of one request per second.
 fn as_profile(shape: &Shape) -> Profile {
     let rate = |ratio: Ratio| Rate::per_second(ratio.fraction());
     let points = |points: &[(SimDuration, Ratio)]| points.iter().map(|(at, ratio)| (*at, rate(*ratio))).collect();
@@ -97,8 +97,8 @@ fn levels<T: Copy>(points: &[(SimDuration, T)], level: fn(T) -> f64) -> Vec<(Sim
     points.iter().map(|(at, value)| (*at, level(*value))).collect()
 }
 
-/// The periods from each rise until the level is back. A ramp rises from the point before, and its consecutive rising
-/// segments are one rise.
+/// Finds the periods from each rise in `points` until the level falls back. A ramp's rise starts at the previous point,
+/// and consecutive rising segments count as one rise.
 fn rises(points: &[(SimDuration, f64)], is_ramp: bool, end: SimDuration) -> Vec<(SimDuration, SimDuration)> {
     let is_higher = |index: usize| index > 0 && points[index].1 > points[index - 1].1;
     let period = |index: usize| {
@@ -129,7 +129,7 @@ impl Surge {
         Some((profile.rate_at(Time::ZERO + self.from.saturating_sub(tick)), peak(profile, self.from, until)))
     }
 
-    /// The increase as an event of the workload with this index.
+    /// Creates the trigger event for this surge in the workload with this index.
     pub fn event(&self, scenario: &Scenario, index: usize) -> Event {
         let workload = &scenario.workloads[index];
         let description = match (&workload.arrivals, self.rates(workload, scenario.duration)) {
@@ -139,7 +139,8 @@ impl Surge {
         event(scenario, index, description, self.from.as_secs_f64())
     }
 
-    /// Holds the earlier rate for as long as the increase lasts, in a run of this `duration`.
+    /// Removes this surge from `workload` by keeping the earlier rate throughout it. `duration` is the length of the
+    /// run.
     pub fn remove(&self, workload: &mut Workload, duration: SimDuration) {
         match (&mut workload.arrivals, &mut workload.rate) {
             (Arrivals::Herd(herd), _) => herd.at = duration,
@@ -185,7 +186,7 @@ pub(super) fn event(scenario: &Scenario, index: usize, mut description: String, 
     Event::new(description, format!("workloads.{}", language::text::key(name)), None, at_s)
 }
 
-/// "a traffic increase from 99 to 240 req/s".
+/// Describes a surge, for example "a traffic increase from 99 to 240 req/s".
 pub(super) fn describe((before, after): (f64, f64)) -> String {
     let text = |rate: f64| match rate < 10.0 {
         true => ((10.0 * rate).round() / 10.0).to_string(),
@@ -206,7 +207,7 @@ pub(super) fn measured(steps: &[StepCounts], since: f64, onset: f64) -> Option<(
     let length = steps[0].to - steps[0].from;
     let near = || steps.iter().filter(|step| step.to > since && step.from < onset + LOOKAHEAD_STEPS * length);
     let most = near().map(rate).fold(0.0, f64::max);
-    // The count of a step is taken to be Poisson.
+    // Ignore a rise that is small, or within the noise of a Poisson count of requests.
     if most < RISE_MIN * usual || (most - usual) * length < RISE_SIGMAS * (usual * length).max(1.0).sqrt() {
         return None;
     }

@@ -5,7 +5,7 @@ use sim_core::results::{Notice, Results, Verdict};
 use super::{ERRORS, outcomes, run};
 
 const WATCHDOG: &str = "{ alert: Watchdog, expr: vector(1) }";
-/// Pending from the first scrape, so it fires during the outage.
+/// An alert unrelated to the fault. It is pending from the first scrape, and happens to start firing during the outage.
 const FEW_PODS: &str = "{ alert: FewPods, expr: count(up) < 3, for: 2m }";
 const BUSY: &str = "{ alert: Busy, expr: 'sum(rate(http_requests_total[1m])) > 5' }";
 /// Traffic rises during the outage, and the service copes with it.
@@ -29,7 +29,7 @@ fn an_absent_alert_on_an_unsimulated_series_does_not_page() {
 }
 
 #[test]
-fn alerts_that_fire_anyway_are_not_credited() {
+fn alerts_that_also_fire_without_the_fault_do_not_count_as_detections() {
     let results = run(&[WATCHDOG, FEW_PODS, BUSY], &[RISE]);
     let from_start = "fired_without_fault its condition holds from the start";
     let expected =
@@ -47,7 +47,7 @@ fn alerts_that_fire_anyway_are_not_credited() {
 }
 
 #[test]
-fn an_alert_still_detects_an_overload_that_needs_no_fault() {
+fn an_alert_detects_an_overload_caused_by_traffic_alone() {
     let slow = r#"services.shop=(replicas: 1, workers: 1, queue: 2, endpoints: { "buy": [Work("200ms")] })"#;
     let calm = r#"workloads.users.rate=Steps([("0s", "0.3/s"), ("130s", "10/s")])"#;
     let harmless = r#"faults=[(what: Slow(1.01), target: (service: "shop"), when: At("10s"), lasts: "5s")]"#;
@@ -58,7 +58,7 @@ fn an_alert_still_detects_an_overload_that_needs_no_fault() {
 }
 
 #[test]
-fn a_check_for_a_firing_needs_a_detection() {
+fn a_check_that_an_alert_fires_passes_only_if_the_fault_caused_the_firing() {
     let fires = r#"expect=[(metric: "FewPods.rang", above: 0), (metric: "pager.messages", above: 0)]"#;
     let verdicts = |results: Results| results.checks.iter().map(|check| check.verdict).collect::<Vec<_>>();
     assert_eq!(verdicts(run(&[FEW_PODS], &[fires])), [Verdict::Fail; 2]);
@@ -67,7 +67,7 @@ fn a_check_for_a_firing_needs_a_detection() {
 }
 
 #[test]
-fn operators_act_only_on_detections() {
+fn operator_actions_ignore_alerts_that_also_fire_without_the_fault() {
     let acts = |alert: &str, faults: &[&str]| {
         let action = format!(r#"actions=[(do: Scale(service: "shop", to: 4), when: On(fact: Alert({alert:?})))]"#);
         let results = run(&[BUSY, ERRORS], &[&[RISE, action.as_str()], faults].concat());

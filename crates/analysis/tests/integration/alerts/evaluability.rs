@@ -1,4 +1,4 @@
-//! Alerts that cannot be evaluated are reported with the reason, and pass no check for silence.
+//! An alert that cannot be evaluated is reported with the reason, and a check that it stays silent does not pass.
 
 use sim_core::results::Verdict;
 
@@ -33,7 +33,7 @@ fn each_alert_is_fired_silent_or_not_evaluable_with_a_reason() {
 }
 
 #[test]
-fn one_side_of_or_and_the_exception_of_unless_may_be_missing() {
+fn rules_are_evaluated_despite_missing_metrics_in_or_and_on_the_right_of_unless() {
     let rules = [
         "{ alert: Either, expr: 'disk_free_bytes < 1 or sum(rate(http_requests_total{code=\"500\"}[1m])) > 0.1' }",
         "{ alert: Neither, expr: disk_free_bytes < 1 or up == 0 }",
@@ -63,7 +63,7 @@ fn one_side_of_or_and_the_exception_of_unless_may_be_missing() {
 }
 
 #[test]
-fn recording_rules_are_followed_with_their_labels() {
+fn alert_evaluability_is_traced_through_recording_rules_and_their_labels() {
     let rules = [
         "{ record: 'job:errors', expr: 'sum by (job) (rate(http_requests_total{code=\"500\"}[1m]))', labels: { slo: a } }",
         "{ record: 'job:errors', expr: 'sum by (job) (rate(orders_failed_total[1m]))', labels: { slo: b } }",
@@ -110,7 +110,7 @@ fn a_check_for_silence_passes_only_if_the_alert_is_evaluable() {
 }
 
 #[test]
-fn check_warns_beforehand_and_the_number_of_warnings_is_bounded() {
+fn validation_warns_about_unevaluable_alerts_and_caps_the_warnings() {
     let warnings = |rules: &[&str]| -> Vec<String> {
         let loaded = load(&file(rules), &[]).unwrap();
         language::validate::unmeasured(&loaded.inputs).into_iter().map(|warning| warning.message).collect()

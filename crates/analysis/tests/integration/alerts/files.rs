@@ -20,7 +20,7 @@ fn rules_are_found_among_other_documents() {
 }
 
 #[test]
-fn problems_name_their_line_in_the_whole_file() {
+fn rule_errors_report_line_numbers_relative_to_the_whole_file() {
     for (from, to, expected) in [
         ("> 0.1", "=> 0.1", ":21: Errors: "),
         ("up == 0", "up = 0", ":35: Down: "),

@@ -5,7 +5,7 @@ use crate::support::TempFolder;
 use crate::support::fixtures::alerts::{PROMPT, faults};
 
 #[test]
-fn every_incident_must_page() {
+fn a_pager_delay_check_fails_unless_every_incident_pages_in_time() {
     assert_eq!(check(&[ERRORS], &[], PROMPT), "Pass");
     assert!(check(&[ERRORS], &[], &PROMPT.replace("2min", "10s")).starts_with("Fail"));
     assert_eq!(
@@ -22,7 +22,7 @@ fn every_incident_must_page() {
 }
 
 #[test]
-fn a_missing_page_is_no_failure_if_no_rule_is_evaluable() {
+fn a_missing_page_is_inconclusive_if_no_rule_is_evaluable() {
     assert_eq!(
         check(&["{ alert: Probe, expr: probe_success == 0 }"], &[], PROMPT),
         "Inconclusive the incident of users at 2min never paged; Probe is not evaluable"
@@ -30,7 +30,7 @@ fn a_missing_page_is_no_failure_if_no_rule_is_evaluable() {
 }
 
 #[test]
-fn the_page_for_another_incident_does_not_count() {
+fn a_page_for_one_incident_does_not_satisfy_the_check_for_another() {
     let later = check(&[ERRORS], &[&faults("8min", "2min"), "duration=20min"], &PROMPT.replace("2min", "15min"));
     assert_eq!(later, "Fail the incident of users at 2min never paged");
     let lingering = ERRORS.replace(" }", ", keep_firing_for: 1h }");
@@ -39,7 +39,7 @@ fn the_page_for_another_incident_does_not_count() {
 }
 
 #[test]
-fn an_alert_about_another_service_is_not_known_to_detect_an_outage() {
+fn a_page_about_an_unrelated_service_does_not_pass_the_pager_check() {
     let batch = r#"services.batch=(endpoints: { "run": [Work("1ms")] })"#;
     let faults = r#"faults=[(what: Errors("50%"), target: (service: "shop"), when: At("2min"), lasts: "3min"),
         (what: Pause, target: (service: "batch"), when: At("2min"), lasts: "3min")]"#;
@@ -50,7 +50,7 @@ fn an_alert_about_another_service_is_not_known_to_detect_an_outage() {
 }
 
 #[test]
-fn a_page_on_incomplete_history_may_be_too_early() {
+fn a_pager_check_distrusts_a_page_sent_before_the_lookback_window_is_full() {
     let ratio = r#"sum(rate(http_requests_total{code="500"}[4m])) / sum(rate(http_requests_total[4m])) > 0.1"#;
     let rule = format!("{{ alert: A, expr: '{ratio}' }}");
     assert!(check(&[&rule], &[], PROMPT).ends_with("it fired before the run had the 4min of history that it needs"));
@@ -58,7 +58,7 @@ fn a_page_on_incomplete_history_may_be_too_early() {
 }
 
 #[test]
-fn routes_and_inhibitions_that_cannot_be_simulated_leave_a_check_open() {
+fn unsimulated_routes_and_inhibitions_make_a_pager_check_inconclusive() {
     let folder = TempFolder::new("alerts-paging", "outage.ron", OUTAGE);
     let rules = [ERRORS, "{ alert: Disk, expr: disk_free_bytes < 1, labels: { severity: critical } }"];
     let verdict = |rules: &[&str], config: &str, limit: &str| {

@@ -1,4 +1,4 @@
-//! The outcomes in the terminal, the JSON, the report and the GitHub summary.
+//! How alert outcomes appear in the terminal, the JSON, the report and the GitHub summary.
 
 use super::ERRORS;
 

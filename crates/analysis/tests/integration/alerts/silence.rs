@@ -1,4 +1,4 @@
-//! A check passes only if the real rule would have been as silent, or would have fired too.
+//! A check that an alert stays silent, or fires, passes only if the rule would do the same in production.
 
 use language::schema::Slo;
 
@@ -18,7 +18,7 @@ fn checks(expressions: &[&str], overrides: &[&str], limit: &str) -> String {
 }
 
 #[test]
-fn a_rule_that_reads_before_the_start_is_not_known_to_be_silent() {
+fn a_silence_check_is_inconclusive_if_the_rule_needs_data_from_before_the_run() {
     let expressions = [
         "up < up offset 1h",
         "increase(http_requests_total[1h]) > 1000",
@@ -42,7 +42,7 @@ fn a_rule_that_reads_before_the_start_is_not_known_to_be_silent() {
 }
 
 #[test]
-fn history_is_followed_through_rules_and_applies_to_the_pager() {
+fn missing_history_in_a_referenced_rule_makes_alert_and_pager_checks_inconclusive() {
     let rules = ["{ record: 'up:before', expr: up offset 1d }", &alert("up < up:before")];
     for limit in [SILENT, r#"metric: "pager.messages", below: 1"#] {
         assert!(check(&rules, &[], limit).starts_with("Inconclusive A: it needs 1d of history"));
@@ -55,7 +55,7 @@ fn history_is_followed_through_rules_and_applies_to_the_pager() {
 }
 
 #[test]
-fn varying_traffic_needs_a_warm_up_and_a_detector_its_training() {
+fn silence_checks_require_warm_up_for_varying_traffic_and_history_for_anomaly_detectors() {
     let rule = alert("up < up offset 1m");
     let drop = r#"workloads.users.rate=Steps([("0s", "3/s"), ("30s", "1/s")])"#;
     assert!(check(&[&rule], &[drop], SILENT).ends_with("`warm_up` must be at least 1min15s"));
@@ -67,7 +67,7 @@ fn varying_traffic_needs_a_warm_up_and_a_detector_its_training() {
 }
 
 #[test]
-fn the_date_and_time_of_day_are_unknown() {
+fn rules_that_use_the_date_or_time_of_day_make_checks_inconclusive() {
     let expressions = [
         "up == 1 and on () hour() > 9",
         "up == 1 unless on () day_of_week() == 4",
@@ -91,7 +91,7 @@ fn the_date_and_time_of_day_are_unknown() {
 }
 
 #[test]
-fn a_run_that_ends_too_early_decides_nothing() {
+fn alert_checks_are_inconclusive_if_the_run_ends_too_early() {
     let slow = format!("{{ alert: A, expr: '{RATE} > 0.1', for: 3m }}");
     let pending = "Inconclusive A: pending for 2min of the required 3min when the run ended";
     assert_eq!(check(&[&slow], &["duration=270s"], SILENT), pending);
@@ -106,7 +106,7 @@ fn a_run_that_ends_too_early_decides_nothing() {
 }
 
 #[test]
-fn a_part_that_can_never_yield_a_result_is_named() {
+fn a_silence_check_reports_subexpressions_that_can_never_return_a_result() {
     let expressions = [
         "sum by (job) (http_requests_total) / sum by (job, pod) (up) > 1",
         "up * on (instance) group_left sum by (instance) (kube_pod_info) == 1",
@@ -130,7 +130,7 @@ fn a_part_that_can_never_yield_a_result_is_named() {
 }
 
 #[test]
-fn buckets_can_hide_a_latency() {
+fn a_silence_check_reports_histogram_buckets_that_keep_a_rule_from_firing() {
     let slow = r#"services.shop=(workers: None, endpoints: { "buy": [Sleep("20s")] })"#;
     let quantile = "histogram_quantile(0.9, sum by (le) (rate(nginx_http_request_duration_seconds_bucket[1m])))";
     let rules = [&*format!("{{ record: 'p90', expr: '{quantile}' }}"), &alert("p90 > 15")];
@@ -144,7 +144,7 @@ fn buckets_can_hide_a_latency() {
 }
 
 #[test]
-fn a_firing_that_the_real_rule_may_lack_proves_no_detection() {
+fn a_firing_check_is_inconclusive_if_the_rule_might_not_fire_in_production() {
     let expressions = [
         format!("{RATE} > 0.1 and on () hour() < 6"),
         format!("{RATE} > 0.1 unless on () maintenance"),
@@ -164,7 +164,7 @@ fn a_firing_that_the_real_rule_may_lack_proves_no_detection() {
 }
 
 #[test]
-fn an_alert_on_alerts_needs_all_of_them() {
+fn a_rule_on_the_alerts_series_is_partly_evaluable_if_a_selected_alert_is_unevaluable() {
     let other = |name, expression| format!("{{ alert: {name}, expr: {expression}, labels: {{ severity: info }} }}");
     let rules = [other("Down", "up == 0"), other("Disk", "disk_free_bytes < 1"), alert(r#"ALERTS{severity="info"}"#)];
     let result = check(&rules.each_ref().map(String::as_str), &[], SILENT);
@@ -175,14 +175,14 @@ fn an_alert_on_alerts_needs_all_of_them() {
 fn rules_valid_in_prometheus_3_are_evaluated() {
     let rules = [
         "{ alert: A, expr: up == 0, labels: { team-name: a }, annotations: { example.org/runbook: b } }",
-        // The duplicates on the right do not matter while the left is empty.
+        // Duplicate series on the right of the join are not an error while the left side is empty.
         "{ alert: B, expr: (up == 0) * on (job) up }",
     ];
     assert_eq!(outcomes(&run(&rules, &[])), ["A silent", "B silent"]);
 }
 
 #[test]
-fn the_public_rules_of_an_slo_use_the_plain_http_names() {
+fn generated_slo_rules_use_the_plain_http_metric_names() {
     let loaded = load(&super::file(&[]), &[r#"monitoring.slos={ "shop": (objective: "99%") }"#]).unwrap();
     let errors = loaded.scenario.monitoring.unwrap().slos["shop"].clone();
     let ratio = r#"'sum(rate(http_requests_total{job="shop",code=~"5.."}[5m])) / sum(rate(http_requests_total{job="shop"}[5m]))'"#;

@@ -32,14 +32,14 @@ fn assert_seen(cause: &Cause, text: &str) {
 }
 
 #[test]
-fn a_pool_that_cannot_connect_leads_to_the_missing_primary() {
+fn diagnosis_traces_pool_connection_failures_to_the_missing_primary() {
     let results = run("primary-crash", &[]);
     assert_ends_with(chain(&results), "at bouncer < no primary at pg");
     assert_eq!(chain(&results).last().unwrap().claim, "pg has no primary until the failover at 0:03:30");
 }
 
 #[test]
-fn writes_that_find_no_primary_do_not_blame_the_replicas_that_serve() {
+fn diagnosis_blames_a_missing_primary_only_while_other_replicas_still_serve() {
     let light = ["duration=3min", "workloads.readers.rate=5/s", "workloads.writers.rate=5/s"];
     let results = crate::support::run("primary-failover", &light);
     assert_eq!(outline(chain(&results)), "no primary at database < lost node at database");
@@ -50,14 +50,14 @@ fn writes_that_find_no_primary_do_not_blame_the_replicas_that_serve() {
 }
 
 #[test]
-fn a_failing_readiness_probe_leads_to_the_dependency_that_it_calls() {
+fn diagnosis_traces_a_failing_readiness_probe_to_the_dependency_that_it_calls() {
     let results = run("readiness-dependency", &[]);
     let expected = "no backend at api < readiness probe at api < open breaker at search < error at elastic";
     assert_eq!(outline(chain(&results)), expected);
 }
 
 #[test]
-fn a_consumer_that_drains_a_backlog_is_named_as_the_sender() {
+fn diagnosis_blames_an_overload_on_the_consumer_that_drains_a_backlog() {
     let results = run("backlog-flood", &[]);
     assert_ends_with(chain(&results), "overload at elastic < backlog at indexer < paused server at indexer");
     let blames_staff = |evidence: &Evidence| matches!(evidence, Evidence::Share { of, .. } if of.ends_with("staff"));
@@ -65,12 +65,12 @@ fn a_consumer_that_drains_a_backlog_is_named_as_the_sender() {
 }
 
 #[test]
-fn a_small_cache_is_named_behind_the_service_that_gets_its_misses() {
+fn diagnosis_blames_a_small_cache_for_overloading_the_service_behind_it() {
     assert_ends_with(chain(&run("small-cache", &["duration=3min"])), "overload at mongo < small cache at products");
 }
 
 #[test]
-fn an_autoscaler_at_its_maximum_is_named() {
+fn diagnosis_reports_an_autoscaler_at_its_maximum() {
     let results = run("hpa-at-max", &[]);
     let [overload, limit, traffic] = chain(&results) else { panic!("{:#?}", chain(&results)) };
     assert_eq!(overload.claim, "web is saturated");
@@ -80,20 +80,20 @@ fn an_autoscaler_at_its_maximum_is_named() {
 }
 
 #[test]
-fn a_cpu_limit_is_named() {
+fn diagnosis_blames_the_cpu_limit_of_a_throttled_service() {
     let results = run("cpu-limit", &["duration=3min"]);
     assert_eq!(chain(&results).last().unwrap().claim, "web is throttled by its CPU limit of 300m");
 }
 
 #[test]
-fn a_recreate_rollout_is_named_with_the_right_replica_count() {
+fn diagnosis_blames_a_recreate_rollout_and_reports_zero_ready_replicas() {
     let results = run("recreate", &[]);
     assert_eq!(outline(chain(&results)), "no backend at auth < rollout at auth");
     assert_seen(&chain(&results)[0], "0 of 3 desired replicas are ready");
 }
 
 #[test]
-fn outlier_ejection_is_named_with_the_errors_that_set_it_off() {
+fn diagnosis_traces_outlier_ejection_to_the_errors_that_caused_it() {
     let name = "istio-eject.yaml";
     let file = import::File { name: name.to_owned(), text: std::fs::read_to_string(path(name)).unwrap() };
     let source = Source::new("imported.ron", import::read(&[file]).unwrap().scenario("ejection", &[name]));
@@ -103,7 +103,7 @@ fn outlier_ejection_is_named_with_the_errors_that_set_it_off() {
 }
 
 #[test]
-fn a_pool_deadlock_is_named_with_the_size_that_prevents_it() {
+fn diagnosis_reports_a_pool_deadlock_and_the_pool_size_that_prevents_it() {
     let results = run("pool-deadlock", &[]);
     assert_ends_with(chain(&results), "wait at pool < deadlock at pool");
     assert_seen(chain(&results).last().unwrap(), "a size of 51 cannot deadlock");
@@ -116,7 +116,7 @@ fn a_pool_deadlock_is_named_with_the_size_that_prevents_it() {
 }
 
 #[test]
-fn new_replicas_that_get_no_load_are_named_without_contradiction() {
+fn diagnosis_blames_idle_new_replicas_without_citing_spare_capacity() {
     for lifetime in ["24h", "1min"] {
         let lifetime = format!("components.channel.lifetime={lifetime}");
         let results = run("grpc-by-pool", &["duration=6min", "components.channel.max=100", &lifetime]);
@@ -129,7 +129,7 @@ fn new_replicas_that_get_no_load_are_named_without_contradiction() {
 }
 
 #[test]
-fn a_spike_that_is_over_before_the_saturation_is_named_as_the_start_of_a_retry_storm() {
+fn diagnosis_traces_a_retry_storm_to_a_spike_that_ended_before_saturation() {
     let results = support::run("retry-storm", &["replications=1"]);
     assert_eq!(outline(chain(&results)), "overload at server < traffic at clients");
 }
@@ -139,13 +139,13 @@ const RETRIES: &str = r#"services.front.endpoints.home[0].policies=[Retry(attemp
 
 /// Changes to `causes.ron`, and the end of the chain that each must give. `WHAT @ TARGET` is a fault at 1 min.
 const KNOWN: &[(&[&str], &str)] = &[
-    // The source of the extra load.
+    // Cases in which the chain must find the source of extra load.
     (&[SURGE], "overload at api < traffic at users"),
     (
         &[r#"releases=[(service: "front", when: At("1min"), version: (name: "v2", endpoints: {"home": "twice"}))]"#],
         "overload at api < more calls at front",
     ),
-    // Which limit binds.
+    // Cases in which the chain must find the limit that constrains capacity.
     (
         &[SURGE, r#"services.api.autoscaler=Hpa(min: 3, max: 20, cpu: "60%")"#, "nodes.general.count=2"],
         "overload at api < unschedulable at api < traffic at users",
@@ -155,7 +155,7 @@ const KNOWN: &[(&[&str], &str)] = &[
         "overload at api < autoscaler maximum at api",
     ),
     (&["services.db.connections=10"], "at pool < connection limit at db"),
-    // Why replicas do not serve.
+    // Cases in which the chain must explain why replicas are unavailable.
     (&[r#"Crash @ (service: "api", count: 2)"#], "overload at api < killed at api"),
     (&[r#"actions=[(do: Scale(service: "api", to: 1), when: At("1min"))]"#], "overload at api < scale-in at api"),
     (&[r#"Crash @ (service: "db")"#], "at db < killed at db"),
@@ -178,7 +178,7 @@ const KNOWN: &[(&[&str], &str)] = &[
         &[SURGE, r#"services.api.memory=(base: "300MiB", per_request: "2MiB", limit: "512MiB")"#],
         "out of memory at api < overload at api < traffic at users",
     ),
-    // What started an overload that outlives it.
+    // Cases in which an overload continues after its trigger has ended.
     (&[RETRIES, r#"Slow(5.0) @ (service: "api"), lasts: "10s""#], "overload at api < slow server at api"),
     (&[RETRIES, r#"Pause @ (service: "api"), lasts: "5s""#], "< paused server at api"),
     (
@@ -191,7 +191,7 @@ const KNOWN: &[(&[&str], &str)] = &[
 ];
 
 #[test]
-fn the_chain_ends_at_the_change() {
+fn the_causal_chain_ends_at_the_injected_change() {
     let wrong = KNOWN.iter().filter_map(|(changes, expected)| {
         let overrides = changes.iter().map(|change| match change.split_once(" @ ") {
             Some((what, target)) => format!(r#"faults=[(what: {what}, when: At("1min"), target: {target})]"#),
@@ -208,7 +208,7 @@ fn the_chain_ends_at_the_change() {
     assert_eq!(run("causes", &[]).troubles, []);
 }
 
-/// A system whose `front` retries its calls to `back`, with an operator action from minute 1 on.
+/// Runs a system whose `front` retries its calls to `back`. An operator applies the setting `value` at minute 1.
 fn pushed(value: &str) -> Results {
     let text = format!(
         r#"Scenario(
@@ -233,7 +233,7 @@ fn a_caller_that_retries_is_not_blamed_for_a_short_timeout() {
 }
 
 #[test]
-fn capacity_follows_a_pushed_number_of_workers() {
+fn diagnosis_detects_saturation_after_an_operator_reduces_the_workers() {
     let results = pushed("services.front.workers=1");
     assert_eq!(chain(&results).last().unwrap().claim, "front is saturated");
 }

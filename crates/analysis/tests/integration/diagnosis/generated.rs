@@ -60,7 +60,7 @@ fn diagnose(seed: u64) -> Vec<Miss> {
 }
 
 #[test]
-fn harm_is_reported_with_its_root_cause() {
+fn diagnosis_finds_the_incident_and_root_cause_in_generated_systems() {
     support::assert_rate(&seeds(0..200), 0..200, check_diagnoses);
 }
 
@@ -86,7 +86,7 @@ fn check_diagnoses(seeds: &[u64]) -> Result<(), String> {
 }
 
 #[test]
-fn breakers_and_network_faults_are_followed_to_their_source() {
+fn diagnosis_traces_open_breakers_and_network_faults_to_their_source() {
     for seed in [10_051, 10_176, 10_188] {
         assert_eq!(diagnose(seed), [], "seed {seed}");
     }

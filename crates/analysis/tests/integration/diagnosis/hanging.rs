@@ -25,7 +25,7 @@ fn shop(overrides: &[&str]) -> Results {
     support::simulate(&loaded.unwrap_or_else(|diagnostics| panic!("{}", diagnostics.render(false))))
 }
 
-/// The override for a fault on `db`. It does not end if `lasts` is empty.
+/// The override that injects a fault into `db`. The fault is permanent if `lasts` is empty.
 fn fault(what: &str, at: &str, lasts: &str) -> String {
     let lasts = if lasts.is_empty() { String::new() } else { format!(r#", lasts: "{lasts}""#) };
     format!(r#"faults=[(what: {what}, target: (service: "db"), when: At("{at}"){lasts})]"#)
@@ -59,7 +59,7 @@ fn unhealthy(results: &Results) -> Vec<(&str, &str, f64, f64)> {
 const END: f64 = f64::INFINITY;
 
 #[test]
-fn requests_that_time_out_much_later_belong_to_the_outage() {
+fn late_timeouts_are_attributed_to_the_outage_in_which_the_requests_hung() {
     let timeout = r#"workloads.users.policies=[Timeout("5min")]"#;
     let partition = r#"faults=[(what: Pause, target: (service: "db"), when: At("2min"), lasts: "1min")]"#;
     let results = shop(&[timeout, partition]);
@@ -77,7 +77,7 @@ fn requests_that_time_out_much_later_belong_to_the_outage() {
 }
 
 #[test]
-fn an_incident_at_low_traffic_has_the_period_of_its_failures() {
+fn a_low_traffic_incident_starts_and_ends_with_its_failures() {
     let results = run("primary-crash", &[]);
     assert!(results.troubles.iter().any(|incident| incident.subject == "exports"));
     for incident in results.troubles.iter().filter(|incident| incident.kind == "workload") {
@@ -100,7 +100,7 @@ fn an_outage_at_low_traffic_is_one_incident() {
 }
 
 #[test]
-fn a_freeze_lasts_while_all_clients_are_blocked() {
+fn an_incident_continues_while_all_clients_are_blocked_and_send_nothing() {
     let users = r#"workloads.users=(to: "web", users: (count: 3, think: "1s"))"#;
     assert_incident(&shop(&[users, &fault("Pause", "2min", "3min")]), (120.0, 300.0), 4.0);
     assert_incident(&shop(&[users, &fault("Pause", "2min", "")]), (120.0, END), 4.0);
@@ -108,7 +108,7 @@ fn a_freeze_lasts_while_all_clients_are_blocked() {
 
 #[test]
 fn a_queue_that_grows_from_the_start_is_an_incident() {
-    // Work that takes 5 s even without a queue raises the default threshold, and no request is slow before that passes.
+    // In the last case, 5 s of work raises the default latency threshold to 16 s, so the incident cannot start earlier.
     for (work, (from, slack), threshold) in
         [("110ms", (0.0, 20.0), 1.0), ("300ms", (0.0, 0.0), 1.0), ("5s", (16.0, 0.0), 16.0)]
     {
@@ -120,7 +120,7 @@ fn a_queue_that_grows_from_the_start_is_an_incident() {
 }
 
 #[test]
-fn a_burst_that_only_queues_is_an_incident() {
+fn a_burst_that_delays_requests_without_failing_any_is_an_incident() {
     let db = r#"services.db=(workers: 1, endpoints: { "query": [Work("100ms")] })"#;
     let results = shop(&[db, r#"workloads.users.rate=Steps([("0s", "0/s"), ("3min", "25/s"), ("4min", "0/s")])"#]);
     // Clients wait until all 1,500 requests are done, at 10 req/s.
@@ -153,7 +153,7 @@ fn a_small_error_rate_that_breaks_the_slo_is_an_incident() {
 }
 
 #[test]
-fn a_latency_check_sets_the_threshold() {
+fn a_latency_check_sets_the_latency_threshold_for_incidents() {
     let slower = fault("Slow(20.0)", "3min", "2min");
     let fast = r#"services.db.endpoints.query=[Work("15ms")]"#;
     assert_eq!(periods(&shop(&[fast, &slower])), []);

@@ -5,7 +5,7 @@ use sim_core::results::DegradedPeriod;
 
 use super::{path, run};
 
-/// The worst incident of this kind.
+/// Runs the scenario `name` and returns its worst incident of the kind `harm`.
 #[track_caller]
 fn incident(name: &str, overrides: &[&str], harm: Harm) -> DegradedPeriod {
     let all = run(name, overrides).troubles;
@@ -13,7 +13,7 @@ fn incident(name: &str, overrides: &[&str], harm: Harm) -> DegradedPeriod {
     found.unwrap_or_else(|| panic!("no {harm:?} with {overrides:?}: {all:?}")).clone()
 }
 
-/// Asserts the place of the root cause, and a part of its description.
+/// Asserts that the root cause is located at `at` and that its description contains `claim`.
 #[track_caller]
 fn assert_root(incident: &DegradedPeriod, at: &str, claim: &str) {
     let root = incident.why.chain.last();
@@ -40,14 +40,14 @@ fn a_slow_consumer_has_a_backlog_that_never_drains() {
 }
 
 #[test]
-fn a_backlog_leads_to_the_dependency_of_its_consumer() {
+fn diagnosis_traces_a_backlog_to_a_slow_dependency_of_its_consumer() {
     let backlog = incident("jobs", &[&fault("Slow(8.0)", "mail")], Harm::Backlog);
     assert!(backlog.to_s.is_some_and(|to| to > 240.0), "it drains after the fault: {backlog:?}");
     assert_root(&backlog, "mail", "slow");
 }
 
 #[test]
-fn a_backlog_leads_to_a_surge_or_to_the_limit_that_binds() {
+fn diagnosis_traces_a_backlog_to_a_surge_a_prefetch_limit_or_a_saturated_consumer() {
     let surge = r#"workloads.users.rate=Spike(base: "8/s", peak: "40/s", at: "2min", hold: "90s")"#;
     assert_root(&incident("jobs", &[surge], Harm::Backlog), "users", "traffic");
     let prefetch = ["components.jobs.prefetch=1", "workloads.users.rate=14/s"];
@@ -74,7 +74,7 @@ fn busy_queues_batches_and_long_jobs_are_healthy() {
 }
 
 #[test]
-fn poison_records_repeat_charges() {
+fn diagnosis_traces_duplicate_charges_to_a_consumer_version_that_fails_on_poison_records() {
     let results = run("poison-record", &[]);
     let worst = &results.troubles[0];
     assert_eq!((worst.harm(), worst.subject.as_str(), worst.size()), (Harm::RepeatedOperations, "charges", 995));
@@ -93,7 +93,7 @@ fn a_retry_is_harm_only_if_it_repeats_an_operation() {
 }
 
 #[test]
-fn a_rebalance_loop_leads_to_the_poll_interval_or_its_trigger() {
+fn diagnosis_traces_a_rebalance_loop_to_the_poll_interval_or_a_slow_consumer() {
     for harm in [Harm::Backlog, Harm::Redelivery] {
         assert_root(&incident("poll-interval", &[], harm), "changes", "max_poll_interval (5min)");
     }
@@ -105,7 +105,7 @@ fn a_rebalance_loop_leads_to_the_poll_interval_or_its_trigger() {
 }
 
 #[test]
-fn redelivery_leads_to_the_visibility_timeout_or_to_scale_in() {
+fn diagnosis_traces_redelivery_to_the_visibility_timeout_or_a_scale_in() {
     let timed_out = incident("visibility", &[], Harm::Redelivery);
     assert_eq!(timed_out.size(), 87);
     assert_root(&timed_out, "jobs", "visibility timeout of jobs (30s)");
@@ -113,7 +113,7 @@ fn redelivery_leads_to_the_visibility_timeout_or_to_scale_in() {
 }
 
 #[test]
-fn discarded_messages_lead_to_what_held_up_their_consumer() {
+fn diagnosis_traces_discarded_messages_to_errors_a_paused_consumer_or_a_flush() {
     let errors = fault(r#"Errors("90%")"#, "mail");
     assert_root(&incident("jobs", &[&errors, "components.jobs.max_deliveries=3"], Harm::DeadLetters), "mail", "errors");
     let pause = fault("Pause", "worker");
@@ -125,7 +125,7 @@ fn discarded_messages_lead_to_what_held_up_their_consumer() {
 }
 
 #[test]
-fn degraded_responses_lead_to_the_dependency_behind_the_fallback() {
+fn diagnosis_traces_degraded_responses_to_the_dependency_behind_the_fallback() {
     let degraded = incident("jobs", &[&fault(r#"Errors("50%")"#, "recs")], Harm::DegradedResponses);
     assert_eq!(degraded.subject, "users");
     assert!((0.45..0.55).contains(&degraded.share()), "{degraded:?}");
@@ -144,7 +144,7 @@ fn stale_reads_are_harm_only_above_their_normal_rate() {
 }
 
 #[test]
-fn lost_writes_lead_to_the_failover() {
+fn diagnosis_traces_lost_writes_to_the_failover() {
     let cut = r#"faults=[(what: Partition, from: (service: "db", pod: 0), target: (service: "db"), when: At("1min"))]"#;
     let lost = incident("replicas", &[cut], Harm::LostWrites);
     assert_eq!(lost.why.chain[0].kind, "failover");
@@ -152,7 +152,7 @@ fn lost_writes_lead_to_the_failover() {
 }
 
 #[test]
-fn a_blocked_drain_names_its_budget_or_the_lack_of_room() {
+fn diagnosis_blames_a_blocked_drain_on_the_disruption_budget_or_full_nodes() {
     let blocked = incident("blocked-drain", &[], Harm::BlockedDrain);
     assert_eq!((blocked.from_s, blocked.to_s, blocked.size()), (Some(300.0), None, 1));
     assert_root(&blocked, "db", "PodDisruptionBudget of db, MinAvailable(1)");
@@ -198,14 +198,14 @@ fn a_rollout_is_blocked_only_if_it_makes_no_progress() {
     assert_quiet("blocked-drain", &[base[0], base[1], &release(r#"startup: "8min""#)]);
 }
 
-/// The control plane has no leader from `at` on, for as long as `lasts` says.
+/// Overrides that leave the control plane without a leader from `at`, for the duration `lasts`.
 fn without_leader(at: &str, lasts: &str) -> [String; 2] {
     let fault = format!(r#"faults=[(what: LoseMembers, target: (count: 2), when: At("{at}"), lasts: {lasts})]"#);
     ["cluster.control_plane=Raft(members: 3)".to_owned(), fault]
 }
 
 #[test]
-fn a_rollout_that_waits_for_a_leader_is_blocked() {
+fn a_rollout_is_blocked_while_the_control_plane_has_no_leader() {
     let release = r#"releases=[(service: "db", when: At("2min"), version: (name: "v2", startup: "20s"))]"#;
     let blocked = |at: &str, lasts: &str, duration: &str| {
         let [raft, fault] = without_leader(at, lasts);
@@ -220,14 +220,14 @@ fn a_rollout_that_waits_for_a_leader_is_blocked() {
     assert!(never_started.trigger.unwrap().contains("LoseMembers"));
     let late = blocked("1min", "\"5min\"", "duration=10min").unwrap();
     assert!(late.from_s == Some(120.0) && (360.0..365.0).contains(&late.to_s.unwrap()), "{late:?}");
-    // It is interrupted halfway, and misses its progress deadline.
+    // The leader is lost halfway through the rollout, which then misses its progress deadline.
     assert_eq!(blocked("130s", "None", "duration=20min").unwrap().to_s, None);
     assert!(blocked("1min", "\"90s\"", "duration=10min").is_none());
     assert!(blocked("8min", "None", "duration=15min").is_none());
 }
 
 #[test]
-fn an_operator_s_release_or_drain_that_waits_for_a_leader_is_blocked() {
+fn a_manual_release_or_drain_is_blocked_while_the_control_plane_has_no_leader() {
     let [raft, fault] = without_leader("1min", "\"5min\"");
     let release = r#"releases=[(service: "db", version: (name: "v2"))]"#;
     for (action, harm) in [
@@ -245,7 +245,7 @@ fn an_operator_s_release_or_drain_that_waits_for_a_leader_is_blocked() {
 }
 
 #[test]
-fn an_unrelated_wait_for_a_leader_does_not_block_a_rollout() {
+fn a_control_plane_outage_that_delays_only_other_commands_does_not_block_a_rollout() {
     let [raft, fault] = without_leader("20min", "\"5min\"");
     let blocked = |version: &str, rollout: &str| {
         let release =
@@ -265,7 +265,8 @@ fn an_unrelated_wait_for_a_leader_does_not_block_a_rollout() {
 #[test]
 fn a_drain_that_waits_for_a_leader_is_not_blamed_on_its_budget() {
     let [raft, fault] = without_leader("301s", "None");
-    // The second eviction waits. With three pods, the budget then refuses the third.
+    // The second eviction waits for a control plane leader. With three pods, the disruption budget then refuses the
+    // third.
     for count in [2, 3] {
         let pods = format!("services.db.replicas={count}");
         let drain = format!(r#"actions[0].target=(service: "db", count: {count})"#);
@@ -308,7 +309,7 @@ fn messages_that_hang_in_their_consumers_are_a_backlog() {
 }
 
 #[test]
-fn a_warm_up_does_not_make_a_growing_backlog_normal() {
+fn a_backlog_that_grows_throughout_a_long_warm_up_is_reported() {
     let slow = r#"services.worker=(workers: 1, endpoints: { "run": [Work("600ms")] })"#;
     for (warm_up, duration) in [("warm_up=20min", "duration=40min"), ("warm_up=3h", "duration=3h30min")] {
         let backlog = incident("hung-consumers", &["faults=[]", slow, warm_up, duration], Harm::Backlog);
@@ -319,7 +320,7 @@ fn a_warm_up_does_not_make_a_growing_backlog_normal() {
 }
 
 #[test]
-fn permanent_harm_in_a_later_replication_is_described() {
+fn results_report_permanent_harm_even_if_only_a_later_replication_has_it() {
     let faults = r#"faults=[
         (what: Errors("100%"), target: (service: "api"), when: At("30s"), lasts: "10s"),
         (what: Errors("100%"), target: (service: "payer"), when: Random(mean: "5min"), lasts: "20s"),

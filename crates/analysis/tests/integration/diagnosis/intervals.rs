@@ -78,7 +78,7 @@ impl Queue {
 const BUSY: Queue = Queue { workers: 4, load: 0.9 };
 
 #[test]
-fn the_exact_values_are_those_of_the_textbook() {
+fn the_reference_latencies_match_textbook_queueing_results() {
     // The response time of M/M/1 is exponential, with rate 10 - 5.
     let [mean, _, _, p99] = Queue { workers: 1, load: 0.5 }.exact();
     assert!((mean - 200.0).abs() < 1e-6 && (p99 - 200.0 * 2.0 * std::f64::consts::LN_10).abs() < 1e-6);
@@ -110,7 +110,7 @@ fn coverage_is_at_least_90_percent_and_long_runs_get_an_interval() {
 }
 
 #[test]
-fn a_short_run_near_saturation_decides_only_distant_limits() {
+fn a_short_run_near_saturation_gives_a_verdict_only_on_limits_far_from_the_true_value() {
     // The true p99 is 1,219 ms, so the first check holds and the next two do not.
     let expect = r#"(metric: "w.latency.p99", below: "1250ms"), (metric: "w.latency.p99", below: "1150ms"),
         (slo: "w", good: "99%", within: "1100ms"),
@@ -118,7 +118,7 @@ fn a_short_run_near_saturation_decides_only_distant_limits() {
     for seed in 1..=12 {
         let results = BUSY.run(seed, 1, 600, expect);
         let verdicts: Vec<Verdict> = results.checks.iter().map(|check| check.verdict).collect();
-        // A queue that has not drained at the end of the run is an incident in which a missed limit fails.
+        // Accept another verdict if the queue had not drained by the end: that is an incident, so a missed limit fails.
         let is_unrecovered = results.troubles.iter().any(|incident| incident.to_s.is_none());
         assert!(verdicts[0] == Verdict::Inconclusive || (is_unrecovered && seed > 1), "{seed}: {:?}", results.checks);
         assert!(!verdicts[1..3].contains(&Verdict::Pass), "{seed}: {:?}", results.checks);

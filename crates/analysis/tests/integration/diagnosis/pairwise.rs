@@ -20,11 +20,11 @@ const SECONDS: u64 = 24;
 
 /// Where a component is used.
 enum Place {
-    /// In the caller, around its call to the balanced service.
+    /// The component is used in the caller, around its call to the load-balanced service.
     AroundCall,
-    /// In the caller, which publishes messages that the balanced service consumes.
+    /// The caller publishes messages to the component, and the load-balanced service consumes them.
     BeforeCall,
-    /// In the balanced service, as this step.
+    /// The load-balanced service uses the component through this step.
     Inside(&'static str),
 }
 
@@ -135,7 +135,7 @@ fn run_checked(text: &str) {
 fn assert_all_run(strategies: &[(&str, String)]) {
     let mut failed = Vec::new();
     for component in Component::LIST.iter().map(|listing| listing.name) {
-        // A component that wraps a call also meets the routing of a database.
+        // If the component wraps a call, also test it with a database as the callee, which adds its own routing.
         let variants: &[bool] =
             if matches!(fixture(component).1, Place::AroundCall) { &[false, true] } else { &[false] };
         for (balancer, policy) in strategies {

@@ -81,7 +81,7 @@ fn accounted_for(graph: &Plot, results: &Results) -> (usize, usize) {
 }
 
 #[test]
-fn forty_services_show_the_failing_three() {
+fn reports_of_forty_services_list_the_failing_ones_first_and_summarise_the_rest() {
     let results = super::run("forty", &[]);
     for width in [40, 100] {
         assert!(terminal_table(&results, "SERVICE", width)[0].starts_with("payments-db (root cause) "));
@@ -116,7 +116,7 @@ fn forty_services_show_the_failing_three() {
 }
 
 #[test]
-fn two_hundred_services_show_the_root_cause_in_every_shape() {
+fn reports_of_two_hundred_services_list_the_root_cause_first_for_every_topology() {
     for shape in Shape::ALL {
         let results = large(shape);
         let calls = results.of_kind("service").filter(|result| result.metric.name == "requests");
@@ -198,7 +198,7 @@ fn every_kind_of_subject_is_ranked() {
 }
 
 #[test]
-fn a_healthy_system_has_a_call_graph_too() {
+fn the_call_graph_of_a_healthy_system_covers_all_services_and_marks_no_root_cause() {
     let results = super::run("forty", &["faults=[]", "duration=30s"]);
     let graph = call_graph(&results);
     assert_eq!(accounted_for(&graph, &results).0, 40, "{}", graph.alt);
@@ -206,7 +206,7 @@ fn a_healthy_system_has_a_call_graph_too() {
 }
 
 #[test]
-fn a_cycle_through_a_queue_is_drawn() {
+fn the_call_graph_draws_a_cycle_through_a_queue() {
     let text = r#"Scenario(name: "cycle", duration: "10s", components: { "jobs": Queue(to: "web/notify") },
         services: { "web": (endpoints: { "get": [Work("1ms"), Use(of: "jobs")], "notify": [Work("1ms")] }) },
         workloads: { "users": (to: "web/get", rate: "10/s") })"#;

@@ -1,4 +1,4 @@
-//! `gameday advise` offers the usual fixes of production incidents, and none that is unsafe outside the model.
+//! `gameday advise` suggests the usual fixes for production incidents, and none that would be unsafe in a real system.
 
 use std::path::Path;
 
@@ -44,7 +44,7 @@ fn assert_fixes(overrides: &[&str], fix: &str) {
 }
 
 #[test]
-fn a_stateful_set_keeps_its_majority() {
+fn advice_never_lets_a_drain_break_the_majority_of_a_stateful_set() {
     let nodes = r#"nodes={"pool": (count: 6, cpu: "32", memory: "8GiB")}"#;
     let stateful = [nodes, "services.api.stateful=()", "services.api.budget=MinAvailable(2)"];
     let budgets = |replicas: u32| {
@@ -54,14 +54,14 @@ fn a_stateful_set_keeps_its_majority() {
     for replicas in [3, 4, 5] {
         assert_eq!(budgets(replicas), ["services.api.budget=MaxUnavailable(1)"]);
     }
-    // Two available pods are not a majority of five or more.
+    // No scale-out is suggested, because a budget of two available pods would not keep a majority of five or more.
     assert_eq!(offered(&stateful, ".replicas").len(), 0);
     let stateless = [nodes, stateful[2]];
     assert_eq!((offered(&stateless, ".budget").len(), offered(&stateless, ".replicas").len()), (2, 3));
 }
 
 #[test]
-fn a_mutex_keeps_one_holder() {
+fn advice_adds_holders_to_a_semaphore_but_not_to_a_mutex() {
     let holders = |count: u32| {
         let lock = format!(r#"components={{"lock": Lock(holders: {count})}}"#);
         offered(&[&lock, r#"services.api.endpoints.get=[Use(of: "lock", steps: [Work("1ms")])]"#], ".holders").concat()
@@ -71,7 +71,7 @@ fn a_mutex_keeps_one_holder() {
 }
 
 #[test]
-fn a_slow_start_gets_a_startup_probe_and_keeps_its_liveness_probe() {
+fn advice_fixes_a_slow_start_with_a_startup_probe_and_keeps_the_liveness_probe() {
     let slow = [
         "duration=4min",
         r#"services.api.pod=(startup: "60s")"#,
@@ -83,13 +83,14 @@ fn a_slow_start_gets_a_startup_probe_and_keeps_its_liveness_probe() {
     assert_eq!(offered(&slow, "probes.liveness").len(), 0);
     let impatient = [&slow[..], &["services.api.probes.startup=()"]].concat();
     assert_fixes(&impatient, "probes.startup.failure_threshold=30");
-    // A probe that calls an endpoint can also fail under load, where a startup probe does not help.
+    // A liveness change is suggested if the probe calls an endpoint: it can then fail under load, where a startup probe
+    // does not help.
     let calling = [&slow[..], &[r#"services.api.probes.liveness.endpoint="get""#]].concat();
     assert_eq!(offered(&calling, "probes.liveness").len(), 1);
 }
 
 #[test]
-fn a_replica_that_returns_500_is_avoided() {
+fn advice_suggests_retries_or_ejection_for_a_replica_that_returns_500() {
     let failing = [
         "workloads.users.policies=[Retry(elsewhere: true, retry_on: [ConnectFailure, Status(503)])]",
         r#"services.api.outliers=(in_a_row: 0, gateway_errors: 5, share_max: "50%")"#,
@@ -101,7 +102,7 @@ fn a_replica_that_returns_500_is_avoided() {
 }
 
 #[test]
-fn a_slow_shared_cache_gets_a_shorter_timeout() {
+fn advice_suggests_a_shorter_timeout_for_a_slow_shared_cache() {
     let slow = [
         r#"components={"redis": Cache(shared: true)}"#,
         r#"services.api.endpoints.get=[Use(of: "redis", steps: [Work("3ms")])]"#,
@@ -113,7 +114,7 @@ fn a_slow_shared_cache_gets_a_shorter_timeout() {
 }
 
 #[test]
-fn one_replica_is_kept_against_cold_starts() {
+fn advice_suggests_a_minimum_of_one_replica_to_avoid_cold_starts() {
     for autoscaler in ["Kpa(max: 5)", r#"Kpa(max: 5, retention: "10s")"#] {
         let idle = [
             "duration=6min",
@@ -127,7 +128,7 @@ fn one_replica_is_kept_against_cold_starts() {
 }
 
 #[test]
-fn a_named_field_in_a_variant_without_fields_is_explained() {
+fn the_error_for_a_named_field_in_a_tuple_variant_shows_the_correct_syntax() {
     let components =
         r#"components={"etcd": Store(), "db": Database(replication: Leader(failover: Lease(store: "etcd")))}"#;
     let errors = parse(&[components]).map(drop).unwrap_err();
@@ -135,7 +136,7 @@ fn a_named_field_in_a_variant_without_fields_is_explained() {
 }
 
 #[test]
-fn hundreds_of_cores_get_a_warning() {
+fn a_cpu_limit_of_hundreds_of_cores_gets_a_warning_that_suggests_millicores() {
     let help = |overrides: &[&str]| -> Vec<String> {
         let loaded = load(overrides);
         let warnings = language::validate::overloads(&loaded.scenario, &loaded.inputs);

@@ -29,7 +29,7 @@ fn assert_trigger(incident: &DegradedPeriod, part: &str) {
 }
 
 #[test]
-fn a_release_is_charged_with_the_failures_from_stale_addresses_and_warm_up() {
+fn failures_from_stale_addresses_and_warm_up_are_attributed_to_the_release() {
     let late_exit = [r#"services.app.pod.termination=(pre_stop: "60s", grace_period: "90s")"#];
     let cases: [(&str, &[&str], &str); 3] = [
         ("stale-after-release", &[], "app v2"),
@@ -45,7 +45,7 @@ fn a_release_is_charged_with_the_failures_from_stale_addresses_and_warm_up() {
 }
 
 #[test]
-fn the_table_does_not_show_zero_for_a_release_that_only_slows_requests() {
+fn the_summary_does_not_report_zero_harm_for_a_release_that_only_slows_requests() {
     let results = run("warm-up-release", &["workloads.users.policies=[]", "workloads.users.rate=100/s"]);
     assert_eq!(worst(&results).failed, 0);
     assert!(!summary(&results).contains("incident 0 ") && !summary(&results).contains("incidents 0 "));
@@ -53,7 +53,7 @@ fn the_table_does_not_show_zero_for_a_release_that_only_slows_requests() {
 }
 
 #[test]
-fn the_store_behind_a_leader_lease_is_root_cause_and_trigger() {
+fn diagnosis_blames_a_missing_primary_on_the_outage_of_its_lease_store() {
     for overrides in [&[][..], &["faults[0].lasts=30s"]] {
         let results = run("lease-store-outage", overrides);
         assert_eq!(chain(worst(&results)), "no primary at db < no leader at etcd");
@@ -63,7 +63,7 @@ fn the_store_behind_a_leader_lease_is_root_cause_and_trigger() {
 }
 
 #[test]
-fn a_delay_to_a_shared_lock_is_root_cause_and_trigger() {
+fn diagnosis_blames_an_overload_on_network_latency_to_a_shared_lock() {
     let results = run("distant-lock", &[]);
     assert_eq!(chain(worst(&results)), "overload at api < wait at mutex < network at mutex");
     assert_trigger(worst(&results), "Latency");
@@ -105,13 +105,13 @@ fn a_slow_component_is_distinguished_from_an_unreachable_one() {
 }
 
 #[test]
-fn throttling_is_not_called_contention() {
+fn the_summary_describes_throttling_as_waiting_for_cpu_rather_than_contention() {
     let output = summary(&run("warm-up-release", &["workloads.users.policies=[]", "workloads.users.rate=100/s"]));
     assert!(output.contains("requests wait for CPU at api") && !output.contains("contention slows"), "{output}");
 }
 
 #[test]
-fn an_intermittent_outage_is_described_without_contradiction() {
+fn the_summary_of_an_intermittent_outage_reports_downtime_instead_of_mean_ready_replicas() {
     let output = summary(&run("blocked-publishers", &[]));
     assert!(output.contains("of the time, none of its replicas is ready"), "{output}");
     assert!(!output.contains("desired replicas are ready") && !output.contains("1 pod termination"), "{output}");

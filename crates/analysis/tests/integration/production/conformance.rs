@@ -1,4 +1,5 @@
-//! Limits of nginx, Envoy, PgBouncer and HBase, with other values than those in the recorded cases.
+//! Tests limit settings of nginx, Envoy, PgBouncer and HBase with values that the recorded conformance cases do not
+//! cover.
 
 use models::balance::{BackendId, BuildContext, Choice, Outliers, Pool, RoundRobin, Settings, Settled};
 use models::component::database::shards::ranges::Split;
@@ -29,7 +30,7 @@ fn bouncer(settings: &str) -> String {
 }
 
 #[test]
-fn a_leaky_bucket_delays_only_the_calls_beyond_delay() {
+fn a_leaky_bucket_delays_only_the_calls_that_exceed_its_delay_setting() {
     // The first call and `burst` more are accepted. Call n, counted from 0, waits for n - `delay` seconds.
     for (delay, total_wait_s) in [(0, 15.0), (2, 6.0), (5, 0.0), (9, 0.0)] {
         let results = run("proxy-limits", &[&leaky_bucket(&format!("burst: 5, delay: {delay}"))]);
@@ -65,7 +66,7 @@ fn max_db_connections_limits_the_pool_and_its_reserve() {
 }
 
 #[test]
-fn contradictory_limits_are_reported() {
+fn validation_rejects_contradictory_rate_bulkhead_and_pgbouncer_limits() {
     for (change, message) in [
         (leaky_bucket("delay: 2"), "has no effect without `burst`"),
         (leaky_bucket("burst: 5, delay: 2, at_once: true"), "cannot be combined with `at_once`"),
@@ -103,7 +104,7 @@ fn requests_to_failing_replica(merge_window: Option<SimDuration>) -> u32 {
 }
 
 #[test]
-fn the_merge_window_delays_an_ejection_that_follows_a_return() {
+fn the_merge_window_delays_the_second_ejection_of_a_replica_that_just_returned() {
     assert_eq!(requests_to_failing_replica(None), 10);
     assert_eq!(requests_to_failing_replica(Some(SimDuration::ZERO)), 10);
     // The replica keeps half of the traffic for 600 ms after its second ejection.

@@ -48,7 +48,7 @@ fn a_node_delivers_no_more_cpu_than_it_has() {
 }
 
 #[test]
-fn pods_share_a_saturated_node_by_their_requests() {
+fn pods_share_a_saturated_node_in_proportion_to_their_cpu_requests() {
     let results = run("full-node", &["duration=20s", "services.api.pod.cpu=300m"]);
     let cores = |service| metric(&results, "service", service, "cpu") / 100.0 * 4.0;
     assert_near(cores("api"), 1.5, 0.02);
@@ -56,7 +56,7 @@ fn pods_share_a_saturated_node_by_their_requests() {
 }
 
 #[test]
-fn queue_order_is_independent_of_shared_cores() {
+fn the_queue_discipline_applies_when_workers_share_cores() {
     let overloaded = |order: &str| {
         let order = format!("services.proxy.discipline={order}");
         let service = [&order, "services.proxy.workers=2", "services.proxy.cores=1", "services.proxy.pod=()"];
@@ -68,7 +68,7 @@ fn queue_order_is_independent_of_shared_cores() {
 }
 
 #[test]
-fn a_busy_start_up_stretches_under_a_limit() {
+fn a_cpu_bound_start_up_takes_longer_under_a_cpu_limit() {
     let downtime = |limit: &str| {
         let pod = format!(r#"services.proxy.pod=(cpu_limit: "{limit}", startup: "10s", startup_busy: true)"#);
         let crash = r#"faults=[(what: Crash, target: (service: "proxy"), when: At("10s"))]"#;
@@ -93,7 +93,7 @@ fn warm_up_decays_after_each_start_but_spares_the_initial_pods() {
 }
 
 #[test]
-fn throttling_fires_the_usual_alert() {
+fn throttling_fires_the_cpu_throttling_high_alert() {
     let rule = r#"monitoring=(rules: ["throttling-alert.yaml"])"#;
     let fires = |work: &str| {
         let work = format!(r#"services.proxy.endpoints.get=[Work("{work}")]"#);
@@ -140,13 +140,13 @@ fn a_pause_during_a_start_up_leaves_no_cpu_usage_behind() {
 }
 
 #[test]
-fn jobs_that_outlast_the_run_count_as_starved() {
+fn cpu_starvation_is_measured_for_work_that_has_not_finished_when_the_run_ends() {
     let results = run("node-cpu", &["duration=10s", r#"services.api.endpoints.get=[Work("1h")]"#]);
     assert_near(metric(&results, "service", "api", "cpu.starved"), 100.0 * 15.0 / 16.0, 0.01);
 }
 
 #[test]
-fn throttling_is_a_time_series_only_of_services_with_a_limit() {
+fn the_throttling_time_series_exists_only_for_services_with_a_cpu_limit() {
     let results = run("idle-limit", &[r#"services.proxy.endpoints.get=[Work("50ms")]"#, "workloads.users.rate=20/s"]);
     let series = results.series.iter().find(|series| series.name == "cpu").expect("the pod has a limit");
     assert_eq!(series.groups[0].values[0].last(), Some(&100.0));

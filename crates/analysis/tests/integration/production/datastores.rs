@@ -125,7 +125,7 @@ fn redis_keeps_its_data_if_a_replica_with_the_data_takes_over() {
 }
 
 #[test]
-fn settings_that_cannot_work_are_rejected() {
+fn invalid_failover_persistence_and_backup_settings_are_rejected() {
     let redis = |overrides: &[&str]| diagnostics("redis-restart", overrides);
     assert!(redis(&["components.keys.replication.maximum_lag_on_failover=1MiB"]).contains("requires `Lease`"));
     assert!(redis(&["components.keys.replication.persistence=Snapshots(save: [])"]).contains("at least one save"));

@@ -1,4 +1,4 @@
-//! Every fault either affects its target or is reported as unable to.
+//! Every fault either affects its target, or validation reports that it cannot.
 
 mod matrix;
 
@@ -78,7 +78,7 @@ fn an_unreachable_cache_is_a_miss_after_its_timeout() {
 }
 
 #[test]
-fn a_required_cache_fails_requests() {
+fn requests_fail_while_a_required_cache_is_unavailable() {
     for what in ["LoseNodes", r#"Errors("100%")"#, "ExpiredCertificate"] {
         let results = run("shared-cache", &[&fault(what, PAGES), "components.pages.required=true"]);
         assert_near(errors(&results, "users"), 33.0, 5.0);
@@ -109,7 +109,7 @@ fn a_cache_is_down_only_if_all_its_zones_are() {
 }
 
 #[test]
-fn an_explicit_location_adds_its_round_trip() {
+fn a_cache_in_another_region_adds_a_round_trip_to_each_request() {
     let p50 = |overrides: &[&str]| value(&run("shared-cache", overrides), "workload", "users", "latency.p50");
     let added = p50(&[r#"components.pages.location=(region: "us")"#]) - p50(&[]);
     assert!((70.0..110.0).contains(&added), "{added}");
@@ -130,7 +130,7 @@ fn latency_slows_down_the_clients_and_the_replication_of_a_store() {
         value(&run("store-zones", &["duration=20s", &fault]), "workload", "users", "latency.p50")
     };
     assert_near(p50(r#"service: "app""#), 103.0, 5.0);
-    // A commit takes one round trip between members, and waits for the one before it at most.
+    // A commit takes one round trip between members, plus at most one more while it waits for the previous commit.
     assert!((200.0..410.0).contains(&p50(r#"component: "config""#)));
 }
 

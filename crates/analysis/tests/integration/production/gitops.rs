@@ -65,7 +65,7 @@ fn a_manual_rollback_is_undone_and_a_committed_one_is_not() {
 }
 
 #[test]
-fn only_rollouts_that_change_the_manifest_are_deployed_again() {
+fn gitops_redeploys_after_a_rolling_update_undo_but_not_after_a_canary_abort() {
     let analysis = r#"analysis: (checks: [ErrorRate(max: "2%")], interval: "30s", count: None)"#;
     let with = |rollout: String| reverts(&run(&[V2, &format!("services.shop.rollout={rollout}")])).len();
     assert!(with(format!("Rolling(undo: true, {analysis})")) > 3);
@@ -74,7 +74,7 @@ fn only_rollouts_that_change_the_manifest_are_deployed_again() {
 
 #[test]
 fn a_version_that_is_deployed_again_and_again_is_a_blocked_rollout() {
-    // Its pods never get traffic, so no request is harmed.
+    // The pods of v2 never become ready, so no request is harmed.
     let release = r#"releases=[
         (service: "shop", when: At("10s"), version: (name: "v2", startup: "1h")),
         (service: "shop", version: (name: "v1")),
@@ -93,7 +93,7 @@ fn a_version_that_is_deployed_again_and_again_is_a_blocked_rollout() {
     let reverted = looping(&[r#"actions=[(do: Release("shop v1"), when: At("8min"), via: Commit)]"#]).unwrap();
     assert!((540.0..545.0).contains(&reverted.to_s.unwrap()), "{reverted:?}");
     assert!(looping(&["services.shop.gitops.self_heal=Never"]).is_none());
-    // Git never had a version that was released by hand.
+    // A manually released version is not in Git, so the controller does not redeploy it.
     let by_hand = r#"actions=[(do: Release("shop v2"), when: At("1min"))]"#;
     let results =
         run(&[release, rollout, "releases[0].when=None", by_hand, r#"services.shop.gitops.self_heal=Every("10min")"#]);
@@ -116,7 +116,7 @@ fn a_release_that_the_controller_cannot_apply_is_blocked() {
     let behind = root(&[&action("5s", "Commit"), "cluster.control_plane=Raft(members: 3)", lost]);
     assert_eq!(behind, Some((Some(180.0), "control plane".to_owned())));
 
-    // An operator's commit waits in the same way.
+    // A release that an operator commits is blocked for the same reasons as a scheduled one.
     let by_operator = |via: &str| {
         let commit = r#", (do: Release("shop v2"), when: At("2min"), via: Commit)]"#;
         action("5s", via).replace(']', commit)
@@ -126,7 +126,8 @@ fn a_release_that_the_controller_cannot_apply_is_blocked() {
     assert_eq!(root(&[unscheduled, &by_operator("Suspend")]), Some((Some(180.0), "gitops suspended".to_owned())));
     assert_eq!(root(&[unscheduled, &by_operator("Commit"), raft, lost]), behind);
 
-    // A later commit does not hide the wait, whether or not a leader returns.
+    // The rollout is reported as blocked even if a later commit follows, whether or not the control plane regains a
+    // leader.
     let two = r#"releases=[(service: "shop", when: At("2min"), version: (name: "v2")),
         (service: "shop", when: At("890s"), version: (name: "v3"))]"#;
     let returns = lost.replace(")]", r#", lasts: "875s")]"#);
@@ -166,7 +167,7 @@ fn a_manual_release_is_reverted_after_its_migration() {
 }
 
 #[test]
-fn settings_are_reverted_and_an_autoscaler_only_if_git_sets_the_replicas() {
+fn gitops_reverts_settings_but_reverts_autoscaling_only_if_git_sets_the_replicas() {
     let set = r#"actions=[(do: Set(values: ["services.shop.queue=100"]), when: At("1min"))]"#;
     assert_eq!(reverts(&run(&[set])), ["60 settings"]);
     let scaled = [r#"services.shop.autoscaler=Hpa(min: 4, max: 12, cpu: "60%")"#, "workloads.customers.rate=180/s"];

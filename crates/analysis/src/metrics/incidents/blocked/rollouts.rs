@@ -23,19 +23,19 @@ pub(in crate::metrics) struct Stall {
 
 /// What blocks a rollout.
 pub(in crate::metrics) enum Obstacle {
-    /// Its analysis is inconclusive. These are the replica sets of the new version.
+    /// The rollout's analysis is inconclusive. Holds the replica sets of the new version.
     Analysis(Vec<ReplicaSetId>),
-    /// Its pods do not become ready.
+    /// The rollout's pods do not become ready.
     Pods {
         is_past_deadline: bool,
-        /// The pods that it waits for at the end of the run, and why they are not ready.
+        /// The replica set that the rollout still waits for at the end of the run, and why its pods are not ready.
         unready: Option<(ReplicaSetId, Unready)>,
     },
-    /// The control plane does not apply its commands.
+    /// The control plane does not apply the rollout's commands.
     ControlPlane,
-    /// Its GitOps controller is suspended.
+    /// The service's GitOps controller is suspended.
     Suspended,
-    /// It rolled back, and a GitOps controller deployed it again this many times.
+    /// The release rolled back, and a GitOps controller deployed it again this many times.
     Redeployed(usize),
 }
 
@@ -95,7 +95,7 @@ impl Rollout<'_> {
         UNRESOLVED + startup(&self.layout.scenario.services[&settings.service], settings.version.startup.as_ref())
     }
 
-    /// The phases that the releases of its service entered, in order.
+    /// The phase changes of all releases of this rollout's service, in time order.
     fn phases(&self) -> impl Iterator<Item = (Time, ReleaseId, Phase)> {
         let releases = &self.layout.scenario.releases;
         let is_of_service =
@@ -104,7 +104,7 @@ impl Rollout<'_> {
         log.map(|(at, id, entry)| (*at, *id, entry.phase))
     }
 
-    /// The release's phase at `time`, if it is its service's latest release then.
+    /// This release's phase at `time`. `None` unless it was the service's latest release at that time.
     fn phase_at(&self, time: Time) -> Option<Phase> {
         let latest = self.phases().take_while(|(at, ..)| *at <= time).last();
         latest.filter(|(_, id, _)| *id == self.release).map(|(.., phase)| phase)
@@ -135,7 +135,8 @@ impl Rollout<'_> {
                     last_progress(replication, &sets, log[index.saturating_sub(1)].0, at)
                 }
                 (Phase::Stalled, _) => at,
-                // The progress deadline is 10 minutes by default, which is longer than many runs.
+                // Detect a lack of progress without waiting for the progress deadline, whose default of 10 minutes is
+                // longer than many runs.
                 (Phase::Progressing | Phase::Promoting | Phase::Aborting, _)
                     if unready.is_some_and(|(_, why)| why != Unready::Starting) =>
                 {
@@ -188,7 +189,8 @@ impl Rollout<'_> {
         let cluster = &self.replication.measure.cluster;
         let reverts = cluster.reverted.iter().filter(|revert| revert.release == Some(self.release));
         let follows_rollback = |at: &Time| {
-            // The new rollout can start at the time of the revert, and so can the rollback.
+            // Of the phase changes at the instant of the revert, keep only the rollback's, because the new rollout can
+            // start at that instant too.
             let until_then = self
                 .phases()
                 .take_while(|(time, ..)| time <= at)

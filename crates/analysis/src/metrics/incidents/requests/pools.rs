@@ -9,16 +9,17 @@ use sim_core::results::DegradedPeriod;
 
 use super::{FEW, OF_PERIOD};
 
-/// The `kind` of an incident of a pool.
+/// The `kind` of an incident that was detected in the pooled requests of several workloads.
 pub(in crate::metrics) const KIND: &str = "run";
 const ALL: &str = "all workloads";
 const LOW_TRAFFIC: &str = "low-traffic workloads";
-/// From this many requests per second, a workload alone has enough bad requests for the smallest incident.
+/// A workload below this many requests per second is low-traffic: alone, it has too few requests for the smallest
+/// incident.
 const RATE_MIN: f64 = FEW / (OF_PERIOD.0 * OF_PERIOD.1);
 
 pub(in crate::metrics) struct Pool {
     pub(super) name: &'static str,
-    /// The indices of its workloads, in order.
+    /// The indices of the pooled workloads, in ascending order.
     pub(in crate::metrics) workloads: Vec<usize>,
 }
 
@@ -30,7 +31,7 @@ impl Pool {
         pools.into_iter().rev().filter(|pool| pool.workloads.len() > 1).collect()
     }
 
-    /// The pool that an incident is about, if it is about one.
+    /// The pool of workloads that `incident` concerns, or `None` if its subject is not a pool.
     pub(in crate::metrics) fn for_incident(incident: &DegradedPeriod, measure: &Measure) -> Option<Pool> {
         let name = [ALL, LOW_TRAFFIC].into_iter().find(|name| incident.kind == KIND && incident.subject == *name)?;
         Some(Pool::named(name, measure))
@@ -45,12 +46,12 @@ impl Pool {
         Pool { name, workloads: (0..measure.workloads.len()).filter(is_member).collect() }
     }
 
-    /// The loosest objective of its workloads.
+    /// The loosest SLO among the pooled workloads.
     pub(super) fn objective(&self, measure: &Measure) -> Option<Objective> {
         self.workloads.iter().map(|index| measure.slow[*index].objective).reduce(Objective::loosest)
     }
 
-    /// The counts of its requests in each step. It has no latencies.
+    /// Sums the request counts of the pooled workloads in each step. The result has no latencies.
     pub(in crate::metrics) fn meter(&self, measure: &Measure) -> Meter {
         let empty = |step: &StepMetrics| StepMetrics { end: step.end, length: step.length, ..StepMetrics::default() };
         let mut sum = Meter { steps: measure.run.steps.iter().map(empty).collect(), ..Meter::default() };

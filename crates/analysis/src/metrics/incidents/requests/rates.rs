@@ -13,9 +13,9 @@ use sim_core::order::Order;
 const ROUNDS: [f64; 8] = [0.01, 0.25, 0.5, 1.0, 2.0, 4.0, 6.0, 9.0];
 /// The log-likelihood ratio that is significant for a segment, which was selected from many (one-sided p of 0.0001).
 const SIGNIFICANT: f64 = 7.0;
-/// Like [`SIGNIFICANT`], for a rate that is constant over the whole run (one-sided p of 0.007).
+/// The log-likelihood ratio that is significant for a rate that is constant over the whole run (one-sided p of 0.007).
 const SIGNIFICANT_THROUGHOUT: f64 = 3.0;
-/// Within the budget, a rate is elevated from this multiple of the background rate.
+/// A rate within the error budget still counts as elevated if it exceeds this multiple of the background rate.
 const ABOVE_BACKGROUND: f64 = 3.0;
 
 /// A number of bad events among all events.
@@ -57,12 +57,12 @@ pub(in crate::metrics) struct Segment {
     pub(in crate::metrics) count: Count,
 }
 
-/// The rates that are accepted.
+/// The thresholds that decide whether a rate of bad events counts as elevated.
 #[derive(Clone, Copy, Debug)]
 pub(in crate::metrics) struct Tolerance {
-    /// A lower rate is never elevated.
+    /// A rate below this value never counts as elevated.
     pub(in crate::metrics) floor: f64,
-    /// A lower rate is elevated only if it is well above the background rate.
+    /// A rate below this value counts as elevated only if it is well above the background rate.
     pub(in crate::metrics) budget: f64,
 }
 

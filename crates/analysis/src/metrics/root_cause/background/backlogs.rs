@@ -16,7 +16,7 @@ use crate::metrics::incidents::signals::{Readings, consumer};
 use crate::metrics::root_cause::load::FULL;
 use crate::metrics::root_cause::{Analysis, DOMINANT_SHARE, REPLICA_PRESENT, name, ranked};
 
-/// Redelivery explains a backlog from this fraction of all deliveries on.
+/// A backlog is blamed on redelivery if at least this fraction of all deliveries are repeats.
 pub(super) const WASTED: f64 = 0.2;
 /// Rebalances explain a backlog if this fraction of the partitions has no consumer.
 const STOPPED: f64 = 0.1;
@@ -85,7 +85,8 @@ impl<'a> Analysis<'a> {
         }
         let surge = rise("publish rate", "1/s", arrived).filter(|_| processed.1 >= processed.0);
         let mut fault = self.consumer_fault(id, service);
-        // Consumers that work off this backlog can saturate a dependency, but that cannot be what started it.
+        // Do not blame the backlog on itself: consumers that drain it can saturate a dependency, but that did not start
+        // it.
         let is_own = fault.1 == Some(Part::Service(service));
         if fault.0.chain.pop_if(|root| is_own && root.kind == "backlog").is_some() {
             let (source, root) =
@@ -125,7 +126,8 @@ impl<'a> Analysis<'a> {
         (waiting >= DOMINANT_SHARE * self.gauge(service, Gauge::Busy, &self.during)).then_some(id)
     }
 
-    /// The wait of a consumer group for a member that has terminated, if that stopped its partitions.
+    /// Explains a backlog by a consumer group that waits for a terminated member before it rebalances, if that stopped
+    /// partitions.
     fn rebalance_after_failure(&self, id: ComponentId, service: ServiceId) -> Option<Chain> {
         let (at, Component::Stream(stream)) = self.settings_of(id) else { return None };
         let recent = self.looking_back(stream.session_timeout.as_secs_f64());

@@ -37,11 +37,12 @@ impl Analysis<'_> {
         let budget = self
             .found("disruption budget", Part::Service(refused.service), claim)
             .noting(format!("{healthy} of {expected} pods are ready, and it requires {desired} to stay ready"));
-        // More ready pods would not help a budget that requires them all.
+        // A disruption budget that requires every pod is itself the root cause, because more ready pods would not help.
         if desired >= expected {
             return budget.root();
         }
-        // The longest part of the refusal in which one change to these pods was not applied.
+        // Blame the control plane if it delayed a command for this service for over half the time in which evictions
+        // were refused.
         let delays = self.measure.cluster.delayed.iter().filter(|command| command.service == Some(refused.service));
         let overlap = |command: &DelayedCommand| {
             let from = command.issued.max(refused.first);

@@ -87,7 +87,7 @@ impl Analysis<'_> {
             let fault = self.network_fault(*host).or_else(|| recent.outage(*host)).map(Finding::root);
             fault.or_else(|| Some(self.explain_service(*host)).filter(|(why, _)| !why.chain.is_empty()))
         });
-        // The members of a store are not replicas of a service.
+        // A consensus store has no host service, so look for a network fault on the component itself.
         let cut_off = || {
             let fault =
                 self.active_fault(Part::Component(id), &|hits| hits == Hits::Messages).filter(|_| hosts.is_empty())?;

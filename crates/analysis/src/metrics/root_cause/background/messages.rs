@@ -21,7 +21,7 @@ use crate::metrics::root_cause::{Analysis, name, ranked};
 const STALLED_THROUGHPUT: f64 = 0.5;
 /// A batch explains a consumer's expulsion if it takes this fraction of the maximum poll interval.
 const SLOW_POLL_SHARE: f64 = 0.7;
-/// Expulsions are self-sustaining if they still occur in this many last polls of the run.
+/// Consumer expulsions count as self-sustaining if they still occur within this many polls of the end of the run.
 const FINAL_POLLS: f64 = 2.0;
 
 impl Analysis<'_> {
@@ -29,7 +29,7 @@ impl Analysis<'_> {
         let Some(service) = consumer(self.layout, id) else { return Chain::default() };
         let (at, settings) = self.settings_of(id);
         let consumer = name(self.layout, Part::Service(service));
-        // A failed SQS message returns only after its visibility timeout.
+        // Look further back by the visibility timeout, because a failed SQS message is redelivered only after it.
         let hidden = if let Component::Queue(queue) = settings { queue.visibility_timeout } else { None };
         let recent = self.looking_back(LOOKBACK + hidden.unwrap_or_default().as_secs_f64());
         let sites = self.deliveries(id);
@@ -46,7 +46,8 @@ impl Analysis<'_> {
                 let earlier = self.looking_back(timeout.as_secs_f64());
                 let claim = format!("processing takes longer than the visibility timeout of {at} ({timeout})");
                 let fault = earlier.consumer_fault(id, service);
-                // Once messages time out, the duplicates overload the consumers and all that they call.
+                // Blame slow consumers only if they slowed down before redelivery began, because the duplicates
+                // themselves overload the consumers and their dependencies.
                 let (again_before, before) = self.over(0..earlier.during.start).redeliveries(id);
                 let is_slower = earlier.service_time_rise(service).is_some() || earlier.is_stalled(service);
                 let fault = if is_slower && again_before <= WASTED * before { fault } else { Chain::default() };
@@ -164,7 +165,8 @@ impl Analysis<'_> {
         let symptom = self
             .found("expelled consumer", Part::Service(service), claim)
             .noting(format!("{count} {}", if count == 1.0 { "expulsion" } else { "expulsions" }));
-        // The loop can outlive its trigger, which acted before the first expulsion.
+        // Look for the trigger just before the first expulsion, because the expulsion loop can continue after its
+        // trigger has ended.
         let first = recent.during.clone().find(|step| expelled[*step] > 0.0).unwrap_or(self.during.start);
         let start = self.over(recent.over(first..first + 1).looking_back(interval.as_secs_f64()).during);
         let trigger = if start.service_time_rise(service).is_some() || start.is_stalled(service) {
@@ -189,7 +191,8 @@ impl Analysis<'_> {
         let slow_poll = self
             .found("poll interval", Part::Component(id), claim)
             .noting(format!("{records} records (max_poll_records) take {}", duration(poll)));
-        // Any backlog fills the polls, so the traffic that happened to cause the first one is only a trigger.
+        // If extra traffic merely kept the consumer busy, blame the slow poll instead: any backlog would fill the
+        // polls.
         let is_only_busy = trigger.0.chain.split_last().is_some_and(|(root, effects)| {
             root.kind == "traffic" && effects.iter().all(|effect| effect.at == consumer)
         });

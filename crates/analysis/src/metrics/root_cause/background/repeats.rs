@@ -1,5 +1,5 @@
-//! Explains repeated operations by the retries, hedges or redeliveries above them, and degraded responses by the calls
-//! that fail below them.
+//! Traces repeated operations to the retries, hedges or redeliveries of their callers, and degraded responses to
+//! failing calls to dependencies.
 
 use language::layout::Caller;
 use models::component::{Component, ComponentId};
@@ -93,7 +93,7 @@ impl Analysis<'_> {
         };
         let [from, to] = [caller, callee].map(|id| name(self.layout, Part::Service(id)));
         let chain = self.explain_calls(&[site]);
-        // Several fallbacks often hide the same failing dependency.
+        // Count together the fallbacks that share a root cause, because several often hide the same failing dependency.
         let has_same_root = |other: &SiteId| *other == site || self.explain_calls(&[*other]).1 == chain.1;
         let mut same = 0.0;
         let mut all = 0.0;

@@ -46,7 +46,7 @@ fn background_errors_do_not_stretch_an_incident() {
 }
 
 #[test]
-fn a_slowdown_at_low_traffic_is_degraded() {
+fn a_slowdown_at_low_traffic_marks_the_service_as_degraded() {
     for seed in 1..=4 {
         let results =
             shop(&[&format!("seed={seed}"), "workloads.users.rate=0.5/s", &fault("Slow(15.0)", "4min", "2min")]);

@@ -3,7 +3,7 @@
 use super::{run, unhealthy};
 
 #[test]
-fn a_service_counts_the_calls_that_hang() {
+fn hanging_calls_lower_the_success_rate_and_health_of_a_service() {
     let results = run("zone", &[]);
     let ok = |kind, name| results.figure(kind, name, "ok_share").unwrap().value;
     assert!(ok("workload", "customers") < 95.0);

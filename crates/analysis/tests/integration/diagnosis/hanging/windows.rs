@@ -14,7 +14,7 @@ fn checks(overrides: &[&str], expect: &[(&str, &str)]) -> (Vec<Verdict>, Vec<f64
 const SLO: &str = r#"slo: "users", good: "99%", within: "500ms""#;
 
 #[test]
-fn a_freeze_fails_the_checks_of_its_window_only() {
+fn a_pause_fails_only_the_checks_whose_window_covers_it() {
     let expect = [
         (SLO, "Faults"),
         (r#"metric: "users.latency.p99", below: "1s""#, "Faults"),
@@ -32,7 +32,7 @@ fn a_freeze_fails_the_checks_of_its_window_only() {
 }
 
 #[test]
-fn a_fault_shorter_than_a_step_is_not_diluted() {
+fn the_window_of_a_fault_shorter_than_a_sampling_step_excludes_healthy_requests() {
     let ok = r#"metric: "users.ok_share", above: "90%""#;
     let expect = [
         (ok, "Faults"),
@@ -46,7 +46,7 @@ fn a_fault_shorter_than_a_step_is_not_diluted() {
 }
 
 #[test]
-fn requests_in_flight_at_an_injection_belong_to_the_fault() {
+fn requests_in_flight_at_an_injection_count_towards_the_fault_window() {
     let slow = r#"services.db.endpoints.query=[Work("400ms")]"#;
     let failed = r#"metric: "users.failed", below: 1"#;
     let (verdicts, values) =

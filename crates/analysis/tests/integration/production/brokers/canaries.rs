@@ -10,7 +10,7 @@ fn a_canary_that_fails_messages_is_rolled_back() {
     for overrides in [&[][..], &[STREAM]] {
         let results = run("consumer-canary", overrides);
         assert!(value(&results, "worker v2", "harmed") > 0.0);
-        // Within two analysis intervals of the first failure.
+        // The bad canary is detected within two analysis intervals of its first failure.
         assert_between(value(&results, "worker v2", "detect"), 0.0, 40.0);
         assert!(value(&results, "worker v2", "rolled_back") > 0.0);
     }

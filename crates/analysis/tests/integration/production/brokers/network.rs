@@ -124,7 +124,7 @@ fn buffered_messages_are_sent_after_an_outage_unless_they_expire() {
         let kept = buffered(r#"buffer: 10000, buffer_ttl: "1h""#);
         assert_eq!(value(&kept, "orders", "unsent"), 0.0);
         assert_between(delay_s(&kept, "p99"), 170.0, 190.0);
-        // The messages of the first minute outlast the default of two minutes.
+        // Messages from the outage's first minute expire, because the default `buffer_ttl` is two minutes.
         let expired = buffered("buffer: 10000");
         assert_between(value(&expired, "orders", "unsent"), 250.0, 350.0);
         let total = value(&expired, "orders", "published") + value(&expired, "orders", "unsent");

@@ -66,7 +66,7 @@ fn http1_keep_alive_is_sticky_unless_connections_are_replaced() {
 }
 
 #[test]
-fn new_pods_get_traffic_only_after_the_maximum_age() {
+fn new_pods_get_grpc_traffic_only_if_connections_have_a_maximum_age() {
     assert_eq!(run(&gateway("replicas: 2", "protocol: Grpc", SCALE_OUT)).replicas_used(), 2);
     let aged = run(&gateway(r#"replicas: 2, server: (max_age: "3s")"#, "protocol: Grpc", SCALE_OUT));
     assert_eq!((aged.replicas_used(), aged.failed()), (6, 0));
@@ -124,7 +124,7 @@ fn persistent_clients_move_to_new_pods_after_the_maximum_age() {
 }
 
 #[test]
-fn metrics_exist_only_for_services_with_connections() {
+fn connection_metrics_are_reported_only_for_services_called_with_connection_settings() {
     let results = support::simulate(&load(&gateway("replicas: 6", "protocol: Grpc", "")));
     let metric = |service, name| results.metric("service", service, name).map(|metric| metric.value);
     assert_eq!(metric("api", "connections.opened"), Some(2.0));

@@ -65,7 +65,7 @@ fn a_connection_to_a_lost_node_stays_in_use_unless_the_client_pings() {
 }
 
 #[test]
-fn tcp_gives_a_dead_connection_up_after_a_quarter_of_an_hour() {
+fn tcp_abandons_a_dead_connection_after_about_15_minutes() {
     let run = run(r#"duration: "20min",
         services: { "api": (replicas: 2, endpoints: { "get": [Sleep("1ms")] }) },
         workloads: { "users": (to: "api/get", rate: "1/s", connection: (protocol: Grpc, clients: 1),
@@ -110,7 +110,7 @@ fn grpc_backs_off_between_attempts_to_connect() {
     let run = run(r#"duration: "60s",
         services: { "api": (down: true, endpoints: { "get": [Sleep("1ms")] }) },
         workloads: { "users": (to: "api/get", rate: "20/s", connection: (protocol: Grpc, clients: 1)) }"#);
-    // Attempts at about 0s, 1s, 2.6s, 5.2s, 9.3s, 16s, 26s and 43s.
+    // The client tries to connect at about 0s, 1s, 2.6s, 5.2s, 9.3s, 16s, 26s and 43s.
     assert_eq!((run.stats.connect_failures, run.count(Outcome::Refused)), (8, run.responses.len()));
 }
 

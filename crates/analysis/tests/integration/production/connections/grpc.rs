@@ -29,9 +29,10 @@ fn calls_fail_at_once_after_the_first_attempt_to_connect_has_timed_out() {
 }
 
 #[test]
-fn the_backoff_grows_between_rare_calls() {
+fn the_reconnect_backoff_keeps_growing_while_the_channel_has_no_calls() {
     let fault = r#"what: ExpiredCertificate(), lasts: "215s""#;
-    // Counting only the attempts of calls, the backoff would stay below the think time, and end with the fault.
+    // Failures must outlast the fault. If the channel reconnected only for calls, its backoff would stay below the
+    // think time and they would not.
     let run = outage(r#"users: (count: 50, think: "30s")"#, "", fault);
     assert!((245.0..215.0 + 1.2 * 120.0).contains(&run.last_failure()), "{}", run.last_failure());
 }

@@ -15,7 +15,7 @@ fn racing(client: &str, workload: &str) -> ConnectionRun {
 }
 
 #[test]
-fn the_race_resets_requests_within_one_round_trip_of_the_idle_timeout() {
+fn requests_sent_within_one_round_trip_of_the_server_idle_timeout_are_reset() {
     let run = racing("", "");
     // The chance of an idle time between 0.9s and 1s. The request after a reset opens a connection, and cannot race.
     let chance = libm::exp(-0.9) - libm::exp(-1.0);
@@ -25,7 +25,7 @@ fn the_race_resets_requests_within_one_round_trip_of_the_idle_timeout() {
 }
 
 #[test]
-fn a_shorter_client_timeout_or_http2_or_a_retry_avoids_the_race() {
+fn a_shorter_client_timeout_or_http2_or_a_retry_avoids_keep_alive_race_failures() {
     for client in [r#"idle_timeout: "900ms""#, "keepalive: 0", "protocol: Http2"] {
         assert_eq!(racing(client, "").failed(), 0, "{client}");
     }
@@ -35,7 +35,7 @@ fn a_shorter_client_timeout_or_http2_or_a_retry_avoids_the_race() {
 }
 
 #[test]
-fn pooled_connections_race_too() {
+fn pooled_connections_are_reset_by_the_keep_alive_race() {
     let run = |timeout: &str| {
         run(&format!(
             r#"duration: "2h", network: (same_zone: "50ms", same_region: "50ms"),
@@ -126,7 +126,7 @@ fn a_proxied_request_takes_two_worker_connections() {
 }
 
 #[test]
-fn idle_client_connections_give_way_at_the_limit() {
+fn a_server_closes_idle_connections_when_it_reaches_worker_connections() {
     let run = run(r#"duration: "60s",
         services: { "api": (workers: None, server: (worker_connections: 10), endpoints: { "get": [Sleep("1ms")] }) },
         workloads: { "users": (to: "api/get", rate: "10/s", connection: (clients: 100)) }"#);

@@ -52,7 +52,8 @@ fn grpc_round_robin_finds_new_pods_only_when_it_reconnects() {
     let client = "protocol: Grpc, balancing: L7, resolve: OnReconnect";
     let blind = resolved("", client, SCALE_OUT);
     assert_eq!((blind.replicas_used(), blind.stats.unresolved), (2, 2));
-    // The lookup is due after 30s, although the connections close every 5s. Each new pod then gets a quarter.
+    // The name is resolved again only after 30s, although connections close every 5s. Each new pod then gets a quarter
+    // of the traffic.
     let aged = resolved(r#"server: (max_age: "5s"),"#, client, SCALE_OUT);
     assert_near(aged.served[3] as f64, 10.0 * 90.0 / 4.0, 0.12);
     assert_eq!(aged.failed(), 0);

@@ -41,7 +41,7 @@ fn settings_without_an_effect_are_rejected() {
 }
 
 #[test]
-fn check_warns_of_the_race_and_of_a_network_that_hides_it() {
+fn check_warns_of_the_keep_alive_race_and_of_a_zero_latency_network_that_hides_it() {
     let warnings = |network: &str, client: &str| {
         let fields = fields(r#"server: (idle_timeout: "5s")"#, &format!(r#""api": ({client})"#), "");
         let problems = connection_hazards(&load(&format!("{network} {fields}")).scenario);
@@ -64,7 +64,7 @@ fn check_warns_of_a_balancer_that_a_caller_bypasses() {
 }
 
 #[test]
-fn hazards_that_a_run_cannot_show_are_caveats_of_its_verdict() {
+fn connection_hazards_that_the_run_cannot_reproduce_are_reported_as_caveats() {
     let paths = |more: &str, api: &str, client: &str| {
         let loaded = load(&format!("{more} {}", fields(api, &format!(r#""api": ({client})"#), "")));
         caveats(&loaded.scenario, &loaded.inputs).into_iter().map(|problem| problem.path).collect::<Vec<_>>()
@@ -80,7 +80,7 @@ fn hazards_that_a_run_cannot_show_are_caveats_of_its_verdict() {
 }
 
 #[test]
-fn a_pool_does_not_race_if_its_connections_expire_first() {
+fn no_keep_alive_race_warning_if_pooled_connections_expire_before_the_server_timeout() {
     let warnings = |idle_timeout: &str| {
         let loaded = load(&format!(
             r#"duration: "1s", network: (), components: {{ "up": Pool(to: "api", max: 2, lifetime: "30min") }},

@@ -11,7 +11,7 @@ const POD: &str = r#"cpu: "28%""#;
 const APP: &str = r#"metrics: [ContainerCpu(container: "app", utilization: "28%")]"#;
 
 #[test]
-fn utilisation_needs_the_request_of_every_long_running_container() {
+fn the_hpa_scales_on_utilisation_only_if_every_long_running_container_has_a_cpu_request() {
     assert_eq!(replicas("", POD), 4.0);
     assert_eq!(replicas(r#"(name: "a")"#, POD), 1.0);
     assert_eq!(replicas(r#"(name: "a", kind: NativeSidecar)"#, POD), 1.0);
@@ -45,7 +45,7 @@ fn a_failing_metric_lets_others_scale_up_but_not_down() {
 }
 
 #[test]
-fn the_root_cause_names_the_missing_request() {
+fn diagnosis_blames_the_sidecar_whose_missing_cpu_request_blocks_the_hpa() {
     let results = run(&overloaded());
     let root = &results.troubles[0].why.chain.last().unwrap().claim;
     assert!(root.ends_with("because container logs has no CPU request"), "{root}");

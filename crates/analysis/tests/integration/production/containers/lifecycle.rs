@@ -17,7 +17,7 @@ fn replacement_time(containers: &str) -> f64 {
 fn init_containers_run_in_order_before_the_main_container() {
     let init = r#"(name: "a", kind: Init, startup: "10s"), (name: "b", kind: Init, startup: "20s")"#;
     assert_near(replacement_time(init) - replacement_time(""), 30.0, 0.2);
-    // They do not run again when only the main container restarts.
+    // Init containers do not run again when only the main container restarts.
     assert!(failed(&run(&with(init, &faults("Crash", API, &[10])))) <= 1.0);
 }
 
@@ -38,7 +38,7 @@ fn an_init_container_that_uses_cpu_is_held_to_its_own_limit() {
 fn a_failing_init_container_backs_off_and_keeps_the_pod_from_starting() {
     let init = r#"(name: "migrate", kind: Init, startup: "1s", failure_rate: "100%")"#;
     let results = run(&with(init, &faults("DeletePods", API, &[10])));
-    // It fails at 11 s, 12 s, 23 s, 44 s and 85 s.
+    // The init container fails at 11 s, 12 s, 23 s, 44 s and 85 s.
     assert_eq!((restarts(&results, "migrate"), restarts(&results, "api")), (5.0, 0.0));
     assert_near(failed(&results), 1_100.0, 1.0);
     assert_cause(&results, "init container migrate of api fails");
@@ -82,7 +82,7 @@ fn a_sidecar_is_oom_killed_at_its_own_limit() {
     assert_eq!((restarts(&results, "logs"), restarts(&results, "api")), (2.0, 0.0));
     assert_cause(&results, "sidecar logs of api is OOM-killed");
     let stress = faults(r#"MemoryStress("200MiB")"#, r#"service: "api", container: "logs""#, &[100]);
-    // It is killed at 100 s, again at once, and at 110 s.
+    // The sidecar is OOM-killed at 100 s, again after its immediate restart, and at 110 s.
     assert_eq!(restarts(&run(&with(r#"(name: "logs", memory_limit: "128MiB")"#, &stress)), "logs"), 3.0);
 }
 
@@ -110,11 +110,11 @@ fn termination_time(pre_stop: &str, containers: &str) -> f64 {
 #[test]
 fn containers_share_the_grace_period() {
     for (pre_stop, containers, expected) in [
-        // Hooks run at the same time.
+        // The preStop hooks of all containers run concurrently.
         ("10s", r#"(name: "a", kind: NativeSidecar, pre_stop: "15s")"#, 15.0),
         ("10s", r#"(name: "a", pre_stop: "5s")"#, 10.0),
         ("10s", r#"(name: "a", kind: NativeSidecar, on_term: Ignore)"#, 30.0),
-        // A native sidecar that waits until the end gets two more seconds.
+        // A native sidecar that is not stopped until the grace period ends gets two more seconds.
         ("10s", r#"(name: "a", kind: NativeSidecar, on_term: Ignore), (name: "b", on_term: Ignore)"#, 32.0),
         // Native sidecars stop in reverse order.
         (
@@ -129,7 +129,7 @@ fn containers_share_the_grace_period() {
 }
 
 #[test]
-fn the_effective_request_is_the_larger_of_the_initialisation_and_the_sum() {
+fn the_pod_cpu_request_is_the_larger_of_the_init_phase_and_the_running_containers() {
     let native = r#"(name: "a", kind: NativeSidecar, cpu: "200m")"#;
     let init = r#"(name: "b", kind: Init, cpu: "2")"#;
     for (containers, expected) in [

@@ -12,7 +12,7 @@ fn meshed(pod: &str, proxy: &str, rest: &str) -> String {
 }
 
 #[test]
-fn a_proxy_adds_its_work_to_each_request_and_counts_it_as_its_own() {
+fn proxy_work_adds_to_request_latency_and_counts_as_sidecar_cpu() {
     let results = run(&meshed("", r#"usage: (cpu: "50m")"#, ""));
     assert_near(metric(&results, "workload", "users", "latency.mean"), 12.0, 0.01);
     assert_near(metric(&results, "service", "api", "containers.proxy.cpu"), 0.02 + 2.0 * 0.05, 0.001);
@@ -21,7 +21,7 @@ fn a_proxy_adds_its_work_to_each_request_and_counts_it_as_its_own() {
 
 #[test]
 fn a_proxy_is_throttled_by_its_own_limit() {
-    // 10m are left for requests, which is 5 req/s.
+    // The proxy's limit leaves 10 millicores for requests, which is enough for 5 req/s.
     let proxy = r#"(name: "proxy", work: "2ms", cpu_limit: "60m", usage: (cpu: "50m"))"#;
     let results = run(&scenario(&format!(r#"pod: (cpu_limit: "4", containers: [{proxy}])"#), ""));
     assert_near(metric(&results, "workload", "users", "ok"), 600.0, 5.0);
@@ -40,7 +40,7 @@ fn a_slow_proxy_saturates_and_its_queue_can_fill_its_memory() {
 }
 
 #[test]
-fn background_use_competes_for_the_node() {
+fn background_cpu_use_of_a_sidecar_slows_the_main_container_on_a_full_node() {
     let pod = r#"pod: (cpu: "500m", containers: [(name: "logs", cpu: "500m", usage: (cpu: "1"))])"#;
     let text = scenario(pod, r#"nodes: { "n": (count: 1, cpu: "1", memory: "1GiB") }"#);
     let results = run(&text.replace(r#""db": ("#, r#""db": (workers: None, "#));
@@ -49,7 +49,7 @@ fn background_use_competes_for_the_node() {
 }
 
 #[test]
-fn background_use_above_the_limit_is_throttled() {
+fn background_cpu_use_of_a_sidecar_is_throttled_at_its_limit() {
     for (usage, used, throttled) in [("80m", 0.08, 0.0), ("500m", 0.1, 100.0), ("2500m", 0.1, 100.0)] {
         let pod = format!(r#"pod: (containers: [(name: "logs", cpu_limit: "100m", usage: (cpu: "{usage}"))])"#);
         let results = run(&scenario(&pod, ""));
@@ -155,6 +155,6 @@ fn an_application_that_connects_at_startup_crashes_beside_an_ordinary_proxy() {
         let proxy = format!(r#"kind: {kind}, startup: "8s", {STARTUP_PROBE}"#);
         restarts(&run(&meshed(r#"needs: ["db"], startup: "1s","#, &proxy, RELEASE)), "api")
     };
-    // In each of the two pods, it fails after 1 s and 2 s, and succeeds after its backoff of 10 s.
+    // In each of the two pods, the application crashes after 1 s and 2 s, and starts after a backoff of 10 s.
     assert_eq!((crashes("Sidecar"), crashes("NativeSidecar")), (4.0, 0.0));
 }

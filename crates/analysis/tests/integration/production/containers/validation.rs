@@ -39,7 +39,7 @@ fn contradictory_containers_are_rejected() {
 }
 
 #[test]
-fn references_to_containers_are_checked() {
+fn invalid_references_to_containers_are_rejected() {
     let pod = r#"pod: (containers: [(name: "logs"), (name: "migrate", kind: Init)])"#;
     for (what, target, words) in [
         ("Crash", r#"service: "api", container: "log""#, "did you mean"),

@@ -65,7 +65,7 @@ enum Cell {
     Affected,
 }
 
-/// Whether a metric that the healthy system has differs.
+/// Whether any workload, service or component metric of the healthy run differs in the faulty run.
 fn differs(healthy: &Results, faulty: &Results) -> bool {
     let metrics = ["workload", "service", "component"].into_iter().flat_map(|kind| healthy.of_kind(kind));
     metrics.into_iter().any(|before| {
@@ -74,7 +74,8 @@ fn differs(healthy: &Results, faulty: &Results) -> bool {
     })
 }
 
-/// Classifies a fault, or says why its treatment is wrong.
+/// Classifies a fault as rejected, warned about or effective. Returns an error if validation disagrees with the fault's
+/// real effect.
 fn cell(healthy: &Results, fault: &str) -> Result<Cell, String> {
     let file = path("fault-matrix.ron");
     let overrides = [format!("faults=[({fault}, when: At(\"1s\"))]")];
@@ -121,7 +122,7 @@ fn check_all(selectors: &[String]) -> usize {
 }
 
 #[test]
-fn no_fault_on_pods_nodes_or_places_is_silently_ignored() {
+fn no_fault_on_pods_nodes_zones_or_regions_is_silently_ignored() {
     let affected = check_all(&SELECTORS.map(str::to_owned));
     assert!(affected >= 200, "{affected}");
 }

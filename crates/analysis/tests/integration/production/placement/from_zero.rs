@@ -27,7 +27,7 @@ fn haproxy_fails_requests_at_once_without_a_server() {
 }
 
 #[test]
-fn holding_by_default_is_a_caveat_unless_the_platform_is_known() {
+fn validation_adds_a_caveat_if_holding_requests_at_zero_replicas_is_only_assumed() {
     let caveats = |overrides: &[&str]| {
         let loaded = load("from-zero", overrides);
         let found = language::validate::caveats(&loaded.scenario, &loaded.inputs);
@@ -87,7 +87,7 @@ fn changes(settings: &Kpa, seconds: u64, concurrency: fn(u64) -> i64) -> Vec<(u6
 
 #[test]
 fn the_stable_window_sets_the_count_and_scales_to_zero() {
-    // 70 per replica by default. The last request leaves the 60 s window in second 160.
+    // The default target is 70 concurrent requests per replica. The last request leaves the 60 s window in second 160.
     let load = |second| if (11..=100).contains(&second) { 70 } else { 0 };
     let mut settings = Kpa::default();
     assert_eq!(changes(&settings, 300, load), [(11, 1), (161, 0)]);
