@@ -107,7 +107,7 @@ impl fmt::Display for ImportError {
 
 impl std::error::Error for ImportError {}
 
-/// Choices that the files leave open.
+/// Import options that cannot be inferred from the files.
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct Options {

@@ -19,7 +19,7 @@ const STOCK: [(&[&str], &[u16]); 6] = [
     (&["solr"], &[8983, 9983]),
 ];
 
-/// Reports the mistakes of a system whose calls are known.
+/// Reports servers that listen on the wrong address or port. The calls must already have been inferred.
 pub(crate) fn check(system: &mut System) {
     let mut found = compose_addresses(system);
     for workload in &system.workloads {
@@ -29,7 +29,8 @@ pub(crate) fn check(system: &mut System) {
     found.into_iter().for_each(|omission| system.ledger.report_as_is(omission));
 }
 
-/// The only running container of a workload. A sidecar could accept the connections in its place.
+/// Returns the workload's only running container. Returns `None` if there is a sidecar, which could accept connections
+/// on its behalf.
 fn only_program(workload: &Workload) -> Option<&Program> {
     let mut running = workload.process.containers.iter().filter(|program| !program.is_init);
     running.next().filter(|_| running.next().is_none())
@@ -40,7 +41,8 @@ fn mistake(workload: &Workload, origin: &Origin, field: &str, reason: String) ->
     Some(Omission::new(origin.location()?.clone(), kind, &workload.name, field).reason(reason))
 }
 
-/// The words of a command line; none for a script, whose options can be those of other programs.
+/// Splits a container's command line into words. Returns nothing for a shell script, whose options may belong to other
+/// programs.
 fn words(program: &Program) -> Vec<Sourced<&str>> {
     if program.arguments().any(|argument| argument.value.trim().contains(['\n', ';', '&', '|'])) {
         return Vec::new();
@@ -83,7 +85,7 @@ fn option_names(workload: &Workload) -> Option<[&'static [&'static str]; 2]> {
     Some(names)
 }
 
-/// The port that the options of a store give it, unless it also has one for TLS.
+/// Reads a data store's listening port from its options. Returns `None` if the store also has a TLS port.
 fn store_port(workload: &Workload) -> Option<Sourced<u16>> {
     let program = only_program(workload).filter(|program| option(program, &["--tls-port"]).is_none())?;
     let given = option(program, option_names(workload)?[0])?;
@@ -94,7 +96,8 @@ fn loopback(system: &System, workload: &Workload) -> Option<Omission> {
     let addresses = option(only_program(workload)?, option_names(workload)?[1])?;
     let is_loopback = |address: &&str| address.starts_with("127.") || matches!(*address, "localhost" | "::1" | "-::1");
     let is_called = system.store_uses.iter().any(|usage| usage.store == workload.name);
-    // Containers on the network of the host share its loopback address.
+    // In Compose, require a caller that addresses the store by name, because containers on the host network can reach
+    // it over loopback.
     let is_addressed =
         system.used_addresses.iter().any(|address| address.service == workload.name && address.by != "depends_on");
     let is_remote = is_called && (workload.kind != "Container" || is_addressed);

@@ -39,7 +39,7 @@ impl<'a> Mounts<'a> {
         mounts
     }
 
-    /// A mount hides what the image has at its target.
+    /// Mounts the file or folder `source` at `target`, hiding the image's files below `target`.
     pub(crate) fn mount(&mut self, source: &str, target: &str) {
         self.all.retain(|file| !file.path.strip_prefix(target).is_some_and(|rest| rest.starts_with('/')));
         if !self.file(source, target) {
@@ -56,7 +56,8 @@ impl<'a> Mounts<'a> {
     fn file(&mut self, source: &str, target: &str) -> bool {
         let noted = self.notes.len();
         let Some(text) = read_bounded(self.files, source, &mut self.notes) else { return self.notes.len() > noted };
-        // `COPY . .` also copies the manifests, which have the addresses of all services.
+        // Skip Kubernetes manifests that `COPY . .` puts in the image: they contain every service's address, and would
+        // imply false calls.
         let is_manifest = ["apiVersion:", "kind:"].iter().all(|key| text.lines().any(|line| line.starts_with(key)));
         if !is_manifest {
             self.put(mounted(target.to_owned(), &text, Location::new(source, 1, 1)));
@@ -134,7 +135,7 @@ pub(crate) struct Copied {
     is_folder: bool,
 }
 
-/// What a Dockerfile takes from its build context.
+/// Lists the paths that a Dockerfile's `COPY` and `ADD` instructions take from the build context.
 pub(crate) fn copies(dockerfile: &str) -> Vec<Copied> {
     let mut all = Vec::new();
     let mut folder = "/".to_owned();

@@ -9,7 +9,7 @@ use serde::{Serialize, Serializer};
 /// A position in an input file.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Location {
-    // A thin pointer, because each node of each document has a location.
+    // `Arc<String>` is half the size of `Arc<str>`, which matters because every YAML node has a location.
     file: Arc<String>,
     line: u32,
     column: u32,
@@ -156,12 +156,12 @@ impl<T> Sourced<T> {
         Sourced { value, origin }
     }
 
-    /// The default of `product`.
+    /// Wraps `value` and marks it as a default of `product`.
     pub fn default_of(product: &'static str, value: T) -> Sourced<T> {
         Sourced { value, origin: Origin::Default(product) }
     }
 
-    /// A guess, with the reason for it.
+    /// Wraps `value` and marks it as a guess made for `reason`.
     pub fn guess(value: T, reason: impl Into<String>) -> Sourced<T> {
         Sourced { value, origin: Origin::guess(reason) }
     }
@@ -199,7 +199,7 @@ impl Origins {
     }
 }
 
-/// A value of the scenario.
+/// One setting of the generated scenario, with its path and origins.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct DraftValue {

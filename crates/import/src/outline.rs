@@ -13,7 +13,7 @@ pub(crate) struct Key<'a, 'p> {
     pub(crate) document: usize,
     /// The line number, from 1.
     pub(crate) line: u64,
-    /// The keys from the root to this one. List items add nothing to it.
+    /// The path of keys from the document root to this key, without list indices.
     pub(crate) path: &'p [&'a str],
     /// The rest of the line, without quotes or a comment.
     pub(crate) value: &'a str,
@@ -74,7 +74,7 @@ pub(crate) struct Object {
     pub(crate) kind: String,
     pub(crate) name: String,
     pub(crate) namespace: String,
-    /// The image of its first container.
+    /// The image of the object's first container.
     pub(crate) image: String,
 }
 
@@ -107,7 +107,8 @@ impl Object {
             ["metadata", "namespace"] => &mut self.namespace,
             [.., "containers", "image"] if self.image.is_empty() => &mut self.image,
             ["metadata"] if value.starts_with('{') => {
-                // Only the entries of the outer map count: `labels` can have a `name` too.
+                // Read only the direct entries of `metadata`, because a nested map such as `labels` can also have a
+                // `name`.
                 let mut depth = 0;
                 for entry in value.split_inclusive([',', '{', '}']) {
                     if let (1, Some((key, value))) = (depth, split(entry.trim().trim_end_matches([',', '}']))) {
@@ -123,7 +124,7 @@ impl Object {
     }
 }
 
-/// What discovery needs to know of a YAML file.
+/// The top-level keys and Kubernetes objects of a YAML file, which are enough to classify it during a folder scan.
 #[derive(Debug, Default)]
 pub(crate) struct Outline {
     /// The top-level keys of all documents that are not Kubernetes objects.
@@ -203,7 +204,7 @@ pub(crate) fn outline(text: &str) -> Outline {
     scanned
 }
 
-/// The ConfigMaps from which the workloads in `files` take all their variables, and which `files` do not define.
+/// Lists the ConfigMaps that workloads load with `envFrom` but that `files` do not define.
 pub(crate) fn missing_config_maps(files: &[File]) -> BTreeSet<String> {
     let mut names = BTreeSet::new();
     for file in files.iter().filter(|file| file.text.contains("configMapRef")) {

@@ -72,7 +72,7 @@ pub(crate) fn read(
             Omission::new(object.location.clone(), object.key("kind").peek().unwrap_or_default(), "", "metadata.name");
         reading.system.ledger.report_as_is(omission.reason("Kubernetes refuses an object without a name"));
     }
-    // Rules come first, so that the audit of the Kubernetes objects sees what they have read.
+    // Read the Prometheus rules first, so that the Kubernetes reader does not report their fields as unread.
     rules::read(&parsed, &documents.rules, &mut reading);
     kubernetes::read(&documents.objects, &mut reading);
     let networks = compose::read(&documents.compose, &variables, &mut reading);

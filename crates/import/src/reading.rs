@@ -7,19 +7,19 @@ use crate::system::System;
 use crate::yaml::ParseError;
 use crate::{ImportError, Options, calls, kubernetes};
 
-/// The state of the readers.
+/// The system being built, and the lookup tables that the readers of all input formats share.
 pub(crate) struct Reading<'a> {
     pub(crate) system: System,
     pub(crate) files: &'a dyn FileSystem,
     pub(crate) options: &'a Options,
     pub(crate) known: Vec<calls::Known>,
     pub(crate) kubernetes: kubernetes::State,
-    /// The namespaces of each name that occurs in more than one.
+    /// Maps each object name that occurs in several namespaces to those namespaces.
     pub(crate) namespaces: BTreeMap<String, BTreeSet<String>>,
 }
 
 impl Reading<'_> {
-    /// The name of an object in the scenario: it includes the namespace if another one has the same name.
+    /// The name of an object in the scenario. The namespace is appended if the same name occurs in several namespaces.
     pub(crate) fn qualified_name(&self, name: &str, namespace: &str) -> String {
         let is_shared = self.namespaces.get(name).is_some_and(|all| all.contains(namespace));
         if is_shared { format!("{name}-{namespace}") } else { name.to_owned() }

@@ -39,13 +39,13 @@ enum Presence {
     Written,
     /// Written only if a nested entry is written.
     Optional,
-    /// Not written, because it equals the scenario language's default, unless it is a guess.
+    /// Equal to the scenario language's default, and so written only if it is a guess.
     Implied,
     /// Never written. Records its origins in the ledger as modelled or, if there is a reason, as omitted.
     Ledger(Option<String>),
 }
 
-/// Text in quotes.
+/// Builds a quoted and escaped RON string.
 pub(crate) fn text(text: impl AsRef<str>) -> Ron {
     Ron::Plain(format!("\"{}\"", text.as_ref().replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n")))
 }
@@ -88,12 +88,14 @@ pub(crate) fn setting<T: Clone>(name: &str, setting: &Sourced<T>, write: impl Fn
     field(name, write(setting.value.clone())).origin(&setting.origin)
 }
 
-/// Accounts for a setting that is modelled without a value of its own, or has no effect. It can stand in any group.
+/// Creates an invisible entry that marks the setting at `origin` as handled. Use it, in any group, for a setting that
+/// has no effect or no scenario value of its own.
 pub(crate) fn cite(origin: &Origin) -> Entry {
     Entry { presence: Presence::Ledger(None), ..element(plain("")).origin(origin) }
 }
 
-/// Reports a setting as left out, even if another entry cites it. It can stand in any group.
+/// Creates an invisible entry, usable in any group, that reports the setting at `origin` as omitted even if another
+/// entry uses it.
 pub(crate) fn left_out(origin: &Origin, reason: impl Into<String>) -> Entry {
     Entry { presence: Presence::Ledger(Some(reason.into())), ..cite(origin) }
 }
@@ -103,7 +105,8 @@ fn written(entries: &[Entry]) -> impl Iterator<Item = &Entry> {
 }
 
 impl Entry {
-    /// Adds an origin. A guess marks the entry with `// guess`, and a position in a file closes it in the ledger.
+    /// Adds an origin to this entry. A guess adds a `// guess` comment, and a file position marks that input setting as
+    /// modelled.
     pub(crate) fn origin(mut self, origin: &Origin) -> Entry {
         if !self.origins.contains(origin) {
             self.origins.push(origin.clone());
@@ -115,7 +118,7 @@ impl Entry {
         origins.into_iter().fold(self, Entry::origin)
     }
 
-    /// Puts an entry at the beginning of its group.
+    /// Inserts `first` at the start of this entry's group.
     pub(crate) fn with_first(mut self, first: Entry) -> Entry {
         if let Ron::Group(_, _, entries) = &mut self.value {
             entries.insert(0, first);
@@ -179,7 +182,7 @@ impl Entry {
         }
     }
 
-    /// Collects the positions that this entry and those inside it account for.
+    /// Collects the source positions of the settings that this entry and its children model or omit.
     pub(crate) fn citations<'a>(&'a self, citations: &mut Citations<'a>) {
         let locations = self.origins.iter().filter_map(Origin::location);
         match &self.presence {
@@ -201,7 +204,8 @@ impl Entry {
         self.children().iter().filter(|entry| entry.is_value()).for_each(|entry| entry.log_guesses(path, is_workload));
     }
 
-    /// Collects the largest values that have one set of origins, and each group that is a guess as a whole.
+    /// Flattens this entry into `values`. A group is split only if its children have their own origins, and a guessed
+    /// group is also listed as a whole.
     pub(crate) fn values(&self, path: &str, inherited: &[Origin], is_written: bool, values: &mut Vec<DraftValue>) {
         let origins = if self.origins.is_empty() { inherited } else { &self.origins };
         let is_mixed = self.children().iter().any(Entry::has_origins);
@@ -211,7 +215,8 @@ impl Entry {
         }
         let mut index = 0;
         for entry in self.children().iter().filter(|entry| is_mixed && entry.is_value()) {
-            // The parent is a guess, and has already been listed as a whole.
+            // Skip a child with no origin of its own if its parent is a guess, because the parent is already listed as
+            // a whole.
             if origins.iter().any(Origin::is_guess) && !entry.has_origins() {
                 index += usize::from(entry.is_written());
                 continue;
@@ -240,8 +245,8 @@ impl Entry {
         self.is_value() && (!self.origins.is_empty() || self.children().iter().any(Entry::has_origins))
     }
 
-    /// The entry on one line of at most `width`, and whether it contains a guess. `None` if there are comments inside
-    /// it, or if a reader could not tell which part is the guess.
+    /// Formats the entry as one line of at most `width`, and says whether it contains a guess. Returns `None` if it
+    /// does not fit, has nested comments, or would make a `// guess` mark ambiguous.
     fn flat(&self, width: usize) -> Option<(String, bool)> {
         let mut line = self.key.clone();
         let mut has_guess = false;
@@ -282,7 +287,8 @@ impl Entry {
         let mut opening = format!("{}{name}{open}", self.key);
         let mut closing = close(*open).to_string();
         let mut inner: Vec<&Entry> = written(entries).collect();
-        // Brackets with nothing but other brackets inside open and close together.
+        // If a group contains only one nested group, put their opening brackets on one line, and likewise their closing
+        // brackets.
         while let [only] = inner[..]
             && let Ron::Group(name, open, entries) = &only.value
             && only.comments.is_empty()
@@ -326,7 +332,7 @@ fn close(open: char) -> char {
     }
 }
 
-/// A comment on as many lines as it needs.
+/// Appends `comment` to `out`, wrapped to the line width.
 pub(crate) fn write_comment(comment: &str, indent: &str, out: &mut String) {
     let mut line = format!("{indent}//");
     // Continuation lines keep the comment's indentation. In a list item, they align with the first word.
@@ -348,7 +354,7 @@ pub(crate) fn write_comment(comment: &str, indent: &str, out: &mut String) {
     out.push('\n');
 }
 
-/// The file: comments first, then the value.
+/// Renders a scenario file: the `header` comments, followed by `root`.
 pub(crate) fn file(header: &[String], root: &Entry) -> String {
     let mut out = String::new();
     header.iter().for_each(|comment| write_comment(comment, "", &mut out));

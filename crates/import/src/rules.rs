@@ -53,7 +53,8 @@ pub(crate) fn read(parsed: &[(&File, Vec<Node>)], documents: &[(&str, &Node)], r
     }
 }
 
-/// Whether `file` contains only valid rules, and can be opened again: it is neither piped in nor rendered.
+/// Whether the scenario can refer to `file` by path: it must contain only valid rules, and be neither piped in nor
+/// rendered.
 fn can_be_referred_to(file: &File, documents: &[Node], reading: &Reading<'_>) -> bool {
     let has_rules = |node: &Node| !node.key("groups").is_null() || node.key("kind").peek() == Some("PrometheusRule");
     !documents.is_empty()
@@ -103,7 +104,8 @@ fn embed(text: &str, node: &Node, first_line: Option<u64>, system: &mut System) 
     }
 }
 
-/// Appends a value as JSON, with each entry on the line that it has in its file. `line` is the current one.
+/// Appends `node` to `text` as JSON, keeping each entry on its original line number. `line` tracks the current output
+/// line.
 fn write_json(node: &Node, line: &mut u64, text: &mut String) {
     let mut entries = |brackets: [char; 2], entries: &mut dyn Iterator<Item = (Option<&String>, &Node)>| {
         text.push(brackets[0]);

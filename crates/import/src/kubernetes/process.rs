@@ -216,7 +216,8 @@ impl Pod<'_> {
     }
 }
 
-/// A variable or an argument. `applications` reports those that are not modelled, by their names.
+/// Attaches a source position to the value of a variable or argument, and marks the node as handled. The `applications`
+/// module later reports unmodelled variables and arguments by name.
 fn value(node: &Node, text: String) -> Sourced<String> {
     node.accept();
     Sourced::new(text, node.place())

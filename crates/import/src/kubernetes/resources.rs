@@ -19,7 +19,7 @@ const RESOURCES: [(&str, &str); 2] =
 /// The maximum CPU (cores) and memory (bytes) of an imported container. No common node has more.
 const AMOUNTS_MAX: [f64; 2] = [1_024.0, (1_u64 << 42) as f64];
 
-/// What a LimitRange says about one resource of each container.
+/// The per-container defaults and bounds that a LimitRange sets for one resource.
 #[derive(Clone, Debug, Default)]
 struct Bounds {
     request: Option<Sourced<f64>>,
@@ -55,7 +55,8 @@ pub(super) fn limit_range(object: &Object<'_>, reading: &mut Reading<'_>) -> Res
         }
         let all = reading.kubernetes.limit_ranges.0.entry(object.namespace()).or_default();
         for ((name, expected), bounds) in RESOURCES.into_iter().zip(all) {
-            // A default that no container needs has no effect, so the scenario need not cite it.
+            // Read the defaults without requiring the scenario to use them, so that a default that no container needs
+            // is not reported as omitted.
             let read = |key: &str| {
                 let node = item.key(key).key(name);
                 Ok(node.read(expected, quantity)?.map(|value| Sourced::new(value, node.place())))

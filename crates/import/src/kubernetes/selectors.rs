@@ -29,7 +29,7 @@ pub(super) fn selector(node: &Node) -> Result<Option<Vec<Requirement>>, ParseErr
     Ok(Some(all))
 }
 
-/// The requirements that are met by having all of `labels`.
+/// Converts a label map to selector requirements, one equality per label.
 pub(super) fn equal(labels: &BTreeMap<String, String>) -> Vec<Requirement> {
     labels.iter().map(|(key, value)| Requirement::equal(key, value)).collect()
 }
@@ -46,7 +46,7 @@ pub(super) fn expressions(node: &Node) -> Result<Vec<Requirement>, ParseError> {
     node.items()?.iter().map(expression).collect()
 }
 
-/// The positions of workloads, by their namespace.
+/// Workload indices, grouped by namespace.
 type ByNamespace = BTreeMap<String, Vec<usize>>;
 
 /// The workloads by namespace and pod label.

@@ -10,7 +10,7 @@ use crate::yaml::{Node, ParseError};
 
 pub(super) const KUBERNETES: &str = "Kubernetes";
 
-/// A setting that the file may leave out.
+/// The result of reading an optional setting; `Ok(None)` if the file omits it.
 pub(super) type Given<T> = Result<Option<Sourced<T>>, ParseError>;
 
 pub(super) trait OrDefault<T> {
@@ -59,7 +59,7 @@ pub(super) fn from(low: f64) -> RangeInclusive<f64> {
     low..=f64::INFINITY
 }
 
-/// A number of pods, as in "2" or "25%", where a percentage is at most `percent_max`.
+/// Reads a pod count or percentage, such as "2" or "25%". Reports and ignores a percentage above `percent_max`.
 pub(super) fn amount(node: &Node, percent_max: u32) -> Given<String> {
     let parse = |text: &str| {
         let digits = text.trim().trim_end_matches('%');
@@ -76,7 +76,7 @@ pub(super) fn amount(node: &Node, percent_max: u32) -> Given<String> {
     })
 }
 
-/// One of the words in `choices`. An empty string counts as missing, as in the API server.
+/// Reads a field whose value must be one of `choices`. An empty string counts as missing, as in the API server.
 pub(super) fn choice(node: &Node, choices: &[&'static str]) -> Given<&'static str> {
     if node.peek() == Some("") {
         node.accept();
@@ -89,7 +89,7 @@ pub(super) fn choice(node: &Node, choices: &[&'static str]) -> Given<&'static st
     node.setting(&expected, |text| choices.iter().copied().find(|choice| *choice == text))
 }
 
-/// Accepts a field that has its `default`, and otherwise reports it for `reason`.
+/// Reports a field as not modelled, giving `reason`, unless it is empty or equals `default`.
 pub(super) fn only(node: &Node, default: &str, reason: &str) {
     if node.peek().is_some_and(|text| text.is_empty() || text.eq_ignore_ascii_case(default)) {
         node.accept();

@@ -1,8 +1,8 @@
 //! Reads the settings specific to a StatefulSet: pod management, update strategy, and which nodes can mount its
 //! volumes.
 //!
-//! A volume's reach follows from the provisioner and parameters of the StorageClass, if the files contain it. Otherwise
-//! it is guessed from the name of the class.
+//! The nodes that can mount a volume (its `Reach`) follow from the provisioner and parameters of the StorageClass, if
+//! the files contain it. Otherwise they are guessed from the class's name.
 
 use std::collections::BTreeMap;
 
@@ -22,7 +22,7 @@ pub(crate) struct StorageClass {
     reach: Option<Sourced<Reach>>,
 }
 
-/// Parts of the names of provisioners and classes, in order of precedence.
+/// Maps substrings of provisioner and StorageClass names to where their volumes can be mounted. The first match wins.
 const NAMES: &[(&[&str], Reach)] = &[
     (&["efs", "nfs", "filestore", "azurefile", "azure-file", "file.csi", "cephfs", "smb", "fsx"], Reach::Anywhere),
     (&["no-provisioner", "local", "hostpath", "topolvm"], Reach::Node),
@@ -32,7 +32,7 @@ const NAMES: &[(&[&str], Reach)] = &[
 
 fn reach_by_name(name: &str) -> Option<Reach> {
     let name = name.to_lowercase();
-    // A part must start a word: "openebs" is not EBS.
+    // Match a substring only at the start of a word, so that "openebs" is not mistaken for EBS.
     let has = |part: &&str| {
         name.match_indices(part).any(|(at, _)| !name[..at].ends_with(|letter: char| letter.is_ascii_alphabetic()))
     };
@@ -97,7 +97,7 @@ pub(super) fn mounted(
     Ok(all.into_iter().min_by_key(|(_, volume)| volume.reach).map(|(node, volume)| node.sourced(volume)))
 }
 
-/// Reads the `spec` of a workload. Other kinds than StatefulSet have none of these settings.
+/// Reads the StatefulSet-specific settings in a workload's `spec`. Returns `None` for other kinds.
 pub(super) fn read(workload: &Workload, spec: &Node, reading: &Reading<'_>) -> Result<Option<Stateful>, ParseError> {
     if workload.kind != "StatefulSet" {
         return Ok(None);

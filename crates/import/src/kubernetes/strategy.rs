@@ -42,7 +42,8 @@ pub(super) fn read(spec: &Node, workload: &mut Workload, reading: &mut Reading<'
                 return Ok(());
             }
             _ => {
-                // If one bound is set and not zero, the other is zero.
+                // In OpenShift, if either `maxSurge` or `maxUnavailable` is set above zero, the other defaults to zero
+                // instead of 25%.
                 let node = strategy.key("rollingParams");
                 let is_set = |key| node.key(key).peek().is_some_and(|pods| !is_zero(pods));
                 let default = if is_set("maxSurge") || is_set("maxUnavailable") { "0" } else { "25%" };
@@ -68,7 +69,7 @@ pub(super) fn read(spec: &Node, workload: &mut Workload, reading: &mut Reading<'
         _ => {}
     }
     let history = spec.key("revisionHistoryLimit").count_setting()?;
-    // Only a limit of 0 changes anything: it prevents a rollback.
+    // Keep the history limit only if it is 0, which prevents a rollback. Other values do not affect the simulation.
     workload.release.history_limit = history.filter(|limit| limit.value == 0);
     Ok(())
 }

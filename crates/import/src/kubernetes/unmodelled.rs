@@ -18,8 +18,8 @@ const KINDS: &[(&str, &[&str], &str)] = &[
     ("openslo", &[], "OpenSLO objectives are not imported; write them as `expect`"),
 ];
 
-/// Reports an object that no reader accepts, if there is a reason to give. Otherwise its fields are reported.
-/// `is_namesake` says that a kind of this name is read from another API group.
+/// Reports an unsupported object as a whole if there is a specific explanation for its kind. Otherwise, its unread
+/// fields are reported later. `is_namesake` is true if the same kind is supported in another API group.
 pub(super) fn report(object: &Object<'_>, is_namesake: bool, reading: &mut Reading<'_>) {
     let is_match = |(group, kinds, _): &&(&str, &[&str], &str)| {
         *group == object.group() && (kinds.is_empty() || kinds.contains(&object.kind()))

@@ -30,7 +30,7 @@ pub(super) fn workload(object: &Object<'_>, reading: &mut Reading<'_>) -> Result
         reference.omit("its Deployment is not in the files");
     }
     let replicas = count(spec.key("replicas"), 0.0..=REPLICAS_MAX)?;
-    // The API server of OpenShift sets no default.
+    // A DeploymentConfig without `replicas` has 0, because OpenShift's API server sets no default.
     let replicas = match object.kind() {
         "DeploymentConfig" => replicas.or_default_of("OpenShift", 0),
         _ => replicas.or_default_of(KUBERNETES, 1),
@@ -143,7 +143,8 @@ fn free_name(object: &Object<'_>, kind: &str, reading: &Reading<'_>) -> String {
     names.find(|name| reading.system.workload(name).is_none()).expect("the sequence of names is infinite")
 }
 
-/// Takes over the pods of the Deployment that a Rollout refers to, which then runs none of its own.
+/// Builds an Argo Rollout's workload from the Deployment in its `workloadRef`. The Deployment then runs no pods of its
+/// own.
 fn adopt(object: &Object<'_>, position: usize, reading: &mut Reading<'_>) -> Workload {
     let deployment = reading.system.workloads[position].clone();
     let is_of_pods = |field: &str| field == "termination_grace_period_seconds";

@@ -1,4 +1,4 @@
-//! Chooses the project of a folder, renders it if necessary, and names the other choices.
+//! Chooses which deployment in a folder to import, renders it if necessary, and lists the alternatives.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -57,7 +57,8 @@ pub(super) fn folder(root: &Path, request: &Request, inputs: &mut Inputs) -> Res
     }
     let mut failures: Vec<Failure> = Vec::new();
     while !candidates.is_empty() && failures.len() < MAX_ATTEMPTS {
-        // With several inputs, another one can have the application.
+        // Object to a folder that has no application only if it is the sole input. Otherwise, another input may contain
+        // the application.
         let question = match repository.doubt(&candidates[0]).filter(|_| request.inputs.len() == 1) {
             Some(found) => Some(format!("{} has {found}. To import one of these, run:", shown(root))),
             None if repository.is_clear(&candidates[0], &candidates[1..]) => None,
@@ -100,7 +101,7 @@ pub(super) fn folder(root: &Path, request: &Request, inputs: &mut Inputs) -> Res
         }
     }
     if failures.is_empty() {
-        // The other arguments may have what this folder lacks.
+        // A folder with nothing to import is not an error yet, because other inputs may have workloads.
         inputs.skipped.extend(repository.skipped);
         return Ok(());
     }
@@ -152,7 +153,7 @@ fn commands(repository: &Repository, projects: &[Project], request: &Request) ->
     text
 }
 
-/// The options of `request` that apply to `project`, each with a leading space.
+/// Formats the command-line options of `request` that apply to `project`, each with a leading space.
 fn options(project: &Project, request: &Request) -> String {
     let option = |name: &str, value: &Path| format!(" --{name} {}", quoted(value));
     let profiles = request.options.profiles.iter().map(|name| option("profile", Path::new(name)));
@@ -165,7 +166,8 @@ fn options(project: &Project, request: &Request) -> String {
     }
 }
 
-/// The given values files that apply to the chart in `folder`: all but those inside another chart of the command.
+/// Selects the `--values` files that apply to the chart in `folder`, omitting files inside another chart that is being
+/// imported.
 fn values_for(folder: &Path, project: &Project, request: &Request) -> Vec<PathBuf> {
     let charts = project.parts.iter().map(Part::path).chain(request.paths());
     let others: Vec<PathBuf> = charts.filter(|path| path.join(crate::format::CHART).is_file()).map(real).collect();

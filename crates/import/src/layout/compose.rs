@@ -15,10 +15,11 @@ const DEFAULTS: [&str; 4] = ["compose.yaml", "compose.yml", "docker-compose.yml"
 const OVERRIDES: [&str; 4] =
     ["compose.override.yml", "compose.override.yaml", "docker-compose.override.yml", "docker-compose.override.yaml"];
 const SAMPLES: [&str; 6] = [".env.example", ".env.sample", ".env.template", "env.example", "example.env", "sample.env"];
-/// A file that repeats this percentage of another's services replaces it.
+/// A Compose file that fully defines at least this percentage of a base file's services is treated as a replacement for
+/// it, not an override.
 const REPLACEMENT_PERCENT_MIN: usize = 75;
 
-/// What grouping needs to know of a Compose file.
+/// The facts about a Compose file that are needed to group files into projects.
 struct Summary<'a> {
     found: &'a Found,
     services: BTreeSet<String>,
@@ -28,7 +29,7 @@ struct Summary<'a> {
     images: BTreeMap<String, String>,
     /// Each service with each of its profiles.
     profiles: Vec<(String, String)>,
-    /// The canonical paths of the files that it includes or extends.
+    /// The canonical paths of the files that this Compose file includes or extends.
     uses: Vec<PathBuf>,
 }
 
@@ -42,7 +43,7 @@ impl<'a> Summary<'a> {
             profiles: Vec::new(),
             uses: Vec::new(),
         };
-        // The reader reports a malformed file, if it is chosen.
+        // Ignore syntax errors here. The Compose reader reports them if this file is chosen for import.
         for document in yaml::documents("", &found.text).unwrap_or_default() {
             let mut paths: Vec<&Node> = Vec::new();
             for (name, service) in document.key("services").entries().unwrap_or_default() {
@@ -93,7 +94,8 @@ pub(super) fn projects(files: &[&Found], disk: &Disk) -> Vec<Project> {
             let mut project = Project::new(Kind::Compose, parts, &top.found.position);
             let all = with_included(&layers, &by_path);
             describe(&mut project, &all);
-            // A default file whose services cannot be seen is still the project, so that its error is shown.
+            // Count one workload for a default Compose file with no readable services, so that it is still chosen and
+            // its error is shown.
             if project.workloads == 0 && environment.is_none() {
                 project.workloads = 1;
                 project.applications.count = usize::from(all.iter().all(|file| file.services.is_empty()));
@@ -136,7 +138,7 @@ fn describe(project: &mut Project, files: &[&Summary<'_>]) {
     let names: BTreeSet<&str> = files.iter().flat_map(|file| &file.complete).map(String::as_str).collect();
     let image = |name: &str| files.iter().rev().find_map(|file| file.images.get(name)).cloned().unwrap_or_default();
     let roles: Vec<(&str, Runs)> = names.iter().map(|name| (*name, role(name, &image(name)))).collect();
-    // A stock proxy beside stores and tools is no application.
+    // Count an off-the-shelf proxy as an application only if the project has nothing but proxies.
     let has_only_proxies = roles.iter().all(|(_, role)| *role == Runs::Proxy);
     let mut is_gated = true;
     for (name, role) in roles {
@@ -155,10 +157,10 @@ fn describe(project: &mut Project, files: &[&Summary<'_>]) {
     }
 }
 
-/// Files in the order in which they are merged, and their environment.
+/// A list of Compose files in merge order, and the name of the environment that they deploy.
 type Stack<'a> = (Vec<&'a Summary<'a>>, Option<String>);
 
-/// The ways to run the Compose files of one folder.
+/// Lists the combinations of one folder's Compose files that can be run together.
 fn stacks<'a>(
     siblings: &[&'a Summary<'a>],
     folder: &Path,
@@ -181,7 +183,7 @@ fn stacks<'a>(
         let stands_alone = |base: &&Summary<'_>| {
             DEFAULTS.contains(&name) || other.replaces(base) || other.uses.contains(&real(&base.found.path))
         };
-        // As with `docker compose -f`, the override file is not part of the other stacks.
+        // Leave the default override file out of these combinations, as `docker compose -f` does.
         let layers = base.filter(|base| !stands_alone(base) && !std::ptr::eq(*base, other)).into_iter().chain([other]);
         let environment = Some(suffix(&other.found.path)).filter(|_| siblings.len() > 1);
         stacks.push((layers.collect(), environment.map(|suffix| environment_name(&suffix))));
@@ -211,7 +213,7 @@ fn listed_files(folder: &Path, disk: &Disk) -> Vec<PathBuf> {
         .collect()
 }
 
-/// The override file that Compose would add to `file` if that were not named with `-f`.
+/// Finds the override file, such as `compose.override.yaml`, that Compose merges into `file` when it runs without `-f`.
 pub(super) fn override_of(file: &Path) -> Option<PathBuf> {
     let candidates = OVERRIDES.iter().filter(|_| DEFAULTS.contains(&file_name(file)));
     candidates.map(|name| join(parent(file), name)).find(|path| path.is_file())

@@ -21,13 +21,13 @@ fn words(text: &str) -> impl Iterator<Item = String> {
     all.filter(|word| word.starts_with(char::is_alphabetic) && !COMMON.split(' ').any(|common| common == word))
 }
 
-/// The role that the image of a workload shows, or else its name.
+/// Infers a workload's role from its image, or else from its name.
 pub(super) fn role(name: &str, image: &str) -> Role {
     let name = words(name).collect::<Vec<_>>().join("-");
     let is_tool = name.split('-').any(|word| TOOLS.split(' ').any(|tool| tool == word));
     let by_name = || match is_tool || name.ends_with("controller-manager") {
         true => Some(Role::Infrastructure),
-        // A proxy with an image of its own is part of the application.
+        // Do not infer the proxy role from a name: a proxy with a custom image counts as an application.
         false => role_of_image(&name).or_else(|| role_of_name(&name)).filter(|role| *role != Role::Proxy),
     };
     role_of_image(image).filter(|role| *role != Role::Server).or_else(by_name).unwrap_or(Role::Server)
@@ -47,7 +47,7 @@ pub(super) fn is_monitoring(path: &Path) -> bool {
 pub(super) struct Applications {
     /// The number of applications. It is an estimate for a project that has not been rendered.
     pub(super) count: usize,
-    /// The words of their names and images.
+    /// The words in the applications' names and image names.
     words: BTreeSet<String>,
 }
 
@@ -55,7 +55,7 @@ impl Applications {
     pub(super) fn add(&mut self, name: &str, image: &str) {
         self.count += 1;
         self.add_name(name);
-        // The registry, the owner and the tag are often the same for unrelated images.
+        // Use only the image's last name segment, because unrelated images often share a registry, an owner and a tag.
         self.add_name(image.rsplit('/').next().and_then(|last| last.split([':', '@']).next()).unwrap_or_default());
     }
 
@@ -69,7 +69,8 @@ impl Applications {
         self.words.extend(other.words.iter().cloned());
     }
 
-    /// Whether both appear to be the same system, or parts of it. True if either has no distinctive name.
+    /// Whether two projects appear to deploy the same system, because their application names share a word. Also true
+    /// if either has no distinctive name.
     pub(super) fn resembles(&self, other: &Applications) -> bool {
         self.words.is_empty() || other.words.is_empty() || !self.words.is_disjoint(&other.words)
     }

@@ -35,7 +35,7 @@ pub(super) enum DiskError {
 ///
 /// # Errors
 ///
-/// If it cannot be read, or is larger than 256 MiB.
+/// If `input` cannot be read, or the file is larger than 256 MiB.
 pub fn read_to_end(input: &mut dyn Read, bytes: &mut Vec<u8>) -> io::Result<()> {
     input.take((FILE_BYTES_MAX + 1).saturating_sub(bytes.len()) as u64).read_to_end(bytes)?;
     if bytes.len() > FILE_BYTES_MAX {
@@ -68,10 +68,11 @@ impl Disk {
         self.boundary.as_deref()
     }
 
-    /// Fails if `path` exists outside the boundary.
+    /// Fails if `path` leads outside the folder to which reads are confined.
     pub(super) fn allow(&self, path: &Path) -> Result<(), DiskError> {
         let Some(boundary) = &self.boundary else { return Ok(()) };
-        // A missing file counts as being in its nearest folder, so that errors reveal nothing of what is outside.
+        // For a missing file, check its nearest existing ancestor, so that errors do not reveal which files exist
+        // outside the allowed folder.
         let whole = Path::new(".").join(path);
         match whole.ancestors().find_map(|part| part.canonicalize().ok()) {
             Some(found) if found.starts_with(boundary) => Ok(()),
@@ -79,7 +80,7 @@ impl Disk {
         }
     }
 
-    /// The text of a regular file. Opening a pipe or a device could block for ever.
+    /// Reads a regular file as text. Rejects pipes and devices, because opening one could block for ever.
     pub(super) fn text(&self, path: &Path) -> Result<String, DiskError> {
         self.allow(path)?;
         if !fs::metadata(path)?.is_file() {
@@ -90,8 +91,8 @@ impl Disk {
         Ok(read.and_then(|()| decode(bytes))?)
     }
 
-    /// The folders to search for the images of the input `path`: the root of its Git repository, and `path` itself if it
-    /// is a folder that this search does not reach, as in `examples/`.
+    /// Returns the folders in which to search for the Dockerfiles of the input `path`. These are the root of its Git
+    /// repository, and `path` itself if a search from the root would skip it, as it skips `examples/`.
     pub(super) fn build_roots(&self, path: &Path) -> Vec<String> {
         if !path.is_dir() && !path.is_file() {
             return Vec::new();

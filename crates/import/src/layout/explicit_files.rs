@@ -1,4 +1,5 @@
-//! Files that the user names. They are read as they are, unless that would give a wrong result.
+//! Handles the files that the user names on the command line. Each is imported directly, unless it makes sense only as
+//! part of a chart or overlay.
 
 use std::path::Path;
 
@@ -7,7 +8,7 @@ use super::{Inputs, Request, SkipKind, Skipped, choose, compose, failure, helm, 
 use crate::format::{Format, detect};
 use crate::{File, ImportError};
 
-/// Larger manifests are exports or rendered output, and not worth a second pass.
+/// Manifests larger than this skip format detection, because they are assumed to be cluster exports or rendered output.
 const MAX_EXAMINED_BYTES: usize = 1 << 20;
 
 /// Adds `file` to `inputs`. `Chart.yaml` and `kustomization.yaml` stand for their folders.

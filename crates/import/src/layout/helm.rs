@@ -22,13 +22,15 @@ use crate::format::{CHART, Format};
 use crate::outline::{Outline, outline};
 use crate::yaml;
 
-/// Local dependencies that are nested deeper than this form a cycle.
+/// The maximum nesting depth of local chart dependencies. Deeper nesting is assumed to be a cycle.
 const MAX_DEPTH: usize = 8;
 /// Helm's limit on the length of a release name.
 const RELEASE_NAME_LENGTH_MAX: usize = 53;
-/// A file inside a chart holds its values if the chart knows more than this percentage of the keys.
+/// A file inside a chart's folder is treated as a values file if more than this percentage of its top-level keys are
+/// values of the chart.
 const INSIDE_KEYS_PERCENT: usize = 50;
-/// A chart must know this percentage of the keys of a values file outside its folder.
+/// A file outside a chart's folder is treated as its values file only if this percentage of its top-level keys are
+/// values of the chart.
 const OUTSIDE_KEYS_PERCENT: usize = 75;
 
 /// Why a chart cannot be rendered.
@@ -52,7 +54,7 @@ pub(super) enum HelmError {
 
 struct Dependency {
     name: String,
-    /// The name that the values and the rendered text use.
+    /// The dependency's name in values files and in rendered output.
     alias: String,
     /// The folder of a `file://` dependency.
     folder: Option<PathBuf>,
@@ -70,7 +72,7 @@ struct Chart {
 
 impl Chart {
     fn read(folder: &Path, disk: &Disk) -> Chart {
-        // Helm reports a malformed chart when it is rendered.
+        // Ignore parse errors here. Helm reports them when the chart is rendered.
         let parse = |folder: &Path, name: &str| {
             yaml::documents("", &disk.text(&folder.join(name)).unwrap_or_default()).unwrap_or_default()
         };
@@ -118,7 +120,8 @@ impl Chart {
         Some(name.trim_matches('-')).filter(|name| !name.is_empty()).unwrap_or("release").to_owned()
     }
 
-    /// The names of its workloads, estimated for ranking from the paths of its templates and from its subcharts.
+    /// Estimates the chart's workload names from its template paths and subcharts, so that it can be ranked without
+    /// rendering.
     fn workloads(&self, disk: &Disk) -> Vec<String> {
         let templates = join(&self.folder, "templates");
         let mut names = Vec::new();
@@ -131,7 +134,7 @@ impl Chart {
             true => disk.entries(&self.folder.join("charts")).unwrap_or_default(),
             false => self.dependencies.iter().map(|dependency| PathBuf::from(&dependency.alias)).collect(),
         };
-        // By convention, `common` is a library of templates.
+        // Count each subchart as a workload, except `common`, which by convention holds only template helpers.
         names.extend(subcharts.iter().map(|path| file_name(path).to_owned()).filter(|name| name != "common"));
         if names.is_empty() {
             names.push(self.name.clone());
@@ -139,19 +142,20 @@ impl Chart {
         names
     }
 
-    /// The applications among its `workloads`. A chart that is named after a store or a tool has none.
+    /// Picks out the applications among the chart's `workloads`. A chart named after a data store or a tool has none.
     fn applications(&self, workloads: &[String]) -> Applications {
         let mut applications = Applications::default();
         if is_application(role(&self.name, "")) {
             applications.add_name(&self.name);
             workloads.iter().filter(|name| is_application(role(name, ""))).for_each(|name| applications.add(name, ""));
-            // The outline does not see the workloads that helpers generate.
+            // Count at least one application if the chart has templates, because scanning them misses workloads that
+            // helpers generate.
             applications.count = applications.count.max(usize::from(self.folder.join("templates").is_dir()));
         }
         applications
     }
 
-    /// The top-level keys that its values can have.
+    /// The top-level keys that a values file for this chart can have.
     fn value_keys(&self, disk: &Disk) -> BTreeSet<String> {
         let own = outline(&disk.text(&self.folder.join("values.yaml")).unwrap_or_default()).keys;
         own.into_iter()
@@ -185,7 +189,7 @@ pub(super) fn projects(charts: &[&Found], found: &[Found], disk: &Disk) -> Vec<P
     defaults.into_iter().map(|(project, _)| project).chain(with_values).collect()
 }
 
-/// The project of the chart that `file` has values for, if it is a values file.
+/// If `file` is a values file for one of `charts`, returns a project that renders that chart with it.
 fn with_values(file: &Found, charts: &[(Project, BTreeSet<String>)]) -> Option<Project> {
     let Format::Other(keys) = &file.format else { return None };
     let stem = file.path.file_stem()?.to_str()?;
@@ -205,7 +209,8 @@ fn with_values(file: &Found, charts: &[(Project, BTreeSet<String>)]) -> Option<P
             false => (is_named || is_environment) && count * 100 >= keys.len() * OUTSIDE_KEYS_PERCENT,
         }
     };
-    // Among several charts, the nearest wins, and then the one that the path names.
+    // If several charts fit the values file, prefer the nearest, and then the chart whose name appears in the file's
+    // path.
     let nearness = |(chart, _): &&(Project, BTreeSet<String>)| {
         let shared = chart.path().iter().zip(folder).take_while(|(a, b)| a == b).count();
         (is_within(folder, chart.path()), shared, shown(&file.path).contains(file_name(chart.path())))
@@ -254,7 +259,8 @@ fn private_folder(disk: &Disk) -> Result<PrivateFolder, HelmError> {
     folder.map_err(|error| HelmError::CreateFolder { place, kind: error.kind() })
 }
 
-/// The files of a chart with its local dependencies in `charts`, and an empty chart in place of each remote one.
+/// Collects the files for a self-contained copy of `chart`. Local dependencies go into `charts/`, and each remote
+/// dependency is replaced by an empty chart.
 fn assemble(
     chart: &Chart,
     to: &Path,
@@ -291,7 +297,7 @@ fn assembled(chart: &Chart, disk: &Disk) -> Result<PrivateFolder, HelmError> {
     Ok(temporary)
 }
 
-/// The folder of each chart, by the path that stands for it in `# Source:` comments.
+/// Maps the path prefix of each chart and subchart in Helm's `# Source:` comments to its folder on disk.
 fn source_folders(chart: &Chart, prefix: String, disk: &Disk, depth: usize, folders: &mut BTreeMap<String, PathBuf>) {
     for dependency in chart.dependencies.iter().filter(|_| depth < MAX_DEPTH) {
         let folder =
@@ -341,7 +347,7 @@ fn advice(error: &str, skipped: &[String], build: &str, command: &str) -> String
 ///
 /// # Errors
 ///
-/// Why it cannot be rendered, with the command to run instead.
+/// If the chart cannot be rendered. The error includes a command to run instead.
 pub(super) fn render(folder: &Path, values: &[PathBuf], request: &Request) -> Result<Rendered, HelmError> {
     let disk = &request.disk;
     let chart = Chart::read(folder, disk);
@@ -357,7 +363,7 @@ pub(super) fn render(folder: &Path, values: &[PathBuf], request: &Request) -> Re
     if !remote.is_empty() && !request.skip_missing_charts {
         return Err(HelmError::MissingDependencies { names: remote, command: build });
     }
-    // This also finds the links that leave the working folder, and the loops, which Helm would follow.
+    // Listing the files also rejects symbolic links that loop or leave the working folder, which Helm would follow.
     let mut files = disk.tree(folder)?;
     let temporary = (has_local || !remote.is_empty()).then(|| assembled(&chart, disk)).transpose()?;
     let path = temporary.as_ref().map_or_else(|| Path::new(".").join(folder), |temporary| temporary.path().to_owned());
@@ -371,7 +377,8 @@ pub(super) fn render(folder: &Path, values: &[PathBuf], request: &Request) -> Re
     arguments.extend(option.map(OsString::from));
     for file in values {
         disk.text(file).map_err(|error| error.at(file))?;
-        // Helm reads the option as a CSV record, and would download a URL.
+        // Quote the path, because Helm parses `--values` as CSV. Prefix it with `./` so that Helm cannot mistake it for
+        // a URL.
         arguments
             .push(format!("--values=\"{}\"", Path::new(".").join(file).to_string_lossy().replace('"', "\"\"")).into());
     }

@@ -42,9 +42,9 @@ enum Use {
 /// Everything that a kustomization refers to, directly or not.
 #[derive(Debug, Default)]
 pub(super) struct Closure {
-    /// The canonical paths of the kustomizations' folders, its own included.
+    /// The canonical folder paths of the root kustomization and of all kustomizations that it refers to.
     folders: BTreeSet<PathBuf>,
-    /// The files of objects, in order.
+    /// The resource manifests, in the order in which they are listed.
     resources: Vec<PathBuf>,
     /// The files of patches, in the order in which they apply.
     patches: Vec<PathBuf>,
@@ -168,7 +168,8 @@ impl Closure {
         }
     }
 
-    /// The documents of a file whose references must be known before Kustomize may run.
+    /// Parses a file that may refer to other files. A failure blocks rendering, because the file's references cannot be
+    /// checked.
     fn documents(&mut self, file: &Path, disk: &Disk) -> Vec<Node> {
         let text = disk.text(file).map_err(|reason| format!("cannot read {}: {reason}", shown(file)));
         let parse = |text: String| {
@@ -218,7 +219,7 @@ pub(super) fn projects(kustomizations: &[&Found], found: &[Found], disk: &Disk) 
         let mut project = Project::new(Kind::Kustomize, vec![Part::Kustomization(folder.to_owned())], &file.position);
         closure.resources.iter().for_each(|path| project.define(&objects[path.as_path()]));
         if project.workloads == 0 && closure.obstacle.is_some() {
-            // The workloads are remote, and the patches are the only sign of them.
+            // The workloads are in remote bases, so estimate their number from the local patches.
             let patched =
                 closure.patches.iter().flat_map(|path| &objects[path.as_path()]).filter(|object| object.is_workload());
             project.workloads = patched.map(|object| &object.name).collect::<BTreeSet<_>>().len().max(1);
@@ -250,7 +251,7 @@ pub(super) fn projects(kustomizations: &[&Found], found: &[Found], disk: &Disk) 
 ///
 /// # Errors
 ///
-/// Why it cannot be rendered, with the command to run instead.
+/// If the kustomization cannot be rendered. The error includes a command to run instead.
 pub(super) fn render(folder: &Path, request: &Request) -> Result<Rendered, KustomizeError> {
     let closure = Closure::collect(folder, &request.disk);
     let tool = Tool::find("kustomize").or_else(|| Tool::find("kubectl"));

@@ -21,7 +21,7 @@ pub(super) fn projects(files: &[&Found], root: &Path) -> Vec<Project> {
     for file in files {
         siblings.entry(parent(&file.path)).or_default().push(file);
     }
-    // Keyed by depth, so that a folder is handled after all those in it.
+    // Key the folders by depth, so that each is processed after its subfolders.
     let depth = |folder: &Path| if folder == root { 0 } else { folder.components().count() };
     let mut pending: BTreeMap<(usize, PathBuf), Vec<Project>> = BTreeMap::new();
     for (folder, files) in siblings {
@@ -34,7 +34,8 @@ pub(super) fn projects(files: &[&Found], root: &Path) -> Vec<Project> {
         let environments: BTreeSet<_> = combined.iter().map(|project| &project.environment).collect();
         let has_conflicts = environments.len() < combined.len() || divided.contains(&folder);
         if has_conflicts && !is_deployment_folder(&folder, root) {
-            // Subfolders with competing files are separate projects, such as the chapters of a book.
+            // Subfolders that define the same objects, such as a book's chapters, are separate projects, so do not
+            // merge them into the parent.
             let is_own = |member: &Project| matches!(&member.parts[..], [part] if parent(part.path()) == folder);
             let (own, nested): (Vec<Project>, Vec<Project>) = members.into_iter().partition(is_own);
             finished.extend(nested);
@@ -55,7 +56,8 @@ pub(super) fn projects(files: &[&Found], root: &Path) -> Vec<Project> {
     finished
 }
 
-/// Removes and returns the files whose workloads have no image, and are defined in full by other files.
+/// Removes and returns the files that look like patches: their workloads have no image and are fully defined in other
+/// files.
 pub(super) fn take_patches<'a>(files: &mut Vec<&'a Found>) -> Vec<&'a Found> {
     let names = |file: &'a Found| {
         let objects = if let Format::Manifests(objects) = &file.format { objects.as_slice() } else { &[] };
@@ -66,7 +68,7 @@ pub(super) fn take_patches<'a>(files: &mut Vec<&'a Found>) -> Vec<&'a Found> {
     files.extract_if(.., |file| !is_complete(file) && names(file).any(|name| complete.contains(name))).collect()
 }
 
-/// Whether `folder`, or a folder between it and `root`, has a name that says that it holds a deployment.
+/// Whether the path from `root` to `folder` contains a word such as `k8s` or `deploy`.
 fn is_deployment_folder(folder: &Path, root: &Path) -> bool {
     const WORDS: [&str; 6] = ["k8s", "kube", "manifest", "deploy", "openshift", "cluster"];
     let path = Path::new(file_name(&real(root))).join(folder.strip_prefix(root).unwrap_or(folder));
@@ -76,7 +78,8 @@ fn is_deployment_folder(folder: &Path, root: &Path) -> bool {
 
 /// One project for each file of a folder.
 fn single_files(files: &[&Found]) -> Vec<Project> {
-    // `local-storage.yaml` is not for an environment, but `api-local.yaml` beside `api.yaml` is.
+    // Trust an environment word in a file name only if sibling files differ by it. `api-local.yaml` beside `api.yaml`
+    // is for an environment, but `local-storage.yaml` is not.
     let names: Vec<_> = files.iter().map(|file| environment_of_file(&file.path)).collect();
     let mut counts = BTreeMap::<&str, usize>::new();
     for (_, rest) in &names {
@@ -109,7 +112,8 @@ fn combine(mut members: Vec<Project>) -> Vec<Project> {
     let key = |member: &Project| (member.environment.is_none(), std::cmp::Reverse(member.workloads));
     members.order_by_key(key);
     let has_production = members.iter().any(|member| stage(member.environment.as_deref()) < Stage::Default);
-    // Without a production environment, the shared files alone are the nearest thing to it.
+    // If no environment is production, also form a project from just the shared files, as the best approximation of
+    // production.
     let shared =
         members.iter().position(|member| member.environment.is_none() && member.workloads > 0 && !has_production);
     let mut combined = Vec::new();
@@ -122,11 +126,12 @@ fn combine(mut members: Vec<Project>) -> Vec<Project> {
         is_used[first] = true;
         for (index, member) in members.iter().enumerate().take_while(|_| combined.len() < MAX_COMBINATIONS) {
             let fits = member.environment.is_none() || member.environment == project.environment;
-            // Another folder with the same workloads is a copy for another namespace.
+            // Do not merge a folder that repeats the project's workloads: it is a copy for another namespace.
             let is_copy = member.workloads > 1
                 && parent(member.path()) != parent(project.path())
                 && project.definitions.has_workloads_of(&member.definitions);
-            // The files of different workloads often repeat a ConfigMap that they share.
+            // If both sides have workloads, only a repeated workload is a conflict, because different workloads' files
+            // often repeat a shared ConfigMap.
             let is_conflict = match member.workloads > 0 && project.workloads > 0 {
                 true => project.definitions.shares_workload(&member.definitions),
                 false => project.definitions.overlaps(&member.definitions),

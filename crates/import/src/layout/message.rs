@@ -31,10 +31,10 @@ const COMMON: &str = "a above accumulating accumulation add additional after ali
     templates than that the there this to token too tpl trouble true txt type types unable unclosed undefined \
     unexpected unique unknown unmarshal unmarshaling unsupported unterminated use v1 v1beta1 v2 valid validation value \
     values variable version want was when which while with within without wrong yaml yml you your";
-/// Template text with this many words is taken for a message.
+/// Template text with at least this many words is treated as an error message, whose words are safe to show.
 const SENTENCE_WORDS_MIN: usize = 3;
 
-/// The words that may be quoted, in lower case.
+/// The lower-case words that are safe to show from a Helm or Kustomize error message.
 pub(super) struct Vocabulary(BTreeSet<String>);
 
 fn words(text: &str) -> impl Iterator<Item = &str> {
@@ -50,7 +50,7 @@ impl Vocabulary {
         self.0.extend(words(text).map(str::to_lowercase));
     }
 
-    /// Adds what is certainly not secret in an input of the tool.
+    /// Adds the words of an input file that cannot be secrets, such as its path, keys and object names.
     pub(super) fn add_file(&mut self, path: &Path, text: &str) {
         self.add(&shown(path));
         self.add(&shown(&real(path)));
@@ -71,7 +71,8 @@ impl Vocabulary {
         }
     }
 
-    /// Adds the code and the messages of a template. Helpers also have messages as sentences between their actions.
+    /// Adds the words in a Helm template's code and error messages. For a helper template, also adds the sentences
+    /// outside its `{{ }}` actions.
     fn add_template(&mut self, text: &str, is_helper: bool) {
         let is_sentence = |text: &str| text.split_whitespace().count() >= SENTENCE_WORDS_MIN;
         for part in text.split("{{") {
@@ -89,13 +90,13 @@ impl Vocabulary {
         }
     }
 
-    /// A tool's standard error on one line, without the objects that it prints.
+    /// Condenses a tool's standard error to one line, removing object dumps and redacting unknown words.
     pub(super) fn quote(&self, errors: &str) -> String {
         let is_noise =
             |line: &&str| ["# Warning", "WARNING", "level=", "Use --debug"].iter().any(|start| line.starts_with(start));
         let text = errors.lines().filter(|line| !is_noise(line)).collect::<Vec<_>>().join(" ");
         let text = text.trim_start_matches("Error: ").trim_start_matches("error: ");
-        // The cause can follow an object in braces.
+        // Cut out an object dump in braces, but keep the text after it, which may give the error's cause.
         let text = match text.find('{').zip(text.rfind('}')).filter(|(start, end)| start < end) {
             Some((start, end)) => format!("{} {}", &text[..start], &text[end + 1..]),
             None => text.to_owned(),

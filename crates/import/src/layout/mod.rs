@@ -112,11 +112,11 @@ impl Request {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct Deployment {
-    /// How it is deployed, such as `Helm` or `Compose`.
+    /// How the project is deployed, such as `Helm` or `Compose`.
     pub format: &'static str,
-    /// The name of its environment, if it has one.
+    /// The name of the project's environment, if it has one.
     pub environment: Option<String>,
-    /// Its files and folders.
+    /// The project's files and folders.
     pub paths: Vec<String>,
 }
 
@@ -124,11 +124,11 @@ pub struct Deployment {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct Alternative {
-    /// How it is deployed, such as `Helm` or `Compose`.
+    /// How the project is deployed, such as `Helm` or `Compose`.
     pub format: &'static str,
-    /// The name of its environment, if it has one.
+    /// The name of the project's environment, if it has one.
     pub environment: Option<String>,
-    /// The shell command that imports it.
+    /// The shell command that imports this project.
     pub command: String,
 }
 
@@ -164,7 +164,7 @@ pub struct Skipped {
     pub file: String,
     /// The line of the error, if there is one.
     pub line: Option<u64>,
-    /// The kind of reason.
+    /// The category of the reason for skipping the file.
     pub kind: SkipKind,
     /// The reason, and what to do about it.
     pub reason: String,
@@ -182,7 +182,7 @@ impl Skipped {
 pub struct Rendering {
     /// The file name used for the rendered text in source locations.
     pub name: String,
-    /// The shell command that prints it.
+    /// The shell command that prints the rendered text.
     pub command: String,
     #[serde(skip)]
     pub(crate) map: SourceMap,
@@ -198,7 +198,7 @@ pub(crate) struct Inputs {
     pub(crate) alternatives: Vec<Alternative>,
     pub(crate) skipped: Vec<Skipped>,
     pub(crate) renderings: Vec<Rendering>,
-    /// The skipped files that shape the traffic of a chosen project.
+    /// Reports of files that affect the chosen project's traffic but have an unsupported format.
     unsupported: Vec<Omission>,
     env_files: Vec<String>,
     /// The result of [`kustomize::patches_near`] for the folder of each named file.
@@ -245,7 +245,7 @@ impl Inputs {
         }
     }
 
-    /// Enters the skipped files that could describe traffic in `system`, so that the scenario lists them.
+    /// Records in `system` the skipped files that could affect traffic, so that the scenario lists them.
     fn record_gaps(&mut self, system: &mut System) {
         self.unsupported.drain(..).for_each(|omission| system.ledger.report_as_is(omission));
         system.unread.extend(self.skipped.iter().filter(|skipped| skipped.kind.is_error()).map(|skipped| {
@@ -352,7 +352,8 @@ fn interpret(
     let errors: BTreeMap<&str, &ImportError> =
         system.errors.iter().rev().map(|error| (error.file.as_str(), error)).collect();
     for (file, error) in files.iter().filter_map(|file| Some((file, errors.get(file.name.as_str())?))) {
-        // One bad object leaves the rest of its file usable, but a syntax error does not.
+        // Fail if a file that the user named has a syntax error. An error in a single object is not fatal, because the
+        // rest of the file is usable.
         if inputs.named.contains(&file.name) && (is_nginx(file) || yaml::documents("", &file.text).is_err()) {
             return Err((*error).clone());
         }

@@ -9,7 +9,8 @@ pub(super) fn parent(path: &Path) -> &Path {
     path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."))
 }
 
-/// `folder/relative` without `.` and `..`, unless a symbolic link makes that another file.
+/// Joins `folder` and `relative`, and removes `.` and `..` unless a symbolic link would make the result a different
+/// file.
 pub(super) fn join(folder: &Path, relative: impl AsRef<Path>) -> PathBuf {
     let joined = folder.join(relative);
     let mut short = PathBuf::new();
@@ -42,7 +43,7 @@ pub(super) fn shown(path: &Path) -> String {
     path.to_string_lossy().replace(std::path::MAIN_SEPARATOR, "/")
 }
 
-/// A path as a word of a POSIX shell command.
+/// Quotes a path for use as an argument in a POSIX shell command.
 pub(super) fn quoted(path: &Path) -> String {
     let text = shown(path);
     let text = if text.starts_with('-') { format!("./{text}") } else { text };
@@ -63,7 +64,7 @@ pub(super) enum Stage {
     Development,
 }
 
-/// The usual name of the environment that `word` stands for.
+/// Maps an environment word, such as `prd`, to its canonical name, such as `production`.
 fn environment_word(word: &str) -> Option<&'static str> {
     const NAMES: [&[&str]; 9] = [
         &["production", "prod", "prd"],
@@ -111,7 +112,7 @@ pub(super) fn environment_of_file(path: &Path) -> (Option<&'static str>, String)
     (words(stem).find_map(environment_word), rest.join("-"))
 }
 
-/// Whether each folder in the folder `name` is an environment.
+/// Whether a folder called `name`, such as `overlays`, has one subfolder per environment.
 pub(super) fn holds_environments(name: &str) -> bool {
     ["overlays", "overlay", "environments", "envs", "env", "stages", "clusters"].contains(&name)
 }
@@ -146,7 +147,7 @@ pub(super) fn is_for_tests(name: &str) -> bool {
 }
 
 impl Position {
-    /// The position of `folder`, which is `root` or below it.
+    /// Infers from the path below `root` which environment `folder` belongs to, and whether it holds examples.
     pub(super) fn for_folder(folder: &Path, root: &Path) -> Position {
         let mut position = Position::default();
         let whole_root = real(root);
@@ -154,7 +155,8 @@ impl Position {
         for part in folder.strip_prefix(root).unwrap_or(folder).components() {
             let Component::Normal(name) = part else { continue };
             let name = name.to_str().unwrap_or_default();
-            // `dev-portal` is a service, but `prod-eu` and `eu-dev` are environments.
+            // An environment word must end the name, except that production and staging may also start it. So `prod-eu`
+            // and `eu-dev` are environments, but `dev-portal` is a service.
             let is_named = words(name).next_back().and_then(environment_word).is_some()
                 || matches!(words(name).next().and_then(environment_word), Some("production" | "staging"));
             let is_shared = ["base", "bases", "common", "shared"].contains(&name);

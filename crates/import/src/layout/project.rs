@@ -51,7 +51,7 @@ impl Part {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Role {
     Deployment,
-    /// Another project builds on it.
+    /// A base that another project extends.
     Base,
     Example,
 }
@@ -70,11 +70,11 @@ pub(super) struct Project {
     pub(super) workloads: usize,
     /// The workloads that are neither stores nor tools.
     pub(super) applications: Applications,
-    /// Each application with one of its Compose profiles, if none runs without a profile.
+    /// (Application, Compose profile) pairs. Empty unless every application needs a profile to start.
     pub(super) profiles: Vec<(String, String)>,
     /// The objects that the project defines. Projects that define the same object are alternatives.
     pub(super) definitions: Definitions,
-    /// The file of variables, for a Compose project that has only a sample of `.env`.
+    /// The example variable file, such as `.env.example`, to use for a Compose project that has no `.env`.
     pub(super) env_file: Option<PathBuf>,
 }
 
@@ -97,7 +97,8 @@ impl Project {
 
     /// Records the objects that the project contains.
     pub(super) fn define(&mut self, objects: &[Object]) {
-        // Unrelated files repeat these without being alternatives.
+        // Kinds to ignore when detecting alternative projects, because unrelated files often repeat the same objects of
+        // these kinds.
         const REPEATED: [&str; 9] = [
             "Namespace",
             "ServiceAccount",
@@ -165,17 +166,18 @@ impl Definitions {
         self.0.contains_key(&format!("{kind}/{name}"))
     }
 
-    /// Whether the two have any object in common.
+    /// Whether `self` and `other` define any of the same objects.
     pub(super) fn overlaps(&self, other: &Definitions) -> bool {
         self.shares(other, &[""])
     }
 
-    /// Whether the two have a workload or a file in common.
+    /// Whether `self` and `other` have a workload or a file in common.
     pub(super) fn shares_workload(&self, other: &Definitions) -> bool {
         self.shares(other, &["workload/", "file/"])
     }
 
-    /// Whether both have an object of one of `kinds`. An object without a namespace can be applied to any.
+    /// Whether `self` and `other` define the same object of one of `kinds`. An object without a namespace matches every
+    /// namespace.
     fn shares(&self, other: &Definitions, kinds: &[&str]) -> bool {
         let (few, many) = if self.0.len() < other.0.len() { (self, other) } else { (other, self) };
         few.0.iter().filter(|(name, _)| kinds.iter().any(|kind| name.starts_with(kind))).any(|(name, ours)| {

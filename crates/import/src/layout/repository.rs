@@ -101,7 +101,8 @@ impl Repository {
 
     fn rank(&self, project: &Project) -> Rank {
         let stage = stage(project.environment.as_deref());
-        // A production deployment lacks the mocks and tools that run beside the application in development.
+        // Let a production project be smaller before it counts as a fragment, because it lacks the mocks and tools used
+        // in development.
         let fragment_ratio = if stage < Stage::Default { 4 } else { 2 };
         Rank {
             is_empty: project.workloads == 0,
@@ -123,12 +124,14 @@ impl Repository {
         let Some(next) = others.first() else { return true };
         let own = best.applications.count;
         let theirs = next.applications.count;
-        // Compose files often differ only in the stores and tools that they add.
+        // For Compose, extra workloads count only if they are applications, because Compose files often differ only in
+        // stores and tools.
         let has_more = own > theirs || best.kind != Kind::Compose && best.workloads > next.workloads;
         let is_superset = has_more && best.definitions.has_workloads_of(&next.definitions);
         let is_larger = is_superset || own >= theirs * LARGER_RATIO && own >= LARGER_APPLICATIONS_MIN;
         let is_named = |project: &Project| project.applications.is_named_in(&self.title);
-        // The ranking compares ways to deploy one system. It cannot tell which of two systems is meant.
+        // The choice is ambiguous if another candidate looks like a different system: the ranking only compares ways to
+        // deploy the same system.
         let is_other_system = |other: &Project| {
             let is_sibling =
                 [best.kind, other.kind] == [Kind::Compose; 2] && parent(best.path()) == parent(other.path());
@@ -143,7 +146,8 @@ impl Repository {
             && !others.iter().any(is_other_system)
     }
 
-    /// Describes what the repository contains if `best` is neither an application nor the whole folder.
+    /// If `best` is only an example or has no application, returns a phrase that tells the user so. Returns `None` if
+    /// `best` is the whole folder.
     pub(super) fn doubt(&self, best: &Project) -> Option<&'static str> {
         let is_whole = self.is_root(best) || self.paths(best) == [self.root.as_path()];
         if is_whole || best.workloads == 0 {
@@ -156,7 +160,7 @@ impl Repository {
         }
     }
 
-    /// Whether `project` is the chart, with its default values, or the kustomization that the root itself holds.
+    /// Whether `project` is the root folder's own kustomization, or its own chart with default values.
     pub(super) fn is_root(&self, project: &Project) -> bool {
         match &project.parts[..] {
             [Part::Chart { folder, values }] => *folder == self.root && values.is_empty(),
@@ -165,7 +169,8 @@ impl Repository {
         }
     }
 
-    /// The paths that name exactly the parts of `project`: a folder stands for its files where it has no others.
+    /// Returns a short list of paths that selects exactly the files of `project`. A folder replaces its files if it
+    /// contains no other configuration.
     pub(super) fn paths<'a>(&'a self, project: &'a Project) -> Vec<&'a Path> {
         if project.kind != Kind::Manifests {
             return project.parts.iter().map(Part::path).collect();
@@ -199,7 +204,7 @@ impl Repository {
     pub(super) fn companions<'a>(&'a self, project: &'a Project) -> Vec<&'a Found> {
         let fits = |file: &&Found| project.kind == Kind::Rules || goes_with(file, project);
         let mut companions: Vec<&Found> = self.proxy_files(project).filter(fits).collect();
-        // Several main configurations are alternatives.
+        // Several main proxy configurations are alternatives with no way to choose, so include none of them.
         if companions.iter().filter(|file| is_main_configuration(file)).count() > 1 {
             companions.clear();
         }
@@ -207,7 +212,7 @@ impl Repository {
         companions
     }
 
-    /// The files without a reader that can shape the traffic of `project`.
+    /// Reports the files that can affect the traffic of `project` but have an unsupported format.
     pub(super) fn unsupported(&self, project: &Project) -> Vec<Omission> {
         let omission = |file: &Found| match &file.format {
             Format::Unsupported { reason, affects_traffic: true } if goes_with(file, project) => {
@@ -226,7 +231,8 @@ impl Repository {
         let texts: Vec<&str> = self.found.iter().filter(is_part).map(|file| file.text.as_str()).collect();
         let runs_proxy = texts.iter().any(|text| names_proxy(text));
         self.found.iter().filter(move |file| {
-            // The mounts of a service say which files of a folder it uses.
+            // Skip a folder that a Compose service mounts from, because the mounts already determine which of its files
+            // are used.
             let is_mounted = |name: &str| texts.iter().any(|text| text.contains(&format!("- ./{name}/")));
             let is_named = |folder: &Path| {
                 runs_proxy
@@ -238,7 +244,8 @@ impl Repository {
         })
     }
 
-    /// The rule files, except those that a chart or overlay renders itself, or that another folder of manifests has.
+    /// Lists the Prometheus rule files for `project`, except files that a chart or overlay renders or that are in
+    /// another project's manifest folder.
     fn rule_files<'a>(&'a self, project: &'a Project) -> impl Iterator<Item = &'a Found> {
         let manifest_folders = |project: &'a Project| {
             let parts = project.parts.iter().filter(|_| project.kind == Kind::Manifests && project.workloads > 0);
@@ -356,7 +363,7 @@ fn with_groups(projects: Vec<Project>) -> Vec<Project> {
     single
 }
 
-/// All `members` as one project, unless any are alternatives.
+/// Merges `members` into one project. Returns `None` if any two define the same object.
 fn group(members: &[Project]) -> Option<Project> {
     let (first, others) =
         members.split_first().filter(|(first, others)| first.role == Role::Deployment && !others.is_empty())?;

@@ -26,7 +26,8 @@ pub(super) fn may_download<'a>(files: &'a [PathBuf], disk: &Disk) -> Option<&'a 
     })
 }
 
-/// Whether a schema certainly refers to nothing but itself. A relative reference can be remote, by the schema's `$id`.
+/// Whether a JSON Schema has only internal references. A relative reference counts as external, because `$id` can make
+/// it a URL.
 fn is_self_contained(text: &str) -> bool {
     let values = |key: &'static str| {
         text.split(key).skip(1).map(|rest| rest.trim_start().trim_start_matches(':').split('"').nth(1).unwrap_or(""))
@@ -34,6 +35,6 @@ fn is_self_contained(text: &str) -> bool {
     let is_built_in =
         |url: &str| url.split_once("://").is_some_and(|(_, rest)| BUILT_IN.contains(&rest.trim_end_matches('#')));
     let mut references = ["\"$ref\"", "\"$dynamicRef\"", "\"$recursiveRef\""].into_iter().flat_map(values);
-    // A Unicode escape could hide any of these keys.
+    // Distrust a schema with Unicode escapes, because they could disguise `$ref` or `$schema`.
     !text.contains("\\u00") && references.all(|to| to.starts_with('#')) && values("\"$schema\"").all(is_built_in)
 }

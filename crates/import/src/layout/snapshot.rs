@@ -63,7 +63,7 @@ impl Snapshot {
 
     /// The path of a file from the root.
     pub(crate) fn key(&self, name: &str) -> PathBuf {
-        // The file itself need not exist.
+        // Canonicalise only the parent folder, because the file itself may not exist.
         let path = real(&join(parent(Path::new(name)), ".")).join(file_name(Path::new(name)));
         let common = self.root.components().zip(path.components()).take_while(|(left, right)| left == right).count();
         let up = self.root.components().skip(common).map(|_| Component::ParentDir);

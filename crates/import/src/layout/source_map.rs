@@ -27,7 +27,7 @@ fn keys(text: &str) -> BTreeMap<usize, Keys<'_>> {
 
 /// A document of a source file.
 struct Source<'a> {
-    /// The index of its file.
+    /// The index of the file that contains this document.
     file: usize,
     object: Object,
     keys: Keys<'a>,
@@ -87,12 +87,14 @@ impl SourceMap {
                         |written: &str| written == *value || occurrences.len() == 1 && written.contains("{{");
                     let matches: Vec<_> =
                         source.keys.get(path)?.iter().filter(|(_, written)| is_match(written)).collect();
-                    // Repeated keys correspond in order, if there are equally many on both sides.
+                    // Match repeated keys by position, but only if the source and the rendered text have the same
+                    // number of them.
                     let index =
                         equal.iter().position(|other| other == line).filter(|_| matches.len() == equal.len())?;
                     Some((source.file, matches[index].0))
                 };
-                // A patch repeats the identity and the enclosing keys of what it changes.
+                // Attribute names and enclosing keys to the first source, because patches merely repeat them. Attribute
+                // other values to the last source.
                 let is_structure = value.is_empty() || path.len() == 1 || path.last() == Some(&"name");
                 let found =
                     if is_structure { sources.iter().find_map(find) } else { sources.iter().rev().find_map(find) };
@@ -113,7 +115,7 @@ fn first_line(keys: &Keys<'_>) -> u64 {
 #[derive(Debug)]
 pub(super) struct Rendered {
     pub(super) file: File,
-    /// The command that prints the same text.
+    /// The shell command that prints the rendered text.
     pub(super) command: String,
     pub(super) map: SourceMap,
 }
@@ -123,7 +125,8 @@ impl Rendered {
         Rendered { file: File { name: format!("{} (rendered)", shown(folder)), text }, command, map }
     }
 
-    /// The output of Helm. `template` gives the name and text of the file in a `# Source:` comment.
+    /// Builds the source map for Helm's output `text`. `template` looks up the name and text of the file in a `#
+    /// Source:` comment.
     pub(super) fn from_chart(
         folder: &Path,
         command: String,
@@ -158,7 +161,8 @@ impl Rendered {
         Rendered::new(folder, command, text, map)
     }
 
-    /// The output of Kustomize. `files` has the name and text of each resource, followed by those of the patches.
+    /// Builds the source map for Kustomize's output `text`. `files` has the name and text of each resource, and then of
+    /// each patch.
     pub(super) fn from_overlay(folder: &Path, command: String, text: String, files: &[(String, String)]) -> Rendered {
         let mut map = SourceMap { files: files.iter().map(|(name, _)| name.clone()).collect(), ..SourceMap::default() };
         let all: Vec<Source<'_>> = files.iter().enumerate().flat_map(|(file, (_, text))| sources(file, text)).collect();

@@ -39,7 +39,7 @@ impl Drop for PrivateFolder {
 /// Removes the temporary folders of all imports in progress. Call it before the process exits without unwinding.
 pub fn remove_temporary_folders() {
     for path in existing().drain(..) {
-        // The process is about to exit, so nothing else can be done about a failure.
+        // Ignore a failure, because the process is about to exit.
         let _ = std::fs::remove_dir_all(path);
     }
 }

@@ -35,7 +35,7 @@ pub(super) struct Tool {
 }
 
 impl Tool {
-    /// Finds `name` on PATH. Relative entries are passed over, since they could name a program of the repository.
+    /// Finds `name` on PATH. Skips relative PATH entries, which could run a program from the imported repository.
     pub(super) fn find(name: &'static str) -> Option<Tool> {
         let folders = env::var_os("PATH").unwrap_or_default();
         let mut paths = env::split_paths(&folders)
@@ -59,7 +59,7 @@ impl Tool {
         let mut child = Command::new(&self.path)
             .args(arguments)
             .envs([("KUBECONFIG", NOWHERE), ("HELM_NO_PLUGINS", "1"), ("HELM_DEBUG", "false")])
-            // Remote bases are refused before this point. Should one be missed, git has no protocol to fetch it with.
+            // Disable all Git protocols as a safeguard, in case the earlier check for remote bases missed one.
             .env("GIT_ALLOW_PROTOCOL", "none")
             .env_remove("HELM_NAMESPACE")
             .stdin(Stdio::null())
@@ -92,7 +92,7 @@ fn collect(stream: impl Read + Send + 'static) -> mpsc::Receiver<Vec<u8>> {
     let (sender, receiver) = mpsc::channel();
     thread::spawn(move || {
         let mut bytes = Vec::new();
-        // After a failed read, the exit status reports the failure. After a timeout, nothing receives the bytes.
+        // Both errors can be ignored: the exit status reports a failed read, and sending fails only after a timeout.
         let _ = stream.take(MAX_BYTES).read_to_end(&mut bytes);
         let _ = sender.send(bytes);
     });

@@ -8,7 +8,8 @@ use super::paths::{Position, file_name, holds_environments, parent, real};
 use super::{Disk, SkipKind, Skipped};
 use crate::format::{self, CHART, Format};
 
-/// Larger files in a folder are data, not configuration. A file that the user names has a higher limit.
+/// A folder scan skips files larger than this, assuming that they are data. A file that the user names has a higher
+/// limit.
 const MAX_BYTES: u64 = 64 << 20;
 /// The syntax of an unrecognised YAML file is checked up to this size.
 const MAX_CHECKED_BYTES: usize = 1 << 20;
@@ -35,7 +36,8 @@ const TESTS: [&str; 10] = [
     "integration-test",
     "integration-tests",
 ];
-/// The hidden folders that hold deployments. Others hold CI workflows, caches and credentials.
+/// The hidden folders that are searched for deployments. Other hidden folders hold CI workflows, caches and
+/// credentials.
 const HIDDEN: [&str; 5] = [".deploy", ".helm", ".k8s", ".kubernetes", ".kustomize"];
 
 /// A configuration file found by the folder search.
@@ -107,7 +109,8 @@ impl Walk<'_> {
         if path.is_symlink() && path.exists() {
             let target = real(path);
             let is_loop = self.real_root.starts_with(&target);
-            // A link to a file is how environments share a manifest, so only a link to a neighbour is a duplicate.
+            // Environments share manifests through links to files, so treat such a link as a duplicate only if its
+            // target is in the same folder.
             let is_duplicate = match is_folder {
                 true => target.starts_with(&self.real_root) || !self.followed.insert(target),
                 false => parent(&target) == real(parent(path)) && format::is_candidate(&target),
@@ -124,7 +127,7 @@ impl Walk<'_> {
             Ok(metadata) if metadata.len() > MAX_BYTES => Err(DiskError::TooLarge { max_mib: MAX_BYTES >> 20 }),
             _ => self.disk.text(&path),
         };
-        // A broken example does not make the deployment incomplete.
+        // Do not count an unreadable example file as an error, because the deployment does not need it.
         let problem = if position.is_example { SkipKind::Ignored } else { SkipKind::Unreadable };
         let text = match text {
             Ok(text) => text,
@@ -143,7 +146,8 @@ impl Walk<'_> {
                 return self.skip(&path, SkipKind::Ignored, "custom resource definitions");
             }
             Format::Other(_) if !is_manifest => return,
-            // Values files and templates of other tools need not be valid YAML for this parser.
+            // Check the syntax of unrecognised files, except values files and templates, which need not be valid YAML
+            // for this parser.
             Format::Other(_) if !name.contains("values") && !is_template() && text.len() < MAX_CHECKED_BYTES => {
                 if let Err(error) = crate::yaml::documents("", &text) {
                     let mut skipped = Skipped::new(&path, problem, &error.message);

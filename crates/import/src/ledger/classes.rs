@@ -48,7 +48,7 @@ fn row(line: &str) -> Row {
     Row { class, kinds, fields: words.map(str::to_owned).collect() }
 }
 
-/// The classes of the fields that were looked up so far; the same few recur in thousands of objects.
+/// A cache of field classifications, because the same few fields recur in thousands of objects.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Classes(BTreeMap<String, Option<Class>>);
 
@@ -62,7 +62,8 @@ impl Classes {
         })
     }
 
-    /// Sets `affects_traffic`; `None` for a harmless field, unless a reader has given a reason to report it.
+    /// Sets the omission's `affects_traffic` from its field's class. Returns `None` for a harmless field, unless the
+    /// omission has an explicit reason.
     pub(super) fn apply(&mut self, omission: Omission) -> Option<Omission> {
         let class = self.classify(&omission.kind, &omission.field).unwrap_or(Class::Traffic);
         let is_listed = class != Class::Harmless || omission.reason.is_some();
@@ -99,7 +100,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_pattern_covers_a_field_and_what_is_below_it() {
+    fn field_pattern_matches_the_field_and_its_nested_fields() {
         let covers = |pattern: &str, path: &str| covers(pattern.as_bytes(), path.as_bytes());
         assert!(covers("status", "status.conditions[0].type"));
         assert!(covers("*containers[*].ports", "spec.containers[app].ports[0].name"));
@@ -109,7 +110,7 @@ mod tests {
     }
 
     #[test]
-    fn every_row_names_a_field() {
+    fn every_classification_table_row_has_a_field_pattern() {
         assert!(ROWS.iter().all(|row| !row.fields.is_empty()));
     }
 }

@@ -29,14 +29,14 @@ const KEYWORDS: &str = "true false on off yes no none auto always never enabled 
     PERMISSIVE REGISTRY_ONLY ALLOW_ANY ALLOW DENY Cookie Header Exact Prefix PathPrefix RequestMirror RequestRedirect \
     URLRewrite ewma ip instance host bridge global replicated vip dnsrr any pause continue rollback start-first \
     stop-first SIGTERM SIGINT SIGQUIT SIGKILL SIGHUP SIGWINCH SIGUSR1 SIGUSR2 noeviction gevent eventlet gthread sync";
-/// A longer value is not looked up among the keywords.
+/// Values longer than this cannot be keywords, so they are redacted without a lookup.
 const KEYWORD_LENGTH_MAX: usize = 24;
-/// A longer number is always hidden.
+/// Numbers with more characters than this are always redacted.
 const NUMBER_LENGTH_MAX: usize = 10;
-/// A number with more digits is shown only with a unit, or in a field that holds a quantity.
+/// A number with more digits than this is redacted, unless it has a unit or its field's name suggests a quantity.
 const SMALL_NUMBER_DIGITS: usize = 2;
 
-/// The value at `path` in flow style; `None` if nothing of it can be shown.
+/// Formats the value at `path` as redacted inline YAML. Returns `None` if no part of it is safe to show.
 pub(crate) fn node(node: &Node, path: &str) -> Option<String> {
     let mut text = String::new();
     let mut shown = false;
@@ -95,7 +95,7 @@ pub(super) fn word<'a>(value: &'a str, path: &str) -> &'a str {
     // Remove words that would falsely match `pin` and `min`.
     let path = path.to_ascii_lowercase().replace("mapping", "").replace("admin", "");
     let names = |path: &str, list: &[&str]| list.iter().any(|word| path.contains(word));
-    // A positional argument such as `args[3]` has no name that shows whether it is safe.
+    // Always redact a positional argument such as `args[3]`: it has no name that shows whether it is safe.
     let is_anonymous = names(&path, &["args", "command", "entrypoint"]) && !path.starts_with("args[--");
     let is_large = unit.is_empty() && number.split('.').next().is_some_and(|whole| whole.len() > SMALL_NUMBER_DIGITS);
     // For the `value` of a variable or a metric, the name is the preceding path segment.

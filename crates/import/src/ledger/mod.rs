@@ -41,7 +41,7 @@ pub struct Omission {
 }
 
 impl Omission {
-    /// A field of the object `name` of `kind`.
+    /// Creates an omission for `field` of the object with this `kind` and `name`.
     pub(crate) fn new(location: Location, kind: &str, name: &str, field: &str) -> Omission {
         let kind = kind.to_owned();
         let name = name.to_owned();
@@ -54,7 +54,7 @@ impl Omission {
         self.is_mistake
     }
 
-    /// Adds the value of a format other than YAML, if it is safe to show.
+    /// Attaches the field's value from a non-YAML file, redacting any word that could be a secret.
     pub(crate) fn value(self, text: &str) -> Omission {
         let words: Vec<&str> = text.split_whitespace().map(|word| display::word(word, &self.field)).collect();
         Omission { value: words.iter().any(|word| *word != display::HIDDEN).then(|| words.join(" ")), ..self }
@@ -89,7 +89,7 @@ pub(crate) struct Citations<'a> {
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Ledger {
-    /// Settings that are omissions unless the scenario cites them.
+    /// Settings that were read, and that will be reported as omitted unless a scenario value is derived from them.
     open: Vec<Omission>,
     omissions: Vec<Omission>,
     /// Settings that were decided after reading: accepted, or omitted with a reason.
@@ -110,7 +110,8 @@ impl Ledger {
         self.visit((kind, name), &mut String::new(), node);
     }
 
-    /// Records a setting of a format other than YAML, which the scenario must cite.
+    /// Records a setting from a non-YAML file. It is reported as omitted unless a scenario value carries the returned
+    /// origin.
     pub(crate) fn open(&mut self, setting: Omission) -> Origin {
         let origin = Origin::File(setting.location.clone());
         self.open.push(setting);
@@ -122,12 +123,13 @@ impl Ledger {
         self.omissions.extend(self.classes.apply(omission));
     }
 
-    /// Reports a mistake, whose reader has decided whether it affects traffic.
+    /// Reports a misconfiguration, keeping the caller's `affects_traffic` instead of looking it up in the field tables.
     pub(crate) fn report_as_is(&mut self, omission: Omission) {
         self.omissions.push(Omission { is_mistake: omission.affects_traffic, ..omission });
     }
 
-    /// Closes a setting that turned out to have no effect, or that was used only to find calls or roles.
+    /// Marks a setting as handled so that it is not reported. Use it for a setting that has no effect, or that only
+    /// served to infer calls or roles.
     pub(crate) fn accept(&mut self, origin: &Origin) {
         if let Some(location) = origin.location() {
             self.decided.entry(location.clone()).or_default();
@@ -141,7 +143,7 @@ impl Ledger {
         }
     }
 
-    /// The mistakes and then the other omissions, each in the order of their files and lines.
+    /// Returns the final list of omissions: misconfigurations first and then the rest, each sorted by file and line.
     pub(crate) fn close(&self, citations: &Citations<'_>) -> Vec<Omission> {
         let mut classes = self.classes.clone();
         let mut all = self.omissions.clone();

@@ -1,4 +1,4 @@
-//! Enters every directive and parameter of a configuration in the ledger.
+//! Records in the import ledger whether each nginx directive and parameter was used.
 
 use super::forward::FAMILIES;
 use crate::proxy::directive::{Directive, Recorder, Usage, Word, printable};
@@ -11,12 +11,12 @@ const PARAMETERISED: [&str; 7] =
 /// Supported inheritable directives. An unread one is overridden or applies to no request, so it is not reported.
 const INHERITED: &str = "error_page recursive_error_pages limit_req limit_req_zone limit_req_status limit_req_dry_run \
     limit_conn limit_conn_zone limit_conn_status limit_conn_dry_run auth_request proxy_timeout";
-/// Like `INHERITED`, for directives that have a module prefix such as `proxy_`.
+/// Supported inheritable directives that take a module prefix such as `proxy_`. An unread one is not reported.
 const INHERITED_IN_FAMILY: &str = "connect_timeout read_timeout next_upstream next_upstream_tries \
     next_upstream_timeout intercept_errors http_version keep_conn cache cache_path cache_valid cache_lock \
     cache_lock_timeout cache_use_stale cache_background_update";
 
-/// Accounts for the directives in a block.
+/// Records each directive in `block`, and in its nested blocks, in the import ledger.
 pub(super) fn block(block: &Directive, recorder: &mut Recorder<'_>) {
     for directive in block.inner() {
         let is_structure = directive.block.is_some() && STRUCTURE.contains(&directive.name());

@@ -33,7 +33,8 @@ pub(super) fn zone_name(path: &Directive) -> Option<&str> {
 }
 
 impl<'a> Context<'a, '_> {
-    /// The cache of a location. None is modelled if the location `recovers` from errors with a page.
+    /// Reads a location's cache settings. `recovers` means that the location has an `error_page` fallback, in which
+    /// case the cache is not modelled.
     pub(super) fn cache(&self, scope: &Scope<'a>, family: &str, recovers: bool) -> Option<ProxyCache> {
         let name = |setting: &str| format!("{family}_cache{setting}");
         let cache = scope.find(&name("")).filter(|cache| cache.first() != "off")?;

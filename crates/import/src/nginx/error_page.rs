@@ -20,7 +20,8 @@ fn statuses(page: &Directive) -> impl Iterator<Item = u16> {
     page.words().take(page.arguments.len().saturating_sub(1)).filter_map(|word| word.parse().ok())
 }
 
-/// Each status that a page replaces with a fixed one, for the public description.
+/// Lists the (original, replacement) status pairs of `error_page ... =CODE` directives, for the public system
+/// description.
 pub(super) fn replaced(scope: &Scope<'_>) -> Vec<(String, u32)> {
     let pages = scope.list("error_page").into_iter().filter_map(|page| Some((page, replacement(page)??)));
     pages.flat_map(|(page, new)| statuses(page).map(move |status| (status.to_string(), u32::from(new)))).collect()
@@ -34,7 +35,7 @@ impl<'a> Context<'a, '_> {
         let mut recovery = None::<Recovery>;
         let mut seen = Vec::new();
         for page in scope.list("error_page") {
-            // The first page for a status applies.
+            // Skip statuses that an earlier `error_page` handles, because nginx uses the first match.
             let own: Vec<u16> = statuses(page).filter(|status| !seen.contains(status)).collect();
             seen.extend(&own);
             let on: Vec<Failure> = own.iter().flat_map(|status| failures(*status, intercepts)).collect();

@@ -29,7 +29,8 @@ pub(super) struct Context<'a, 'p> {
     positions: BTreeMap<(String, bool), usize>,
 }
 
-/// The directive with which a block passes requests on, and its family. It is not inherited.
+/// Finds the block's own `proxy_pass`, `grpc_pass` or similar directive, and returns it with its module prefix. These
+/// directives are not inherited.
 pub(super) fn pass(block: &Directive) -> Option<(&Directive, &'static str)> {
     FAMILIES.into_iter().find_map(|family| Some((block.find(&format!("{family}_pass"))?, family)))
 }
@@ -66,7 +67,7 @@ impl<'a, 'p> Context<'a, 'p> {
         }
         let is_in_host = |before: &str| before.contains("unix:") || !before.replacen("://", "", 1).contains('/');
         let mut values = self.variables.expand(pass.first(), scope, is_in_host);
-        // An empty value of a map stands for requests that are handled elsewhere.
+        // Drop empty addresses: a `map` uses an empty value for requests that are handled elsewhere.
         values.retain(|value| !authority(&value.text).is_empty());
         let count = values.len();
         values.retain(|value| !host(authority(&value.text)).contains('$'));
@@ -117,7 +118,7 @@ impl<'a, 'p> Context<'a, 'p> {
     }
 
     fn retry_on(&self, directive: Option<&Directive>) -> Sourced<Vec<Failure>> {
-        // A stream can move to another server only while it connects.
+        // A `stream` proxy can switch servers only while connecting, so it retries only connect failures.
         let usual = if self.is_stream() {
             vec![Failure::ConnectFailure]
         } else {
@@ -133,7 +134,8 @@ impl<'a, 'p> Context<'a, 'p> {
                 ("error", _) => failures.push(Failure::ConnectionError),
                 ("timeout", _) => failures.push(Failure::Timeout),
                 (_, Some(status @ (429 | 500 | 502..=504))) => failures.push(Failure::Status(status)),
-                // No simulated response is malformed or has these statuses, and requests have no method.
+                // Ignore these retry conditions: simulated responses are never malformed, 403 or 404, and simulated
+                // requests have no method.
                 ("invalid_header" | "http_403" | "http_404" | "non_idempotent", _) => {}
                 (text, _) if text.contains('$') => directive.omit("it has a variable that the files do not set"),
                 _ => directive.head.mark(Usage::Invalid("expected conditions such as error, timeout or http_503")),

@@ -29,22 +29,22 @@ const PACKAGED: &str = "mime.types fastcgi_params fastcgi.conf uwsgi_params scgi
 /// A configuration file.
 #[derive(Clone, Debug)]
 pub(super) struct Source {
-    /// Its path in the container, or among the input files.
+    /// The file's path in the container, or among the input files.
     pub(super) path: String,
     pub(super) text: Arc<str>,
-    /// The position of its first line in the input.
+    /// The position of the file's first line in the imported input.
     pub(super) start: Location,
     pub(super) is_template: bool,
 }
 
 impl Source {
-    /// An input file, or a file beside one.
+    /// Creates a source for a file that was read from disk rather than mounted in a container.
     pub(super) fn on_disk(path: &str, text: &str) -> Source {
         let start = Location::new(path, 1, 0);
         Source { path: join("", path), text: text.into(), start, is_template: is_template(path) }
     }
 
-    /// Identifies the file, however it is reached.
+    /// Returns a key that identifies the file regardless of the path by which it is included.
     pub(super) fn identity(&self) -> (String, u32) {
         (join("", self.start.file()), self.start.line().max(1))
     }
@@ -133,7 +133,8 @@ impl<'a> Loader<'a> {
         self.bytes_left > 0 && !self.find(pattern).is_empty()
     }
 
-    /// Whether a pattern is for modules, or for a folder of an image that is not built from the files.
+    /// Whether an `include` pattern may safely match nothing: it loads modules, or it is a glob in a stock nginx image
+    /// whose mounts are known.
     fn is_known_to_be_empty(&self, pattern: &str) -> bool {
         let is_stock = |program: &Program| program.dockerfile.is_none() && super::is_nginx_image(&program.image);
         let is_mounted = !self.mounted.is_empty() && self.environment.program.is_some_and(is_stock);
@@ -143,7 +144,8 @@ impl<'a> Loader<'a> {
     /// The files that match a path, in the order of their names.
     fn find(&self, pattern: &str) -> Vec<Source> {
         let main = &self.open[0];
-        // A relative path starts at the folder of nginx.conf, which for a fragment is usually the one above it.
+        // nginx resolves a relative path from the folder of nginx.conf. If the main file is only a fragment, that is
+        // usually its parent folder, so try both.
         let prefixes = |path: &str| [folder(path).to_owned(), join(folder(path), "..")];
         for prefix in prefixes(&main.path).iter().map(String::as_str).chain(["/etc/nginx"]) {
             let Some(glob) = glob(&join(prefix, pattern)).filter(|_| !self.mounted.is_empty()) else { break };
@@ -155,7 +157,8 @@ impl<'a> Loader<'a> {
             }
         }
         let parts: Vec<&str> = pattern.split('/').filter(|part| !part.is_empty()).collect();
-        // `/etc/nginx/conf.d/*.conf` can be `conf.d/*.conf` beside the main file, but not just `*.conf`.
+        // Look for an absolute path beside the main file by dropping leading folders. A glob keeps its last folder:
+        // `/etc/nginx/conf.d/*.conf` may match `conf.d/*.conf`, but not `*.conf`.
         let skipped =
             if pattern.starts_with('/') { parts.len().saturating_sub(usize::from(is_glob(pattern))) } else { 1 };
         let is_fragment = !file_name(&main.path).starts_with("nginx.conf");
@@ -182,7 +185,7 @@ impl<'a> Loader<'a> {
         paths.iter().filter_map(|path| Some(Source::on_disk(path, &self.disk.read(path).ok()?))).collect()
     }
 
-    /// Replaces the variables that the container has, as `envsubst` does.
+    /// Substitutes the container's environment variables in a configuration file, as `envsubst` does.
     ///
     /// Outside a template only `${NAME}` is replaced: nginx would reject it, so a script must substitute it.
     fn substitute(&mut self, source: &Source) -> String {
@@ -215,7 +218,7 @@ fn is_glob(pattern: &str) -> bool {
     pattern.contains(['*', '?', '['])
 }
 
-/// Converts a pattern of glob(3). A wildcard matches neither `/` nor the dot that starts a name.
+/// Converts a glob(3) pattern to a regular expression. A wildcard matches neither `/` nor a leading dot.
 fn glob(pattern: &str) -> Option<Regex> {
     let mut regex = "^".to_owned();
     let mut previous = '/';

@@ -15,7 +15,7 @@ use crate::proxy::image;
 use crate::system::{MountedFile, Program, System, Workload};
 use crate::{File, Reading};
 
-/// Where the official image renders a template: the suffix, and the folder.
+/// The template suffixes of the official nginx image, each with the folder into which it renders such templates.
 const RENDERED: [(&str, &str); 2] =
     [(".template", "/etc/nginx/conf.d/"), (".stream-template", "/etc/nginx/stream-conf.d/")];
 /// The number of parent folders of a configuration file that can name its workload.
@@ -25,9 +25,9 @@ const NAMING_FOLDERS_MAX: usize = 3;
 pub(super) struct Instance {
     /// The main context, with all includes.
     pub(super) root: Directive,
-    /// The positions of the workload that runs it, and of its container.
+    /// The indices of the workload and the container that run this configuration.
     pub(super) host: Option<(usize, usize)>,
-    /// The name of its first file.
+    /// The name of the configuration's first file.
     pub(super) file: String,
 }
 
@@ -69,7 +69,7 @@ pub(super) fn find(inputs: &[&File], reading: &mut Reading<'_>) -> Vec<Instance>
     let mut stock_files = BTreeSet::new();
     for (hosts, is_stock) in [(stock, true), (others, false)] {
         for host in hosts {
-            // Other programs, such as Certbot, can mount the files of nginx too.
+            // Skip other programs, such as Certbot, that only mount the same files as an nginx container.
             let is_foreign = |program: &Program| {
                 let is_shared = |source: Source| stock_files.contains(&source.identity());
                 program.dockerfile.is_none() && program.files.iter().filter_map(mounted).any(is_shared)
@@ -104,7 +104,8 @@ fn from_container(
     if !is_named(&program.image) && !program.files.iter().any(|file| is_named(&file.path)) {
         return None;
     }
-    // An application's image can contain the configuration of the proxy, because it copies the whole repository.
+    // Skip a built image with no sign of running nginx: it may contain the configuration only because it copies the
+    // whole repository.
     let runs = |line: &str| is_named(line) && !["COPY", "ADD", "#"].iter().any(|start| line.trim().starts_with(start));
     let is_installed = |path: &str| ["/etc/", "/usr/local/", "/opt/"].iter().any(|start| path.starts_with(start));
     if program.dockerfile.as_ref().is_some_and(|file| !file.text.lines().any(runs))
@@ -122,8 +123,8 @@ fn from_container(
     let mains = contents.iter().filter(|(_, content)| *content == Content::Main).map(|(source, _)| *source);
     let main =
         mains.min_by_key(|source| (Some(source.path.as_str()) != chosen, file_name(&source.path) != "nginx.conf"));
-    // Without a main file, the image's nginx.conf includes conf.d. A script may copy any file with `server` blocks
-    // there.
+    // Without a main file, load conf.d as the image's nginx.conf does. Also load every file with `server` blocks, since
+    // a script may copy it there.
     let is_loaded = |(source, content): &&(&Source, Content)| match main {
         Some(_) => source.is_template && *content == Content::Servers,
         None if file_name(&source.path) == "nginx.conf" => true,
@@ -157,7 +158,7 @@ fn is_configuration(path: &str) -> bool {
     path.ends_with(".conf") || is_template(path)
 }
 
-/// A mounted file, at the path where nginx finds it.
+/// Converts a mounted file to a `Source`. A template gets the path to which the official image renders it.
 fn mounted(file: &MountedFile) -> Option<Source> {
     let start = image::start(file)?;
     let name = file.path.strip_prefix("/etc/nginx/templates/");
@@ -166,7 +167,7 @@ fn mounted(file: &MountedFile) -> Option<Source> {
     Some(Source { path: rendered.unwrap_or_else(|| join("", &file.path)), text: file.text.clone(), start, is_template })
 }
 
-/// The container at a position.
+/// Looks up a container by its (workload index, container index) pair.
 pub(super) fn program(system: &System, host: Option<(usize, usize)>) -> Option<&Program> {
     let (workload, container) = host?;
     system.workloads[workload].process.containers.get(container)
@@ -201,7 +202,7 @@ fn groups(sources: Vec<Source>, reading: &Reading<'_>, used: &BTreeSet<(String, 
     groups
 }
 
-/// The workload that most likely runs some input files, and is not `taken` by another configuration.
+/// Guesses which workload and container run the configuration files in `group`, excluding the workloads in `taken`.
 fn host_of(group: &[Source], system: &System, taken: &BTreeSet<usize>) -> Option<(usize, usize)> {
     let container =
         |workload: &Workload| workload.process.containers.iter().position(|container| is_nginx_image(&container.image));

@@ -79,7 +79,8 @@ impl<'a> Site<'a> {
         longest.filter(|(_, (modifier, _))| *modifier == "^~").or_else(regex).or(longest).map(|(scope, _)| scope)
     }
 
-    /// The locations that a request passes through, by `try_files` and `rewrite`, up to the one that passes it on.
+    /// Follows `try_files` and `rewrite` from `start` to a location that proxies the request, and returns the locations
+    /// visited.
     fn chain<'s>(&'s self, start: &'s Scope<'a>) -> Option<Vec<&'s Scope<'a>>> {
         let mut chain = vec![start];
         for _ in 0..REDIRECTS_MAX {
@@ -95,7 +96,7 @@ impl<'a> Site<'a> {
         None
     }
 
-    /// The location that passes on the requests which arrive at `start`.
+    /// Finds the location that finally proxies a request that arrives at `start`.
     pub(super) fn forwarding<'s>(&'s self, start: &'s Scope<'a>) -> Option<&'s Scope<'a>> {
         self.chain(start)?.pop()
     }
@@ -162,7 +163,8 @@ impl<'a> Context<'a, '_> {
                 endpoint.origins.push(Origin::guess("no request is assumed to find a file in `try_files`"));
             }
         }
-        // Limits are checked once per request, after rewrites and before `try_files`.
+        // Take the limits from the first location that has any and does not rewrite: nginx checks limits once per
+        // request, after rewrites and before `try_files`.
         let checked = chain
             .iter()
             .filter(|scope| redirect(scope.block()).is_none_or(|(directive, _)| directive.name() != "rewrite"));
@@ -188,7 +190,8 @@ impl<'a> Context<'a, '_> {
     }
 }
 
-/// Reports the conditions that can pass a request on or fail it. Others only redirect it, or change its headers.
+/// Reports the `if` and `limit_except` blocks that proxy or fail a request. Other such blocks only redirect or set
+/// headers, so they are ignored.
 fn mark_conditions(block: &Directive) {
     for condition in block.inner().iter().filter(|directive| matches!(directive.name(), "if" | "limit_except")) {
         let fails = returned(condition).is_some_and(|(_, status)| is_failure(status));
@@ -198,7 +201,7 @@ fn mark_conditions(block: &Directive) {
             condition.accept();
         }
     }
-    // With `break`, a rewrite changes only the URI that the server receives.
+    // Do not report `rewrite ... break`, which changes only the URI that the upstream server receives.
     block.all("rewrite").filter(|rewrite| rewrite.last() == "break").for_each(Directive::accept);
     block
         .all("return")

@@ -79,7 +79,8 @@ impl Version {
     fn from_image(image: &str) -> Version {
         let (name, tag) = name_and_tag(image);
         let numbers = tag.split('-').next().unwrap_or_default().split('.').map_while(|part| part.parse::<u32>().ok());
-        // A shorter tag, such as `1.29` or `latest`, is the newest version that it covers.
+        // Pad the version with maximum values, because a short tag such as `1.29` or `latest` means the newest matching
+        // release.
         let version: Vec<u32> = numbers.chain(std::iter::repeat(u32::MAX)).take(3).collect();
         let is_new = is_nginx_image(image) && name != "openresty" && version[..] >= KEEPS_ALIVE_SINCE[..];
         if is_new { Version::KeepsAlive } else { Version::Closes }
@@ -118,7 +119,7 @@ fn add(instance: &Instance, (mut proxy, ports): (Proxy, BTreeSet<u32>), resolver
     audit::block(&instance.root, &mut Recorder { system, kind: "nginx", name: &name, rejection });
 }
 
-/// Describes a configuration, and returns the ports on which it listens.
+/// Builds the `Proxy` for a parsed configuration, and returns it with the ports on which it listens.
 fn describe(root: &Directive, version: Version, system: &mut System) -> (Proxy, BTreeSet<u32>) {
     let (processes, connections) = workers(root);
     let mut proxy = Proxy { processes, connections, ..Proxy::default() };

@@ -1,4 +1,5 @@
-//! Describes the locations of nginx as the public [`Route`]s. The scenario is written from the proxy instead.
+//! Converts nginx locations to the public [`Route`] summaries. The scenario itself is written from the more detailed
+//! `Proxy`.
 
 use super::error_page::replaced;
 use super::forward::{authority, pass};

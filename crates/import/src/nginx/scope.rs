@@ -5,7 +5,7 @@ use crate::proxy::directive::{Directive, Format, Usage};
 use crate::units::seconds;
 
 const NGINX: &str = "nginx";
-/// The longest duration that is written; longer ones make no difference to a run.
+/// Imported durations are capped at 30 days, since longer ones make no difference to a simulation.
 const SECONDS_MAX: f64 = 30.0 * 86_400.0;
 
 pub(super) const TIME: Format<f64> = Format(time, "expected a duration, such as 5s");
@@ -64,7 +64,8 @@ impl<'a> Scope<'a> {
         lists.into_iter().find(|list| !list.is_empty()).unwrap_or_default()
     }
 
-    /// Whether a switch is on. It only decides how other directives apply, so the scenario need not cite it.
+    /// Whether the on/off directive `name` is on. Marks it as handled, since it only controls how other directives
+    /// apply.
     pub(super) fn is_on(&self, name: &str) -> bool {
         self.find(name).is_some_and(|directive| {
             let is_on = switch(directive.first());

@@ -10,7 +10,8 @@ use crate::system::{Keepalive, Method, PoolServer, Server, ServerPool, Upstream}
 /// The size of the connection cache since nginx 1.29.7, if the block does not set one.
 const KEEPALIVE_DEFAULT: u32 = 32;
 
-/// Reads an `upstream` block. `caches_by_default` holds for HTTP since nginx 1.29.7.
+/// Reads an `upstream` block. `caches_by_default` means that keepalive is on by default, as it is for HTTP since nginx
+/// 1.29.7.
 pub(super) fn read(block: &Directive, caches_by_default: bool) -> ServerPool {
     let zone = block.find("zone");
     let queue = block.find("queue").and_then(|queue| {
@@ -31,8 +32,8 @@ pub(super) fn read(block: &Directive, caches_by_default: bool) -> ServerPool {
     }
 }
 
-/// The upstream of an address that names no `upstream` block. It has no passive health checks if the address
-/// `is_variable`, because nginx then rebuilds it for each request.
+/// Creates the implicit one-server upstream for an address that names no `upstream` block. If the address comes from a
+/// variable, nginx rebuilds the upstream per request, so it has no passive health checks.
 pub(super) fn implicit(address: &str, is_variable: bool) -> ServerPool {
     let mut server = PoolServer::new(default(address.to_owned()));
     (server.max_fails.value, server.resolves_again) = (u32::from(!is_variable), is_variable);
@@ -81,7 +82,7 @@ fn server(directive: &Directive) -> PoolServer {
     }
 }
 
-/// The balancing method. Of several, the last applies.
+/// Reads the upstream's load balancing method. If several are given, the last one wins.
 fn method(block: &Directive) -> Sourced<Method> {
     let mut chosen = default(Method::RoundRobin);
     for directive in block.inner().iter().rev() {

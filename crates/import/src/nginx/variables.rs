@@ -18,7 +18,7 @@ const STEPS_MAX: usize = 1_024;
 pub(super) struct Value {
     /// The expanded text. Variables that are known only at run time remain in it.
     pub(super) text: String,
-    /// The fraction of requests for which it applies.
+    /// The fraction of requests that get this expansion.
     pub(super) share: f64,
     pub(super) origins: Vec<Origin>,
 }

@@ -8,7 +8,7 @@ use crate::ledger::Omission;
 use crate::origin::{Location, Origin, Sourced};
 use crate::system::System;
 
-/// A longer word is not shown as the name of a directive.
+/// The maximum length of a directive name that reports may show. A longer word could be a secret.
 const NAME_LENGTH_MAX: usize = 48;
 
 /// What the reader has done with a word. A later variant overrides an earlier one.
@@ -19,7 +19,7 @@ pub(crate) enum Usage {
     Accepted,
     /// The word applies only to a part that is not imported. Holds the reason.
     Unreached(&'static str),
-    /// The word is a setting that the scenario must cite as an origin.
+    /// The word is a setting, and is reported as omitted unless a scenario value is derived from it.
     Setting,
     Omitted(&'static str),
     /// The proxy would reject the word. Holds the error message.
@@ -40,7 +40,8 @@ pub(crate) struct Directive {
     pub(crate) head: Word,
     pub(crate) arguments: Vec<Word>,
     pub(crate) block: Option<Vec<Directive>>,
-    /// The positions in `block` by name. The first search builds it, so the block must be complete by then.
+    /// The indices of the directives in `block`, by name. Built on the first lookup, so `block` must not change
+    /// afterwards.
     index: OnceCell<BTreeMap<String, Vec<usize>>>,
 }
 
@@ -62,7 +63,7 @@ impl Word {
         self.usage.set(self.usage.get().max(usage));
     }
 
-    /// Marks it as a setting, and returns the origin that the scenario must cite.
+    /// Marks this word as a setting, and returns the origin to attach to the scenario value derived from it.
     pub(crate) fn setting(&self) -> Origin {
         self.mark(Usage::Setting);
         Origin::File(self.location.clone())
@@ -85,7 +86,7 @@ impl Directive {
         Directive { head, arguments: Vec::new(), block: None, index: OnceCell::new() }
     }
 
-    /// A block that no file contains, such as the `http` around a fragment.
+    /// Creates a synthetic block, such as the `http` block that must surround a configuration fragment.
     pub(crate) fn implied(name: &str, inner: Vec<Directive>) -> Directive {
         Directive { block: Some(inner), ..Directive::new(Word::new(name.to_owned(), Location::default())) }
     }
@@ -98,7 +99,7 @@ impl Directive {
         self.block.as_deref().unwrap_or_default()
     }
 
-    /// The directives called `name` in its block.
+    /// The directives called `name` inside this directive's block.
     pub(crate) fn all<'a>(&'a self, name: &str) -> impl Iterator<Item = &'a Directive> {
         let index = self.index.get_or_init(|| {
             let mut index: BTreeMap<String, Vec<usize>> = BTreeMap::new();
@@ -111,7 +112,7 @@ impl Directive {
         index.get(name).into_iter().flatten().map(|at| &self.inner()[*at])
     }
 
-    /// The directive called `name` in its block. nginx rejects a second one.
+    /// Finds the directive called `name` in this block. Reports duplicates, which nginx rejects.
     pub(crate) fn find(&self, name: &str) -> Option<&Directive> {
         let mut all = self.all(name);
         let first = all.next();
@@ -119,12 +120,12 @@ impl Directive {
         first
     }
 
-    /// Its first argument; empty if it has none.
+    /// The directive's first argument; empty if it has none.
     pub(crate) fn first(&self) -> &str {
         self.words().next().unwrap_or_default()
     }
 
-    /// Its last argument; empty if it has none.
+    /// The directive's last argument; empty if it has none.
     pub(crate) fn last(&self) -> &str {
         self.words().next_back().unwrap_or_default()
     }
@@ -158,12 +159,12 @@ impl Directive {
         self.arguments.iter().rev().find_map(|word| Some((word, word.text.strip_prefix(name)?.strip_prefix('=')?)))
     }
 
-    /// A parameter such as `weight=5` as a setting.
+    /// Parses a named parameter, such as `weight=5`, and marks it as a setting.
     pub(crate) fn parameter<T>(&self, name: &str, format: &Format<T>) -> Option<Sourced<T>> {
         self.peek(name).and_then(|(word, text)| word.parse(text, format))
     }
 
-    /// A parameter without a value, such as `backup`, as a setting.
+    /// Finds a parameter without a value, such as `backup`, marks it as a setting and returns its origin.
     pub(crate) fn flag(&self, name: &str) -> Option<Origin> {
         self.arguments.iter().find(|word| word.text == name).map(Word::setting)
     }
@@ -175,7 +176,8 @@ impl Directive {
     }
 }
 
-/// Enters words in the ledger. A report has the name of a field, and its value only if that is a number or a switch.
+/// Records the usage of directives and arguments in the import ledger. A report shows a value only if it is a number,
+/// `on` or `off`.
 pub(crate) struct Recorder<'a> {
     pub(crate) system: &'a mut System,
     /// The kind of object in `fields/nginx.txt`.

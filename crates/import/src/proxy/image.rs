@@ -4,7 +4,8 @@ use crate::applications::role_of_image;
 use crate::origin::{Location, Origin};
 use crate::system::{MountedFile, Program, Role};
 
-/// The position of a mounted file's first line. A key of a ConfigMap is indented, and its text starts below it.
+/// The source position of a mounted file's first line. For a multi-line ConfigMap entry, that is the line below its
+/// key.
 pub(crate) fn start(file: &MountedFile) -> Option<Location> {
     let at = file.origin.location().filter(|_| file.secret.is_none())?;
     Some(if at.column() > 1 && file.text.contains('\n') { at.at(at.line() + 1, at.column()) } else { at.clone() })
@@ -45,7 +46,8 @@ impl<'a> Environment<'a> {
         self.base.as_deref().or(self.program.map(|program| program.image.as_str())).unwrap_or_default()
     }
 
-    /// Whether it runs a data store, which can mount the same ConfigMap as the proxy in front of it.
+    /// Whether the container runs a data store. A store can mount the same ConfigMap as its proxy without being a
+    /// proxy.
     pub(crate) fn is_store(&self) -> bool {
         role_of_image(self.image()).is_some_and(Role::is_store)
     }

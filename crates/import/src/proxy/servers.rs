@@ -20,11 +20,11 @@ const LOOP: &str = "it leads back to this proxy, and a scenario cannot have a cy
 pub(crate) struct Resolver {
     /// Resolved addresses, keyed by the proxy's namespace and the server's address.
     addresses: BTreeMap<(String, String), Address>,
-    /// The names of the placeholders by their addresses.
+    /// The names of the placeholder workloads created for unknown servers, keyed by the servers' addresses.
     placeholders: BTreeMap<Vec<String>, String>,
 }
 
-/// What an address stands for.
+/// The result of resolving an upstream server's address.
 #[derive(Clone)]
 enum Address {
     Service(String),
@@ -35,7 +35,7 @@ enum Address {
     Unknown,
 }
 
-/// An authority without its port.
+/// Strips the port from a `host:port` address.
 pub(crate) fn host(authority: &str) -> &str {
     match authority.rsplit_once(':') {
         Some((host, port)) if host != "unix" && !port.ends_with(']') => host,
@@ -54,7 +54,7 @@ fn is_own(address: &str, ports: &BTreeSet<u32>) -> bool {
     is_local(address) && !address.starts_with("unix:") && port.is_some_and(|port| ports.contains(&port))
 }
 
-/// Whether a pool leads to another process beside the proxy, which listens on `ports`.
+/// Whether `pool` has a server that is another process in the proxy's own pod. `ports` are the proxy's listening ports.
 pub(crate) fn is_in_same_pod(pool: &ServerPool, ports: &BTreeSet<u32>) -> bool {
     pool.servers.iter().any(|server| is_local(&server.address.value) && !is_own(&server.address.value, ports))
 }
@@ -209,7 +209,8 @@ impl Resolver {
         targets
     }
 
-    /// The workload for `servers` whose addresses are not in the files: a likely one, or a placeholder.
+    /// Chooses a workload for upstream `servers` whose addresses do not resolve. Uses a likely imported workload, or
+    /// else creates a placeholder.
     fn stand_in(&mut self, proxy: &str, pool: &mut ServerPool, servers: &[usize], system: &mut System) -> String {
         let is_whole = servers.len() == pool.servers.len();
         let servers: Vec<PoolServer> = servers.iter().map(|index| pool.servers[*index].clone()).collect();
@@ -240,7 +241,8 @@ impl Resolver {
 }
 
 fn add_placeholder(wanted: &str, servers: Vec<PoolServer>, system: &mut System) -> String {
-    // A dot would have to be quoted in the paths of `--set`, and a slash separates the endpoint.
+    // Replace punctuation with hyphens: a dot would need quoting in `--set` paths, and a slash would be read as
+    // `service/endpoint`.
     let wanted = wanted.replace(|c: char| !c.is_ascii_alphanumeric() && c != '_', "-");
     let wanted = Some(wanted.trim_matches('-')).filter(|name| !name.is_empty()).unwrap_or("upstream");
     let name = free_name(wanted, system, |_| false);
@@ -256,7 +258,7 @@ fn workloads<'a>(system: &'a System, service: &str) -> &'a [String] {
     system.service(service).map_or(&[], |service| &service.workloads)
 }
 
-/// The targets of the server at `index`, which names a Service.
+/// Builds a pool target for each workload behind the Service `name`, which the pool's server at `index` refers to.
 fn service_targets(system: &System, name: &str, index: usize, server: &PoolServer) -> Vec<PoolTarget> {
     let is_cluster_ip =
         system.service(name).is_some_and(|service| service.kind != "Container" && !service.access.is_headless);
@@ -288,7 +290,8 @@ fn reaches(system: &System, from: &str, goal: &str) -> bool {
     seen.contains(goal)
 }
 
-/// Records how a pool balances the replicas of its targets. A declared pool takes precedence over an address.
+/// Records the pool's balancing and health settings for each workload that it targets. A declared `upstream` overrides
+/// a direct address.
 fn add_backends(proxy: &str, pool: &ServerPool, system: &mut System) {
     for target in pool.targets.iter().filter(|target| !target.is_cluster_ip) {
         let Some(server) = target.servers.first().map(|index| &pool.servers[*index]) else { continue };
@@ -309,7 +312,8 @@ fn add_backends(proxy: &str, pool: &ServerPool, system: &mut System) {
     }
 }
 
-/// Removes what leads to the pools in `loops`, and fails the requests for pools whose servers are all down.
+/// Removes the routes to the pools in `loops`, which lead back to the proxy. Routes to a pool whose servers are all
+/// down become failures.
 fn remove_loops(proxy: &mut Proxy, loops: &BTreeSet<usize>, system: &mut System) {
     let Proxy { endpoints, pools, .. } = proxy;
     let mut is_usable = |forward: &Forward| {

@@ -26,7 +26,7 @@ struct Objective {
     target: f64,
     period_seconds: f64,
     alert: String,
-    /// The labels of the page and of the ticket. `None` if that alert is disabled.
+    /// The labels of the paging alert and of the ticket alert; `None` for a disabled alert.
     labels: [Option<Vec<(String, String)>>; 2],
 }
 
@@ -58,7 +58,7 @@ pub(super) fn read(document: &Node, parsed: &[(&File, Vec<Node>)], system: &mut 
     Ok(())
 }
 
-/// Sloth's files spell a field in snake case, and its Kubernetes objects in camel case.
+/// Looks up a field by either spelling: Sloth's files use snake case, and its Kubernetes objects use camel case.
 fn either<'a>(node: &'a Node, snake: &str, camel: &str) -> &'a Node {
     if node.at(snake).is_null() { node.at(camel) } else { node.at(snake) }
 }
@@ -135,7 +135,8 @@ fn open_slo(specification: &Node, objective: &Node, name: &str, index: usize) ->
     Ok(Some(Objective { id, error_ratio, target, period_seconds: period.unwrap_or(THIRTY_DAYS), alert, labels }))
 }
 
-/// The rate of an OpenSLO metric over [`WINDOW`]. Its query has that placeholder, or selects or sums counters.
+/// Builds a PromQL rate over [`WINDOW`] for an OpenSLO metric. Returns `None` unless its query already uses the window
+/// variable, or is a plain or summed counter selector.
 fn rate(metric: &Node) -> Option<String> {
     let source = metric.at("metricSource.type").peek().or(metric.key("source").peek()).unwrap_or("prometheus");
     let query = either(metric, "query", "metricSource.spec.query").peek()?.trim();

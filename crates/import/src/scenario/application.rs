@@ -10,7 +10,7 @@ use crate::system::{Application, Capacity, ClientOption, Container, Role, System
 /// The assumed concurrency limit of an unknown application. Without a limit, an overloaded pod would spread its CPU
 /// over more and more requests, and complete fewer than its CPU limit allows.
 const WORKERS: u32 = 200;
-/// The cores of a multi-threaded process without a CPU limit.
+/// The assumed core count of a multi-threaded process that has no CPU limit.
 const CORES: u32 = 4;
 /// The assumed request queue length, which is also the scenario language's default.
 const QUEUE: u32 = 1_000;
@@ -103,7 +103,7 @@ fn queue(capacity: &Capacity, workers: u32) -> Entry {
     }
 }
 
-/// The requests that a replica can have in progress, given its workers and its connection pool.
+/// The maximum number of concurrent requests per replica, as limited by its workers and its connection pool.
 pub(super) fn concurrency(workload: &Workload) -> Option<u32> {
     let Application { capacity, pool, clients, .. } = &workload.application;
     let named =
@@ -112,8 +112,8 @@ pub(super) fn concurrency(workload: &Workload) -> Option<u32> {
     pools.map(|max| max.saturating_mul(capacity.process_count())).chain(workers(capacity)).min()
 }
 
-/// A `Timeout` policy for the calls of a server that aborts slow requests. The server limits the whole request, so a
-/// request with several calls can take longer here.
+/// Approximates a server's request timeout by a `Timeout` policy on each outgoing call. A request with several calls
+/// can therefore run longer than the real server allows.
 pub(super) fn deadline(workload: &Workload) -> Option<Entry> {
     let timeout = workload.application.capacity.timeout_seconds.as_ref().filter(|timeout| timeout.value > 0.0)?;
     Some(element(fields("Timeout", vec![element(span(timeout.value))])).origin(&timeout.origin))

@@ -11,13 +11,14 @@ use crate::origin::{Origin, Sourced};
 use crate::ron::{Entry, Ron, cite, entry, field, fields, left_out, list, map, plain, setting, text};
 use crate::system::{Algorithm, Balancing, Cluster, Leg, OutlierDetection, Router, System, Warmup, Workload};
 
-/// The placeholder for the number of zones, which manifests do not give.
+/// The assumed number of zones, which manifests do not give.
 const ZONES: u32 = 3;
 /// Envoy's default `max_ejection_time`, which is at least the base ejection time.
 const EJECTION_SECONDS_MAX: f64 = 300.0;
 
 impl System {
-    /// The workloads that are written with same-zone routing. It needs a caller that has a zone, and a choice of pods.
+    /// Lists the workloads that get same-zone routing in the scenario. Each must have several pods and be called by
+    /// another workload.
     pub(super) fn zonal(&self) -> BTreeSet<String> {
         let called: BTreeSet<&str> =
             self.workloads.iter().flat_map(|workload| self.graph.callees(&workload.name)).collect();
@@ -33,7 +34,8 @@ impl System {
         self.replicas(workload) > 1 || self.autoscaler(workload).is_some()
     }
 
-    /// The cluster settings of each proxy in front of a service. The first one determines the service's balancer.
+    /// The upstream settings (Envoy clusters) of each proxy that routes to the service `name`. The first determines the
+    /// service's balancer.
     fn balancers(&self, name: &str) -> Vec<Cluster> {
         let mut all = self.clusters().get(name).cloned().unwrap_or_default();
         if all.is_empty() {
@@ -87,7 +89,7 @@ impl System {
         let mut routing = Vec::new();
         match self.locality(name, clusters.first()) {
             Some(locality) if is_zonal => routing.push(locality),
-            // With one pod there is nothing to prefer.
+            // Zone preference has no effect with one pod, so mark the setting as handled without writing it.
             Some(locality) if !has_several => routing.extend(citations_only(vec![locality])),
             _ => {}
         }
@@ -107,7 +109,8 @@ impl System {
         let services = self.services_of(name).map(|service| &service.access.cloud);
         let targets = clusters.iter().map(|cluster| &cluster.policy).chain(services);
         let targets: Vec<&Origin> = targets.filter_map(|policy| policy.pod_targets.as_ref()).collect();
-        // GKE annotates every Service, including those that no load balancer serves.
+        // Add a deregistration delay only for exposed workloads, because GKE also annotates Services that no load
+        // balancer serves.
         if !targets.is_empty() && self.workload(name).is_some_and(|workload| !workload.exposed.is_empty()) {
             routing.push(endpoint_lag().origins(targets));
         } else {
@@ -121,7 +124,8 @@ impl System {
     fn cluster_fields(&self, cluster: &Cluster, has_several: bool) -> (Vec<Entry>, Vec<Entry>) {
         let balancing = cluster.policy.balancing.clone().unwrap_or_default();
         let algorithm = balancing.algorithm.clone().unwrap_or_else(|| default_algorithm(cluster.router.value));
-        // Locality needs outlier detection; if it is written, `locality` cites it too.
+        // Mark locality balancing as handled if it has no effect, because it is off or outlier detection is missing.
+        // Otherwise, `locality` writes it.
         let is_moot = |locality: &&Sourced<bool>| !locality.value || cluster.policy.outliers.is_none();
         let mut all = Vec::from_iter(balancing.locality.iter().filter(is_moot).map(|locality| cite(&locality.origin)));
         let mut balancer = balancer(algorithm.value, &balancing);
@@ -130,7 +134,7 @@ impl System {
             let threshold = setting("panic", panic, |percent| text(format!("{}%", percent.min(100))));
             balancer = fields("Priorities", vec![threshold, field("inner", balancer)]);
         }
-        // A gRPC client of a headless Service selects a pod by itself.
+        // Write no balancer for direct gRPC calls to a headless Service, because the client selects the pod itself.
         let is_bypassed = cluster.router.value == Router::Direct
             && cluster.is_multiplexed()
             && self.service(&cluster.host).is_some_and(|service| service.access.is_headless);
@@ -181,7 +185,8 @@ fn outliers(outliers: &OutlierDetection) -> Entry {
     let OutlierDetection { consecutive_errors, ejection, .. } = outliers;
     let mut settings = vec![setting("in_a_row", consecutive_errors, plain)];
     settings.extend(outliers.gateway_errors.iter().map(|count| {
-        // Gateway errors also count as 5xx, so a threshold that is not lower is never reached first.
+        // Write the gateway error threshold only if it can trigger first. Gateway errors also count towards the 5xx
+        // threshold.
         let is_reached = consecutive_errors.value == 0 || count.value < consecutive_errors.value;
         if is_reached { setting("gateway_errors", count, plain) } else { cite(&count.origin) }
     }));

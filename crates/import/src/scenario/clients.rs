@@ -6,7 +6,7 @@ use crate::system::{ClientOption, ClientSetting, ClientTarget, Clients, Edge, Wo
 
 /// The most attempts that a `Retry` accepts.
 const ATTEMPTS_MAX: f64 = 1_000.0;
-/// The placeholder for the first backoff, and the longest backoff of a `Retry` by default.
+/// The assumed first retry backoff. `BACKOFF_MAX_SECONDS` is the default maximum backoff of a `Retry`.
 const BACKOFF_SECONDS: f64 = 0.1;
 const BACKOFF_MAX_SECONDS: f64 = 10.0;
 
@@ -25,7 +25,8 @@ pub(super) fn timeout_seconds(caller: &Workload, edge: &Edge) -> Option<f64> {
     Some(timeout.value).filter(|seconds| *seconds > 0.0)
 }
 
-/// The timeout of each attempt. A value of 0 disables it, and is only recorded in the ledger.
+/// Builds the per-attempt `Timeout` policy. A timeout of 0 is disabled, so it is marked as handled and no policy is
+/// written.
 pub(super) fn timeout(clients: &Clients, target: ClientTarget<'_>) -> Option<Entry> {
     let timeout = clients.find(&[ClientOption::Timeout], target)?;
     Some(match timeout.value {

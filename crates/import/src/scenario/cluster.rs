@@ -109,7 +109,8 @@ pub(super) fn placement(workload: &Workload) -> Vec<Entry> {
     given("priority", &placement.priority, 0, plain).into_iter().chain(all.map(Entry::optional)).collect()
 }
 
-/// Keeps the pods of a DaemonSet on separate nodes. In a release with a surge, a node has two for a while.
+/// Adds a constraint that keeps a DaemonSet's pods on separate nodes. If rollouts surge, uses topology spread instead
+/// of anti-affinity, so that a node can briefly have two pods.
 fn one_per_node(workload: &Workload, spread: &mut Vec<Entry>, apart: &mut Vec<Entry>) {
     let surges = match &workload.strategy {
         Some(Strategy::RollingUpdate { max_surge, .. }) => !is_zero(max_surge),

@@ -5,9 +5,9 @@ use super::{probes, span};
 use crate::ron::{Entry, Ron, cite, element, field, fields, list, plain, text};
 use crate::system::{ContainerRole, Member, Workload};
 
-/// The placeholder for a proxy's CPU time per request.
+/// The assumed CPU time per request of a proxy sidecar.
 const PROXY_WORK: &str = "200us";
-/// The placeholder for the run time of an init container.
+/// The assumed run time of an init container.
 const INIT_SECONDS: f64 = 1.0;
 /// Istio's default `terminationDrainDuration`.
 const ISTIO_DRAIN_SECONDS: f64 = 5.0;
@@ -38,7 +38,8 @@ pub(super) fn containers(workload: &Workload, callees: Callees<'_>) -> Vec<Entry
     all
 }
 
-/// A container's name, in which characters that Kubernetes rejects, as in a template's placeholder, become hyphens.
+/// Writes a container's name, replacing invalid characters, such as those of an unexpanded template variable, with
+/// hyphens.
 pub(super) fn name(name: &str) -> Ron {
     text(name.replace(|letter: char| !letter.is_ascii_alphanumeric() && letter != '_', "-"))
 }
@@ -53,7 +54,7 @@ fn container(member: &Member, callees: Callees<'_>) -> Entry {
     });
     all.extend(resources(member));
     if member.role == ContainerRole::Init {
-        // A command that sleeps may do so in a loop, so its duration is a guess too.
+        // Mark the run time as a guess even if the command has a `sleep`, because the sleep may be in a loop.
         let startup = field("startup", span(member.sleep_seconds.unwrap_or(INIT_SECONDS)));
         all.push(startup.guessed("the run time of the init container is not in the files"));
         return element(fields("", all));
@@ -84,7 +85,7 @@ fn resources(member: &Member) -> Vec<Entry> {
     ];
     let entry = |(name, key, value): (&str, &str, Option<Ron>)| match value {
         Some(value) => Some(field(name, value).origins(member.origins.of(key))),
-        // A limit of zero is no limit.
+        // A limit of zero means unlimited, so mark it as handled without writing a field.
         None => member.origins.of(key).next().map(cite),
     };
     settings.into_iter().filter_map(entry).collect()

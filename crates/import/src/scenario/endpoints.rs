@@ -9,7 +9,7 @@ use super::traffic::Stream;
 use crate::ron::{Entry, element, entry, field, fields, list, map, plain, text};
 use crate::system::{Edge, Outgoing, System, Workload};
 
-/// What is decided for the system as a whole before its services are written.
+/// System-wide decisions made before any service is written: the data stores, the traffic streams and the guessed load.
 pub(super) struct Plan<'a> {
     pub(super) stores: Stores<'a>,
     pub(super) streams: Vec<Stream>,
@@ -29,7 +29,7 @@ impl<'a> Plan<'a> {
     }
 }
 
-/// A guessed service time.
+/// Builds a `Work` step with a service time that is marked as a guess.
 fn work(seconds: f64) -> Entry {
     let reason = if seconds < WORK_SECONDS {
         "the service time is not in the files; this one fits the CPU limits, autoscalers and timeouts on its path"

@@ -69,7 +69,7 @@ fn variant(name: &'static str, value: Ron) -> Ron {
     fields(name, vec![element(value)])
 }
 
-/// The field `what`.
+/// Converts a chaos injection to the `what` field of a scenario fault.
 fn disruption(injection: &Injection, workload: Option<&Workload>) -> Entry {
     let limits = workload.and_then(Workload::main).map(|main| main.effective_limits()).unwrap_or_default();
     let network = |name, mut settings: Vec<Entry>| {
@@ -99,7 +99,7 @@ fn disruption(injection: &Injection, workload: Option<&Workload>) -> Entry {
         Disruption::Partition if injection.is_both_ways => plain("Partition"),
         Disruption::Partition => fields("Partition", vec![field("one_way", plain(true))]),
         Disruption::Bandwidth { rate, queue } => {
-            // A buffer must hold a whole message, which has 10 kB by default.
+            // Make the buffer at least 10 kB, because it must hold a whole message of the default size.
             let buffer = queue.map(|size| field("buffer", bytes(f64::from(size.max(10_000)))));
             network("Bandwidth", [field("per_second", bytes(rate.round()))].into_iter().chain(buffer).collect())
         }

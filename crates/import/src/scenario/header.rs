@@ -42,7 +42,8 @@ impl System {
     }
 }
 
-/// The field with the skipped input and the omissions that affect traffic. Each run warns about them.
+/// Builds the `not_modelled` field, which lists unreadable input and omitted settings that affect traffic. Every run
+/// warns about its entries.
 pub(super) fn not_modelled(errors: &[ImportError], omissions: &[Omission]) -> Entry {
     let omitted = omissions.iter().filter(|omission| omission.affects_traffic).map(ToString::to_string);
     let items = bounded(errors.iter().map(ToString::to_string).chain(omitted).collect());

@@ -86,7 +86,8 @@ impl System {
         entries
     }
 
-    /// The workload above which a note is written: its subject, or the first workload behind that Service.
+    /// Chooses the workload above which `note` is written as a comment: the workload that it is about, or the first
+    /// workload behind the Service that it is about.
     fn place<'a>(&'a self, note: &'a Note) -> Option<&'a str> {
         if self.workload(&note.about).is_some() {
             return Some(&note.about);
@@ -94,7 +95,7 @@ impl System {
         self.service(&note.about)?.workloads.first().map(String::as_str)
     }
 
-    /// The comments above each workload, by its name.
+    /// Groups the import notes by the name of the workload above which they are written.
     fn comments(&self) -> BTreeMap<&str, Vec<String>> {
         let mut comments: BTreeMap<&str, Vec<String>> = BTreeMap::new();
         for note in &self.notes {

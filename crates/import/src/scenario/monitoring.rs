@@ -12,7 +12,7 @@ const KINDS: [&str; 4] = ["Deployment", "StatefulSet", "DaemonSet", "Rollout"];
 pub(super) struct Metadata<'a> {
     system: &'a System,
     services: BTreeMap<&'a str, &'a str>,
-    /// The Services that select no other workload.
+    /// For each workload, the Services that select only that workload.
     exclusive: BTreeMap<&'a str, Vec<&'a str>>,
     autoscalers: BTreeMap<&'a str, &'a str>,
     budgets: BTreeMap<&'a str, &'a str>,
@@ -27,7 +27,8 @@ impl<'a> Metadata<'a> {
                 exclusive.entry(only).or_default().push(&service.name);
             }
             for workload in &service.workloads {
-                // Of several Services, the one with the workload's name is the likeliest to be scraped.
+                // If several Services select a workload, prefer the one with the workload's name, which Prometheus most
+                // likely scrapes.
                 let name = services.entry(workload.as_str()).or_insert(service.name.as_str());
                 if service.name == *workload {
                     *name = service.name.as_str();
@@ -40,14 +41,15 @@ impl<'a> Metadata<'a> {
         Metadata { system, services, exclusive, autoscalers: autoscalers.collect(), budgets: budgets.collect() }
     }
 
-    /// The name that an object has in its file.
+    /// Maps an object's scenario name back to the name in its manifest.
     fn own_name(&self, name: &'a str) -> &'a str {
         self.system.object_names.get(name).map_or(name, String::as_str)
     }
 
     /// The `metadata` field of a workload's service, which is written only if it differs from the default.
     pub(super) fn entry(&self, workload: &'a Workload) -> Entry {
-        // A bare Pod or ReplicaSet is exported as a Deployment, so it cannot share the name of a real one.
+        // Use the unique scenario name for a bare Pod or ReplicaSet. Its metrics appear as a Deployment's, and could
+        // clash with a real Deployment of the same name.
         let is_real = !workload.own_name.is_empty() && KINDS.contains(&&*workload.kind);
         let name = if is_real { &*workload.own_name } else { &*workload.name };
         let mut entries = vec![
@@ -65,8 +67,8 @@ impl<'a> Metadata<'a> {
             let own = own.map(|own| self.own_name(own)).filter(|own| *own != name);
             entries.extend(own.map(|own| field(setting, text(own))));
         }
-        // Every pod has `app` set to its service's name. Other labels are long, and matter only to rules, and to select
-        // pods without `app` in an exported experiment.
+        // Write only the labels that are needed. `app` defaults to the service's name. Other labels matter only to
+        // alert rules, or to select pods without `app` in an exported chaos experiment.
         let has_rules = !self.system.rule_files.is_empty() || !self.system.embedded_rules.is_empty();
         let is_needed = |(key, value): &(&String, &String)| match key.as_str() {
             "app" => **value != workload.name,

@@ -36,7 +36,7 @@ impl System {
         let mut all = Vec::new();
         match cpu_millis {
             Some(millis) => all.push(field("cpu", cores(millis)).origins(origins.of("requests.cpu"))),
-            // A scenario would otherwise reserve a core of a node for each worker.
+            // Write an explicit CPU request of zero. By default, a scenario would reserve one core per worker.
             None if !self.cluster.pools.is_empty() && limits.cpu_millis.is_none() => {
                 all.push(field("cpu", cores(0.0)).origin(&Origin::Default("Kubernetes")));
             }
@@ -44,7 +44,7 @@ impl System {
         }
         all.extend(limits.cpu_millis.map(|millis| field("cpu_limit", cores(millis)).origins(origins.of("limits.cpu"))));
         all.extend(memory_bytes.map(|size| field("memory", bytes(size)).origins(origins.of("requests.memory"))));
-        // A limit of zero is no limit.
+        // Mark the limits as handled even if none was written, since a limit of zero means unlimited.
         all.extend(origins.of("limits.cpu").chain(origins.of("limits.memory")).map(cite));
         all
     }
@@ -75,7 +75,7 @@ impl System {
 
 fn termination(workload: &Workload) -> Entry {
     let grace = workload.termination_grace_period_seconds;
-    // The placeholders of an nginx configuration have no grace period of their own.
+    // Write no grace period for workloads inferred from a proxy configuration, which has no such setting.
     let grace = (!matches!(workload.kind.as_str(), "Proxy" | "Server")).then(|| {
         let origins = workload.origins.of("termination_grace_period_seconds");
         field("grace_period", span(grace)).origins(origins).implied(grace == 30.0)

@@ -6,10 +6,10 @@ use crate::origin::{Origin, Origins};
 use crate::ron::{Entry, Ron, cite, element, field, fields, left_out, list, plain, setting, text};
 use crate::system::{Analysis, BY_REPLICA_COUNT, Check, MATCH_TRAFFIC, Release, Step, Strategy, Threshold, Workload};
 
-/// The placeholder for the time until an operator approves a release.
+/// The assumed time until an operator approves a release.
 const APPROVAL: &str = "5min";
 const APPROVAL_REASON: &str = "the time until an operator approves";
-/// The placeholder for the percentage of requests that an A/B test selects by their headers.
+/// The assumed percentage of requests that an A/B test selects by their headers.
 const MATCHING: &str = "10%";
 
 /// The `rollout` field of a workload.
@@ -61,7 +61,8 @@ fn canary(strategy: &Strategy, release: &Release, origins: &Origins) -> Vec<Entr
         given("scale_down_delay", &release.scale_down_delay_seconds, 30.0, span),
         given("abort_scale_down_delay", &release.abort_delay_seconds, 30.0, span),
     ];
-    // Argo Rollouts ignores the bounds if there is a router, and the router's settings if there is none.
+    // Write only the settings that apply: Argo Rollouts ignores `maxSurge` and `maxUnavailable` with a traffic router,
+    // and the routing settings without one.
     all.extend(routed.into_iter().flatten().map(|entry| entry.implied(!is_routed)));
     all.extend(bounds([max_surge, max_unavailable], origins).into_iter().map(|entry| entry.implied(is_routed)));
     all.extend(release.background.as_ref().map(|background| field("analysis", analysis("", background))));
@@ -119,7 +120,7 @@ fn analysis(name: &'static str, Analysis { checks, schedule }: &Analysis) -> Ron
     all.extend(given("failure_limit", &schedule.failure_limit, 0, plain));
     all.extend(given("inconclusive_limit", &schedule.inconclusive_limit, 0, plain));
     all.extend(given("consecutive_success_limit", &schedule.success_limit, 0, plain));
-    // Argo Rollouts evaluates a query regardless of how few requests it covers.
+    // Set the minimum to one request, because Argo Rollouts evaluates a query however few requests it covers.
     all.push(field("min_requests", plain(1)).origin(&Origin::Default("Argo Rollouts")));
     fields(name, all)
 }
@@ -178,7 +179,7 @@ fn flagger(strategy: &Strategy, release: &Release, origins: &Origins) -> Vec<Ent
     all
 }
 
-/// The check of one of Flagger's own metrics.
+/// Converts a threshold on one of Flagger's built-in metrics to an error rate or latency check.
 fn built_in(metric: &Threshold) -> Option<Check> {
     match (metric.name.as_str(), metric.min, metric.max) {
         ("request-success-rate", Some(min), _) => Some(Check::ErrorRate(1.0 - min / 100.0)),

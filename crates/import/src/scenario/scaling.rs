@@ -120,13 +120,13 @@ fn hpa(scaler: &Autoscaler, details: &ScalerDetails, goals: &[Goal<'_>]) -> Vec<
     all
 }
 
-/// Reports that an autoscaler keeps one pod, if it would scale to zero.
+/// If the real autoscaler would scale to zero, reports that the scenario keeps one pod instead.
 fn without_zero(scaler: &Autoscaler, details: &ScalerDetails, goals: &[Goal<'_>]) -> Vec<Entry> {
     let idle = match &details.controller {
         Controller::Keda(keda) => keda.is_idle.as_ref().map(|idle| &idle.origin),
         _ => None,
     };
-    // Only a metric that exists without pods can scale up from zero.
+    // Scaling to zero needs a non-resource metric, because CPU and memory cannot be measured without pods.
     let is_external = |metric: &Metric| !metric.kind.ends_with("Resource");
     let idles = (scaler.min_replicas == 0 || idle.is_some()) && scaler.metrics.iter().any(is_external);
     let zero = idle.into_iter().chain(details.origins.of("min_replicas").filter(|_| scaler.min_replicas == 0));
@@ -214,7 +214,8 @@ fn rules(name: &str, rules: &Rules, default: &Rules, origins: &Origins) -> Vec<E
 
 fn queue_length(scaler: &Autoscaler, details: &ScalerDetails, keda: &Keda, goal: &Goal<'_>) -> Vec<Entry> {
     let queue = goal.queue.as_ref();
-    // Without a queue, the requests for a service that has no pods would fail instead of waiting.
+    // Keep at least one pod if there is no queue, because requests to a service with no pods would fail instead of
+    // waiting.
     let mut all = bounds(scaler.min_replicas.max(u32::from(queue.is_none())), scaler, &details.origins);
     all.push(field("average", plain(goal.metric.target.average().unwrap_or(1.0))).origins(&goal.origins));
     if let Some(queue) = queue {

@@ -1,4 +1,4 @@
-//! Guesses the start-up time of a pod, and says so if its probes lower the guess.
+//! Guesses the start-up time of a pod, and warns if its probes force a guess shorter than is typical.
 
 use super::span;
 use crate::ledger::Omission;
@@ -7,10 +7,11 @@ use crate::ron::{Entry, field};
 use crate::system::{Application, Probe, System, Workload};
 
 const STARTUP_SECONDS: f64 = 5.0;
-/// Few applications start reliably in less time than this.
+/// A probe deadline below this many seconds is treated as too tight, because few applications reliably start so fast.
 const TIGHT_SECONDS: f64 = 2.0;
 
-/// The `startup` field of a pod. A deployed application starts before its probes kill it, so they bound the guess.
+/// Builds a pod's guessed `startup` field. The guess stays below the probes' deadline, since the real application
+/// presumably starts in time.
 pub(super) fn startup(workload: &Workload) -> Entry {
     startup_of(&workload.application, fatal_probe(workload).map(|(_, probe)| probe))
 }
@@ -40,7 +41,7 @@ fn deadline(probe: &Probe) -> f64 {
     probe.initial_delay_seconds + probe.period_seconds * f64::from(probe.failure_threshold.saturating_sub(1))
 }
 
-/// 80% of the probe's deadline, rounded down to 0.1 s.
+/// The longest start-up time that may be guessed under `probe`: 80% of its deadline, rounded down to 0.1 s.
 fn allowed(probe: &Probe) -> f64 {
     (deadline(probe) * 8.0).floor() / 10.0
 }

@@ -4,7 +4,7 @@ use super::values::given;
 use crate::ron::{Entry, field, fields, plain, text};
 use crate::system::{Reach, Strategy, Volume, Workload};
 
-/// The placeholder for the time to attach a volume, which no manifest gives.
+/// The assumed time to attach a volume, which no manifest gives.
 const ATTACH: &str = "10s";
 
 pub(super) fn stateful(workload: &Workload) -> Option<Entry> {

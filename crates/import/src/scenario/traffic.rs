@@ -11,7 +11,8 @@ use super::stores::{Stores, UnusedStore};
 use crate::ron::{Entry, cite, element, entry, field, fields, map, plain, text};
 use crate::system::{Arrival, EntryPoint, StoreUse, System, Workload};
 
-/// A scenario can have 10,000 workloads, so the streams beyond this number are merged into one.
+/// The maximum number of separate traffic streams. The rest are merged into one, because a scenario allows only 10,000
+/// workloads.
 const STREAMS_MAX: usize = 9_000;
 /// The maximum number of separate streams to stores without a caller. The rest are merged into one.
 const STORE_STREAMS_MAX: usize = 3_000;
@@ -24,7 +25,7 @@ pub(super) struct Stream {
     kind: &'static str,
     comment: String,
     inbound: Inbound,
-    /// The origins of its published ports.
+    /// Invisible entries that mark the entry point's published ports as modelled.
     ports: Vec<Entry>,
     is_placeholder: bool,
 }
@@ -68,7 +69,8 @@ impl System {
     pub(super) fn streams(&self, stores: &Stores<'_>) -> Vec<Stream> {
         let mut covered = BTreeSet::new();
         let mut streams = Vec::new();
-        // An entry point goes first, because its routes can lead to services that seem to have no caller.
+        // Handle exposed entry points first, because their routes can reach services that would otherwise get traffic
+        // streams of their own.
         let (exposed, others): (Vec<_>, Vec<_>) =
             self.graph.traffic.iter().partition(|entry_point| entry_point.arrival == Arrival::Exposed);
         for traffic in exposed.into_iter().chain(others) {
@@ -129,7 +131,8 @@ impl System {
         Stream::direct("other", "The remaining services, without the policies of their entry points.", mix, reached)
     }
 
-    /// The entries of `workloads`, and the checks: the SLO of each, and that each consumer keeps up.
+    /// Builds the scenario's `workloads` entries and its checks: an SLO for each traffic stream, and a message age
+    /// limit for each consumed queue.
     pub(super) fn traffic_entries(&self, plan: &Plan<'_>) -> (Vec<Entry>, Vec<Entry>) {
         let mut names = BTreeSet::new();
         let has_cache = plan.stores.has_cache();
@@ -197,7 +200,7 @@ fn message_age(queue: &String) -> Entry {
         .guessed("how long a message may wait for its consumer is not in the files")
 }
 
-/// The kind of a stream, and a sentence on where it comes from.
+/// Returns the name suffix of an entry point's traffic stream, and a comment that says where the traffic comes from.
 fn describe(EntryPoint { front, arrival, .. }: &EntryPoint, workload: &Workload) -> (&'static str, String) {
     match arrival {
         Arrival::Exposed if workload.exposed.is_empty() => {

@@ -8,7 +8,8 @@ use crate::ron::{Entry, Ron, plain, setting, text};
 /// The comment above a `Retry` of nginx without `non_idempotent`. Calibration looks for this line.
 pub(super) const IDEMPOTENT_ONLY: &str = "Not for POST, LOCK or PATCH once the request is sent.";
 
-/// The field of a setting that the files may leave out. It is implied if it has the scenario's `default`.
+/// Builds the field for an optional setting, if it is set. The field is not written if it equals the scenario
+/// language's `default`.
 pub(super) fn given<T: Copy + PartialEq>(
     name: &str,
     value: &Option<Sourced<T>>,

@@ -40,9 +40,9 @@ pub struct StoreSummary {
 pub struct CallSummary {
     /// The calling service.
     pub from: String,
-    /// The service or data store that it calls.
+    /// The service or data store that is called.
     pub to: String,
-    /// Whether the files only suggest the call.
+    /// Whether the call is guessed from indirect evidence rather than stated in the files.
     pub is_guess: bool,
 }
 
@@ -50,7 +50,7 @@ pub struct CallSummary {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct EntryPoint {
-    /// The name of its workload in the scenario.
+    /// The traffic source's name under `workloads` in the scenario.
     pub name: String,
     /// The services that receive the traffic.
     pub to: Vec<String>,
@@ -93,7 +93,7 @@ fn plain(entry: &Entry) -> Option<&str> {
 fn targets<'a>(entry: &'a Entry, is_guess: bool, is_target: bool, found: &mut BTreeMap<&'a str, bool>) {
     let is_guess = is_guess || entry.has_guess();
     let is_target = is_target || matches!(entry.key(), "to: " | "mix: ");
-    // A weighted list of targets is a map from their names to numbers.
+    // In a weighted `mix`, the target's name is the map key. Otherwise, it is the value.
     let quoted = [Some(name(entry)).filter(|_| entry.key().starts_with('"')), plain(entry)];
     if let Some(target) = quoted.into_iter().flatten().next().filter(|_| is_target) {
         *found.entry(target.split('/').next().unwrap_or(target)).or_insert(true) &= is_guess;
@@ -111,7 +111,8 @@ pub(super) fn collect(system: &System, draft: &Draft) -> Contents {
         found
     };
     let external = system.external_stores.values().map(|store| (store.name.as_str(), &store.application)).collect();
-    // How a store is queried is always a guess, even where the files show that it is used.
+    // Take the certainty of a store call from the inferred usage, because the written query steps are always marked as
+    // guesses.
     let uses = system.store_uses.iter().filter(|usage| !usage.origin.is_guess());
     let certain: BTreeSet<(&str, &str)> = uses.map(|usage| (usage.caller.as_str(), usage.store.as_str())).collect();
     let mut contents = Contents::default();

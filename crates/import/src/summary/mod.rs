@@ -65,7 +65,7 @@ pub enum ValueOrigin {
     Other(Origin),
 }
 
-/// A value of the scenario.
+/// One setting of the generated scenario, with its path and origins.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct Value {
@@ -109,7 +109,7 @@ pub struct SkippedFile {
     /// The file, and the line of the error if there is one.
     #[serde(flatten)]
     pub position: Position,
-    /// The kind of reason.
+    /// The category of the reason for skipping the file.
     pub kind: SkipKind,
     /// The reason, and what to do about it.
     pub reason: String,

@@ -165,7 +165,7 @@ impl Summary {
         guesses.order_by_key(|(value, _)| {
             sections.iter().position(|name| value.path.starts_with(name)).unwrap_or(sections.len())
         });
-        // Guesses are similar if they are the same kind of value, in any service.
+        // Group guesses of the same setting across all services into one row.
         let kind = |(value, _): &(&super::Value, &str)| {
             let mut parts = value.path.split(['.', '[']).filter(|part| !part.ends_with(']'));
             let section = parts.next().unwrap_or_default();

@@ -54,17 +54,17 @@ pub(crate) enum Engine {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Application {
     pub(crate) role: Sourced<Role>,
-    /// The name of the product or runtime that its capacity follows from; empty if it is unknown.
+    /// The name of the product or runtime whose defaults determine the capacity; empty if unknown.
     pub(crate) runtime: &'static str,
     pub(crate) capacity: Capacity,
     pub(crate) pool: PoolSettings,
-    /// Whether it is a worker of a task queue, such as Celery or Sidekiq, which can use Redis as its broker.
+    /// Whether the application is a task queue worker, such as Celery or Sidekiq, which can use Redis as its broker.
     pub(crate) is_task_queue: bool,
     /// The number of messages that each thread reserves.
     pub(crate) prefetch: Option<Sourced<u32>>,
     /// The number of messages that each process reserves.
     pub(crate) process_prefetch: Option<Sourced<u32>>,
-    /// The number of messages that each process handles at once, if it turns out to consume any.
+    /// The number of messages that each process handles concurrently. Applies only if the workload consumes a queue.
     pub(crate) consumers: Option<Sourced<u32>>,
     pub(crate) clients: super::Clients,
     /// The typical time until the runtime accepts connections.
@@ -77,7 +77,7 @@ pub(crate) struct Application {
 pub(crate) struct Capacity {
     /// The number of processes, if each can use only one core.
     pub(crate) processes: Option<Sourced<u32>>,
-    /// The concurrent requests of each process; a value of `None` is unlimited.
+    /// The maximum number of concurrent requests per process. An inner `None` means unlimited.
     pub(crate) threads: Option<Sourced<Option<u32>>>,
     /// The origin of the worker class, which decides what the other settings mean.
     pub(crate) class: Option<Origin>,
@@ -91,7 +91,7 @@ pub(crate) struct Capacity {
     pub(crate) accepted: Option<Sourced<u32>>,
     /// The length of the listen queue.
     pub(crate) backlog: Option<Sourced<u32>>,
-    /// The connections above which further ones are refused.
+    /// The connection limit, above which new connections are refused.
     pub(crate) connections: Option<Sourced<u32>>,
     /// The time after which the server aborts a request.
     pub(crate) timeout_seconds: Option<Sourced<f64>>,
@@ -101,7 +101,7 @@ pub(crate) struct Capacity {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct PoolSettings {
     pub(crate) max: Option<Sourced<u32>>,
-    /// The sizes in connection strings, by the name of the variable.
+    /// The pool sizes set in connection strings, keyed by the name of the variable that holds each string.
     pub(crate) max_by_variable: BTreeMap<String, Sourced<u32>>,
     /// The idle connections that stay open; `u32::MAX` for all.
     pub(crate) min: Option<Sourced<u32>>,
@@ -144,7 +144,7 @@ pub(crate) enum Topology {
 /// A store that is known only from its address.
 #[derive(Clone, Debug)]
 pub(crate) struct ExternalStore {
-    /// The name of its service in the scenario.
+    /// The name of the store's service in the scenario.
     pub(crate) name: String,
     pub(crate) application: Application,
 }

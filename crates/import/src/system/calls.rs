@@ -7,7 +7,7 @@ use serde::Serialize;
 use super::System;
 use crate::origin::Origin;
 
-/// A workload that has the address of a service.
+/// A call that is inferred because a workload has the address of a service.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Call {
     /// The calling workload.
@@ -25,12 +25,12 @@ pub struct Call {
 pub(crate) struct CallGraph {
     /// The outgoing calls, keyed by the caller's name.
     pub(crate) outgoing: BTreeMap<String, Outgoing>,
-    /// The names of all workloads, each before those that it calls.
+    /// The names of all workloads in topological order, with callers before their callees.
     pub(crate) order: Vec<String>,
     pub(crate) traffic: Vec<EntryPoint>,
     /// The dependencies outside the files, by their names in the scenario, each with its host or variable.
     pub(crate) externals: BTreeMap<String, String>,
-    /// The hosts of those dependencies whose address is not in a Secret, by their names in the scenario.
+    /// Maps the scenario name of each external dependency to its host name, unless the host comes from a Secret.
     pub(crate) external_hosts: BTreeMap<String, String>,
     /// The known ports of the hosts outside the files, by the names of the caller and the callee.
     pub(crate) outside_ports: BTreeMap<(String, String), BTreeSet<u16>>,
@@ -43,18 +43,18 @@ pub(crate) struct Outgoing {
     pub(crate) stores: BTreeSet<String>,
     /// Whether each request takes one of the edges, instead of all.
     pub(crate) is_router: bool,
-    /// One in this many requests makes the calls.
+    /// The sampling period: only one request in this many makes the outgoing calls.
     pub(crate) period: u32,
     /// Explanations of why some addresses did not become calls.
     pub(crate) remarks: Vec<String>,
 }
 
-/// A call of the scenario.
+/// An edge of the call graph: a call from a workload to one host.
 #[derive(Clone, Debug)]
 pub(crate) struct Edge {
     /// A Service, or a key of [`CallGraph::externals`].
     pub(crate) host: String,
-    /// The variable that has the address, or the kind of place that has it.
+    /// The variable that holds the callee's address, or another source such as `args` or `depends_on`.
     pub(crate) variable: String,
     /// The workloads behind the host, each with its fraction of the calls.
     pub(crate) callees: Vec<(f64, String)>,
@@ -107,7 +107,7 @@ impl System {
         self.graph.callees(caller).chain(stores.map(String::as_str))
     }
 
-    /// The name of the service that stands for the application, if the files have none.
+    /// The name of the dummy service that is generated when the imported files contain no application.
     pub(crate) fn placeholder_name(&self) -> String {
         if self.workload("app").is_some() { "placeholder-app" } else { "app" }.to_owned()
     }

@@ -2,13 +2,13 @@
 
 use crate::origin::Origin;
 
-/// Words that do not say which dependency a variable is about.
+/// Generic words in a variable's name, which are ignored when working out which dependency it configures.
 const FILLERS: &str = "ADDR ADDRESS API BASE CALL CLIENT COMMAND CONNECTIONSTRING DEFAULT DSN ENDPOINT GRPC HOST \
     HOSTNAME HTTP QUERY READ REQUEST RESPONSE RPC SERVICE SOCKET STATEMENT SVC URI URL";
 /// Last words of the variables that hold an address.
 const ADDRESSES: &str = "ADDR ADDRESS DSN ENDPOINT HOST HOSTNAME URI URL";
 
-/// What a variable sets.
+/// The client option that an environment variable sets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ClientOption {
     /// The timeout of each attempt.
@@ -36,7 +36,7 @@ pub(crate) struct ClientSetting {
     pub(crate) is_general: bool,
     /// A count, or a time in seconds.
     pub(crate) value: f64,
-    /// The variable, and any assumption about it.
+    /// The variable's source position, and any guesses made when interpreting it.
     pub(crate) origins: Vec<Origin>,
 }
 
@@ -47,9 +47,9 @@ pub(crate) struct Clients(pub(crate) Vec<ClientSetting>);
 /// What a client connects to.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ClientTarget<'a> {
-    /// The variable that has its address.
+    /// The variable that holds the dependency's address.
     pub(crate) variable: &'a str,
-    /// Its other names, the most specific first.
+    /// Other names by which variables may refer to the dependency, the most specific first.
     pub(crate) names: &'a [&'a str],
     pub(crate) is_store: bool,
 }
@@ -74,7 +74,7 @@ impl Clients {
     }
 }
 
-/// A name as upper-case words, with one spelling for each store.
+/// Splits a name into upper-case words, and normalises store names such as `PG` to `POSTGRESQL`.
 pub(crate) fn words(name: &str) -> Vec<String> {
     let name = name.to_ascii_uppercase().replace("PGPOOL", "PG_POOL").replace("SERVICE", "_SERVICE");
     let word = |word| match word {
@@ -95,7 +95,7 @@ pub(crate) fn address_prefix(variable: &str) -> Option<Vec<String>> {
     (is_one_of(&last, ADDRESSES) && !words.is_empty()).then_some(words)
 }
 
-/// The words that say which dependency a name is about.
+/// Filters out generic words such as `URL`, leaving the words that identify a dependency.
 pub(crate) fn subject(words: &[String]) -> impl Iterator<Item = &String> {
     words.iter().filter(|word| !is_one_of(word, FILLERS))
 }

@@ -69,7 +69,7 @@ impl Requirement {
 /// The zones and nodes of the scenario. There are none unless the files need them.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Infrastructure {
-    /// The name of each zone in the files; empty for one that they do not name.
+    /// The name of each zone; empty for a zone that the imported files do not name.
     pub(crate) zones: Sourced<Vec<String>>,
     pub(crate) pools: Vec<Pool>,
     /// How long pods stay on an unreachable node, if all workloads set the same time.
@@ -81,7 +81,7 @@ pub(crate) struct Infrastructure {
 pub(crate) struct Pool {
     pub(crate) name: String,
     pub(crate) count: Sourced<u32>,
-    /// The number of nodes to which it can grow.
+    /// The maximum number of nodes to which the pool can scale.
     pub(crate) count_max: Option<Sourced<u32>>,
     pub(crate) cpu_millis: Sourced<f64>,
     pub(crate) memory_bytes: Sourced<f64>,
@@ -120,13 +120,13 @@ pub(crate) struct Placement {
     /// Preferred node affinity terms, with their weights.
     pub(crate) preferred: Vec<Sourced<(u32, Vec<Requirement>)>>,
     pub(crate) tolerations: Vec<Sourced<Toleration>>,
-    /// How long its pods stay on a node that is unreachable or not ready.
+    /// How long the workload's pods stay on a node that is unreachable or not ready.
     pub(crate) eviction_seconds: Vec<Sourced<f64>>,
     pub(crate) spread: Vec<Sourced<Spread>>,
     pub(crate) neighbours: Vec<Sourced<Neighbours>>,
-    /// The labels by which the rules of other workloads select its pods.
+    /// Generated labels by which affinity rules select this workload's pods.
     pub(crate) labels: BTreeMap<String, String>,
-    /// The volume of an existing claim that all its pods mount.
+    /// The volume of a standalone PersistentVolumeClaim that all of the workload's pods mount.
     pub(crate) claim: Option<Sourced<Volume>>,
     pub(crate) priority: Option<Sourced<i32>>,
 }
@@ -153,14 +153,14 @@ pub(crate) struct Spread {
 pub(crate) struct Neighbours {
     pub(crate) is_apart: bool,
     pub(crate) on: Scope,
-    /// `None` for a required rule.
+    /// The weight of a preferred rule; `None` for a required rule.
     pub(crate) weight: Option<u32>,
-    /// The namespaces in which it selects pods; an empty one stands for all.
+    /// The namespaces in which the rule selects pods. An empty name matches all namespaces.
     pub(crate) namespaces: Vec<String>,
     pub(crate) selector: Vec<Requirement>,
     /// The label that the selected pods have in the scenario.
     pub(crate) label: (String, String),
-    /// The positions of the selected workloads.
+    /// The indices of the workloads that the rule selects.
     pub(crate) workloads: Arc<[usize]>,
 }
 
@@ -181,7 +181,7 @@ impl Placement {
         self.selector.iter_mut().map(|requirement| &mut requirement.value).chain(required).chain(preferred)
     }
 
-    /// Whether its pods can be scheduled on a node with these taints.
+    /// Whether the workload's pods can be scheduled on a node with these taints.
     pub(crate) fn tolerates(&self, taints: &[Taint]) -> bool {
         let matches = |Toleration { key, value, effect }: &Toleration, taint: &Taint| {
             key.as_ref().is_none_or(|key| *key == taint.key)

@@ -63,7 +63,7 @@ pub(crate) struct ProbeDetails {
 }
 
 impl Member {
-    /// The name of its image, without the registry, the tag and the digest.
+    /// The name of the container's image, without the registry, the tag and the digest.
     pub(crate) fn image_name(&self) -> &str {
         let name = self.image.split('@').next().and_then(|path| path.rsplit('/').next());
         name.and_then(|name| name.split(':').next()).unwrap_or_default()
@@ -102,7 +102,7 @@ impl Workload {
         self.members.iter().find(|member| member.role == ContainerRole::Main)
     }
 
-    /// The origins of the settings of its main container.
+    /// The origins of the settings of the workload's main container.
     pub(crate) fn main_origins(&self) -> &Origins {
         self.main_member().map_or(&self.origins, |main| &main.origins)
     }
@@ -113,7 +113,7 @@ impl Workload {
     }
 }
 
-/// The name of an image without its registry, and its tag.
+/// Splits an image reference into its name, without the registry, and its tag.
 pub(crate) fn name_and_tag(image: &str) -> (&str, &str) {
     let name = image.split('@').next().and_then(|name| name.rsplit('/').next()).unwrap_or_default();
     name.split_once(':').unwrap_or((name, ""))

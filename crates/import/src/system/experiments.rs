@@ -7,7 +7,7 @@ use crate::origin::Origin;
 pub(crate) struct Experiment {
     pub(crate) name: String,
     pub(crate) origin: Origin,
-    /// The interval at which it repeats.
+    /// The interval at which the experiment repeats.
     pub(crate) every_seconds: Option<f64>,
     pub(crate) injections: Vec<Injection>,
 }
@@ -15,10 +15,10 @@ pub(crate) struct Experiment {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Injection {
     pub(crate) what: Disruption,
-    /// The affected pods, or the receivers of the affected messages. `None` stands for all.
+    /// The affected pods or, for a network fault, the receivers of the affected messages. `None` means all pods.
     pub(crate) target: Option<Selection>,
     pub(crate) container: Option<String>,
-    /// The workload that sends the affected messages. `None` stands for all.
+    /// For a network fault, the workload that sends the affected messages. `None` means all senders.
     pub(crate) from: Option<String>,
     pub(crate) is_both_ways: bool,
     /// The start time, in seconds from the start of the experiment.

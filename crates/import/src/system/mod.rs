@@ -126,14 +126,15 @@ pub struct Note {
     pub text: String,
 }
 
-/// The positions of workloads and services by name. The lists are public, so a position is only a hint.
+/// The indices of workloads and services by name. Library users can modify the lists, so each index must be verified
+/// before use.
 #[derive(Clone, Debug, Default)]
 struct Index {
     workloads: BTreeMap<String, usize>,
     services: BTreeMap<String, usize>,
 }
 
-/// The position of `name` in `list`. It is searched for only if the index does not cover the list.
+/// Finds the position of `name` in `list` through `index`, falling back to a linear search if the index is out of date.
 fn position<T>(list: &[T], index: &BTreeMap<String, usize>, name: &str, name_of: fn(&T) -> &str) -> Option<usize> {
     match index.get(name) {
         Some(at) if list.get(*at).is_some_and(|item| name_of(item) == name) => Some(*at),
@@ -143,7 +144,7 @@ fn position<T>(list: &[T], index: &BTreeMap<String, usize>, name: &str, name_of:
 }
 
 impl System {
-    /// Records a mistake in the input, once.
+    /// Adds a note for the user about the object `about`, unless the same note already exists.
     pub(crate) fn note(&mut self, about: &str, text: impl Into<String>) {
         let note = Note { about: about.to_owned(), text: text.into() };
         if self.noted.insert((note.about.clone(), note.text.clone())) {

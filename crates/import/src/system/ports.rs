@@ -32,7 +32,7 @@ pub(crate) struct PodPorts {
 #[derive(Clone, Debug)]
 pub(crate) struct DeclaredPort {
     pub(crate) name: String,
-    /// `None` for a placeholder.
+    /// The port number; `None` if the manifest has an unexpanded variable such as `${PORT}`.
     pub(crate) number: Option<u16>,
     pub(crate) protocol: String,
 }

@@ -15,24 +15,25 @@ pub(crate) struct Process {
     pub(crate) containers: Vec<Program>,
     /// The ports on which the main container listens, if it is an nginx whose configuration gives them all.
     pub(crate) listens: Option<Sourced<BTreeSet<u16>>>,
-    /// Compose: its other host names, from `container_name`, `hostname`, network aliases and the `links` of others.
+    /// A Compose service's other host names, from `container_name`, `hostname`, network aliases and other services'
+    /// `links`.
     pub(crate) aliases: Vec<String>,
-    /// Compose: the services in its `links`.
+    /// The services in a Compose service's `links`.
     pub(crate) links: Vec<Sourced<String>>,
-    /// Compose: the ports that it publishes on the host.
+    /// The ports that a Compose service publishes on the host.
     pub(crate) published: Vec<PublishedPort>,
-    /// Compose: its labels, by which Traefik and similar proxies discover it.
+    /// A Compose service's labels, which Traefik and similar proxies use for discovery.
     pub(crate) labels: BTreeMap<String, String>,
 }
 
-/// One container.
+/// What one container is started with: its image, command, variables, ports and files.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Program {
     pub(crate) name: String,
     pub(crate) image: String,
     /// Whether this is an init container, which must exit before the other containers start.
     pub(crate) is_init: bool,
-    /// Its own variables, which override those of `lists`. Each name occurs once.
+    /// The variables set directly on the container, which override those in `lists`. Each name occurs once.
     pub(crate) variables: Vec<Variable>,
     /// The variables of each `envFrom` or `env_file`, which workloads can share. A later list overrides an earlier one.
     pub(crate) lists: Vec<Arc<[Variable]>>,
@@ -41,11 +42,11 @@ pub(crate) struct Program {
     /// Kubernetes' `args`, or Compose's `command`.
     pub(crate) args: Vec<Sourced<String>>,
     pub(crate) ports: Vec<ListeningPort>,
-    /// The files that are mounted into it, or that its Dockerfile copies.
+    /// The files that are mounted into the container, or that its Dockerfile copies.
     pub(crate) files: Vec<MountedFile>,
-    /// The Dockerfile that it is built from. Its `path` is the folder of the build context.
+    /// The Dockerfile of the container's image. Its `path` is the folder of the build context.
     pub(crate) dockerfile: Option<MountedFile>,
-    /// The lines of its source code that can contain an address. Containers with the same code share them.
+    /// The lines of the container's source code that can contain an address. Containers with the same code share them.
     pub(crate) code: Option<Arc<[Sourced<String>]>>,
 }
 
@@ -53,7 +54,8 @@ pub(crate) struct Program {
 #[derive(Clone, Debug)]
 pub(crate) struct Variable {
     pub(crate) name: String,
-    /// Never contains part of a Secret: it is empty, or keeps its `$(NAME)` references to secret variables.
+    /// The value without any secret parts. It is empty for a value taken from a Secret, and `$(NAME)` references to
+    /// secret variables stay unexpanded.
     pub(crate) value: Sourced<String>,
     /// Set if any part of the value comes from a Secret.
     pub(crate) secret: Option<Secret>,
@@ -104,7 +106,8 @@ impl Program {
         self.variables.iter().chain(lists).find(|variable| variable.name == name)
     }
 
-    /// The variables that are not overridden, its own first.
+    /// The container's effective variables: first those set directly, and then the ones from `lists` that are not
+    /// overridden.
     pub(crate) fn all_variables(&self) -> impl Iterator<Item = &Variable> {
         let mut seen = BTreeSet::new();
         let lists = self.lists.iter().rev().flat_map(|list| list.iter());
@@ -125,7 +128,7 @@ impl Variable {
 }
 
 impl Secret {
-    /// `text` is `None` if the Secret is not in the files.
+    /// Wraps a secret value. `text` is `None` if the Secret is not in the imported files.
     pub(crate) fn new(text: Option<&str>) -> Secret {
         Secret(text.map(Arc::from))
     }

@@ -53,7 +53,8 @@ pub(crate) struct Proxies {
     by_workload: BTreeMap<String, Proxy>,
     /// The balancing settings of each backend workload, keyed by its name.
     pub(crate) backends: BTreeMap<String, ProxyBackend>,
-    /// The servers of each workload that stands for addresses outside the files.
+    /// For each workload generated to represent servers outside the imported files, the upstream servers that it
+    /// represents.
     pub(crate) placeholders: BTreeMap<String, Vec<PoolServer>>,
 }
 
@@ -83,7 +84,8 @@ pub(crate) struct ProxyEndpoint {
     /// The status with which every request fails instead of being passed on.
     pub(crate) failure: Option<Sourced<u16>>,
     pub(crate) limits: Vec<ProxyLimit>,
-    /// The alternatives for a call that must succeed first, such as for authentication.
+    /// The possible destinations of a subrequest that must succeed before the request is proxied, such as
+    /// `auth_request`.
     pub(crate) subrequests: Vec<Forward>,
     pub(crate) cache: Option<ProxyCache>,
     /// The alternative destinations. Each request goes to one of them.
@@ -97,14 +99,14 @@ pub(crate) struct ProxyEndpoint {
 pub(crate) struct Forward {
     /// The position in [`Proxy::pools`].
     pub(crate) pool: usize,
-    /// Its share of the requests, relative to its alternatives.
+    /// The fraction of the endpoint's requests that go to this pool.
     pub(crate) share: f64,
     pub(crate) connect_timeout_seconds: Sourced<f64>,
     /// The limit on the wait for each attempt's response. Both timeouts can be infinite.
     pub(crate) timeout_seconds: Sourced<f64>,
     /// The failures after which another server is tried.
     pub(crate) retry_on: Sourced<Vec<Failure>>,
-    /// Whether a request that is not idempotent stays with the server that it was sent to, as in nginx.
+    /// Whether a non-idempotent request is never retried once it has been sent, as in nginx.
     pub(crate) is_idempotent_only: bool,
     /// The maximum number of servers tried per request. 0 means all.
     pub(crate) tries: Sourced<u32>,
@@ -136,7 +138,7 @@ pub(crate) enum Failure {
     Status(u16),
 }
 
-/// A successful response in place of some failures.
+/// A fallback that turns certain failures into a successful response, as nginx's `error_page` can.
 #[derive(Clone, Debug)]
 pub(crate) struct Recovery {
     pub(crate) on: Vec<Failure>,
@@ -184,7 +186,7 @@ pub(crate) struct ProxyCache {
     pub(crate) ttl_seconds: Sourced<f64>,
     /// How long errors are cached.
     pub(crate) error_seconds: Option<Sourced<f64>>,
-    /// How long an unused entry is kept, which bounds the use of stale ones.
+    /// How long an unused entry is kept. This also limits how long stale entries can be served.
     pub(crate) inactive_seconds: Sourced<f64>,
     pub(crate) stale_on_error: Option<Origin>,
     /// Set if stale entries are served during a refresh. The value is whether the refresh runs in the background.
@@ -200,12 +202,12 @@ pub(crate) struct ServerPool {
     pub(crate) name: String,
     /// False for an implicit pool, which is a single address and is named after it.
     pub(crate) is_declared: bool,
-    /// Whether the worker processes count its connections together.
+    /// Whether all worker processes share this pool's connection counts, as with nginx's `zone`.
     pub(crate) is_shared: bool,
     pub(crate) method: Sourced<Method>,
     pub(crate) servers: Vec<PoolServer>,
     pub(crate) keepalive: Option<Keepalive>,
-    /// The length of the queue for its servers, and its timeout in seconds.
+    /// The length and the timeout, in seconds, of the queue of requests that wait for a server.
     pub(crate) queue: Option<(u32, f64)>,
     /// Set if requests wait for a server at its connection limit, instead of skipping it. It can be infinite.
     pub(crate) queue_timeout_seconds: Option<Sourced<f64>>,
@@ -243,7 +245,7 @@ pub(crate) struct PoolServer {
     pub(crate) max_conns: Sourced<u32>,
     pub(crate) backup: Option<Origin>,
     pub(crate) down: Option<Origin>,
-    /// Whether its name is resolved again after the proxy has started.
+    /// Whether the server's host name is resolved again after the proxy has started.
     pub(crate) resolves_again: bool,
     pub(crate) check: Option<ActiveCheck>,
 }
@@ -277,7 +279,7 @@ pub(crate) struct PoolTarget {
     pub(crate) is_backup: bool,
     /// Whether kube-proxy selects the replica.
     pub(crate) is_cluster_ip: bool,
-    /// Whether the proxy keeps the addresses of pods after they are replaced.
+    /// Whether the proxy resolves pod addresses only once, and so keeps stale addresses after the pods are replaced.
     pub(crate) is_stale: bool,
 }
 
@@ -333,14 +335,15 @@ impl ProxyEndpoint {
 }
 
 impl ServerPool {
-    /// Whether the proxy sees one address, which leads to several workloads.
+    /// Whether all of the pool's target workloads are behind the same ClusterIP, so that the proxy sees a single
+    /// address.
     pub(crate) fn is_one_address(&self) -> bool {
         self.targets.iter().all(|target| target.is_cluster_ip && target.servers == self.targets[0].servers)
     }
 }
 
 impl System {
-    /// The configuration of a workload that passes requests on.
+    /// The proxy configuration of `workload`, unless it is not a proxy or only serves files.
     pub(crate) fn forwarding_proxy(&self, workload: &str) -> Option<&Proxy> {
         self.proxies.get(workload).filter(|proxy| !proxy.endpoints.is_empty())
     }

@@ -58,7 +58,7 @@ pub(crate) struct Schedule {
 }
 
 impl Schedule {
-    /// Whether both have the same values, from whatever origin.
+    /// Whether two schedules have equal values, ignoring where the values came from.
     pub(crate) fn is_like(&self, other: &Schedule) -> bool {
         fn value<T: Copy>(setting: Option<&Sourced<T>>) -> Option<T> {
             setting.map(|setting| setting.value)

@@ -27,7 +27,7 @@ pub struct Service {
     /// ClusterIP, LoadBalancer, NodePort, ExternalName.
     #[serde(rename = "type")]
     pub kind: String,
-    /// The workloads that it selects.
+    /// The workloads that the service selects.
     pub workloads: Vec<String>,
     /// The service's ports.
     pub ports: Vec<Port>,
@@ -50,14 +50,14 @@ pub struct Port {
     pub target_port: String,
 }
 
-/// Some of the workloads behind a service.
+/// A subset of a service's workloads, as defined by an Istio DestinationRule.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Subset {
-    /// The service.
+    /// The service that the subset belongs to.
     pub host: String,
     /// The name of the subset.
     pub subset: String,
-    /// The workloads that have its labels.
+    /// The workloads that have the subset's labels.
     pub workloads: Vec<String>,
 }
 
@@ -65,15 +65,15 @@ pub struct Subset {
 #[derive(Clone, Debug, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Route {
-    /// The kind of its object, such as `Ingress`, `VirtualService`, `HTTPRoute` or `nginx`.
+    /// The kind of object that defines the route, such as `Ingress`, `VirtualService`, `HTTPRoute` or `nginx`.
     pub by: &'static str,
-    /// The hosts that it applies to; empty for all.
+    /// The hosts that the route applies to; empty for all hosts.
     pub hosts: Vec<String>,
-    /// The port that it listens on, if one is given.
+    /// The port on which the proxy listens for this route, if one is given.
     pub listen: Option<u32>,
-    /// The path that it applies to.
+    /// The request path that the route applies to.
     pub path: Option<String>,
-    /// Whether it has conditions that requests must match.
+    /// Whether the route has conditions that requests must match.
     pub matches: bool,
     /// The route's destinations.
     pub split: Vec<Share>,
@@ -87,11 +87,11 @@ pub struct Route {
     pub read_timeout_seconds: Option<f64>,
     /// The route's retry policy.
     pub retries: Option<Retries>,
-    /// The errors that it injects.
+    /// The errors that the route injects.
     pub abort: Option<Abort>,
-    /// The delay that it injects.
+    /// The delay that the route injects.
     pub delay: Option<Delay>,
-    /// The statuses that it replaces, each with its replacement.
+    /// Maps each error status that the route replaces to its replacement.
     pub on_error: BTreeMap<String, u32>,
     /// The origins of the fields, by field name. The name "" holds the origin of the object itself.
     #[serde(skip)]
@@ -100,7 +100,7 @@ pub struct Route {
     pub health_check: Option<Probe>,
 }
 
-/// A part of a route's requests.
+/// A destination of a route, with the percentage of requests that it receives.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Share {
     /// The service or upstream.
@@ -127,9 +127,9 @@ pub struct Retries {
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Abort {
-    /// The status.
+    /// The HTTP status of the injected error.
     pub http_status: u32,
-    /// The percentage of requests.
+    /// The percentage of requests that get the error.
     pub percent: f64,
 }
 
@@ -139,6 +139,6 @@ pub struct Abort {
 pub struct Delay {
     /// The duration of the delay.
     pub fixed_delay_seconds: f64,
-    /// The percentage of requests.
+    /// The percentage of requests that are delayed.
     pub percent: f64,
 }

@@ -7,7 +7,7 @@ use crate::origin::Origin;
 /// Rules that the scenario contains as text, because they have no file of their own.
 #[derive(Clone, Debug)]
 pub(crate) struct EmbeddedRules {
-    /// A plain rule file.
+    /// The rules, in the format of a Prometheus rule file.
     pub(crate) text: String,
     pub(crate) origin: Origin,
 }
@@ -20,7 +20,7 @@ pub struct RuleGroup {
     pub name: String,
     /// The evaluation interval, if the group sets one.
     pub interval_seconds: Option<f64>,
-    /// Its rules, in order.
+    /// The group's rules, in order.
     pub rules: Vec<Rule>,
 }
 

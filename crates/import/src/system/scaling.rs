@@ -14,15 +14,15 @@ use crate::units::quantity;
 pub struct Autoscaler {
     /// The autoscaler's name.
     pub name: String,
-    /// The workload that it scales.
+    /// The workload that the autoscaler scales.
     pub target: String,
     /// The minimum number of pods.
     pub min_replicas: u32,
     /// The maximum number of pods.
     pub max_replicas: u32,
-    /// The metrics that it scales on.
+    /// The metrics that the autoscaler scales on.
     pub metrics: Vec<Metric>,
-    /// The limits on how fast it scales.
+    /// The limits on how fast the autoscaler scales.
     pub behavior: Behavior,
 }
 
@@ -45,11 +45,11 @@ pub struct Target {
     /// Utilization, AverageValue or Value.
     #[serde(rename = "type")]
     pub kind: String,
-    /// A percentage of the request.
+    /// The target utilisation, as a percentage of the pod's resource request.
     pub average_utilization: Option<u32>,
-    /// A quantity per pod.
+    /// The target average value per pod.
     pub average_value: Option<String>,
-    /// A quantity for all pods together.
+    /// The target value for all pods together.
     pub value: Option<String>,
 }
 
@@ -75,7 +75,7 @@ pub struct Rules {
     pub policies: Vec<Pace>,
 }
 
-/// A limit on the change within a period.
+/// An HPA scaling policy: the maximum change in replicas within a period.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Pace {
@@ -94,7 +94,7 @@ pub struct Pace {
 pub struct Budget {
     /// The budget's name.
     pub name: String,
-    /// The workloads whose pods it selects.
+    /// The workloads whose pods the budget selects.
     pub workloads: Vec<String>,
     /// The pods that must stay available.
     pub min_available: Option<String>,
@@ -105,9 +105,9 @@ pub struct Budget {
 /// Private details of autoscalers and budgets, and indices for looking them up by workload.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Scaling {
-    /// In the order of `System::autoscalers`.
+    /// The details of each autoscaler, in the order of `System::autoscalers`.
     pub(crate) autoscalers: Vec<ScalerDetails>,
-    /// In the order of `System::budgets`.
+    /// The details of each disruption budget, in the order of `System::budgets`.
     pub(crate) budgets: Vec<BudgetDetails>,
     pub(crate) autoscalers_of: BTreeMap<String, Vec<usize>>,
     pub(crate) budgets_of: BTreeMap<String, Vec<usize>>,
@@ -139,13 +139,13 @@ pub(crate) struct Keda {
     pub(crate) polling_seconds: Option<Sourced<f64>>,
     pub(crate) cooldown_seconds: Option<Sourced<f64>>,
     pub(crate) initial_cooldown_seconds: Option<Sourced<f64>>,
-    /// Whether an idle workload has no pods despite its minimum.
+    /// Whether an idle workload scales to zero pods even if its minimum is higher (`idleReplicaCount`).
     pub(crate) is_idle: Option<Sourced<bool>>,
     /// The values above which the triggers are active.
     pub(crate) activations: Vec<Sourced<f64>>,
 }
 
-/// The settings of the Knative Pod Autoscaler. Percentages are fractions.
+/// The settings of the Knative Pod Autoscaler. Percentage settings are stored as fractions.
 #[derive(Clone, Debug)]
 pub(crate) struct Kpa {
     pub(crate) utilization: Option<Sourced<f64>>,
@@ -169,7 +169,7 @@ pub(crate) struct Knative {
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct BudgetDetails {
-    /// The replicas of all its workloads together.
+    /// The total number of replicas of the workloads that the budget selects.
     pub(crate) pods: u32,
     /// Whether unready pods can always be evicted.
     pub(crate) evicts_unready: Option<Sourced<bool>>,
@@ -223,12 +223,12 @@ impl Metric {
 }
 
 impl Target {
-    /// The quantity per pod, if it is a positive one.
+    /// The per-pod target as a number, if it is set and positive.
     pub(crate) fn average(&self) -> Option<f64> {
         self.average_value.as_deref().and_then(quantity).filter(|value| *value > 0.0)
     }
 
-    /// The quantity for all pods, if it is a positive one.
+    /// The target for all pods together as a number, if it is set and positive.
     pub(crate) fn total(&self) -> Option<f64> {
         self.value.as_deref().and_then(quantity).filter(|value| *value > 0.0)
     }
@@ -261,7 +261,8 @@ impl System {
         Some((&self.autoscalers[position], Some(&self.scaling.autoscalers[position])))
     }
 
-    /// The budgets that select a workload, with details as for [`System::first_autoscaler`].
+    /// The disruption budgets that select a workload. The details are `None` if a library user has changed the length
+    /// of `System::budgets`.
     pub(crate) fn budgets_of(&self, workload: &str) -> Vec<(&Budget, Option<&BudgetDetails>)> {
         if self.scaling.budgets.len() != self.budgets.len() {
             let own = self.budgets.iter().filter(|budget| budget.workloads.iter().any(|name| name == workload));
@@ -291,7 +292,8 @@ impl System {
         details.is_none_or(|details| details.origins.of("max_replicas").all(|origin| origin.location().is_some()))
     }
 
-    /// The number of pods at the start. An autoscaler keeps it within its bounds even if its metrics fail.
+    /// The workload's initial pod count, clamped to its autoscaler's bounds even if the autoscaler's metrics cannot be
+    /// imported.
     pub(crate) fn replicas(&self, workload: &Workload) -> u32 {
         let bounded = self.first_autoscaler(&workload.name).map_or(workload.replicas, |(scaler, _)| {
             workload.replicas.min(scaler.max_replicas).max(scaler.min_replicas)
@@ -301,7 +303,8 @@ impl System {
 }
 
 impl Workload {
-    /// Why a metric of an autoscaler cannot be imported, if it cannot. `container` is that of a `ContainerResource`.
+    /// Explains why an autoscaler `metric` cannot be imported, or returns `None` if it can. `container` names the
+    /// container of a `ContainerResource` metric.
     pub(crate) fn unusable(&self, metric: &Metric, container: Option<&str>) -> Option<String> {
         let what = metric.metric.as_str();
         let target = &metric.target;

@@ -8,7 +8,7 @@ pub(crate) struct Stateful {
     /// OrderedReady or Parallel.
     pub(crate) management: Option<Sourced<&'static str>>,
     pub(crate) partition: Option<Sourced<u32>>,
-    /// The most restrictive of its volumes.
+    /// The StatefulSet's volume that restricts scheduling the most.
     pub(crate) volume: Option<Volume>,
 }
 
@@ -18,12 +18,12 @@ pub(crate) struct Volume {
     pub(crate) reach: Reach,
     /// The origin of `reach`.
     pub(crate) origin: Origin,
-    /// The name of its StorageClass; empty for the default one.
+    /// The name of the volume's StorageClass; empty for the default class.
     pub(crate) class: String,
     pub(crate) sharing: Sharing,
 }
 
-/// The nodes that can use a volume, from the most restrictive.
+/// Which nodes can mount a volume. The variants are ordered from most to least restrictive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Reach {
     Node,

@@ -13,10 +13,10 @@ use crate::origin::Origins;
 pub struct Workload {
     /// The workload's name in the scenario.
     pub name: String,
-    /// Its Kubernetes kind, such as Deployment, or `KnativeService`; `Container` in Compose; `Proxy` for nginx itself,
-    /// and `Server` for servers that only an upstream names.
+    /// The workload's kind. This is its Kubernetes kind (such as `Deployment`), `KnativeService`, `Container` for
+    /// Compose, `Proxy` for a standalone proxy, or `Server` for servers known only from a proxy's upstream.
     pub kind: String,
-    /// The name of its object in the cluster.
+    /// The name of the workload's Kubernetes object, which can differ from its scenario name.
     #[serde(skip)]
     pub(crate) own_name: String,
     #[serde(skip)]
@@ -27,10 +27,10 @@ pub struct Workload {
     pub(crate) release: super::Release,
     #[serde(skip)]
     pub(crate) knative: Option<super::Knative>,
-    /// The types of its KEDA triggers, such as `kafka`.
+    /// The types of the workload's KEDA triggers, such as `kafka`.
     #[serde(skip)]
     pub(crate) triggers: Vec<String>,
-    /// The labels of its pods.
+    /// The labels of the workload's pods.
     #[serde(skip)]
     pub(crate) labels: BTreeMap<String, String>,
     /// The containers of a Kubernetes pod template with their roles, including init containers.
@@ -40,7 +40,7 @@ pub struct Workload {
     pub(crate) ports: super::PodPorts,
     #[serde(skip)]
     pub(crate) service_account: String,
-    /// The image of its main container.
+    /// The image of the workload's main container.
     #[serde(skip)]
     pub(crate) image: String,
     #[serde(skip)]
@@ -54,7 +54,7 @@ pub struct Workload {
     pub(crate) application: super::Application,
     /// The number of replicas.
     pub replicas: u32,
-    /// Its update strategy.
+    /// The workload's update strategy.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub strategy: Option<Strategy>,
     /// How long a pod must be ready before it counts as available.
@@ -63,17 +63,17 @@ pub struct Workload {
     pub progress_deadline_seconds: f64,
     /// The time from the deletion of a pod until it is killed.
     pub termination_grace_period_seconds: f64,
-    /// The duration of its longest preStop hook.
+    /// The duration of the longest preStop hook among the pod's containers.
     pub pre_stop_seconds: f64,
     /// The number of init containers.
     pub init_containers: usize,
     /// The regular containers of each pod.
     pub containers: Vec<Container>,
-    /// The restart policy of its containers.
+    /// The restart policy of the workload's containers.
     pub restart: String,
     /// The workloads that must start first.
     pub depends_on: Vec<Dependency>,
-    /// The objects or ports through which external traffic reaches it.
+    /// The objects or ports through which external traffic reaches the workload.
     pub exposed: Vec<String>,
 }
 
@@ -91,11 +91,11 @@ pub struct Dependency {
 pub struct Container {
     /// The container's name.
     pub name: String,
-    /// Its resource requests. A missing request equals the limit, if there is one.
+    /// The container's resource requests. A missing request equals the limit, if there is one.
     pub requests: Resources,
-    /// Its resource limits.
+    /// The container's resource limits.
     pub limits: Resources,
-    /// Its probes: `startup`, `readiness`, `liveness`, and `health` in Compose.
+    /// The container's probes, keyed by kind: `startup`, `readiness`, `liveness`, or `health` in Compose.
     pub probes: BTreeMap<&'static str, Probe>,
 }
 
@@ -103,9 +103,9 @@ pub struct Container {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Resources {
-    /// In millicores.
+    /// The CPU amount, in millicores.
     pub cpu_millis: Option<f64>,
-    /// In bytes.
+    /// The memory amount, in bytes.
     pub memory_bytes: Option<f64>,
 }
 
@@ -147,7 +147,7 @@ pub enum Strategy {
     OnDelete,
     /// A canary release of Argo Rollouts.
     Canary {
-        /// Its steps, in order.
+        /// The canary's steps, in order.
         steps: Vec<Step>,
         /// The pods allowed above the desired number, if there is no router.
         max_surge: String,
@@ -162,7 +162,7 @@ pub enum Strategy {
         active_service: String,
         /// The Service for the new version before the switch.
         preview_service: Option<String>,
-        /// Whether it switches without approval.
+        /// Whether traffic switches to the new version without manual approval.
         auto_promotion: bool,
         /// The delay before the switch, once the new pods are available.
         auto_promotion_seconds: f64,
@@ -173,7 +173,7 @@ pub enum Strategy {
     Progressive {
         /// The time between evaluations.
         interval_seconds: f64,
-        /// The failed evaluations after which it rolls back.
+        /// The number of failed evaluations after which the release is rolled back.
         threshold: u32,
         /// The percentage of the traffic that each step adds.
         step_weight: Option<u32>,
@@ -218,13 +218,13 @@ pub struct Threshold {
 }
 
 impl Container {
-    /// Its limits, without those of zero, which mean no limit.
+    /// The container's resource limits, with zero treated as no limit.
     pub(crate) fn effective_limits(&self) -> Resources {
         let positive = |limit: Option<f64>| limit.filter(|limit| *limit > 0.0);
         Resources { cpu_millis: positive(self.limits.cpu_millis), memory_bytes: positive(self.limits.memory_bytes) }
     }
 
-    /// Whether it has a request for `cpu` or for `memory`.
+    /// Whether the container has a request for `resource`, which is `cpu` or `memory`.
     pub(crate) fn has_request(&self, resource: &str) -> bool {
         match resource {
             "cpu" => self.requests.cpu_millis.is_some(),

@@ -5,7 +5,8 @@ use std::path::Path;
 
 use regex_lite::Regex;
 
-/// A module may import only those before it. The writer comes after the readers, but may import only [`BASE`].
+/// The layers of modules, lowest first. A module may import only modules listed before it, and the scenario writer may
+/// import no other layer than [`BASE`].
 const ORDER: [&str; 5] = [BASE, INFERENCE, READERS, WRITER, DRIVERS];
 const BASE: &str = "origin units files misspelt yaml ledger system connections build_variables mounts";
 const INFERENCE: &str = "applications builds calls listeners";
@@ -19,13 +20,13 @@ fn position(module: &str) -> Option<usize> {
 
 fn may_import(from: &str, to: &str) -> bool {
     let is_in = |layer: &str, module: &str| layer.split(' ').any(|name| name == module);
-    // The state that the readers share includes that of the Kubernetes reader.
+    // Allow one exception: the readers' shared state contains the Kubernetes reader's state.
     let is_ordered = position(to) <= position(from) || (from, to) == ("reading", "kubernetes");
     let is_input_stage = is_in(INFERENCE, to) || is_in(READERS, to);
     is_ordered && !(is_in(WRITER, from) && is_input_stage)
 }
 
-/// The module that an item of the crate root leads to.
+/// Maps an item exported from the crate root to the module that implements it.
 fn module_of(name: &str) -> &str {
     match name {
         "System" => "system",

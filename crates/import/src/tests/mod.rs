@@ -24,7 +24,7 @@ fn containers_behind_nginx() {
 }
 
 #[test]
-fn a_later_compose_file_replaces_commands_and_joins_variables() {
+fn compose_override_replaces_the_command_and_merges_variables() {
     let file = |name: &str, text: &str| File { name: name.to_owned(), text: text.to_owned() };
     let web = "services: { web: { image: a, command: [\"--to=http://old\"], environment: [\"CACHE=http://cache\"] }, test: { image: b },
         old: { image: c }, new: { image: d }, cache: { image: e } }";

@@ -37,7 +37,7 @@ pub(crate) struct Node {
     pub(crate) tag: Tag,
     /// Whether the value contains the value of a variable, which could be a secret.
     pub(crate) is_interpolated: bool,
-    /// Whether it is a scalar without quotes or a tag, whose type therefore follows from its text.
+    /// Whether this is a scalar without quotes or a tag, so that YAML infers its type from its text.
     pub(crate) is_bare: bool,
     /// A [`Use`]. Atomic only so that there can be a static node for missing values.
     used: AtomicU8,
@@ -74,7 +74,7 @@ pub(crate) enum Use {
 
 static NOTHING: LazyLock<Node> = LazyLock::new(|| Node::new(Location::default(), Value::Null));
 
-/// A copy starts unread.
+/// A cloned node is marked as unread, even if the original was read.
 impl Clone for Node {
     fn clone(&self) -> Node {
         Node {
@@ -146,7 +146,7 @@ impl Node {
         }
     }
 
-    /// The text of a name, selector or reference.
+    /// Returns the scalar's text and marks the node as read. Use it for names, selectors and references.
     pub(crate) fn text(&self) -> Option<&str> {
         self.peek().inspect(|_| self.mark(Use::Read))
     }
@@ -155,7 +155,7 @@ impl Node {
         self.text().unwrap_or(default).to_owned()
     }
 
-    /// Whether it is true in YAML 1.1, which Kubernetes and Compose accept.
+    /// Whether the value is true under the YAML 1.1 rules that Kubernetes and Compose accept, such as `yes` or `on`.
     pub(crate) fn is_true(&self) -> bool {
         self.text().and_then(boolean) == Some(true)
     }
@@ -176,12 +176,13 @@ impl Node {
         self.read("a whole number", whole)
     }
 
-    /// Marks the node as a setting that the scenario must cite, and returns its origin. Children are not marked.
+    /// Marks the node as a setting and returns its origin. The setting is reported as omitted unless a scenario value
+    /// carries that origin. Children are not marked.
     pub(crate) fn origin(&self) -> Origin {
         self.origin_or("the product")
     }
 
-    /// As [`Node::origin`], and the default of `product` if the value is missing.
+    /// Marks the node as a setting and returns its origin. For a missing value, the origin is the default of `product`.
     pub(crate) fn origin_or(&self, product: &'static str) -> Origin {
         if self.is_null() {
             return Origin::Default(product);
@@ -195,7 +196,7 @@ impl Node {
         Origin::File(self.location.clone())
     }
 
-    /// A setting that was derived from this node.
+    /// Marks this node as a setting, and wraps `value` with the node's origin.
     pub(crate) fn sourced<T>(&self, value: T) -> Sourced<T> {
         Sourced::new(value, self.origin())
     }

@@ -3,7 +3,8 @@
 use crate::scenario::application::concurrency;
 use crate::system::{Allowance, Measure, Metric, System, Workload};
 
-/// A rate limit with a smaller burst rejects random arrivals even at low load.
+/// The smallest rate limit burst that tolerates random arrivals. With a smaller burst, the guessed traffic is evenly
+/// spaced.
 const RANDOM_ARRIVALS_BURST_MIN: u32 = 5;
 
 /// The assumed number of clients, for per-client limits.
@@ -23,12 +24,13 @@ pub(in crate::scenario) struct LoadLimits {
     /// The requests in progress above which further ones may be rejected.
     pub(in crate::scenario) concurrency: Option<f64>,
     pub(in crate::scenario) timeout_seconds: Option<f64>,
-    /// An injected delay.
+    /// The delay that fault injection adds to each call, in seconds.
     pub(in crate::scenario) added_seconds: f64,
 }
 
 impl LoadLimits {
-    /// A rate limit that lets `burst` more requests through at once.
+    /// Builds the load limits for a token bucket with this rate and `burst`. With `per_key`, each client has its own
+    /// bucket.
     pub(in crate::scenario) fn bucket(rate_per_second: f64, burst: u32, per_key: bool) -> LoadLimits {
         let rate = if per_key { rate_per_second * f64::from(CLIENTS) * safe_share(burst) } else { rate_per_second };
         LoadLimits {
@@ -56,7 +58,8 @@ impl LoadLimits {
     }
 }
 
-/// The share of a limit at which about 0.2% of Poisson arrivals exceed it, if it has room for `spare` more at once.
+/// The utilisation of a limit at which only about 0.2% of Poisson arrivals are rejected. `spare` is the number of extra
+/// requests that the limit admits at once.
 fn safe_share(spare: u32) -> f64 {
     match spare {
         0 => 0.002,
@@ -106,7 +109,8 @@ impl Capacity {
     }
 }
 
-/// The lowest value of `measure`, over all replicas, at which the workload's autoscaler leaves its minimum.
+/// The lowest total value of `measure`, across all replicas, at which the workload's autoscaler scales above its
+/// minimum.
 fn scaling_point(system: &System, workload: &Workload, measure: Measure) -> Option<f64> {
     let least = f64::from(system.autoscaler(workload)?.min_replicas.max(1));
     let request = workload.main().and_then(|main| main.requests.cpu_millis).map(|millis| millis / 1e3);
@@ -133,7 +137,7 @@ fn proxy_limits(system: &System, workload: &Workload) -> LoadLimits {
     let Some(proxy) = system.proxies.get(&workload.name) else { return LoadLimits::default() };
     let timeouts = proxy.forwards().map(|forward| forward.timeout_seconds.value);
     let timeout_seconds = timeouts.filter(|seconds| seconds.is_finite()).reduce(f64::min);
-    // Each request takes two connections.
+    // Halve the connection limit, because each proxied request uses one client and one upstream connection.
     let connections = f64::from(proxy.connections.value) * f64::from(proxy.processes.value) / 2.0;
     let servers = proxy.pools.iter().flat_map(|pool| &pool.servers).map(|server| server.max_conns.value);
     let concurrency = servers.map(f64::from).chain([connections]).filter(|limit| *limit > 0.0).reduce(f64::min);
@@ -142,12 +146,13 @@ fn proxy_limits(system: &System, workload: &Workload) -> LoadLimits {
         all = all.and(match &limit.allowance {
             Allowance::Rate { rate, burst, no_delay, .. } => {
                 let rate = f64::from(rate.value.count) / if rate.value.is_per_minute { 60.0 } else { 1.0 };
-                // Without `nodelay`, the requests of a burst wait, and a long wait misses the SLO too.
+                // Without `nodelay`, burst requests queue. Count only as many as drain in half a second, since longer
+                // waits would miss the SLO.
                 let burst = if no_delay.is_some() { burst.value } else { burst.value.min((rate / 2.0) as u32) };
                 let parts = proxy.endpoints.iter().filter(|endpoint| !endpoint.limits.is_empty()).count() as u32;
                 let mut limits = LoadLimits::bucket(rate, burst.div_ceil(parts), limit.per_key);
-                // Splitting traffic among locations makes even arrivals uneven, so the total rate must fit one
-                // location's part.
+                // Splitting evenly spaced traffic among locations makes it uneven, so cap the total rate at one
+                // location's portion of the limit.
                 if limits.needs_even_arrivals {
                     limits.rate_per_second = Some(rate / f64::from(parts));
                 }

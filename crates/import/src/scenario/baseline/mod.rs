@@ -13,13 +13,14 @@ use crate::system::System;
 
 pub(super) const RATE_PER_SECOND: f64 = 10.0;
 pub(super) const WORK_SECONDS: f64 = 2e-3;
-/// The response time of a dependency outside the files.
+/// The assumed response time of a dependency outside the imported files.
 pub(super) const EXTERNAL_SECONDS: f64 = 20e-3;
-/// The CPU time of a proxy or a proxy sidecar, which is not scaled.
+/// The assumed CPU time per request of a proxy or proxy sidecar. Unlike service times, it is never reduced to fit a
+/// limit.
 const PROXY_SECONDS: f64 = 200e-6;
 const WORK_SECONDS_MIN: f64 = 10e-6;
 const SLO_SECONDS: f64 = 1.0;
-/// The CFS period, and the requests that fit into the quota of one.
+/// The CFS period. Guessed service times must let `REQUESTS_PER_QUOTA` requests fit into one period's CPU quota.
 const QUOTA_PERIOD_SECONDS: f64 = 0.1;
 const REQUESTS_PER_QUOTA: f64 = 5.0;
 /// The lowest guessed request rate.
@@ -29,9 +30,9 @@ const SLO_LATENCY_FACTOR: f64 = 2.0;
 
 /// The calls of a workload, or the requests of a stream, that go to one host.
 pub(super) struct Path {
-    /// The workloads by position, each with its calls per request.
+    /// (Calls per request, workload index) for each workload behind the host.
     pub(super) callees: Vec<(f64, usize)>,
-    /// The calls per request.
+    /// The mean number of calls to the host per request.
     pub(super) share: f64,
     pub(super) limits: LoadLimits,
     pub(super) is_external: bool,
@@ -45,7 +46,7 @@ pub(super) struct StreamGuess {
     pub(super) slo_seconds: f64,
 }
 
-/// The guesses, by the positions of the workloads and of the streams.
+/// The guessed service time of each workload and rate of each traffic stream, in index order.
 pub(super) struct Baseline {
     pub(super) work_seconds: Vec<f64>,
     pub(super) external_seconds: f64,
@@ -61,7 +62,7 @@ struct Node {
     capacity: Capacity,
     work_seconds: f64,
     is_work_fixed: bool,
-    /// The time of the steps that cannot be scaled.
+    /// The part of the workload's latency that cannot be reduced to fit a limit.
     fixed_seconds: f64,
     load: f64,
     latency_seconds: f64,
@@ -79,7 +80,8 @@ impl Baseline {
     pub(super) fn new(system: &System, stores: &Stores<'_>, streams: &[Path]) -> Baseline {
         let mut model = Model::new(system, stores, streams);
         model.spread_load(&vec![RATE_PER_SECOND; streams.len()]);
-        // Service times need not shrink for traffic that a rate limit rules out.
+        // Cap the rates at the rate limits first, so that service times are not reduced to fit traffic that would be
+        // rejected.
         let rates: Vec<f64> = model.guesses(false).iter().map(|guess| guess.rate_per_second).collect();
         model.spread_load(&rates);
         model.fit_cpu();
@@ -118,7 +120,8 @@ impl<'a> Model<'a> {
         Model { nodes, order, streams, external_seconds: EXTERNAL_SECONDS }
     }
 
-    /// Computes the load of each workload. A second pass adds what consumers get from the brokers.
+    /// Propagates the stream `rates` through the call graph to get each workload's load. A second pass adds the
+    /// messages that consumers get from brokers.
     fn spread_load(&mut self, rates: &[f64]) {
         self.nodes.iter_mut().for_each(|node| node.load = 0.0);
         for _ in 0..2 {
@@ -162,7 +165,7 @@ impl<'a> Model<'a> {
         }
     }
 
-    /// Shrinks the service times behind each timeout, SLO and concurrency limit by the factor that it needs.
+    /// Reduces the guessed service times until every timeout, SLO and concurrency limit has headroom.
     fn fit_latency(&mut self) {
         let budget = |limits: &LoadLimits, load: f64| {
             limits
@@ -190,8 +193,8 @@ impl<'a> Model<'a> {
         self.external_seconds = round_down(EXTERNAL_SECONDS * external).max(WORK_SECONDS_MIN);
     }
 
-    /// The rate of each stream: at most what the tightest limit behind it allows. Before the service times are known,
-    /// only rate limits count.
+    /// Guesses each traffic stream's rate, capped by the tightest downstream limit. Without `has_times`, service times
+    /// are unknown and only rate limits apply.
     fn guesses(&self, has_times: bool) -> Vec<StreamGuess> {
         let allowed = |limits: &LoadLimits, load: f64, seconds: f64| {
             let in_progress =
@@ -205,7 +208,7 @@ impl<'a> Model<'a> {
             path.callees.iter().map(|(_, to)| bounds[*to]).fold(own, tighter)
         };
         let mut bounds = vec![(1.0, false); self.nodes.len()];
-        // The second pass carries the bounds of consumers to the publishers.
+        // Make two passes, so that the capacity limits of queue consumers also reach the publishers.
         for &at in self.order.iter().rev().chain(self.order.iter().rev()) {
             let node = &self.nodes[at];
             let mut bound = tighter(bounds[at], allowed(&node.capacity.limits, node.load, node.latency_seconds));

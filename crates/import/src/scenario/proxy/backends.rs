@@ -10,7 +10,7 @@ use crate::system::{ActiveCheck, Method, PoolServer, PoolTarget, Product, Server
 
 /// The largest weight that a `Balance` step accepts.
 const WEIGHT_MAX: f64 = 1_000.0;
-/// The timeout written for a queue that has none.
+/// The queue timeout to write when the proxy's queue has no timeout.
 const QUEUE_SECONDS_MAX: f64 = 86_400.0;
 const ONE_BALANCER: &str = "a service has one balancer, which another upstream has set";
 
@@ -94,7 +94,8 @@ impl System {
 }
 
 impl Writer<'_> {
-    /// Accounts for the settings of all pools, which have no effect if a pool is unused or has one address.
+    /// Marks the settings of all upstream pools as handled, including those that have no effect because a pool is
+    /// unused or has one address.
     pub(super) fn pool_citations(&self) -> Vec<Entry> {
         let used: BTreeSet<usize> = self.proxy.forwards().map(|forward| forward.pool).collect();
         let mut entries = Vec::new();
@@ -118,7 +119,8 @@ impl Writer<'_> {
         entries
     }
 
-    /// Accounts for the health checks and connection limits of HAProxy's servers. A service has one of each.
+    /// Reports HAProxy servers whose health check or connection limit differs from the one written. A scenario service
+    /// has only one of each.
     fn front_differences(&self, pool: &ServerPool, target: &PoolTarget) -> Vec<Entry> {
         let backend = self.system.proxies.backends.get(&target.workload).filter(|_| !target.is_cluster_ip);
         let values = |check: &ActiveCheck| (check.interval_seconds.value, check.fall.value, check.rise.value);
@@ -154,7 +156,7 @@ impl Writer<'_> {
         };
         let mut entries = Vec::new();
         let mut compare = |server: &PoolServer, max_fails: &Sourced<u32>, fail_timeout: &Sourced<f64>, reason: &str| {
-            // The report names the server, because the setting that differs can be its default.
+            // Report the server's line rather than the setting, which may be a default with no source position.
             if (server.max_fails.value, server.fail_timeout.value) != (max_fails.value, fail_timeout.value) {
                 entries.push(left_out(&server.address.origin, reason));
             }

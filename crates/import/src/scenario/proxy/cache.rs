@@ -11,7 +11,7 @@ fn name(proxy: &str, endpoint: &ProxyEndpoint) -> String {
     format!("{proxy}-{}-cache", endpoint.name.replace('/', "+").replace('.', ":"))
 }
 
-/// The step that runs `steps` on a miss.
+/// Builds a cache lookup step that runs `steps` on a miss.
 pub(super) fn usage(proxy: &str, endpoint: &ProxyEndpoint, steps: Vec<Entry>) -> Entry {
     let of = field("of", text(name(proxy, endpoint)));
     let of = of.guessed("every response is assumed to be cacheable; the hit ratio follows from the workload's `keys`");

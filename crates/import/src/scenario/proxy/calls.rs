@@ -73,7 +73,8 @@ impl<'a> Writer<'a> {
         if let Some(failure) = &endpoint.failure {
             return vec![element(fields("Fail", vec![element(plain(failure.value))])).origin(&failure.origin)];
         }
-        // Limits apply to the first call, which is not cached if there is a subrequest.
+        // Attach the limits to the endpoint's first call: the uncached auth subrequest if there is one, or else the
+        // proxied call.
         let limits = &endpoint.limits[..];
         let (before, own) = if endpoint.subrequests.is_empty() { (&[][..], limits) } else { (limits, &[][..]) };
         let mut steps = Vec::from_iter(self.alternatives(&endpoint.subrequests, before, None));
@@ -121,7 +122,7 @@ impl<'a> Writer<'a> {
     fn call(&self, forward: &Forward, target: &PoolTarget, Limited(limits, share): Limited<'_>) -> Vec<Entry> {
         let mut policies: Vec<Entry> = limits.iter().flat_map(|limit| self.zones.policy(limit, share)).collect();
         let pool = &self.proxy.pools[forward.pool];
-        // A redispatch goes to another service at once, instead of waiting for this one.
+        // Omit same-server retries when HAProxy would instead redispatch immediately to another service in the pool.
         if forward.reconnect != Some(Reconnect::Redispatch) || target.addresses > 1 || !is_balanced(pool) {
             policies.extend(Retries::new(forward, target.addresses).policy());
         }
@@ -190,7 +191,8 @@ impl<'a> Writer<'a> {
         element(fields("Balance", settings))
     }
 
-    /// The connection limits of a pool. Each replica of the proxy has its own, and so has each process without a zone.
+    /// Builds the `max_conns` field. Each limit is multiplied by the proxy's replicas and, without a shared memory
+    /// zone, by its worker processes.
     fn max_conns(&self, pool: &ServerPool) -> Option<Entry> {
         let processes = if pool.is_shared { 1 } else { self.proxy.processes.value };
         let instances = processes.saturating_mul(self.system.replicas(self.workload).max(1));
@@ -212,7 +214,8 @@ fn selection(forward: &Forward, pool: &ServerPool) -> Vec<Entry> {
     if forward.reconnect == Some(Reconnect::SameServer) {
         (attempts, on) = (1, Vec::new());
     }
-    // The health checks of a service leave it without replicas, and such a service is skipped.
+    // If health checks remove all of a service's replicas, the proxy skips that service. Model this by retrying on
+    // `NoReplica`.
     on.extend(pool.servers.iter().any(|server| server.check.is_some()).then_some(Failure::NoReplica));
     if (2..addresses).contains(&attempts) && addresses as usize > pool.targets.len() {
         origins.push(Origin::guess("the limit on attempts applies to the services, and to the replicas of each"));

@@ -23,7 +23,7 @@ struct Caller<'a> {
 }
 
 impl<'a> Caller<'a> {
-    /// The connection cache, if it keeps any of this caller's connections.
+    /// The upstream's keepalive settings, if this route can actually reuse connections.
     fn cache(&self) -> Option<&'a Keepalive> {
         let is_used =
             |cache: &&Keepalive| self.forward.can_reuse && cache.idle.value > 0 && cache.timeout_seconds.value > 0.0;
@@ -51,7 +51,8 @@ pub(super) fn upstreams(proxy: &Proxy) -> Vec<Entry> {
 
 fn upstream(proxy: &Proxy, service: &str, callers: &[Caller<'_>]) -> Entry {
     let cached = callers.iter().find_map(|caller| Some((caller, caller.cache()?)));
-    // kube-proxy selects a pod for each connection to a ClusterIP.
+    // Balance per request, unless connections to a ClusterIP are kept alive: kube-proxy picks a pod only once per
+    // connection.
     let is_per_request = !cached.is_some_and(|(caller, _)| caller.target.is_cluster_ip);
     let mut settings = Vec::from_iter(is_per_request.then(|| field("balancing", plain("L7"))));
     let mut comments = Vec::new();
@@ -86,7 +87,8 @@ fn upstream(proxy: &Proxy, service: &str, callers: &[Caller<'_>]) -> Entry {
     entry(service, fields("", settings)).origin(&Origin::Default(proxy.product.name())).comments(comments)
 }
 
-/// The longest connect timeout of the callers. Shorter ones are reported.
+/// Builds the `connect_timeout` field from the longest timeout of all routes to a service. Reports shorter timeouts as
+/// omitted.
 fn connect_timeout(callers: &[Caller<'_>]) -> Vec<Entry> {
     let timeouts = || callers.iter().map(|caller| &caller.forward.connect_timeout_seconds);
     let longest = timeouts().map(|timeout| timeout.value).fold(TIMEOUT_SECONDS_MIN, f64::max);

@@ -9,12 +9,12 @@ use crate::origin::{Location, Origin};
 use crate::ron::{Entry, element, field, fields, left_out, plain, text};
 use crate::system::{Allowance, Proxy, ProxyLimit, RequestRate};
 
-/// A larger fraction of a limit counts as the whole limit.
+/// A call that gets more than this fraction of a shared limit is treated as having the whole limit.
 const WHOLE_SHARE: f64 = 0.999;
 
 type Zone<'a> = (Option<&'a Location>, Option<&'a Location>);
 
-/// The number of endpoints that use each zone.
+/// The number of proxy endpoints that share each limit zone, such as a `limit_req_zone`.
 pub(super) struct Zones<'a>(BTreeMap<Zone<'a>, u32>);
 
 fn zone(limit: &ProxyLimit) -> Zone<'_> {
@@ -69,7 +69,7 @@ impl<'a> Zones<'a> {
     }
 }
 
-/// A fraction of a rate, with three decimal places.
+/// Formats `rate` multiplied by `share`, rounded to three decimal places.
 fn divided(rate: RequestRate, share: f64) -> String {
     let count = ((f64::from(rate.count) * share * 1e3).round() / 1e3).max(0.001);
     format!("{count}/{}", if rate.is_per_minute { "min" } else { "s" })

@@ -16,7 +16,8 @@ use crate::system::{Failure, Method, Product, Proxy, ProxyEndpoint, System, Work
 /// The CPU time per request, which is written only if a limit or an autoscaler depends on it.
 const WORK: &str = "200us";
 
-/// nginx is event-driven, so only its connections limit the requests in progress.
+/// Builds nginx's capacity fields. nginx is event-driven, so `worker_connections` rather than a worker count limits
+/// concurrent requests.
 fn nginx_capacity(Proxy { product, processes, connections, .. }: &Proxy) -> Vec<Entry> {
     let origins = [&connections.origin, &processes.origin];
     let limit = field("worker_connections", plain(connections.value.saturating_mul(processes.value))).origins(origins);
@@ -41,7 +42,7 @@ impl System {
         endpoints.map(|endpoint| endpoint.name.as_str()).collect()
     }
 
-    /// Whether the requests to a proxy need keys, for a limit per client, a cache or a hash.
+    /// Whether requests to this proxy must carry keys, because it has a per-client limit, a cache or hash balancing.
     pub(crate) fn proxy_needs_keys(&self, workload: &str) -> bool {
         let Some(proxy) = self.forwarding_proxy(workload) else { return false };
         let has_keys =
@@ -56,7 +57,8 @@ impl System {
         let proxy = self.proxies.get(workload)?;
         let (mut all, translation) = match proxy.product {
             Product::Nginx => (nginx_capacity(proxy), "Nginx"),
-            // As with Envoy, a timeout becomes 504 and a failed connection 503.
+            // Reuse Envoy's status mapping, because HAProxy also returns 504 for a timeout and 503 for a failed
+            // connection.
             Product::HaProxy => (haproxy_capacity(&proxy.connections), "Envoy"),
         };
         let statuses = field("statuses", fields("", vec![field("dependency", plain(translation))]));
@@ -64,7 +66,8 @@ impl System {
         Some(all)
     }
 
-    /// Whether another proxy or a mesh can act on the statuses of a workload. Otherwise `check` warns about them.
+    /// Whether another proxy or a mesh can react to this workload's HTTP statuses. If not, `gameday check` would warn
+    /// about an unused `statuses` field.
     fn has_status_reader(&self, workload: &str) -> bool {
         let is_in_cluster = self.workload(workload).is_some_and(|proxy| !matches!(&*proxy.kind, "Container" | "Proxy"));
         let has_mesh = || self.routes.iter().any(|route| !matches!(route.by, "nginx" | "stream" | "Ingress"));

@@ -25,11 +25,11 @@ pub(super) fn classes(failures: &[Failure]) -> Ron {
 }
 
 impl Retries {
-    /// The retries of `forward` among a number of addresses.
+    /// Derives the retry settings of `forward`, whose upstream has `addresses` server addresses.
     pub(super) fn new(forward: &Forward, addresses: u32) -> Retries {
         let tries = if forward.tries.value == 0 { ATTEMPTS_MAX } else { forward.tries.value.min(ATTEMPTS_MAX) };
         let origins = vec![forward.retry_on.origin.clone(), forward.tries.origin.clone()];
-        // HAProxy waits before it tries the same server, for a second or the connect timeout.
+        // Before retrying the same server, HAProxy waits one second or the connect timeout, whichever is shorter.
         let stays = forward.reconnect.is_some_and(|to| to == Reconnect::SameServer || addresses == 1);
         let same_server_seconds = stays.then(|| forward.connect_timeout_seconds.value.min(1.0));
         let attempts = if stays { tries } else { tries.min(addresses) };
@@ -37,7 +37,8 @@ impl Retries {
         let is_idempotent_only = forward.is_idempotent_only;
         let mut retries = Retries { attempts, on, origins, same_server_seconds, is_idempotent_only };
         retries.origins.extend(forward.retry_seconds.iter().map(|limit| limit.origin.clone()));
-        // Other failures take almost no time, so the time limit decides only how many attempts can time out.
+        // Convert the total retry time limit to a number of attempts that can time out. Other failures take almost no
+        // time.
         let limit = forward.retry_seconds.as_ref().map(|limit| limit.value).filter(|limit| *limit > 0.0);
         if let Some(limit) = limit.filter(|_| retries.on.contains(&Failure::Timeout)) {
             let timeouts = (limit / forward.timeout_seconds.value.max(TIMEOUT_SECONDS_MIN)).ceil() as u32;

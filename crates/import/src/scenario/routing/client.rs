@@ -8,12 +8,12 @@ use crate::ron::{Entry, cite, field, plain, setting};
 use crate::scenario::{sentence, span};
 use crate::system::{Cluster, Router, System};
 
-/// The placeholder for the number of client processes outside the files.
+/// The assumed number of client processes that send traffic from outside the imported system.
 const CLIENTS: u32 = 10;
 /// The time after which Linux abandons a connection attempt, regardless of the client's timeout.
 const CONNECT_SECONDS_MAX: f64 = 127.0;
 
-/// The settings of connections to `cluster`, and comments on them.
+/// Builds the connection settings for calls to the upstream `cluster`, and the comments to write above them.
 pub(super) fn connection(system: &System, cluster: &Cluster, is_workload: bool) -> Option<(Vec<Entry>, Vec<String>)> {
     let is_direct = cluster.router.value == Router::Direct;
     let (mut settings, mut comments) =
@@ -24,13 +24,13 @@ pub(super) fn connection(system: &System, cluster: &Cluster, is_workload: bool) 
     if is_workload && is_direct {
         settings.push(field("clients", plain(CLIENTS)).guessed("the number of client processes is not in the files"));
     } else if is_workload {
-        // The workload stands for one proxy, as it does for its policies.
+        // This traffic source represents a single proxy, so it has one client.
         settings.push(field("clients", plain(1)));
     }
     Some((settings, comments))
 }
 
-/// A gRPC client without a proxy keeps one connection to one pod.
+/// Builds the connection settings of a gRPC client with no proxy, which keeps one connection to one pod.
 fn direct(system: &System, cluster: &Cluster) -> Option<(Vec<Entry>, Vec<String>)> {
     let service = system.service(&cluster.host).filter(|_| cluster.is_multiplexed())?;
     let name = &service.name;

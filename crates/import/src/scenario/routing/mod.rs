@@ -16,10 +16,10 @@ use crate::origin::Origin;
 use crate::ron::{Entry, element, entry, field, fields, list, map, plain, text};
 use crate::system::{Caller, Leg, ResolvedRoute, Router, System, Workload};
 
-/// The placeholder for the response time of a host outside the cluster, in seconds.
+/// The assumed response time of a host outside the cluster, in seconds.
 const EXTERNAL_SECONDS: f64 = 0.05;
 
-/// A call to a host.
+/// The scenario steps and connection settings generated for a call to one host.
 pub(super) struct Routed {
     pub(super) steps: Vec<Entry>,
     /// The entries of the caller's `upstreams`, by callee.
@@ -32,13 +32,13 @@ pub(super) struct Inbound {
     pub(super) front: String,
     /// The workloads that receive the traffic, each with its percentage.
     pub(super) reached: Vec<(f64, String)>,
-    /// The workloads that need no traffic of their own.
+    /// The workloads behind this entry point, which therefore need no separate traffic source.
     pub(super) covered: Vec<String>,
-    /// `to` or `mix`, `connection` and `policies`.
+    /// The traffic source's fields: `to` or `mix`, `connection` and `policies`.
     pub(super) fields: Vec<Entry>,
-    /// Whether a limit or a balancer tells clients apart.
+    /// Whether requests need client keys, for a per-client limit or hash balancing.
     pub(super) needs_keys: bool,
-    /// A service for the proxy, if a workload cannot express its routes.
+    /// An extra service that models the gateway, if its routes are too complex to express in a traffic source.
     pub(super) proxy: Option<Entry>,
 }
 
@@ -98,7 +98,8 @@ impl System {
         }
     }
 
-    /// The sender of requests to a Service that have no caller in the files.
+    /// Chooses the assumed caller of a Service that no imported workload calls: an outside client if the Service is
+    /// exposed, and otherwise unknown.
     pub(super) fn unseen_caller(&self, front: &str) -> Caller<'_> {
         let is_open =
             self.service(front).is_some_and(|service| matches!(service.kind.as_str(), "LoadBalancer" | "NodePort"));
@@ -153,7 +154,7 @@ impl System {
         if all.len() > reached.len() { mix.guessed(steps::PATH_SHARES) } else { mix }
     }
 
-    /// The endpoints of a service as a call names them. The first is the one for callers inside the system.
+    /// Lists the call targets for the endpoints of the service `name`. Callers inside the system use the first.
     fn endpoint_targets(&self, name: &str) -> Vec<String> {
         let endpoints = self.proxy_endpoint_names(name);
         match endpoints.len() {
@@ -183,7 +184,7 @@ impl System {
     }
 }
 
-/// A service that stands for the proxy of an entry point.
+/// Builds a scenario service that models the gateway or ingress proxy of an entry point.
 fn gateway(name: &str, plan: &Plan<'_>) -> Entry {
     let statuses = if plan.router() == Router::IngressNginx { "Nginx" } else { "Envoy" };
     let upstreams = plan.upstreams().into_iter().map(|(_, upstream)| upstream).collect();

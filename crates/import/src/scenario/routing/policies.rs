@@ -14,7 +14,8 @@ const UNLIMITED: u32 = u32::MAX;
 /// The most attempts that a scenario accepts.
 const ATTEMPTS_MAX: u32 = 1_000;
 
-/// The policies of calls that `rule` sends to `callee`, which are the fraction `part` of the calls to `cluster`.
+/// Builds the policies for the calls that `rule` sends to `callee`. `part` is the fraction of the upstream `cluster`'s
+/// calls that go to `callee`.
 pub(super) fn policies(rule: &RouteRule, cluster: &Cluster, part: f64, callee: Option<&Workload>) -> Vec<Entry> {
     let mut all: Vec<Entry> = rule.rate_limits.iter().map(rate_limit).collect();
     all.extend(rule.client_concurrency.iter().map(|limit| {
@@ -124,9 +125,11 @@ fn budget(cluster: &Cluster) -> Vec<Entry> {
         .collect()
 }
 
-/// Envoy's circuit breakers: requests queue for a connection, and those over the limit on requests are rejected.
+/// Converts Envoy's circuit breaker limits to policies. Requests queue when all connections are busy, and are rejected
+/// above the request limit.
 fn limits(pool: &ConnectionPool, is_multiplexed: bool, part: f64) -> Vec<Entry> {
-    // Each call site has a limit of its own, while the proxy has one for the Service and subset.
+    // Divide each limit by traffic: the proxy has one limit per Service and subset, but each call in a scenario has its
+    // own.
     let divided = |name: &str, limit: &Sourced<u32>| {
         let own = setting(name, limit, |limit| plain((f64::from(limit) * part - 1e-6).ceil().max(1.0)));
         let reason = "the proxy's limit is divided among the calls that share it, by their traffic";
@@ -139,7 +142,8 @@ fn limits(pool: &ConnectionPool, is_multiplexed: bool, part: f64) -> Vec<Entry> 
         }
         (connections, _) => connections.clone().filter(|_| !is_multiplexed),
     };
-    // Without a limit on streams, one HTTP/2 connection carries all requests.
+    // Mark these limits as handled even if no policy results: without a stream limit, one HTTP/2 connection carries all
+    // requests.
     all.extend(pool.connections.iter().chain(&pool.streams).map(|limit| cite(&limit.origin)));
     if is_multiplexed && slots.is_none() {
         let reason = "HTTP/2 requests wait only while their connection opens, which is not limited here";

@@ -56,7 +56,7 @@ impl<'a> Plan<'a> {
         self.routes().map(|route| route.router.value).max().unwrap_or_default()
     }
 
-    /// The objects that the routes are from.
+    /// Lists the Kubernetes objects that define these routes, separated by commas.
     pub(super) fn sources(&self) -> String {
         let sources: BTreeSet<&str> = self.routes().map(|route| route.source.as_str()).collect();
         sources.into_iter().collect::<Vec<_>>().join(", ")
@@ -107,7 +107,8 @@ impl<'a> Plan<'a> {
         self.groups.iter().filter(|group| !is_for_all(group)).map(|group| label(group)).collect()
     }
 
-    /// The entries of `upstreams`. A service has one for each callee, so the first route to it decides.
+    /// Builds the caller's `upstreams` entries. There can be only one per callee, so the first route to each callee
+    /// supplies its settings.
     pub(super) fn upstreams(&self) -> Vec<(String, Entry)> {
         // The settings and their comments.
         type Connection = (Vec<Entry>, Vec<String>);
@@ -126,8 +127,8 @@ impl<'a> Plan<'a> {
         all.into_iter().filter_map(upstream).collect()
     }
 
-    /// The fields `connection` and `policies` of a workload, if it can stand for the proxy: all requests must be plain
-    /// calls with the same settings.
+    /// Builds the `connection` and `policies` fields with which a traffic source can model the proxy by itself. Returns
+    /// `None` unless all routes are plain calls with the same settings.
     pub(super) fn workload_fields(&self) -> Option<Vec<Entry>> {
         let mut all = Vec::new();
         let mut first = None;
@@ -220,13 +221,13 @@ impl<'a> Plan<'a> {
     }
 }
 
-/// The requests that a group of routes is for.
+/// Describes which requests a group of routes matches, for a comment in the scenario.
 fn label(group: &[&ResolvedRoute]) -> String {
     let labels = group.iter().flat_map(|route| &route.rule.matches).map(|request_match| request_match.label());
     format!("{}: {}", group[0].source, labels.collect::<Vec<_>>().join(", "))
 }
 
-/// One step for the only leg that gets requests, or a branch by weight.
+/// Builds a weighted `Branch` over a route's destinations, or a single call if only one destination gets traffic.
 fn split(legs: &[Leg], call: &dyn Fn(&Leg, &str, &Cluster) -> Entry) -> Vec<Entry> {
     let (used, unused): (Vec<&Leg>, Vec<&Leg>) = legs.iter().partition(|leg| leg.share.value > 0.0);
     let mut steps: Vec<Entry> = unused.iter().map(|leg| cite(&leg.share.origin)).collect();
@@ -239,13 +240,13 @@ fn split(legs: &[Leg], call: &dyn Fn(&Leg, &str, &Cluster) -> Entry) -> Vec<Entr
     match used[..] {
         [] => {}
         [only] if only.server().is_some() => steps.extend([cite(&only.share.origin), step(only)]),
-        // A failure stays in a branch, because no step may follow it.
+        // Wrap even a lone failure in a branch, because the scenario language allows no step directly after a failure.
         _ => steps.push(branch(used.iter().map(arm).collect())),
     }
     steps
 }
 
-/// Steps that `percent` of the requests take.
+/// Wraps `steps` in a branch so that only `percent` of the requests run them.
 fn sometimes(percent: &Sourced<f64>, steps: Vec<Entry>) -> Vec<Entry> {
     let share = |value: f64| field("weight", weight(value)).origin(&percent.origin);
     let steps = match percent.value {
@@ -256,7 +257,7 @@ fn sometimes(percent: &Sourced<f64>, steps: Vec<Entry>) -> Vec<Entry> {
     std::iter::once(cite(&percent.origin)).chain(steps).collect()
 }
 
-/// The proxy's own response, as a step that others may follow.
+/// Builds the step for a response from the proxy itself. It is wrapped in a branch so that other steps may follow it.
 fn respond(status: &Sourced<u16>, reason: &str) -> Entry {
     branch(vec![arm(field("weight", plain(100)), vec![failure(status, reason)])])
 }
@@ -279,7 +280,8 @@ fn arm(weight: Entry, steps: Vec<Entry>) -> Entry {
     element(fields("", vec![weight, field("steps", list(steps))]))
 }
 
-/// A weight, without the noise of floating-point division. Istio's smallest percentage is 0.0001.
+/// Formats a weight with four decimal places, which removes floating-point noise. A positive weight stays at least
+/// 0.0001, Istio's smallest percentage.
 pub(super) fn weight(value: f64) -> Ron {
     plain(((value * 1e4).round() / 1e4).max(if value > 0.0 { 1e-4 } else { 0.0 }))
 }

@@ -14,7 +14,7 @@ use crate::system::{ClientOption, ClientTarget, Engine, Role, Topology, Workload
 const POOL_SIZE: u32 = 10;
 /// The time to recompute a value after a cache miss, in a caller without a database.
 const MISS_SECONDS: f64 = 1e-3;
-/// How long a client waits for a cache, and for any other store.
+/// The assumed client timeout for a cache. `TIMEOUT_SECONDS` applies to all other stores.
 const CACHE_TIMEOUT_SECONDS: f64 = 5.0;
 const TIMEOUT_SECONDS: f64 = 30.0;
 /// The largest connection pool that is written.
@@ -104,7 +104,8 @@ impl Stores<'_> {
                 span(time.max(POOL_TIMEOUT_SECONDS_MIN))
             }),
         };
-        // A pool's connection reaches only one shard.
+        // A `Pool` connection reaches only one shard, so model the pool of a sharded store as a `Lock` with the same
+        // capacity.
         let plan = &self.plans[link.usage.store.as_str()];
         if plan.data.as_ref().is_some_and(|(_, layout)| layout.shards > 1) {
             return Some(entry(
@@ -112,19 +113,22 @@ impl Stores<'_> {
                 fields("Lock", vec![max("holders"), field("shared", plain(false)).origin(&link.usage.origin), timeout]),
             ));
         }
-        // A guessed size must not use up the database's connections.
+        // If the pool size is a guess, ignore a default minimum, so that idle connections do not exhaust the database's
+        // limit.
         let on_demand = Sourced::guess(0, "connections are assumed to open on demand");
         let is_known = |min: &&Sourced<u32>| !size.origin.is_guess() || min.origin.location().is_some();
         let min = setting("min", pool.min.as_ref().filter(is_known).unwrap_or(&on_demand), total);
         let mut all = vec![field("to", text(&link.usage.store)), max("max"), min, timeout];
-        // HikariCP (the only pool with a minimum), connection poolers and MongoDB drivers wait if the database is down.
+        // Assume that queries fail at once if the database is down. The exceptions, which wait, are HikariCP (the only
+        // pool with a minimum), connection poolers and MongoDB drivers.
         if pool.min.is_none() && application.role.value != Role::Proxy && plan.store.engine != Engine::MongoDb {
             all.push(field("fail_fast", plain(true)).guessed("most drivers fail a query if they cannot connect"));
         }
         Some(entry(name, fields("Pool", all)))
     }
 
-    /// A call to a store. Without a timeout, one to a lost node would hold its worker until TCP gives up after 15 min.
+    /// Builds a call to a store, with a guessed timeout if none is set. Otherwise, a call to a lost node would hold its
+    /// worker until TCP gives up after 15 minutes.
     fn call(&self, caller: &Workload, link: &Link<'_>, endpoint: &str) -> Entry {
         let seconds = match self.plans[link.usage.store.as_str()].application.role.value {
             Role::Cache => CACHE_TIMEOUT_SECONDS,
@@ -139,7 +143,8 @@ impl Stores<'_> {
         let mut policies = Vec::from_iter(deadline(caller));
         let names = self.names_of(link);
         let mut timeout = None;
-        // The timeouts and retries of a consumer are about its messages, and not about the fetch.
+        // Do not apply a consumer's timeout and retry settings to its fetch call, because they apply to message
+        // processing.
         if link.access != Access::Consume {
             policies.extend(clients::retry(&caller.application.clients, target(link, &names)));
             timeout = clients::timeout(&caller.application.clients, target(link, &names));
@@ -148,7 +153,8 @@ impl Stores<'_> {
         element(fields("Call", vec![to, field("policies", list(policies)).optional()]))
     }
 
-    /// The names by which variables refer to a store: its own, its product's, and that of its kind.
+    /// The names by which environment variables may refer to a store: its own name, its product's name, and `DB`,
+    /// `CACHE` or `BROKER`.
     fn names_of<'l>(&self, link: &Link<'l>) -> [&'l str; 3] {
         let kind = match link.access {
             Access::Query => "DB",
@@ -163,7 +169,7 @@ fn target<'a>(link: &Link<'a>, names: &'a [&'a str]) -> ClientTarget<'a> {
     ClientTarget { variable: &link.usage.variable, names, is_store: true }
 }
 
-/// A use of `component` that runs `step`.
+/// Wraps `step` in a `Use` of `component`, such as a pool or a cache.
 fn around(component: &str, step: Entry) -> Entry {
     element(fields("Use", vec![field("of", text(component)), field("steps", list(vec![step]))]))
 }

@@ -18,7 +18,8 @@ use crate::origin::Origin;
 use crate::ron::Entry;
 use crate::system::{Application, Arrival, Engine, EntryPoint, Role, Store, StoreUse, System, Topology, Workload};
 
-/// The most components that a scenario can have, less room for those of proxies.
+/// The maximum number of components created for stores. It is below the scenario's limit, to leave room for proxy
+/// caches.
 const COMPONENTS_MAX: usize = 9_500;
 /// Parts of the names of variables that hold the address of a task queue.
 const QUEUE_VARIABLES: [&str; 6] = ["BROKER", "QUEUE", "SIDEKIQ", "BULL", "RQ_", "RESQUE"];
@@ -37,14 +38,14 @@ struct Plan<'a> {
     name: &'a str,
     application: &'a Application,
     store: &'a Store,
-    /// Its `Database` component, if it has one.
+    /// The name and shard layout of the store's `Database` component, if it has one.
     data: Option<(String, Layout)>,
     /// The `Queue` or `Stream` of each consumer.
     queues: Vec<(String, Consumer<'a>)>,
     /// The `Cache` of each caller.
     caches: Vec<String>,
     accesses: BTreeSet<Access>,
-    /// The CPU time of an operation, once the baseline has fitted it to the limits.
+    /// The guessed CPU time per operation, after it has been reduced to fit the configured limits.
     fitted_seconds: Option<f64>,
 }
 
@@ -58,9 +59,9 @@ pub(super) struct UnusedStore<'a> {
 /// What a queue delivers to.
 enum Consumer<'a> {
     Workload(&'a Workload),
-    /// No consumer was found, so an endpoint of the broker's own service stands for it.
+    /// No consumer was found, so messages go to an endpoint of the broker's own service.
     Broker,
-    /// No consumer was found, so a service with this name stands for it.
+    /// No consumer was found, so messages go to a generated service with this name.
     Placeholder(String),
 }
 
@@ -92,7 +93,8 @@ impl<'a> Stores<'a> {
         let mut stores =
             Stores { system, plans: BTreeMap::new(), links: BTreeMap::new(), component_names: BTreeSet::new() };
         for workload in &system.workloads {
-            // An autoscaler can remove replicas, which would leave a shard without one.
+            // Treat an autoscaled store as having one replica, because a scale-in could otherwise leave a shard with
+            // none.
             let replicas = if system.autoscaler(workload).is_some() { 1 } else { system.replicas(workload) };
             stores.add_store(&workload.name, &workload.application, replicas);
         }
@@ -112,7 +114,8 @@ impl<'a> Stores<'a> {
             .insert(name, Plan { name, application, store, data, queues, caches, accesses, fitted_seconds: None });
     }
 
-    /// A name that no service or component has; `None` if the scenario has no room for another component.
+    /// Reserves a unique component name based on `wanted`. Returns `None` if the scenario already has the maximum
+    /// number of components.
     fn component_name(&mut self, wanted: String) -> Option<String> {
         if self.is_full() {
             return None;
@@ -245,7 +248,8 @@ impl<'a> Stores<'a> {
         }
         let lacks_queue = |plan: &&Plan<'_>| plan.is_queue() && plan.queues.is_empty();
         for store in self.plans.values().filter(lacks_queue).map(|plan| plan.name).collect::<Vec<_>>() {
-            // A queue cannot deliver to a service that hosts a database.
+            // A queue cannot deliver to a service that hosts a `Database`, so generate a separate consumer service for
+            // such a store.
             let consumer = match self.plans[store].data {
                 Some(_) => self.component_name(format!("{store}-consumers")).map(Consumer::Placeholder),
                 None => Some(Consumer::Broker),
@@ -353,7 +357,7 @@ impl Plan<'_> {
         self.application.role.value == Role::Broker || carries_messages
     }
 
-    /// Why the workload counts as this store, if that is a guess.
+    /// If the workload was only guessed to be a data store, returns the reason for that guess.
     fn doubt(&self) -> Option<&Origin> {
         Some(&self.application.role.origin).filter(|origin| origin.is_guess())
     }

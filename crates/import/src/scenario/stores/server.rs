@@ -10,7 +10,7 @@ use crate::scenario::span;
 use crate::scenario::startup::startup_of;
 use crate::system::{Engine, Role, Store, Topology, Workload};
 
-/// The CPU time of a database query, and of any other operation on a store.
+/// The assumed CPU time of a database query. `OPERATION_SECONDS` applies to all other store operations.
 const QUERY_SECONDS: f64 = 1e-3;
 const OPERATION_SECONDS: f64 = 1e-4;
 const SHARDS_MAX: u32 = 256;
@@ -23,7 +23,7 @@ const REDIS_REPLICATED_NODES_MIN: u32 = 6;
 const PARITY_DRIVES_MAX: u32 = 4;
 /// The largest partition count that is written.
 const PARTITIONS_MAX: u32 = 10_000;
-/// AMQP's prefetch count has 16 bits.
+/// The largest prefetch count that is written, since AMQP stores it in 16 bits.
 const PREFETCH_MAX: u32 = 65_535;
 
 /// How the replicas of a store divide its data.
@@ -60,7 +60,8 @@ impl Layout {
 fn erasure_quorums(drives: u32) -> (u32, u32) {
     let parity = (drives / 2).min(PARITY_DRIVES_MAX);
     let data = drives - parity;
-    // With equal data and parity, one more drive is needed, or both halves of the set could accept writes.
+    // If the data and parity counts are equal, a write needs one more drive. Otherwise, both halves of a split set
+    // could accept writes.
     (data, data + u32::from(data == parity))
 }
 
@@ -196,7 +197,8 @@ impl Plan<'_> {
         field("failover", fields("After", vec![element(span(seconds))])).guessed(reason)
     }
 
-    /// A `Cache` holds one kind of response, so the callers divide the store's memory.
+    /// Builds one caller's `Cache` component. Each caller needs its own, so the store's memory is divided equally among
+    /// them.
     fn cache(&self, name: &str) -> Entry {
         let Store { memory_bytes, eviction, .. } = self.store;
         let mut all = vec![field("shared", plain(true)).origin(&Origin::Default(self.application.runtime))];
@@ -236,7 +238,7 @@ impl Plan<'_> {
             Consumer::Broker => (to(self.name, "consume").guessed(missing), None),
             Consumer::Placeholder(service) => (to(service, "request").guessed(missing), None),
         };
-        // With one replica of the broker, there is nothing to replicate.
+        // A replication factor of 1 has no effect, so mark it as handled without writing it.
         let single =
             self.store.replication.iter().filter(|factor| factor.value == 1).map(|factor| cite(&factor.origin));
         let value: Ron = match &self.store.partitions {

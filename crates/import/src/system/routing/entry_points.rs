@@ -34,7 +34,7 @@ impl System {
         })
     }
 
-    /// The routes of the gateways' entry point that leads to `workload`; none if there is no such entry point.
+    /// Returns all routes of the gateway entry point that leads to `workload`. The slice is empty if no gateway does.
     pub(crate) fn gateway_routes(&self, workload: &str) -> &[ResolvedRoute] {
         let entrances = self.entrances();
         entrances.by_workload.get(workload).map_or(&[], |at| &entrances.routes[*at])
@@ -51,7 +51,7 @@ impl System {
         self.entrances().fronts.get(workload).into_iter().flatten().filter_map(|at| self.services.get(*at))
     }
 
-    /// How the gateways and the callers in the files reach each workload and external host.
+    /// For each workload and external host, the upstream settings with which each gateway and caller reaches it.
     pub(crate) fn clusters(&self) -> &BTreeMap<String, Vec<Cluster>> {
         self.network.clusters.get_or_init(|| {
             let mut clusters: BTreeMap<String, Vec<Cluster>> = BTreeMap::new();

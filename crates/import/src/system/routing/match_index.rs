@@ -4,7 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{PathMatch, RequestMatch};
 
-/// Request matches, indexed by the first part of their scope and then by path. A missing part has the key "".
+/// Request matches, indexed by their first host, method or scheme condition (or "" if they have none), and then by
+/// path.
 #[derive(Default)]
 pub(super) struct MatchIndex {
     by_scope: BTreeMap<String, BTreeMap<String, Vec<RequestMatch>>>,
@@ -20,7 +21,7 @@ impl MatchIndex {
         }
     }
 
-    /// Whether any of its matches [covers](RequestMatch::covers) `condition`.
+    /// Whether any indexed match [covers](RequestMatch::covers) `condition`, and so shadows it.
     pub(super) fn covers(&self, condition: &RequestMatch) -> bool {
         let path = path(condition);
         let prefixes = || self.path_lengths.range(..=path.len()).filter_map(|length| path.get(..*length));

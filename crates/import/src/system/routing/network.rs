@@ -34,7 +34,7 @@ pub(crate) struct Network {
     pub(super) clusters: OnceLock<BTreeMap<String, Vec<Cluster>>>,
 }
 
-/// Objects by the Service or the wildcard that they apply to.
+/// Routing objects, indexed by the Service or wildcard host that they apply to.
 #[derive(Clone, Debug)]
 pub(crate) struct ByHost<T> {
     exact: BTreeMap<String, Vec<T>>,
@@ -59,10 +59,10 @@ pub(crate) struct Access {
     /// The DNS name, without namespace and domain for a Service of the cluster.
     pub(crate) host: String,
     pub(crate) namespace: String,
-    /// The name and the protocol of each of its ports.
+    /// The name and the protocol of each of the Service's ports.
     pub(crate) ports: Vec<(String, Sourced<Protocol>)>,
     pub(crate) is_headless: bool,
-    /// Whether its servers are outside the cluster.
+    /// Whether the Service's backends are outside the cluster.
     pub(crate) is_external: bool,
     /// Set if `trafficDistribution` keeps calls in the caller's zone.
     pub(crate) prefers_zone: Option<Origin>,
@@ -101,7 +101,8 @@ impl Protocol {
 }
 
 impl Access {
-    /// Whether the full DNS name ends with `suffix`. A Service without a namespace can be in any.
+    /// Whether the Service's fully qualified DNS name ends with `suffix`. A Service without a namespace matches any
+    /// namespace.
     fn ends_with(&self, suffix: &str) -> bool {
         if self.host.contains('.') {
             return self.host.ends_with(suffix);
@@ -118,7 +119,8 @@ impl<T> Default for ByHost<T> {
 }
 
 impl<T> ByHost<T> {
-    /// The objects of a Service or an external host, given by its name, or those of a wildcard such as `*.local`.
+    /// Returns the mutable list of objects for `host`, which is a Service, an external host or a wildcard such as
+    /// `*.local`.
     pub(crate) fn entry(&mut self, host: &str) -> &mut Vec<T> {
         match host.strip_prefix('*') {
             Some(suffix) => self.wildcards.entry(suffix.to_owned()).or_default(),
@@ -137,7 +139,7 @@ impl<T> ByHost<T> {
 }
 
 impl System {
-    /// The name under which the scenario has a host of a ServiceEntry.
+    /// Returns the scenario name of the ServiceEntry host that matches `host`, exactly or by wildcard.
     pub(crate) fn external_host(&self, host: &str) -> Option<&str> {
         let hosts = &self.network.external_hosts;
         let host = host.to_ascii_lowercase();

@@ -12,7 +12,7 @@ pub(crate) struct TrafficPolicy {
     pub(crate) outliers: Option<OutlierDetection>,
     /// Concurrent retries as a percentage of the requests in flight, and the number that is always allowed.
     pub(crate) retry_budget: Option<(Sourced<f64>, Sourced<u32>)>,
-    /// Set if a cloud load balancer sends requests to the addresses of pods, so that it must deregister each.
+    /// Set if a cloud load balancer targets pod IP addresses directly, and so must deregister each terminating pod.
     pub(crate) pod_targets: Option<Origin>,
 }
 
@@ -48,16 +48,16 @@ pub(crate) struct Warmup {
     pub(crate) minimum_percent: Option<Sourced<f64>>,
 }
 
-/// The limits of one proxy. Those that are missing are unlimited.
+/// The connection pool limits of one proxy. `None` means unlimited.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ConnectionPool {
     pub(crate) connections: Option<Sourced<u32>>,
-    /// Requests that wait for a connection.
+    /// The maximum number of requests that may wait for a connection.
     pub(crate) pending: Option<Sourced<u32>>,
     pub(crate) requests: Option<Sourced<u32>>,
-    /// Concurrent retries.
+    /// The maximum number of concurrent retries.
     pub(crate) retries: Option<Sourced<u32>>,
-    /// Concurrent requests on one HTTP/2 connection.
+    /// The maximum number of concurrent requests on one HTTP/2 connection.
     pub(crate) streams: Option<Sourced<u32>>,
     pub(crate) requests_per_connection: Option<Sourced<u32>>,
     pub(crate) connect_timeout: Option<Sourced<f64>>,
@@ -92,9 +92,9 @@ pub(crate) struct PortPolicies {
 pub(crate) struct DestinationRule {
     pub(crate) policy: Option<PortPolicies>,
     pub(crate) subsets: BTreeMap<String, PortPolicies>,
-    /// The namespaces whose pods use it; empty for all.
+    /// The namespaces whose pods use this rule; empty for all namespaces.
     pub(crate) namespaces: Vec<String>,
-    /// The labels of the callers that use it; empty for all.
+    /// The labels of the callers that use this rule; empty for all callers.
     pub(crate) callers: Vec<(String, String)>,
 }
 
@@ -115,7 +115,7 @@ impl Algorithm {
 }
 
 impl TrafficPolicy {
-    /// Takes the blocks that it lacks from `base`.
+    /// Fills this policy's unset fields from `base`.
     pub(crate) fn or(self, base: &TrafficPolicy) -> TrafficPolicy {
         TrafficPolicy {
             balancing: self.balancing.or_else(|| base.balancing.clone()),

@@ -33,7 +33,7 @@ pub(crate) struct ResolvedRoute {
     pub(crate) mirrors: Vec<(Sourced<f64>, Vec<Leg>)>,
 }
 
-/// A part of the requests of a route.
+/// One destination of a route, with the fraction of requests that it receives.
 #[derive(Clone, Debug)]
 pub(crate) struct Leg {
     /// The fraction of the route's requests, with the origin of the backend's weight.
@@ -66,14 +66,14 @@ impl Cluster {
         self.protocol.value.is_multiplexed() || (!self.is_opaque() && upgrades.is_some_and(|upgrades| upgrades.value))
     }
 
-    /// Whether the proxy sees only connections.
+    /// Whether the proxy handles this traffic as plain TCP, without seeing individual requests.
     pub(crate) fn is_opaque(&self) -> bool {
         self.protocol.value == Protocol::Opaque
     }
 }
 
 impl Leg {
-    /// The workload or external host, if the leg gets requests.
+    /// The destination's name and upstream settings; `None` if it gets no requests or is an error response.
     pub(crate) fn server(&self) -> Option<(&str, &Cluster)> {
         match &self.target {
             LegTarget::Server(name, cluster) if self.share.value > 0.0 => Some((name, cluster)),
@@ -83,7 +83,7 @@ impl Leg {
 }
 
 impl ResolvedRoute {
-    /// Its legs, and then those of its mirrors.
+    /// Iterates over the route's destinations, and then over its mirror destinations.
     pub(crate) fn all_legs(&self) -> impl Iterator<Item = &Leg> {
         self.legs.iter().chain(self.mirrors.iter().flat_map(|(_, legs)| legs))
     }
@@ -99,7 +99,7 @@ impl Caller<'_> {
         namespaces.is_empty() || namespaces.iter().any(|namespace| namespaces_match(namespace, &pod.namespace))
     }
 
-    /// Whether its requests to `port` can meet `condition`. A gateway's ports are those of its listeners.
+    /// Whether this caller's requests to `port` can match `condition`. For a gateway, `port` is a listener port.
     fn can_meet(self, condition: &RequestMatch, port: Option<&str>) -> bool {
         let is_gateway = matches!(self, Caller::Gateway);
         if port.zip(condition.port.as_deref()).is_some_and(|(port, wanted)| port != wanted) {
@@ -144,7 +144,8 @@ impl System {
         !self.resolve(Caller::Pod(caller), host).is_empty()
     }
 
-    /// The routes of requests to the Service or external host `host`; none if nothing is behind it.
+    /// Resolves the routes that requests from `caller` take to `host`, a Service or an external host. The list is empty
+    /// if `host` has no backends.
     pub(crate) fn resolve(&self, caller: Caller<'_>, host: &str) -> Vec<ResolvedRoute> {
         let Some(service) = self.destination(host) else { return Vec::new() };
         let router = self.router(caller, service);
@@ -251,7 +252,7 @@ impl System {
         ResolvedRoute { source: source.to_owned(), router: router.clone(), rule, legs, mirrors }
     }
 
-    /// Divides the `share` of a backend among its workloads.
+    /// Splits `share`, a backend's fraction of the route's requests, among the workloads behind that backend.
     fn legs(
         &self,
         backend: &Backend,

@@ -3,8 +3,8 @@
 use super::TrafficPolicy;
 use crate::origin::{Location, Origin, Sourced};
 
-/// The proxy that routes a request, which decides the defaults. Where several serve one workload, the scenario has
-/// the load balancer of the last in this order.
+/// The kind of proxy that routes a request, which determines the default settings. If several kinds serve one workload,
+/// the scenario uses the load balancer of the variant declared last.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Router {
     /// No proxy sees requests: kube-proxy or the client selects a pod for each connection.
@@ -22,20 +22,20 @@ pub(crate) enum Router {
 /// The rules of one object for one kind of caller. The first rule that matches a request applies.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct RouteTable {
-    /// The kind and the name of the object.
+    /// The kind and name of the Kubernetes object that defines these rules.
     pub(crate) source: String,
     pub(crate) router: Router,
     pub(crate) rules: Vec<RouteRule>,
-    /// The namespaces whose pods use it; empty for all.
+    /// The namespaces whose pods use these rules; empty for all namespaces.
     pub(crate) namespaces: Vec<String>,
 }
 
 /// Where matching requests go, and under which policies.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct RouteRule {
-    /// Alternatives, of which one must match; empty for all requests.
+    /// The rule applies to a request that meets any of these matches. An empty list matches all requests.
     pub(crate) matches: Vec<RequestMatch>,
-    /// Whether it routes TCP or TLS connections instead of HTTP requests.
+    /// Whether the rule routes TCP or TLS connections instead of HTTP requests.
     pub(crate) is_opaque: bool,
     pub(crate) backends: Vec<Backend>,
     /// The status with which the proxy responds by itself.
@@ -52,7 +52,7 @@ pub(crate) struct RouteRule {
     /// The mirror backends. Each weight is the percentage of requests that is copied.
     pub(crate) mirrors: Vec<Backend>,
     pub(crate) rate_limits: Vec<RateLimit>,
-    /// The most concurrent requests of each client.
+    /// The maximum number of concurrent requests per client.
     pub(crate) client_concurrency: Option<Sourced<u32>>,
     /// The origins of settings that influenced the rule but have no field of their own.
     pub(crate) origins: Vec<Origin>,
@@ -64,12 +64,12 @@ pub(crate) struct RequestMatch {
     pub(crate) path: PathMatch,
     /// The host, method and scheme, as far as they are given.
     pub(crate) scope: Vec<String>,
-    /// Whether it also requires a header or a query parameter.
+    /// Whether the match also requires a header or a query parameter.
     pub(crate) needs_header: bool,
     pub(crate) port: Option<String>,
     pub(crate) source_labels: Vec<(String, String)>,
     pub(crate) source_namespace: Option<String>,
-    /// The Istio gateways that it is limited to; `mesh` stands for the sidecars.
+    /// The Istio gateways to which the match is limited; `mesh` means the sidecars.
     pub(crate) gateways: Vec<String>,
     pub(crate) origins: Vec<Origin>,
 }
@@ -86,12 +86,12 @@ pub(crate) enum PathMatch {
 /// A destination of a rule.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Backend {
-    /// The name of a Service or an external host in the description, or the host as it is written if there is none.
+    /// The imported name of the Service or external host. An unknown host is kept as written.
     pub(crate) host: String,
     pub(crate) subset: Option<String>,
     /// The number or the name of the Service's port.
     pub(crate) port: Option<String>,
-    /// The position of the reference.
+    /// The source position of the backend reference.
     pub(crate) location: Option<Location>,
     /// The weight, relative to the rule's other backends.
     pub(crate) weight: Sourced<f64>,
@@ -136,7 +136,7 @@ pub(crate) enum RetryOn {
     Grpc(u16),
 }
 
-/// nginx's leaky bucket for each client, without delay.
+/// A per-client rate limit, as enforced by nginx's `limit_req` with `nodelay`.
 #[derive(Clone, Debug)]
 pub(crate) struct RateLimit {
     pub(crate) requests: Sourced<u32>,
@@ -151,7 +151,7 @@ impl Backend {
 }
 
 impl RetryPolicy {
-    /// Envoy's backoff, and retries on another host.
+    /// Creates a retry policy with Envoy's defaults: a jittered 25 ms backoff, and retries on a different host.
     pub(crate) fn envoy(retries: Sourced<u32>, on: Vec<Sourced<RetryOn>>) -> RetryPolicy {
         let backoff = Sourced::default_of("Envoy", 0.025);
         let avoids_tried = Sourced::default_of("Envoy", true);
@@ -166,7 +166,7 @@ impl RetryPolicy {
         }
     }
 
-    /// What Istio does without a retry policy.
+    /// Istio's default retry policy, for routes that do not set one.
     pub(crate) fn istio() -> RetryPolicy {
         let on = [RetryOn::ConnectFailure, RetryOn::RefusedStream, RetryOn::Grpc(503)];
         RetryPolicy::envoy(Sourced::default_of("Istio", 2), on.map(|on| Sourced::default_of("Istio", on)).into())
@@ -174,12 +174,12 @@ impl RetryPolicy {
 }
 
 impl RetryOn {
-    /// A status that a simulated service can respond with.
+    /// Parses an HTTP status to retry on. Accepts only 429 and 5xx, the errors that a simulated service can return.
     pub(crate) fn status(text: &str) -> Option<RetryOn> {
         text.parse().ok().filter(|status| matches!(status, 429 | 500..=599)).map(RetryOn::Status)
     }
 
-    /// A condition of Envoy's `retry_on`.
+    /// Parses one condition of Envoy's `retry_on`.
     pub(crate) fn envoy(word: &str) -> Option<RetryOn> {
         Some(match word {
             "5xx" => RetryOn::ServerError,
@@ -234,7 +234,7 @@ impl RequestMatch {
         std::cmp::Reverse((path, self.scope.len(), self.needs_header))
     }
 
-    /// The matching requests in a few words. Headers are not named, because their values can be secret.
+    /// Describes the matched requests in a few words. Header details are left out, because their values can be secret.
     pub(crate) fn label(&self) -> String {
         let path = match &self.path {
             PathMatch::Any => "/*".to_owned(),
