@@ -113,7 +113,7 @@ impl World {
         if let Some(cores) = replica.cores().filter(|_| !was_resized) {
             assert!(replica.working.value() <= u64::from(cores), "{id:?} uses more cores than it has");
         }
-        // A start-up can use cores before the process listens.
+        // Check this only for listening replicas: a process that is starting uses cores without serving requests.
         if replica.reachability == Reachability::Listening {
             assert!(
                 replica.working.value() <= u64::from(replica.busy),
@@ -245,7 +245,7 @@ impl World {
             |service: &Service| service.upstreams.iter().map(|upstream| vec![0; upstream.replicas.len()]).collect();
         let mut in_flight: Vec<Vec<Vec<u32>>> = self.servers.services().iter().map(none).collect();
         for call in self.requests.calls().iter().filter(|call| call.in_flight) {
-            // Some calls bypass the balancer.
+            // Skip calls that bypassed the load balancer, which does not count them.
             let Some(picked) = call.picked else { continue };
             let service = self.requests.target(call.site).1;
             in_flight[usize::from(service.0)][usize::from(call.upstream)][picked.backend.index()] += 1;
@@ -255,7 +255,8 @@ impl World {
             in_flight[usize::from(of.service.0)][usize::from(of.upstream)][picked.backend.index()] += 1;
         }
         self.requests.check_connections();
-        // By replica: the connections with a slot of their own, and the persistent clients.
+        // Count, for each replica, the connections that occupy a connection slot and the connections of persistent
+        // clients.
         let mut counts = vec![(0, 0); self.servers.replicas().len()];
         for connection in self.requests.connections.accepted() {
             let replica = &self.servers[connection.to.replica];
@@ -297,7 +298,8 @@ impl World {
                 let serves = set(other).selected && set(other).subset != versions.stable;
                 assert!(!serves, "superseded {other:?} must receive no traffic");
             }
-            // Scaling down, and what an earlier release has left, may exceed the bounds for a while.
+            // Check the surge limit against the peak desired size, and only without leftovers of an earlier release.
+            // Scaling down and such leftovers may exceed it for a while.
             let asked: u32 = deployment.requested_sizes.iter().sum();
             if let Some((surge, _)) = release.rollout.bounds(deployment.wanted_max).filter(|_| active.older.is_empty())
             {

@@ -15,7 +15,7 @@ use crate::world::World;
 #[serde(transparent)]
 pub struct Deploy(pub String);
 
-/// The built form of `Deploy`, with the release resolved to its id.
+/// The runtime form of the `Deploy` fault, with the release name resolved to its id.
 #[derive(Clone)]
 struct StartRelease(ReleaseId);
 

@@ -16,7 +16,7 @@ use crate::world::World;
 #[serde(transparent)]
 pub struct Flush(pub String);
 
-/// The built form of `Flush`, with the component resolved to its id.
+/// The runtime form of the `Flush` fault, with the component name resolved to its id.
 #[derive(Clone)]
 struct FlushComponent(ComponentId);
 

@@ -34,18 +34,19 @@ impl Hosts {
         self.hosts.get(&id)
     }
 
-    /// Whether every component is up and at no distance from its users.
+    /// Whether the locations of components can be ignored: none is down, and none adds network latency.
     #[inline]
     pub(crate) fn are_transparent(&self) -> bool {
         self.outages.is_empty() && !self.adds_distance
     }
 
-    /// A remote component as one end of a message.
+    /// The network endpoint of a remote component, for matching against network faults. `None` if the component is not
+    /// remote.
     pub(crate) fn side(&self, id: ComponentId) -> Option<Side> {
         self.get(id).map(|host| Side::Component(id, host.region, host.only_zone()))
     }
 
-    /// Whether the component's servers are running. A component that is not remote has none to lose.
+    /// Whether the component's servers are running. Always true for a component that is not remote.
     pub(crate) fn is_up(&self, id: ComponentId) -> bool {
         let has = |wanted: Outage| self.outages.iter().any(|(_, outage)| *outage == wanted);
         let has_zone = |host: &Host| host.zones.is_empty() || host.zones.iter().any(|zone| !has(Outage::Zone(*zone)));

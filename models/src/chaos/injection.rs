@@ -101,12 +101,13 @@ impl Chaos {
         self.active.iter().find(|injection| injection.id == id).map(|injection| injection.fault)
     }
 
-    /// The target of a fault, unless it names its object instead.
+    /// The target selector of a fault. `None` for faults such as `Deploy` and `Flush`, which name what they act on in
+    /// their own settings.
     pub(crate) fn target_of(&self, id: FaultId) -> Option<&Target> {
         (self.faults[id].hits != Hits::Named).then_some(&self.faults[id].target)
     }
 
-    /// Whether any fault acts on machines.
+    /// Whether any fault targets nodes, zones or regions.
     pub(crate) fn targets_nodes(&self) -> bool {
         let mut kinds = self.faults.iter().map(|fault| fault.hits);
         kinds.any(|hits| matches!(hits, Hits::Nodes | Hits::Zones | Hits::Regions))
@@ -237,7 +238,8 @@ impl World {
                 );
             }
             Hits::Nodes => {
-                // A fault that takes all matching nodes also keeps those down that have already failed.
+                // If the fault hits all matching nodes, include those that are already down, so that they stay down
+                // until it ends.
                 let down = !target.is_drawn() && chance.is_none();
                 nodes = target.draw(
                     self.cluster.nodes_in(&target, down),
@@ -255,7 +257,8 @@ impl World {
                 let among = Target { count, ..target.clone() };
                 let mut places = self.cluster.places_in(&target);
                 let hosting = self.hosting_places(&target);
-                // A place without nodes fails only if there is no other choice, as when the target names it.
+                // Consider zones that host only Raft members or remote components only if the target matches no zone
+                // with nodes.
                 if places.is_empty() {
                     places.clone_from(&hosting);
                 }
@@ -424,8 +427,8 @@ impl World {
         injection.effects.push(effect);
     }
 
-    /// Applies the active injections that include new pods to a pod that was just placed on a node, if it matches their
-    /// target.
+    /// Applies active faults to a pod that was just placed on a node, if they extend to new pods and their target
+    /// matches it.
     pub(crate) fn apply_faults_to_new_pod(&mut self, cx: &mut Cx<'_, World>, pod: PodId) {
         for index in 0..self.chaos.active.len() {
             let injection = &self.chaos.active[index];

@@ -86,12 +86,12 @@ impl Rule {
         self.from.has(None, from, servers, cluster) && self.to.has(self.drawn.as_ref(), to, servers, cluster)
     }
 
-    /// Whether it applies to the calls of a client to a service, before a replica is selected.
+    /// Whether this rule applies to a client's calls to a service, before a replica is selected.
     fn applies_to_call(&self, (from, service): (Side, ServiceId), servers: &Servers, cluster: &Cluster) -> bool {
         self.to.service.is_none_or(|of| of == service) && self.from.has(None, from, servers, cluster)
     }
 
-    /// Whether it makes a client's lookup of a service's name fail.
+    /// Whether this rule makes a client's DNS lookup of a service fail.
     fn fails_lookup(
         &self,
         now: Time,
@@ -104,8 +104,8 @@ impl Rule {
             (Disturbance::Unresolved(share), _) => {
                 seed.branch(self.fault).chance(*share) && self.applies_to_call(ends, servers, cluster)
             }
-            // Workloads use DNS servers outside the cluster. Cache entries expire at different times on each node, and a
-            // new node has none.
+            // Only replicas are affected, since workloads use DNS outside the cluster. A lookup fails if the node is
+            // too new to have a cache, or its entry has expired, which happens at a different time on each node.
             (&Disturbance::DnsOutage { since, cache }, (Side::Replica(client), service)) => {
                 let node = servers[client].settings.place.node;
                 let entry = hash_words(&[cluster.identity_of_node(node), servers[service].settings.identity]);
@@ -184,7 +184,7 @@ pub(crate) struct Message {
     pub(crate) response: Option<Outcome>,
 }
 
-/// One transmission of a message, as the rules see it.
+/// The properties of one transmission of a message that network fault rules need.
 pub(crate) struct Transmission {
     pub(crate) from: Side,
     pub(crate) to: Side,
@@ -216,8 +216,8 @@ impl World {
         }
     }
 
-    /// The outcome of a call that fails before it is sent, because it is throttled or because it `needs_name` and the
-    /// lookup fails.
+    /// Checks whether a fault fails a call before it is sent, and returns the outcome if so. The call may be throttled
+    /// or, if `needs_name` is set, its DNS lookup may fail.
     #[cold]
     pub(crate) fn fails_at_once(&mut self, cx: &Cx<'_, World>, id: CallId, needs_name: bool) -> Option<Outcome> {
         let call = &self.requests[id];
@@ -235,7 +235,7 @@ impl World {
         if failed == Some(Outcome::NoBackend) {
             self.requests.note_failing(id, Kind::Unresolved);
         }
-        // A retry must draw different random numbers.
+        // Count the failed attempt, so that a retry draws different random numbers.
         self.requests[id].attempts += u32::from(failed.is_some());
         failed
     }
@@ -294,7 +294,8 @@ impl World {
         let callee = Side::Replica(message.replica);
         let is_request = message.response.is_none();
         let (from, to) = if is_request { (caller, callee) } else { (callee, caller) };
-        // A pool or a channel has already done its handshake, and a broker delivers on the one that its consumer opened.
+        // Only a request on a new connection needs a TLS handshake. Pools and channels are already connected, and a
+        // broker delivers on its consumer's connection.
         let needs_handshake = is_request && broker.is_none() && self.requests.connection_of(message.call).is_none();
         let round_trip = self.network.round_trip(message.route);
         let transmission = Transmission { from, to, round_trip, seed: message.seed, is_request, needs_handshake };

@@ -277,10 +277,10 @@ pub enum Named<'a> {
     Values(&'a operator::Set),
 }
 
-/// What is created, under a new number, to replace a fault's victims.
+/// Whether new pods or nodes, with new ids, are created to replace those that a fault hits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Replaced {
-    /// Nothing.
+    /// The affected pods and nodes are not replaced.
     Nobody,
     /// New pods.
     Pods,
@@ -417,7 +417,7 @@ strategies! {
 pub struct Fault {
     /// The fault's behaviour.
     pub disruption: Box<dyn Disrupt>,
-    /// The kind of object that it affects.
+    /// The kind of object that the fault affects.
     pub hits: Hits,
     /// Whether each injection is instantaneous.
     pub at_once: bool,
@@ -464,11 +464,11 @@ pub(crate) struct Chaos {
     links: Links,
     /// The servers of remote components.
     hosts: Hosts,
-    /// The requests on their way to those servers.
+    /// The requests in transit to remote components.
     transits: Transits,
     /// The steady-state checks.
     steady: Table<CheckId, Watch>,
-    /// Whether a failed check ends all faults, and whether that has happened.
+    /// `guarded`: a failed steady-state check ends all faults. `halted`: that has happened.
     guarded: bool,
     halted: bool,
     /// The setting changes that operators have made and not reverted, oldest first.
@@ -488,7 +488,8 @@ impl Chaos {
         self.transits.destination(task).is_some()
     }
 
-    /// The network between replicas and remote components.
+    /// Borrows the state needed to send requests to remote components: the network rules, the hosts and the requests in
+    /// transit.
     pub(crate) fn for_components(&mut self) -> (&mut Links, &mut Hosts, &mut Transits) {
         (&mut self.links, &mut self.hosts, &mut self.transits)
     }

@@ -128,7 +128,8 @@ impl Chaos {
         }
     }
 
-    /// Records the result of a check. If it changed, notifies triggers and the guard.
+    /// Records the result of a steady-state check. If it changed, notifies triggers, and halts all faults if the check
+    /// failed and `guard` is on.
     fn record_check_result(&mut self, cx: &mut Cx<'_, World>, check: CheckId, holds: bool) {
         if std::mem::replace(&mut self.steady[check].holds, holds) == holds {
             return;

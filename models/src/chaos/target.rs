@@ -41,7 +41,7 @@ pub struct Target {
     pub share: Option<f64>,
 }
 
-/// One end of a message.
+/// The sender or receiver of a network message, for matching against a fault's target.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Side {
     Client(WorkloadId, RegionId),
@@ -117,8 +117,8 @@ impl Target {
     }
 }
 
-/// The identity from which a zone's random draws derive: its region's name, and its position among that region's
-/// `places`.
+/// A stable hash that seeds a zone's random draws. It derives from the region's name and the zone's position among that
+/// region's zones in `places`.
 pub(super) fn identity_of_zone(
     network: &Network,
     places: &[(RegionId, ZoneId)],
@@ -129,7 +129,8 @@ pub(super) fn identity_of_zone(
 }
 
 impl Target {
-    /// Whether one end of a message matches the target or, if victims were `drawn`, is one of them.
+    /// Whether a message's sender or receiver matches this target. If the target picked random victims (`drawn`), it
+    /// must be one of them.
     pub(super) fn has(&self, drawn: Option<&Drawn>, side: Side, servers: &Servers, cluster: &Cluster) -> bool {
         let replica = match side {
             Side::Client(workload, region) => {

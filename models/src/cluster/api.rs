@@ -70,7 +70,7 @@ impl Api {
         }
     }
 
-    /// Whether the queueing delay of a level is too long for a client with this timeout.
+    /// Whether the queueing delay of an API priority level exceeds a client's timeout.
     fn times_out(&self, level: Level, timeout: SimDuration) -> bool {
         self.servers.wait(level) >= timeout.min(self.servers.settings().patience)
     }
@@ -100,7 +100,7 @@ impl Api {
         };
     }
 
-    /// Returns the cost of a command, in seat-seconds.
+    /// Returns the API server capacity that a command uses, in the seat-seconds of API Priority and Fairness.
     fn cost_of(&self, command: Command) -> f64 {
         let settings = self.servers.settings();
         match command {
@@ -158,7 +158,7 @@ impl World {
 
     /// Sends a command to the API, as a first attempt or a retry.
     pub(crate) fn send_to_api(&mut self, cx: &mut Cx<'_, World>, id: IssuedId, refusals: u8) {
-        // A newer command may have superseded this one in the meantime.
+        // Do nothing if the command is gone: a newer one may have superseded it while it waited for a retry.
         let (Some(issued), Some(api)) = (self.cluster.commands.get(id), &mut self.cluster.api) else { return };
         let cost = api.cost_of(issued.command);
         api.refused.retain(|other| *other != id);
@@ -166,8 +166,8 @@ impl World {
             Answer::Done(after) => _ = cx.after(after, Event::HandIn(id)),
             Answer::Refused(after) => {
                 api.refused.push(id);
-                // An operator retries without exponential backoff. More than 18 doublings would exceed the maximum
-                // anyway.
+                // Controllers back off exponentially, but human operators do not. Cap the exponent at 18, which already
+                // exceeds the maximum backoff.
                 let is_operator = matches!(issued.command, Command::Act { .. } | Command::Undo { .. });
                 let doublings = if is_operator { 0 } else { refusals.min(18) };
                 let wait = (BACKOFF.0 * (1 << doublings)).min(BACKOFF.1);

@@ -27,7 +27,8 @@ pub struct ContainerStats {
     pub refused_egress: u64,
     /// Startups of the main container that failed because this proxy did not listen yet.
     pub failed_startups: u64,
-    /// The pods in which this container held up the main container or the pod's readiness at the end of the interval.
+    /// The number of pods in which this container was blocking the main container's start or the pod's readiness, at
+    /// the end of the interval.
     pub blocking: u64,
     /// The requests that this proxy held at the end of the interval.
     pub held: u64,
@@ -36,7 +37,7 @@ pub struct ContainerStats {
 }
 
 impl ContainerStats {
-    /// Adds the statistics of a later interval. Levels become their maximum.
+    /// Merges in the statistics of a later interval. Counters are summed, and gauges take the larger value.
     #[must_use]
     pub fn plus(self, later: ContainerStats) -> ContainerStats {
         ContainerStats {
@@ -63,15 +64,16 @@ pub struct ContainerStatus<'a> {
     pub serial: u32,
     /// The container's name. `None` for the main container.
     pub name: Option<&'a str>,
-    /// Whether it is an init container or a native sidecar.
+    /// Whether the container is an init container or a native sidecar.
     pub is_init: bool,
-    /// Its restart count.
+    /// The container's restart count.
     pub restarts: u32,
-    /// Its cumulative CPU statistics, if it is running and is not the main container.
+    /// The container's cumulative CPU statistics. `None` for the main container, and for one that is not running.
     pub cpu: Option<CpuUsage>,
 }
 
-/// The name and requests of a main container, and the other containers of its pods.
+/// The containers of a service's pods: the main container's name and resource requests, and the templates of the
+/// others.
 #[derive(Clone, Debug)]
 pub(super) struct PodLayout {
     pub(super) name: String,
@@ -107,7 +109,8 @@ impl ContainerLog {
         self.targets.insert(fault, container.to_owned());
     }
 
-    /// The container that a fault affects in a service's pods, if they have it.
+    /// The index of the container that a fault targets in a service's pods. `None` if they have no container of that
+    /// name.
     pub(super) fn target(&self, fault: FaultId, service: ServiceId) -> Option<u8> {
         let Some(wanted) = self.targets.get(&fault) else { return Some(MAIN) };
         let layout = self.layout(service)?;

@@ -27,7 +27,7 @@ use crate::world::{Event, World};
 
 /// The index of the main container, whose process is the pod's replica.
 pub(crate) const MAIN: u8 = 0;
-/// Keeps the random draws of each container independent of the pod's.
+/// The base RNG branch for containers, which keeps each container's random draws independent of its pod's.
 pub(super) const CONTAINER_RNG_BRANCH: u64 = 1 << 42;
 
 /// The state of a container.
@@ -56,28 +56,28 @@ enum Stage {
 /// One container of one pod.
 #[derive(Clone, Debug)]
 pub(crate) struct ContainerRecord {
-    /// The main container starts and stops like an ordinary sidecar.
+    /// Determines when the container starts and stops. The main container has the kind of an ordinary sidecar.
     kind: ContainerKind,
     state: Container,
-    /// Whether its turn to start has come.
+    /// Whether the kubelet has reached this container in the pod's start order.
     is_launched: bool,
-    /// Whether later containers may start.
+    /// Whether this container no longer blocks the start of the containers after it.
     is_passed: bool,
     listens: bool,
     started: Time,
     stop: Option<(Ending, Stage)>,
-    /// Why it exits, unless the pod is being deleted.
+    /// The failure that is making the container exit. Not set by the deletion of its pod.
     failure: Option<Cause>,
-    /// Why it exited before its latest restart.
+    /// Why the container exited before its latest restart.
     last_exit: Option<Cause>,
     restarts: u32,
     crash_loop: CrashLoop,
-    /// The next step of its lifecycle.
+    /// The timer for the container's next lifecycle event.
     timer: Option<EventHandle>,
     /// The pending crash of a defective or leaking process.
     crash: Option<EventHandle>,
     pub(super) metrics: MetricSeries,
-    /// The process of any container but the main one.
+    /// The simulated process of a sidecar or init container. `None` for the main container.
     pub(super) sidecar: Option<Box<Sidecar>>,
 }
 
@@ -110,12 +110,12 @@ impl ContainerRecord {
         self.sidecar.as_ref().is_some_and(|sidecar| sidecar.template().work.is_some())
     }
 
-    /// Whether the main container calls a service through it.
+    /// Whether this container is a sidecar that proxies calls to `service`.
     pub(super) fn forwards_to(&self, service: ServiceId) -> bool {
         self.sidecar.as_ref().is_some_and(|sidecar| sidecar.template().egress.contains(&service))
     }
 
-    /// When it last started.
+    /// When the container last started.
     pub(super) fn started(&self) -> Time {
         self.started
     }
@@ -128,12 +128,12 @@ impl ContainerRecord {
         self.last_exit
     }
 
-    /// Whether its preStop hook is over, so that SIGTERM is due.
+    /// Whether the container's preStop hook is over, so that SIGTERM is due.
     pub(crate) fn is_signalled(&self, now: Time) -> bool {
         self.stop.is_some_and(|(ending, _)| ending.term <= now)
     }
 
-    /// When it gets SIGTERM and SIGKILL. Panics unless it is stopping.
+    /// The times at which the container gets SIGTERM and SIGKILL. Panics unless it is stopping.
     pub(super) fn ending(&self) -> Ending {
         self.stop.expect("a container that is stopping has a grace period").0
     }
@@ -155,7 +155,7 @@ impl ContainerRecord {
         self.is_passed = true;
     }
 
-    /// Records why the container is about to exit. The first cause counts.
+    /// Records why the container is about to exit, unless a cause has already been recorded.
     pub(super) fn fail(&mut self, cause: Cause) {
         self.failure.get_or_insert(cause);
     }
@@ -185,7 +185,8 @@ impl ContainerRecord {
         (self.crash_loop.ended(now).since(now), self.failure.take())
     }
 
-    /// Schedules `event`, which must deliver `step`. It replaces the pending crash or the pending lifecycle step.
+    /// Schedules `event`, which must carry the lifecycle `step`. A crash cancels the pending crash; any other step
+    /// cancels the pending lifecycle timer.
     pub(super) fn schedule(&mut self, cx: &mut Cx<'_, World>, after: SimDuration, step: PodEvent, event: Event) {
         self.cancel(cx, step);
         *self.timer_of(step) = Some(cx.after(after, event));
@@ -197,7 +198,7 @@ impl ContainerRecord {
         }
     }
 
-    /// Forgets the timer that has delivered `step`.
+    /// Clears the stored timer handle for `step`, after that timer has fired.
     pub(super) fn fired(&mut self, step: PodEvent) {
         *self.timer_of(step) = None;
     }

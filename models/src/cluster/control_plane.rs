@@ -46,7 +46,8 @@ pub(super) struct Decisions {
 }
 
 impl Decisions {
-    /// The Raft group of a single cluster, if its control plane has one.
+    /// Creates the Raft group of a control plane that all regions share. The list is empty if the control plane does
+    /// not use Raft.
     pub(super) fn shared(settings: &ControlPlane, seed: Seed) -> Vec<Decisions> {
         let ControlPlane::Agreed(settings) = settings else { return Vec::new() };
         vec![Decisions::new(ConsensusGroupId::ControlPlane, settings, seed)]

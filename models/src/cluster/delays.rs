@@ -1,4 +1,5 @@
-//! Records the commands that the control plane was slow to apply, as it is without a leader or under overload.
+//! Records the commands that the control plane was slow to apply, for example because it had no leader or was
+//! overloaded.
 
 use gameday_algorithms::ids::{FaultId, ServiceId};
 use gameday_algorithms::place::NodeId;
@@ -7,7 +8,8 @@ use sim_core::{SimDuration, Time};
 use super::{Cluster, Command, ControlPlane};
 use crate::world::World;
 
-/// A command is delayed if it takes this much longer than configured. An election takes a few seconds.
+/// A command is reported as delayed if it takes this much longer than configured. This is well above the few seconds of
+/// a leader election.
 const DELAY_MIN: SimDuration = SimDuration::from_secs(30);
 
 /// A command that waited for the control plane.
@@ -16,18 +18,19 @@ const DELAY_MIN: SimDuration = SimDuration::from_secs(30);
 pub struct DelayedCommand {
     /// The command.
     pub command: Command,
-    /// The service whose pods or traffic it changes. `None` for nodes and operator actions.
+    /// The service whose pods or traffic the command changes. `None` for node commands and operator actions.
     pub service: Option<ServiceId>,
-    /// The node of the pod that it deletes.
+    /// If the command deletes a pod, that pod's node.
     pub node: Option<NodeId>,
-    /// When a controller or an operator issued it.
+    /// When a controller or an operator issued the command.
     pub issued: Time,
-    /// When it was applied, if it was.
+    /// When the command was applied. `None` if it is still waiting.
     pub applied: Option<Time>,
 }
 
 impl Cluster {
-    /// The record of a command that has not been applied by `now`, if that is a delay.
+    /// Builds the record of a command that has waited from `issued` until `now`. `None` if that is too short to count
+    /// as a delay.
     fn delay_of(&self, command: Command, issued: Time, now: Time) -> Option<DelayedCommand> {
         let configured = match self.settings.control_plane {
             ControlPlane::After(delay) => delay,

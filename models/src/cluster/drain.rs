@@ -135,7 +135,7 @@ impl World {
             }
             self.end_containers(cx, pod, None);
             self.delete_pod(cx, pod, Some(cause));
-            // On a node that is down, it would otherwise wait for the kubelet.
+            // Force-remove the pod if it still exists. On a node that is down, its deletion would wait for the kubelet.
             if self.cluster.pods.get(pod).is_some() {
                 self.remove_pod(cx, pod);
             }

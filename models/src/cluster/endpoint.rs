@@ -1,4 +1,4 @@
-//! The way into a pod: propagates its readiness to load balancers, and passes requests through its proxy sidecars.
+//! Propagates a pod's readiness to load balancers, and passes incoming requests through its proxy sidecars.
 //!
 //! As in kube-proxy, a service without ready endpoints falls back to terminating pods that are still serving.
 //!
@@ -19,7 +19,8 @@ use crate::service::Replica;
 use crate::world::{Due, Event, World};
 
 impl World {
-    /// Sets how long the balancer of `service` takes to learn of a change in a pod, instead of the cluster's lag.
+    /// Sets how long the balancer of `service` takes to learn of a change in a pod. This overrides the cluster-wide
+    /// endpoint lag.
     pub fn set_endpoint_lag(&mut self, service: ServiceId, lag: Sampler) {
         self.cluster.endpoint_lags.insert(service, lag);
     }
@@ -50,7 +51,8 @@ impl World {
         let record = &mut self.cluster.pods[pod];
         let Some(replica) = record.replica else { return };
         if self.servers.checks_of(replica).is_some() {
-            // A pending health check result covers this change too.
+            // Schedule a health check detection only if none is pending, because a pending one will see this change
+            // too.
             return if self.servers[replica].detection_timer.is_none() {
                 self.schedule_health_detection(cx, replica)
             };
@@ -69,7 +71,8 @@ impl World {
         }
     }
 
-    /// Updates an endpoint now, or when its control plane has a leader. A proxy's own health checks need none.
+    /// Updates a replica's endpoint now, or defers that until the control plane has a leader. Updates from a proxy's
+    /// own health checks are never deferred.
     pub(crate) fn publish_endpoint(&mut self, now: Time, replica: ReplicaId) {
         let index = self.cluster.cluster_of(self.servers[replica].settings.place.region);
         match self.cluster.is_leaderless(index) && self.servers.checks_of(replica).is_none() {
@@ -132,7 +135,8 @@ impl World {
         if any_ready == (before > 0) {
             return;
         }
-        // Terminating pods get traffic only while no pod is ready. Changes to other pods arrive after their own lag.
+        // Update the terminating pods too, since they get traffic only while no pod is ready. Other pods are updated
+        // after their own endpoint lag.
         let may_stand_in = |other: &ReplicaId| {
             let ends = self.conditions(*other).is_some_and(|conditions| conditions.terminating);
             ends && self.servers[*other].upstream == upstream
@@ -149,7 +153,7 @@ impl World {
             if up { self.agenda.push_back(Due::ServeQueue(id)) } else { self.reassign_queued(id) }
         }
         if let Some(pod) = pod.filter(|_| up) {
-            // A rollout may have waited until the balancer knows this pod.
+            // Reconcile the replica set, because a rollout may be waiting for this pod to join the load balancer.
             self.touch(self.cluster.pods[pod].replica_set);
         }
     }
@@ -205,12 +209,13 @@ impl World {
         let is_full = sidecar.time_to_limit(age, self.servers[id].held()) == Some(SimDuration::ZERO);
         self.hold_in_proxy(task, cx.now + work);
         if is_full {
-            // The sender of this request may be in the middle of its own step, so the kill is an event of its own.
+            // Kill the proxy in a separate event, because the sender of this request may still be in the middle of a
+            // step.
             self.cluster.schedule_container(cx, pod, proxy, SimDuration::ZERO, PodEvent::Crash);
         }
     }
 
-    /// Continues with what a thread of a sidecar or init container has finished.
+    /// Handles a job that a sidecar or init container has finished: its startup, background work or a proxied request.
     pub(crate) fn sidecar_job_done(
         &mut self,
         cx: &mut Cx<'_, World>,
@@ -221,7 +226,7 @@ impl World {
         let pod = self.servers[replica].pod.expect("the threads of a pod end with the pod");
         let containers = &mut self.cluster.pods[pod].containers;
         match job {
-            // A container that is being stopped never listens.
+            // Ignore a startup that finishes while the container is being stopped, so that it never starts listening.
             SidecarJob::Startup if containers[container].state() != Container::Running => {}
             SidecarJob::Startup => {
                 self.cluster.schedule_container(cx, pod, container, SimDuration::ZERO, PodEvent::Listen)

@@ -64,7 +64,7 @@ labelled! {
     pub enum PodState {
         /// The pod is serving, and its queue is empty.
         Ready = "ready",
-        /// Requests wait in its queue.
+        /// The pod is serving, but has requests waiting in its queue.
         Queueing = "queueing",
         /// The pod has not become ready yet, or is failing a probe.
         Unready = "unready",

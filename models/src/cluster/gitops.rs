@@ -1,8 +1,9 @@
 //! Runs [GitOps controllers](gameday_algorithms::gitops): tracks what Git and the cluster hold, and reverts the
 //! differences.
 //!
-//! Releases of a schedule, a pipeline or a fault are commits. So are operator actions that say so. Other actions,
-//! autoscalers, and rollouts that undo themselves as `kubectl rollout undo` does change only the cluster.
+//! Releases started by a schedule, a pipeline or a fault count as Git commits, as do operator actions that are marked
+//! as commits. Other actions, autoscalers, and rollbacks in the style of `kubectl rollout undo` change only the
+//! cluster.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -14,7 +15,7 @@ use sim_core::sim::Cx;
 use super::Command;
 use crate::world::{Subsystem, World};
 
-/// Marks the timer of a poll. The rest of a token is the service.
+/// The bit of a timer token that distinguishes a Git poll from self-healing. The lower bits are the service's id.
 const POLL: u64 = 1 << 32;
 
 /// The GitOps controllers of all services.
@@ -29,12 +30,14 @@ pub(super) struct Controllers {
 #[derive(Clone)]
 struct Application {
     settings: GitOps,
-    /// The replica count in Git of each group. Empty if the manifests set none.
+    /// The replica count that Git declares for each initial replica set of the service. Empty if the manifests set
+    /// none.
     replicas: Vec<(ReplicaSetId, u32)>,
-    /// The release of the version in Git. For the initial version, that is a release which returns to it.
+    /// The release that deploys the version in Git. While Git has the initial version, this is a release that rolls
+    /// back to it.
     release: Option<ReleaseId>,
     has_other_version: bool,
-    /// The `Set` actions that were made in the cluster.
+    /// The `Set` actions that changed the cluster directly, without a commit.
     edits: Vec<(FaultId, InjectionId)>,
     /// The commits since the last poll.
     commits: Vec<Commit>,
@@ -74,7 +77,8 @@ impl Application {
 }
 
 impl Controllers {
-    /// The commits that wait behind a committed action, or for a suspended controller, and since when.
+    /// The polled commits that are not applied yet, each with its poll time. `is_suspended` selects those of suspended
+    /// controllers, or else those queued behind a committed action.
     pub(super) fn waiting_commits(&self, is_suspended: bool) -> impl Iterator<Item = (Command, Time)> {
         let applications = self.applications.values().filter(move |app| app.is_suspended == is_suspended);
         applications.flat_map(|app| &app.polled).map(|(commit, at)| (commit.command(), *at))
@@ -134,7 +138,8 @@ impl World {
         applications.filter(|(_, app)| app.is_heal_scheduled && !app.is_suspended).map(|(service, _)| *service)
     }
 
-    /// The commits that a suspended GitOps controller does not apply, each with the time at which it would have.
+    /// The commits that are held back because their GitOps controller is suspended, each with the time at which it was
+    /// due.
     pub fn suspended_commits(&self) -> impl Iterator<Item = (Command, Time)> {
         self.cluster.gitops.waiting_commits(true)
     }
@@ -168,7 +173,7 @@ impl World {
 
     /// Starts a release of a managed service, and records whether that is the version in Git.
     fn deploy_managed(&mut self, cx: &mut Cx<'_, World>, service: ServiceId, release: ReleaseId) {
-        // An earlier start of it may have been undone.
+        // Allow the release to start again, because an earlier rollout of it may have been undone.
         self.cluster.releases[release].allow_again();
         self.release(cx, release);
         let in_git = self.application(service).release.map(|release| self.cluster[release].replica_set);
@@ -176,7 +181,7 @@ impl World {
         self.application(service).has_other_version = !started.is_migrating && in_git != Some(started.replica_set);
     }
 
-    /// Sends an operator action to the control plane, or commits it.
+    /// Sends an operator action to the control plane, or commits it to Git if it is marked as a commit.
     pub(crate) fn submit_action(&mut self, cx: &mut Cx<'_, World>, action: FaultId) {
         match self.cluster.gitops.actions.get(&action) {
             Some(&(service, ChangeRoute::Commit)) => self.commit_to_git(cx, service, Commit::Action(action)),
@@ -219,7 +224,8 @@ impl World {
         }
     }
 
-    /// Lets the controller of the service that an operator action names react. `is_done` is false if it was skipped.
+    /// Notifies the GitOps controller of an operator action on its service. `is_done` is false if the action was
+    /// skipped.
     pub(super) fn note_action(&mut self, cx: &mut Cx<'_, World>, action: FaultId, is_done: bool) {
         match self.cluster.gitops.actions.get(&action) {
             Some(&(service, ChangeRoute::Commit)) => self.apply_commits(cx, service),
@@ -265,7 +271,7 @@ impl World {
         }
         if token & POLL == 0 {
             application.is_heal_scheduled = false;
-            // Applying commits ends with a sync of its own.
+            // Skip self-healing while commits are being applied, because that ends with a sync anyway.
             if !application.is_applying && !self.drift(service).is_empty() {
                 self.application(service).backoff.record(cx.now);
                 self.sync_with_git(cx, service);

@@ -24,10 +24,10 @@ use crate::component::ProcessEvent;
 use crate::service::{PodCpu, Replica, ReplicaSettings, Servers};
 use crate::world::{Event, Fact, Subsystem, World};
 
-/// Keeps the offset of a pod's CFS periods independent of its other random draws.
+/// The RNG branch for the offset of a pod's CFS periods, which keeps that draw independent of the pod's others.
 const CFS_PHASE: u64 = 1 << 41;
 
-/// The steps of a container's lifecycle, by their number in a timer's token.
+/// The container lifecycle events, indexed by the number that encodes them in a timer token.
 const STEPS: [PodEvent; 5] = [PodEvent::Start, PodEvent::Listen, PodEvent::Term, PodEvent::Kill, PodEvent::Crash];
 
 impl World {
@@ -99,7 +99,8 @@ impl World {
         let version = replica_set.version;
         let weight = template.weight;
         let share = Some(template.cpu_share).filter(|share| *share < 1.0);
-        // A pod's weight on its node is its whole request, so the main container also has that of idle sidecars.
+        // Give the main container the pod's CPU request minus that of sidecars that use CPU. It inherits the weight of
+        // idle sidecars, because a node weights a pod by its whole request.
         let busy = self.cluster.containers.others(service).iter().filter(|other| other.uses_cpu());
         let request = template.requests.unwrap_or_default().cpu.as_milli();
         let request =
@@ -120,7 +121,7 @@ impl World {
         self.apply_faults_to_new_pod(cx, pod);
     }
 
-    /// Returns a replica that gets no traffic yet: a vacant one if possible, and otherwise a new one.
+    /// Allocates a replica for a new pod, reusing the slot of a removed one if possible. It gets no traffic yet.
     fn new_replica(
         &mut self,
         now: Time,
@@ -145,8 +146,8 @@ impl World {
         id
     }
 
-    /// Returns the upstream of a subset that most needs a replica at `place`: one with too few replicas, or with none
-    /// in this zone. Terminating replicas do not count.
+    /// Chooses the backend pool (upstream) that a new replica at `place` joins: one of `subset` with too few replicas,
+    /// or with none in this zone. Terminating replicas do not count.
     pub(crate) fn emptiest_upstream(&self, service: ServiceId, subset: u8, place: Place) -> u16 {
         let owner = &self.servers[service];
         let of_subset = (u16::from(subset)..owner.upstreams.len() as u16).step_by(usize::from(owner.subsets()));
@@ -318,7 +319,8 @@ impl World {
         }
     }
 
-    /// Makes a process accept connections. The pod does so once its main container and all its proxies do.
+    /// Makes a container's process accept connections. The pod accepts them once its main container and all its proxies
+    /// listen.
     fn listen(&mut self, cx: &mut Cx<'_, World>, pod: PodId, container: u8) {
         let record = &mut self.cluster.pods[pod];
         let id = record.replica.expect("a pod that runs has a replica");
@@ -356,7 +358,7 @@ impl World {
 }
 
 impl Cluster {
-    /// Schedules the next step of a container, in place of the pending one.
+    /// Schedules a container's next lifecycle event, replacing the pending one.
     pub(crate) fn schedule_container(
         &mut self,
         cx: &mut Cx<'_, World>,

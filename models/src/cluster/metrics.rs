@@ -15,7 +15,7 @@ pub(super) struct Scrape {
     pub(super) in_flight: u32,
 }
 
-/// The samples of a container that autoscalers can see now or later.
+/// A container's recent usage samples: the one that autoscalers currently see, and newer ones that are not visible yet.
 #[derive(Clone, Debug, Default)]
 pub(super) struct MetricSeries {
     latest: Option<Scrape>,
@@ -49,7 +49,7 @@ impl MetricSeries {
         });
     }
 
-    /// The latest sample that has passed through a pipeline with this delay.
+    /// The latest sample that is at least `delay` old, and therefore visible to autoscalers.
     pub(super) fn visible(&self, now: Time, delay: SimDuration) -> Option<PodSample> {
         self.samples.iter().rfind(|sample| sample.at + delay <= now).copied()
     }

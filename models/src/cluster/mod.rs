@@ -152,7 +152,7 @@ pub(crate) struct Cluster {
     replica_sets: Table<ReplicaSetId, ReplicaSet>,
     pods: Slots<PodRecord, Pod>,
     containers: ContainerLog,
-    /// The defects of versions.
+    /// The bugs configured for released versions, such as error rates and memory leaks.
     defects: Table<DefectsId, Defects>,
     releases: Table<ReleaseId, ReleaseRecord>,
     deployments: Table<DeploymentId, Deployment>,
@@ -166,7 +166,7 @@ pub(crate) struct Cluster {
     /// The services that each operator action names.
     action_services: BTreeMap<FaultId, Vec<ServiceId>>,
     gitops: gitops::Controllers,
-    /// Without a scheduler, each pod gets a dedicated node.
+    /// The pod scheduler. If `None`, each pod gets a dedicated node.
     scheduler: Option<Scheduler>,
     /// The scheduler's next wake-up.
     wake: Option<(Time, EventHandle)>,
@@ -186,7 +186,7 @@ pub(crate) struct Cluster {
     overdue: Vec<(PoolId, u32)>,
     /// The pods that wait for a dedicated node because their zones are unavailable.
     without_node: Vec<PodId>,
-    /// The node lifecycle controller, or that of each region's cluster.
+    /// The node lifecycle controllers: a single one, or one per region if each region is its own cluster.
     lifecycles: Vec<Lifecycle>,
     /// The node-hours of removed nodes, by pool. The last entry is for dedicated nodes.
     hours: Vec<f64>,

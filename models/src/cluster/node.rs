@@ -59,7 +59,7 @@ impl Node {
         Node { place, created: now, alive: true, changed: now, ready: true, ..Node::default() }
     }
 
-    /// When its kubelet last renewed its lease.
+    /// When this node's kubelet last renewed its lease.
     pub(super) fn heartbeat(&self, now: Time) -> Time {
         // Renewals are timed from the node's creation or, if it is running, from its latest return.
         let from = if self.alive { self.changed } else { self.created };
@@ -111,7 +111,8 @@ impl World {
     pub(crate) fn revive_node(&mut self, cx: &mut Cx<'_, World>, id: NodeId) {
         let was_fenced = self.cluster.remediation.forget(id);
         let node = &self.cluster.nodes[id];
-        // A dedicated node is retired with its pod, but its machine still returns and unmounts the volume.
+        // Also release the volumes of a removed dedicated node: it was removed with its pod, but its machine still
+        // comes back and unmounts them.
         if !node.removed || node.pool.is_none() && !was_fenced {
             self.release_volumes(cx, id);
         }
@@ -127,7 +128,7 @@ impl World {
         for pod in self.cluster.node(id).pods.clone() {
             if let Some(replica) = self.cluster.pods[pod].replica {
                 self.set_reachability(cx, replica, Reachability::Refusing);
-                // The rebooted node has lost the connections that pools still hold.
+                // Close the connections that callers' pools still hold, because the reboot has lost them.
                 self.cut_connections(cx, replica);
             }
             self.queue_sync(self.cluster.pods[pod].replica_set);
@@ -180,7 +181,7 @@ impl World {
                     for pod in self.cluster.node(id).pods.clone() {
                         match self.cluster.pods[pod].deleting {
                             Some(_) => self.remove_pod(cx, pod),
-                            // It was bound after the taint.
+                            // This pod was bound after the node was tainted, so it has not been evicted yet.
                             None => self.mark_for_deletion(cx, pod, Some(Cause::NodeLost)),
                         }
                     }

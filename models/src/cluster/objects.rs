@@ -24,19 +24,19 @@ use crate::cpu::CpuUsage;
 pub struct PodObject {
     /// The replica set that owns the pod.
     pub replica_set: ReplicaSetId,
-    /// Its number in the replica set, or its ordinal in a StatefulSet.
+    /// The pod's number in its replica set, or its ordinal in a StatefulSet.
     pub serial: u32,
-    /// The node that it is bound to.
+    /// The node that the pod is bound to.
     pub node: Option<NodeId>,
-    /// The replica that its main container runs, once it has a node.
+    /// The simulated server that the pod's main container runs. `None` until the pod has a node.
     pub replica: Option<ReplicaId>,
     /// The pod's phase.
     pub phase: Phase,
     /// The pod's Ready condition.
     pub is_ready: bool,
-    /// Whether the scheduler has found no node for it.
+    /// Whether the scheduler has found no node for the pod.
     pub is_unschedulable: bool,
-    /// The main container, followed by the others in the order of the pod template. Empty until it has a node.
+    /// The main container, followed by the others in the order of the pod template. Empty until the pod has a node.
     pub containers: Vec<ContainerObject>,
 }
 
@@ -46,15 +46,16 @@ pub struct PodObject {
 pub struct ContainerObject {
     /// The container's current state.
     pub state: ContainerState,
-    /// Whether its probes pass.
+    /// Whether the container's probes pass.
     pub is_ready: bool,
     /// The container's restart count.
     pub restarts: u32,
-    /// Why it last exited, if it has restarted.
+    /// Why the container last exited, if it has restarted.
     pub last_exit: Option<Cause>,
-    /// Its cumulative CPU statistics, if its process runs. For a main container, `used` covers all pods of its replica.
+    /// The container's cumulative CPU statistics, if it is running. For a main container, `used` includes earlier pods
+    /// that had the same replica id.
     pub cpu: Option<CpuUsage>,
-    /// The memory that its process uses. Zero if it does not run, or its memory is not modelled.
+    /// The container's memory use. Zero if it is not running, or its memory is not modelled.
     pub memory: Bytes,
 }
 
@@ -80,19 +81,19 @@ pub enum ContainerState {
 pub struct WorkloadObject {
     /// The desired number of replicas.
     pub desired: u32,
-    /// Its replica sets, beginning with the initial one.
+    /// The workload's replica sets, beginning with the initial one.
     pub sets: Vec<ReplicaSetObject>,
     /// The index in `sets` of the stable version.
     pub current: usize,
-    /// The index in `sets` of the version that its pods are to have.
+    /// The index in `sets` of the version that the pods are being updated to.
     pub update: usize,
     /// The number of versions that have been released.
     pub releases: u32,
-    /// Whether its rollout has exceeded the progress deadline.
+    /// Whether the workload's rollout has exceeded the progress deadline.
     pub is_stuck: bool,
-    /// The bounds and conditions of its HorizontalPodAutoscaler.
+    /// The bounds and conditions of the workload's HorizontalPodAutoscaler.
     pub hpa: Option<(Bounds, Conditions)>,
-    /// The status of its PodDisruptionBudget.
+    /// The status of the workload's PodDisruptionBudget.
     pub budget: Option<BudgetStatus>,
 }
 
@@ -110,7 +111,7 @@ pub struct ReplicaSetObject {
     pub active: u32,
     /// The active pods that are ready.
     pub ready: u32,
-    /// Whether its version has been released.
+    /// Whether the replica set would exist in Kubernetes: it is the initial one, or its version has been released.
     pub exists: bool,
 }
 
@@ -120,19 +121,19 @@ pub struct ReplicaSetObject {
 pub struct NodeObject {
     /// The node's id and zone.
     pub place: Place,
-    /// Its pool and its number there. `None` for the dedicated node of a pod.
+    /// The node's pool and its number in that pool. `None` for the dedicated node of a pod.
     pub pool: Option<(PoolId, u32)>,
-    /// Whether the control plane receives its heartbeats.
+    /// Whether the control plane receives the node's heartbeats.
     pub is_ready: bool,
-    /// Whether it is cordoned.
+    /// Whether the node is cordoned.
     pub is_cordoned: bool,
-    /// Whether it is under memory pressure.
+    /// Whether the node is under memory pressure.
     pub has_memory_pressure: bool,
-    /// Whether the Cluster Autoscaler is removing it.
+    /// Whether the Cluster Autoscaler is removing the node.
     pub is_leaving: bool,
-    /// Whether its kubelet responds to a scrape.
+    /// Whether the node's kubelet responds to a scrape.
     pub responds: bool,
-    /// The number of pods on it.
+    /// The number of pods on the node.
     pub pods: usize,
 }
 
@@ -202,7 +203,8 @@ impl Cluster {
         let mut numbers = vec![0; self.pools.len()];
         let mut objects = Vec::new();
         for node in self.nodes.iter() {
-            // The nodes of pools are never reused, so they are in the order of their names.
+            // Number the nodes of each pool by counting them. This matches their names, because ids of pool nodes are
+            // never reused.
             let pool = node.pool.map(|pool| {
                 let number = &mut numbers[usize::from(pool.0)];
                 *number += 1;

@@ -20,13 +20,13 @@ const REFUSALS_MAX: usize = 10_000;
 pub enum Unready {
     /// The pod fits on no node.
     Unschedulable,
-    /// Its container has exited, or waits for a service that it needs.
+    /// A container of the pod has exited, or is waiting for a service that it depends on.
     Restarting(Cause),
-    /// Its node is down.
+    /// The pod's node is down.
     NodeDown,
-    /// It has started, but has not passed its probes.
+    /// The pod has started, but has not passed its probes.
     FailingProbe,
-    /// Its image is being pulled, or its process is starting.
+    /// The pod's image is being pulled, or its process is starting.
     Starting,
 }
 
@@ -60,7 +60,7 @@ impl RefusedEvictions {
 impl Cluster {
     pub(super) fn unready_pods(&self, servers: &Servers) -> impl Iterator<Item = (ReplicaSetId, Unready)> {
         let pods = self.pods.ids().map(|id| (id, &self.pods[id]));
-        // A terminating pod of a StatefulSet blocks its replacement.
+        // Also report a terminating StatefulSet pod on a dead node, because it blocks its own replacement.
         let is_stuck = |pod: &PodRecord| {
             pod.node.is_some_and(|node| !self.nodes[node].alive) && self.stateful_set(pod.replica_set).is_some()
         };
@@ -68,7 +68,7 @@ impl Cluster {
         unready.map(move |(id, pod)| (pod.replica_set, self.why_unready(servers, id, pod)))
     }
 
-    /// The unready pod of a service whose reason matters most.
+    /// The most serious reason for which any pod of `service` is not ready, with that pod's replica set.
     pub(super) fn main_unready(&self, servers: &Servers, service: ServiceId) -> Option<(ReplicaSetId, Unready)> {
         let own = self.unready_pods(servers).filter(|(set, _)| self.replica_sets[*set].service == service);
         own.min_by_key(|(_, reason)| *reason)
@@ -125,7 +125,8 @@ impl RefusalLog {
         match self.open_period(now, service) {
             Some(period) => {
                 (period.last, period.budget) = (now, budget);
-                // A pod that waited long for a node and is now starting was held up by the wait.
+                // If the pod is now merely starting, keep an earlier, more serious reason such as `Unschedulable`: that
+                // caused the delay.
                 let is_starting = unready.is_some_and(|(_, reason)| reason >= Unready::FailingProbe);
                 let earlier = period.unready.filter(|(_, was)| is_starting && *was < Unready::FailingProbe);
                 period.unready = earlier.or(unready);

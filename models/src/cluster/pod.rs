@@ -14,7 +14,7 @@ use super::probing::Probing;
 #[derive(Clone, Debug)]
 pub(crate) struct PodRecord {
     pub(crate) replica_set: ReplicaSetId,
-    /// Its number among the pods of its replica set.
+    /// The pod's number within its replica set.
     pub(crate) serial: u32,
     pub(crate) phase: Phase,
     pub(crate) created: Time,
@@ -24,11 +24,11 @@ pub(crate) struct PodRecord {
     pub(crate) node: Option<NodeId>,
     pub(crate) replica: Option<ReplicaId>,
     pub(crate) containers: Containers,
-    /// When its first container started.
+    /// When the pod's first container started.
     pub(crate) started: Option<Time>,
-    /// The requests that its replica had started when the main container started.
+    /// The replica's request count when the main container last started. Per-request memory leaks are counted from it.
     pub(crate) served_before: u64,
-    /// The probes of all its containers.
+    /// The probes of all the pod's containers.
     pub(crate) probes: Vec<Probing>,
     pub(crate) ready: bool,
     /// When `ready` last changed.
@@ -39,7 +39,7 @@ pub(crate) struct PodRecord {
     pub(crate) marked: bool,
     /// The open incident that ends when this pod is serving: its own failure, or that of the pod it replaces.
     pub(crate) incident: Option<Incident>,
-    /// Pending until its containers can be launched, such as during the image pull.
+    /// The timer that launches the pod's containers, for example at the end of the image pull.
     pub(crate) timer: Option<EventHandle>,
     /// The pod's random stream.
     pub(crate) rng: RequestRng,
@@ -101,7 +101,7 @@ impl PodRecord {
         self.incident.get_or_insert(Incident { affected, cause, action: Action::Restart, since: now });
     }
 
-    /// Whether it counts as one of its replica set's replicas.
+    /// Whether this pod counts towards its replica set's size: it is neither terminating nor finished.
     pub(crate) fn is_active(&self) -> bool {
         self.deleting.is_none() && !matches!(self.phase, Phase::Succeeded | Phase::Failed)
     }

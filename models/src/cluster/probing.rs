@@ -28,7 +28,7 @@ use super::pod::PodRecord;
 use crate::requests::call::{CallRecord, Origin};
 use crate::world::{Event, Fact, World};
 
-/// Keeps the offsets of a pod's first probes independent of its other random draws.
+/// The RNG branch for the offsets of a pod's first probes, which keeps those draws independent of the pod's others.
 const PHASES: u64 = 0x70_68_61_73_65;
 
 /// A probe that all pods of a replica set have.
@@ -98,7 +98,8 @@ impl PodRecord {
 }
 
 impl World {
-    /// Starts the probes of a container. They keep their rhythm across its restarts.
+    /// Starts the probes of a container. Probe timers that are already running, as after a restart, keep their
+    /// schedule.
     pub(super) fn begin_probing(&mut self, cx: &mut Cx<'_, World>, pod: PodId, container: u8) {
         for probe in 0..self.cluster.pods[pod].probes.len() {
             let probing = &self.cluster.pods[pod].probes[probe];
@@ -116,7 +117,7 @@ impl World {
         for (probe, probing) in record.probes.iter_mut().enumerate() {
             let prober = &mut probing.prober;
             let container = &record.containers[probing.container];
-            // A container that failed its liveness or startup probe would not be running.
+            // Start liveness and startup probes as passing: a container that had failed them would not be running.
             prober.set_steady_state(ContainerId(container.restarts()), container.listens() || prober.kind().restarts());
             let phase = prober.settings().period.scale(phases.unit());
             probing.timer = Some(cx.after(phase, Event::Probe { pod, probe: probe as u8 }));
@@ -221,7 +222,8 @@ impl Cluster {
     fn probed(&self, pod: PodId, container: u8) -> ProbedPod {
         let record = &self.pods[pod];
         let own = &record.containers[container];
-        // The next instance gets its id when it starts. Until then, the results of the previous one apply.
+        // While a container waits to restart, use the id of its previous instance, whose probe results apply until it
+        // starts.
         let id = ContainerId(own.restarts().saturating_sub(u32::from(own.state() == Container::Waiting)));
         let state = match own.state() {
             Container::Waiting => ContainerState::Waiting,

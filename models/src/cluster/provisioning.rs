@@ -41,7 +41,8 @@ pub(crate) struct NodeScaling {
     /// The nodes that have been requested and not delivered yet.
     starting: Vec<Order>,
     next_order: u32,
-    /// The scale-ups for one zone that the control plane has yet to apply: pool, node count and index of the place.
+    /// The zone-specific scale-ups that the control plane has yet to apply: the pool, the node count and the zone's
+    /// index in `Pool::places`.
     zonal: Vec<(PoolId, u32, usize)>,
 }
 
@@ -50,12 +51,12 @@ pub(crate) struct NodeScaling {
 struct Order {
     number: u32,
     node: Starting,
-    /// The index among the places of its pool, if it is needed in one zone.
+    /// If the node is needed in a specific zone, that zone's index in `Pool::places`.
     place: Option<usize>,
 }
 
 impl Pool {
-    /// The index of one place in each zone that is not `lost`.
+    /// One index into `places` for each of the pool's zones that is not in `lost`.
     fn open_places(&self, lost: &[ZoneId]) -> Vec<usize> {
         let mut seen = lost.to_vec();
         let is_new = |index: &usize| {
@@ -69,8 +70,8 @@ impl Pool {
 }
 
 impl World {
-    /// Lets an autoscaler add and remove nodes of the pools that have bounds; `ties` decides between
-    /// equal pools.
+    /// Enables the cluster autoscaler for the node pools that have size bounds. `ties` is the random stream that
+    /// chooses between equally good pools.
     ///
     /// To be called when all pools have been added.
     pub fn set_cluster_autoscaler(&mut self, settings: &ClusterAutoscalerSettings, ties: Rng) {
@@ -156,7 +157,7 @@ impl World {
         let places = place.map_or(&places[..], |at| &places[at..=at]);
         let no_place = places.iter().all(|(place, _)| self.cluster.lost_zones.contains(&place.zone));
         if no_place || self.cluster.lost_pools.contains(&pool) {
-            // It is delivered when the outage ends.
+            // The zone or pool is unavailable, so hold the order and deliver the node when the outage ends.
             return self.cluster.overdue.push((pool, order));
         }
         scaling.starting.remove(index);

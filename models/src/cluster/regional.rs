@@ -26,7 +26,8 @@ impl World {
         assert!(groups.len() == regions * decisions.len(), "each cluster has a Raft group, or none has");
         *lifecycles = vec![Lifecycle::new(settings.lifecycle.clone()); regions];
         let regional = |(region, group): (u16, &ConsensusGroupSettings)| {
-            // Seeding by the region's name keeps the groups from electing in step, in any order of regions.
+            // Seed each Raft group by its region's name, so that elections are not synchronised and do not depend on
+            // the order of regions.
             let seed = seed.replication(self.network.identity(RegionId(region)) as u32);
             Decisions::new(ConsensusGroupId::RegionalControlPlane(RegionId(region)), group, seed)
         };
@@ -77,7 +78,7 @@ impl World {
             return sets.flat_map(|id| cluster.regions_of_set(id)).collect();
         };
         let node = cluster.nodes.entries().find(|(id, _)| Some(*id) == target.node);
-        // A zone without a region is one of the first region.
+        // If the target gives a zone but no region, assume the first region.
         let region = target.region.or(target.zone.map(|_| RegionId(0))).or(node.map(|(_, node)| node.place.region));
         if let Some(region) = region {
             return vec![region];

@@ -6,7 +6,7 @@ use super::store::Store;
 use super::{Dropped, Operation, Span};
 
 const HOUR: u64 = 3_600_000_000_000;
-/// In nanoseconds.
+/// One year, in nanoseconds.
 pub(super) const YEAR: u64 = 365 * 24 * HOUR;
 
 #[derive(Debug)]
@@ -41,8 +41,8 @@ impl View {
     }
 }
 
-/// The period of the middle 98% of the spans within a year of the median, extended on each side by ten times its
-/// length, and by at least an hour.
+/// The time range outside which a span's date counts as an outlier. It covers the middle 98% of the spans within a year
+/// of the median, extended on each side by ten times that length, and by at least an hour.
 fn plausible_period(spans: &[Span]) -> (u64, u64) {
     let mut starts: Vec<u64> = spans.iter().map(|span| span.start).collect();
     starts.sort_unstable();
@@ -60,7 +60,7 @@ fn plausible_period(spans: &[Span]) -> (u64, u64) {
 /// With B3 propagation, a server span has the ID of its client span. It becomes the child of that span, and the parent
 /// of its children.
 fn separate_shared_ids(trace: &mut [Span]) {
-    // The original ID, the start, the new ID and the process of each such server span.
+    // For each server span that shared its client span's ID: the original ID, the start, the new ID and the process.
     let mut servers: Vec<(u64, u64, u64, u32)> = Vec::new();
     let mut clients: Vec<(u64, u32)> = Vec::new();
     for group in trace.chunk_by_mut(|a, b| a.id == b.id).filter(|group| group.len() > 1) {

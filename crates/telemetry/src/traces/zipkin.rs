@@ -16,7 +16,7 @@ pub(crate) fn is_span(node: Node<'_>) -> bool {
 pub(crate) fn read_span(node: Node<'_>, traces: &mut Traces) {
     let local = node.get("localEndpoint");
     let remote = node.get("remoteEndpoint");
-    // Exporters copy the attributes of the resource into the tags.
+    // Read the process from the span's tags, because Zipkin exporters copy the resource attributes there.
     let mut attributes = Attributes::new(node.get("tags"));
     attributes.insert(b"service.name", local.get("serviceName"));
     attributes.insert(b"ip", local.any(&["ipv4", "ipv6"]));
@@ -30,7 +30,7 @@ pub(crate) fn read_span(node: Node<'_>, traces: &mut Traces) {
     };
     let nanos = |key: &str| node.get(key).integer()?.checked_mul(1_000);
     let start = nanos("timestamp");
-    // The span of a message may be an instant.
+    // Default to a duration of 0 for producer and consumer spans, which may be instantaneous.
     let duration = nanos("duration").or(matches!(kind, Kind::Producer | Kind::Consumer).then_some(0));
     let raw = RawSpan {
         trace: ids::decode(node.get("traceId")),

@@ -14,7 +14,7 @@ use crate::world::World;
 #[serde(transparent)]
 pub struct End(pub String);
 
-/// The built form of `End`, with the fault resolved to its id.
+/// The runtime form of the `End` action, with the fault name resolved to its id.
 #[derive(Clone)]
 struct EndFault(FaultId);
 

@@ -29,7 +29,7 @@ pub struct Load {
     pub to: Ratio,
 }
 
-/// The built form of `Load`: the workload and the multiplier of its rate.
+/// The runtime form of the `Load` action: the workload's id and the multiplier of its rate.
 #[derive(Clone)]
 struct ScaleLoad(WorkloadId, f64);
 

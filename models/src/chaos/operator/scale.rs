@@ -19,7 +19,7 @@ pub struct Scale {
     pub to: u32,
 }
 
-/// The built form of `Scale`: the service and its desired replica count.
+/// The runtime form of the `Scale` action: the service's id and its desired replica count.
 #[derive(Clone)]
 struct Resize(ServiceId, u32);
 
@@ -52,7 +52,7 @@ impl Build<dyn Disrupt> for Scale {
 impl Disrupt for Resize {
     fn inject(&mut self, world: &mut World, cx: &mut Cx<'_, World>, injection: &mut Injection) {
         world.note_scale(injection.fault(), self.1);
-        // The service's first replica set represents all its versions.
+        // Scale through the service's first replica set, which stands for all versions of the service.
         let first = world.cluster.replica_sets().entries().find(|(_, set)| set.service == self.0);
         let (id, _) = first.expect("validated services have replicas");
         world.scale(cx, id, self.1);

@@ -205,7 +205,7 @@ impl World {
         }
     }
 
-    /// The replicas of a service that a stage with this `share` includes.
+    /// The replicas of a service that have a staged change once it has reached the fraction `share` of them.
     fn replicas_in_stage(&self, service: ServiceId, share: f64) -> Vec<ReplicaId> {
         let service = &self.servers[service];
         let replicas = service.all_replicas().zip(0..);
@@ -232,7 +232,7 @@ struct VersionedPolicy {
     share: f64,
     /// The version that admitted each open call, unless it was the original.
     passed: BTreeMap<CallId, u32>,
-    /// The sum of the counters of removed versions.
+    /// The summed report counters of the policy versions that have been removed.
     counted: [u64; 2],
 }
 
@@ -288,7 +288,7 @@ impl VersionedPolicy {
         });
     }
 
-    /// Settles a call on the policy that admitted it.
+    /// Passes a call's outcome to the policy version that admitted the call.
     fn settle_where_admitted(
         &mut self,
         now: Time,
@@ -298,7 +298,7 @@ impl VersionedPolicy {
     ) -> Settle {
         let number = self.passed.get(&call.id).copied().unwrap_or(0);
         let settled = gameday_algorithms::policy::settle(self.get(number), now, call, outcome, detail);
-        // A cancelled call ends here, whatever the policy returns.
+        // Stop tracking the call once its outcome is delivered, or if it was cancelled, whatever the policy returns.
         if (outcome == Outcome::Cancelled || matches!(settled, Settle::Deliver(_)))
             && self.passed.remove(&call.id).is_some()
             && let Some(other) = self.replacements.get_mut(&number)

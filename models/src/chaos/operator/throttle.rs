@@ -27,7 +27,7 @@ pub struct Throttle {
     pub to: Rate,
 }
 
-/// The built form of `Throttle`: the workload and its rate limit.
+/// The runtime form of the `Throttle` action: the workload's id and its rate limiter.
 #[derive(Clone)]
 struct Throttled(WorkloadId, TokenBucket);
 

@@ -142,7 +142,7 @@ mod tests {
             assert!(last.is_none_or(|last| last < next));
             (last, count) = (Some(next), count + 1);
         }
-        // Thirty hours a week, one injection an hour; within four standard deviations.
+        // Expect one injection per business hour: 30 a week for 52 weeks. The tolerance is four standard deviations.
         assert!((1_560_i32 - count).abs() < 160, "{count} injections in 1,560 business hours");
     }
 }

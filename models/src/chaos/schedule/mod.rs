@@ -99,7 +99,7 @@ fn check_within_run(place: &str, at: SimDuration, duration: SimDuration) -> Resu
     }
 }
 
-/// An exponentially distributed span, at least a nanosecond.
+/// Draws an exponentially distributed duration of at least one nanosecond.
 fn exponential(mean: SimDuration, rng: &mut Rng) -> SimDuration {
     mean.scale(-libm::log(rng.unit_open())).max(SimDuration::from_nanos(1))
 }

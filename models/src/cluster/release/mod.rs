@@ -29,7 +29,8 @@ use crate::component::Migration;
 use crate::service::Versions;
 use crate::world::{Due, Event, Fact, World};
 
-/// How long after a release ends the last old pods may still be terminating without load balancers knowing.
+/// Failures are still attributed to a rollout for this long after it ends, because load balancers may still be routing
+/// to its last terminating pods.
 const SETTLING_TIME: SimDuration = SimDuration::from_secs(60);
 
 /// A new version of a service.
@@ -70,9 +71,9 @@ pub(crate) struct ReleaseRecord {
     slow: Option<SimDuration>,
     /// The data migration that must complete before the rollout starts.
     migration: Option<(ComponentId, Migration)>,
-    /// Whether it has begun; a manifest that is applied again changes nothing.
+    /// Whether the release has started. Starting it again does nothing, like reapplying an unchanged manifest.
     begun: bool,
-    /// Whether it waits for its migration.
+    /// Whether the release is waiting for its data migration to finish.
     pub(super) is_migrating: bool,
     pub(crate) phase: Option<Phase>,
     pub(crate) reason: Option<Reason>,
@@ -104,7 +105,7 @@ pub(crate) struct Deployment {
     settled_at: Time,
     /// Whether an evaluation of the rollout is already queued.
     queued: bool,
-    /// Whether one of its releases migrates data.
+    /// Whether any release of this service has a data migration.
     migrates: bool,
 }
 
@@ -113,7 +114,7 @@ pub(crate) struct Deployment {
 pub(crate) struct ActiveRelease {
     pub(crate) release: ReleaseId,
     rollout: Box<dyn RollOut>,
-    /// Sets that earlier releases have left, newest first.
+    /// The replica sets left over from superseded releases, newest first.
     pub(crate) older: Vec<ReplicaSetId>,
     /// The traffic split last sent to the router. `reported` is the status last reported.
     traffic: Option<Traffic>,
@@ -284,7 +285,8 @@ impl World {
         true
     }
 
-    /// Moves a replica set to a subset. Any pods that it has in the other subset are deleted.
+    /// Moves a replica set into one of its service's two traffic subsets (stable or canary). Any pods that it has in
+    /// the other subset are deleted.
     fn enter_subset(&mut self, cx: &mut Cx<'_, World>, id: ReplicaSetId, subset: u8) {
         let set = &mut self.cluster.replica_sets[id];
         if std::mem::replace(&mut set.subset, subset) == subset || set.pods.is_empty() {
@@ -346,7 +348,8 @@ impl World {
         let stable = record.stable;
         if record.active.is_some() {
             self.touch(stable);
-            // The rollout of a Deployment reports this when it resizes a set.
+            // Report the scaling to fault triggers here only for a StatefulSet. A Deployment's rollout reports it when
+            // it resizes a replica set.
             if changed && self.cluster.stateful_set(stable).is_some() {
                 self.chaos.occurred(cx, Occurrence::Scaled(service));
             }
@@ -427,7 +430,7 @@ impl World {
             self.cluster.deployments[id].active.as_mut().expect("a release is active").share = to;
             self.chaos.occurred(cx, Occurrence::Share { release, from, to });
         }
-        // The controller of a StatefulSet sizes its versions itself.
+        // Skip resizing for a StatefulSet, whose own controller decides how many pods each version has.
         for (replica_set, replicas) in sizes.into_iter().filter(|_| !is_stateful) {
             self.resize(cx, id, replica_set, replicas);
         }
@@ -474,7 +477,8 @@ impl World {
         let record = &mut self.cluster.releases[release];
         let is_new = record.phase.replace(phase) != Some(phase);
         record.reason = reason;
-        // Argo Rollouts and Flagger abort without changing the manifest, so their services still match Git.
+        // Report a rollback as GitOps drift only if it changes the manifest. Argo Rollouts and Flagger abort without
+        // doing so.
         let changes_manifest = matches!(record.rollout, Rollout::Rolling(_) | Rollout::DeployScript(_));
         if is_new && changes_manifest && matches!(phase, Phase::Aborting | Phase::RolledBack) {
             self.note_undo(cx, release);

@@ -35,7 +35,7 @@ pub struct VersionStatus {
     pub ready: u32,
     /// Requests that ended since the release began.
     pub requests: u64,
-    /// The fraction of those requests that failed.
+    /// The fraction of this version's requests that failed since the release began.
     pub error_rate: Option<f64>,
     /// The 99th percentile latency of the successful requests.
     pub latency_p99: Option<SimDuration>,

@@ -1,10 +1,10 @@
 //! The traffic of a service with releases: routes each request to a version, records metrics per version, and counts
 //! the calls that a release harmed.
 //!
-//! A call is harmed if it finally failed or was too slow, and the release spoilt at least one attempt. That is the case
-//! if the new version served the attempt and differs in a way that explains what went wrong, if its pod was terminated
-//! for the rollout before the load balancer knew, or if there was no pod. Faults of the network, of nodes and of
-//! dependencies that the version calls as before are not attributed to it.
+//! A call is harmed if it finally failed or was too slow, and the release is to blame for at least one attempt. It is
+//! to blame if the new version served the attempt and differs in a way that explains what went wrong, if the pod was
+//! terminated for the rollout before the load balancer knew, or if there was no pod. It is not blamed for faults of the
+//! network, of nodes, or of dependencies that the new version calls as before.
 //!
 //! Each delivery of a message counts as a request to the version that consumes it. Consumers bypass the router, so a
 //! version's share of the messages follows its pods and not its traffic weight.
@@ -24,7 +24,8 @@ use crate::requests::call::Blame;
 use crate::world::{Fact, World};
 
 impl World {
-    /// Records an attempt on a service with releases, and whether the last release spoilt it.
+    /// Records a call attempt in the metrics of the version that served it, and whether the latest release made it fail
+    /// or slow.
     pub(crate) fn observe(&mut self, now: Time, id: CallId, picked: Picked, outcome: Outcome, latency: SimDuration) {
         let call = &self.requests[id];
         let service = self.requests.target(call.site).1;
@@ -39,7 +40,8 @@ impl World {
             return;
         }
         self.observe_at(now, id, consumer, outcome, now.since(self.requests[id].sent));
-        // A message whose consumer was replaced goes to another consumer, so the replacement alone does no harm.
+        // Do not blame the release for merely replacing a consumer's pod: the message is redelivered to another
+        // consumer.
         if self.requests[id].blame == Blame::Change {
             self.requests[id].blame = Blame::None;
         }
@@ -76,7 +78,8 @@ impl World {
                 self.requests.failing(id).map_or((Kind::Error, here), |cause| (cause.kind, cause.at))
             }
             _ => match self.requests.latency_cause(now, id) {
-                // A message that was lost without any delay was sent to a pod that is gone.
+                // Blame the release for a message that was lost with no other recorded delay: it was sent to a pod that
+                // is gone.
                 cause if outcome == Outcome::Lost && cause.kind == Kind::LongWork => return true,
                 cause => (cause.kind, cause.at),
             },
@@ -95,7 +98,8 @@ impl World {
                 _,
             ) => false,
             _ if has_other_steps => true,
-            // A slower version holds locks and connections for longer.
+            // Blame contention at a component on the release only if the new version is slower, and so holds locks and
+            // connections for longer.
             (Kind::Wait | Kind::Rejected, Part::Component(_)) => is_slower,
             (_, at) if at != here => false,
             (Kind::Error, _) => fails,
@@ -124,8 +128,8 @@ impl World {
         self.requests[id].blame = self.requests[id].blame.max(blame);
     }
 
-    /// Handles the end of a call with an attempt that a release spoilt. The call counts as harmed if it finally failed
-    /// or was too slow.
+    /// Counts a finished call as harmed by a release if it finally failed or was too slow. Called only if the release
+    /// was blamed for one of its attempts.
     #[cold]
     pub(crate) fn blame_release(
         &mut self,

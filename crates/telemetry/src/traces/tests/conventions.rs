@@ -69,7 +69,7 @@ fn database(system: &str, name: &str, text: &str) -> (DatabaseAction, u64) {
 }
 
 #[test]
-fn database_spans_have_an_action() {
+fn database_spans_are_classified_by_name_and_statement() {
     use DatabaseAction::{Begin, Checkout, End, Read, Release, Write};
     for (system, name, text, action) in [
         ("postgresql", "connect", "", Checkout),
@@ -109,7 +109,7 @@ fn statement_hashes_ignore_literals() {
 }
 
 #[test]
-fn messages_have_a_system_a_destination_and_an_action() {
+fn messaging_system_destination_and_action_are_read_from_attributes() {
     use MessageAction::{Process, Receive, Send, Settle};
     for (kind, tags, system, action) in [
         (4, json!({ "celery.action": "apply_async", "messaging.destination": "mail" }), "celery", Send),
@@ -138,7 +138,7 @@ fn messages_have_a_system_a_destination_and_an_action() {
 }
 
 #[test]
-fn names_and_routes_have_no_identifiers() {
+fn ids_in_span_names_and_routes_are_replaced_by_wildcards() {
     for (name, template) in [
         ("GET /products/17?a=b", "GET /products/*"),
         ("job-4711 é 123e4567-e89b-12d3-a456-426614174000", "job-* é *"),
@@ -156,7 +156,7 @@ fn names_and_routes_have_no_identifiers() {
 }
 
 #[test]
-fn a_resource_names_its_replica_and_its_instance() {
+fn replica_and_instance_are_read_from_resource_attributes() {
     let mut document = otlp(vec![span(7, 1, 0, 2, 0, 5)]);
     let tags = json!({ "service.name": "Cart Service", "k8s.deployment.name": "cart", "k8s.container.name": "cart",
         "k8s.pod.name": "cart-1", "host.name": "node", "process.pid": 7, "telemetry.sdk.language": "python" });
