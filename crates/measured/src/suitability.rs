@@ -3,15 +3,17 @@
 use crate::model::Model;
 use crate::units::{percent, time};
 
-/// A higher error rate at an entry point is an incident.
+/// An error rate above this fraction at an entry point suggests that the recording was made during an incident.
 const FAILED_MAX: f64 = 0.25;
 /// The minimum number of requests for reporting a high error rate or an unexplained wait.
 const REQUESTS_MIN: f64 = 50.0;
-/// A wait before a service's spans matters above this many seconds, and above this part of its latency.
+/// An unexplained wait before a server span begins is reported if it exceeds both thresholds: (seconds, fraction of the
+/// endpoint's latency).
 const UNEXPLAINED: (f64, f64) = (0.005, 0.1);
-/// A high error rate is reported only for a workload with this fraction of all requests.
+/// A high error rate is reported only for a workload with at least this fraction of all requests.
 const BUSY_SHARE: f64 = 0.1;
-/// Transit time beyond this multiple of that of the fastest calls counts as waiting.
+/// The gap between client and server spans counts as queueing where it exceeds this multiple of the gap of the fastest
+/// calls.
 const TRANSIT_FACTOR: f64 = 3.0;
 
 pub(crate) fn check(model: &mut Model) {
@@ -37,7 +39,8 @@ pub(crate) fn check(model: &mut Model) {
     for index in 0..model.endpoints.len() {
         let endpoint = &model.endpoints[index];
         let (Some(least), Some(latency)) = (endpoint.transit.least, &endpoint.observed.latency) else { continue };
-        // The network and the frameworks take about the same time for every call, but a queue does not.
+        // Estimate queueing as the excess over the fastest calls, since network and framework overhead is about the
+        // same for every call.
         let wait = endpoint.transit.fitted - TRANSIT_FACTOR * least;
         if wait > UNEXPLAINED.0.max(UNEXPLAINED.1 * latency.mean) && endpoint.observed.count >= REQUESTS_MIN {
             let limit = format!(

@@ -1,4 +1,5 @@
-//! Limits the guessed calls of a route that is much faster than its callee, and reports each such call.
+//! Reduces or removes guessed calls from an endpoint that is much faster than its callee, since it cannot be making
+//! them on every request. Reports each such call.
 
 use std::collections::BTreeSet;
 
@@ -9,15 +10,16 @@ use crate::model::{Body, Model};
 use crate::samples::quantile;
 use crate::units::percent;
 
-/// A call is impossible only if this quantile of the caller's latency is below the callee's median.
+/// A guessed call is removed as impossible only if this quantile of the caller's latency is below the callee's median.
 const SLOW_REQUEST_QUANTILE: f64 = 0.99;
-/// An endpoint's calls are limited if its mean latency is below this fraction of its callee's.
+/// An endpoint's guessed calls are made less frequent if its mean latency is below this fraction of its callee's.
 const MUCH_FASTER: f64 = 0.5;
-/// The quantile that stands for a callee's fastest calls.
+/// The latency quantile used to estimate a callee's fastest responses.
 const FAST_CALL_QUANTILE: f64 = 0.05;
 
 impl Model {
-    /// The most calls to a service that a request without traces can wait for on average, given both latencies.
+    /// An upper bound on the mean number of calls to `callees` that fit in the measured latency of the untraced
+    /// `endpoint`.
     pub(crate) fn calls_possible(&self, endpoint: usize, callees: &[usize]) -> f64 {
         let Some((own, callee)) = self.much_faster(endpoint, callees) else { return f64::MAX };
         let is_impossible =
@@ -25,7 +27,8 @@ impl Model {
         if is_impossible { 0.0 } else { own.mean / callee.mean }
     }
 
-    /// The latencies of an endpoint and of the fastest of `callees`, if it takes less than half as long.
+    /// Returns the latencies of `endpoint` and of its fastest callee, if `endpoint` takes less than half as long as
+    /// that callee.
     fn much_faster(&self, endpoint: usize, callees: &[usize]) -> Option<(&Latency, &Latency)> {
         let latency = |index: usize| self.endpoints[index].observed.latency.as_ref();
         let fastest = callees.iter().filter_map(|callee| latency(*callee)).min_by(|a, b| a.mean.total_cmp(&b.mean));
@@ -38,7 +41,8 @@ fn has_room(own: &Latency, callee: &Latency) -> bool {
     quantile(&own.samples, 0.5) >= quantile(&callee.samples, FAST_CALL_QUANTILE)
 }
 
-/// Adds an unknown for each call that is removed or thinned, and a doubt if every request could have made it.
+/// Reports each guessed call that was removed or made less frequent. If every request could still have made the call,
+/// this also prevents validation.
 pub(crate) fn report(base: &Base<'_>, model: &mut Model) {
     let by_service = model.by_service();
     for index in 0..model.endpoints.len() {

@@ -9,12 +9,12 @@ pub(crate) fn significant(number: f64, digits: i32) -> f64 {
         return 0.0;
     }
     let places = digits - 1 - libm::floor(libm::log10(number.abs())) as i32;
-    // Dividing by a whole power of ten gives the float that prints with these digits.
+    // Scale by a non-negative power of ten, which is exact, so that the result prints without stray digits.
     let unit = libm::pow(10.0, f64::from(places.abs()));
     if places >= 0 { (number * unit).round() / unit } else { (number / unit).round() * unit }
 }
 
-/// A duration for a scenario, with three digits and one unit. It is at least a microsecond.
+/// Formats a duration for a scenario file, with three significant digits and a minimum of 1us.
 pub(crate) fn duration(seconds: f64) -> String {
     let seconds = significant(seconds.max(1e-6), 3);
     let units = [(1.0, "s"), (1e-3, "ms")];
@@ -35,7 +35,7 @@ pub(crate) fn count(number: f64) -> String {
     sim_core::digits::grouped(number.round_ties_even() as u64)
 }
 
-/// A number with a noun in the singular or plural.
+/// Formats a count with its noun in the singular or plural, such as "1 call" or "2 calls".
 pub(crate) fn counted(number: usize, noun: &str) -> String {
     format!("{} {noun}{}", count(number as f64), if number == 1 { "" } else { "s" })
 }
@@ -44,7 +44,7 @@ pub(crate) fn percent(share: f64) -> String {
     format!("{}%", significant(share * 100.0, 2))
 }
 
-/// The first few of many names.
+/// Joins the first few names with commas, followed by "and N more" for the rest.
 pub(crate) fn listed(names: impl IntoIterator<Item = String>) -> String {
     let names: Vec<String> = names.into_iter().collect();
     let first = names[..names.len().min(LISTED_MAX)].join(", ");
@@ -59,7 +59,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn numbers_have_three_digits() {
+    fn formatting_rounds_to_three_significant_digits_and_groups_thousands() {
         assert_eq!([0.000_251_49, 0.012_345, 0.9996, 1_234.5].map(duration), ["251us", "12.3ms", "1s", "1230s"]);
         assert_eq!(
             [96.276, 1_234_567.0, 0.001_234_5].map(|number| significant(number, 3)),

@@ -1,4 +1,5 @@
-//! Names the limits that the recording never approached, and the guesses that it could not replace.
+//! Reports what calibration could not determine: capacity limits that the recorded load never approached, and guessed
+//! values that it could not replace.
 
 use std::collections::BTreeSet;
 
@@ -10,19 +11,21 @@ use crate::model::{Body, Cpu, Model, Unknown, Workload};
 use crate::profile::rate_text;
 use crate::units::{listed, percent, significant, time};
 
-/// Guessed calls contradict the recording if they leave an endpoint less than this fraction of its latency.
+/// Guessed calls contradict the recording if they take so long that less than this fraction of the caller's measured
+/// latency remains for its own work.
 const OWN_SHARE_MIN: f64 = 0.01;
 /// A latency of up to this many seconds is too short to contradict a guessed call.
 const CONTRADICTING_LATENCY_MIN_S: f64 = 1e-3;
 /// CPU usage above this multiple of what requests explain is reported as background work.
 const BACKGROUND_CPU_FACTOR: f64 = 1.2;
-/// The cores that a service may use in addition before background work is reported.
+/// An allowance, in cores, for a service's idle CPU usage. Only unexplained usage beyond it is reported as background
+/// work.
 const IDLE_CORES: f64 = 0.01;
 
 /// Adds the unknown limits to the model, starting with those of the busiest services.
 pub(crate) fn add(base: &Base<'_>, model: &mut Model, simulation: Option<&Simulation>) {
     let by_service = model.by_service();
-    // The mean number of requests in progress, outside their calls.
+    // Measure how busy an endpoint is as its mean number of concurrent requests that are not waiting for a call.
     let busy = |endpoint: &usize| {
         let run = simulation.and_then(|run| Some((run.endpoints.get(&model.reference(*endpoint))?, run.seconds)));
         run.map_or(0.0, |(run, seconds)| run.attempts / seconds * run.own.mean())
@@ -65,7 +68,7 @@ pub(crate) fn add(base: &Base<'_>, model: &mut Model, simulation: Option<&Simula
     workloads(base, model);
 }
 
-/// Joins the unknowns that differ only in their subjects.
+/// Merges warnings that have the same text into one that lists all the affected services or workloads.
 fn grouped(unknowns: impl Iterator<Item = Unknown>) -> Vec<Unknown> {
     let mut groups: Vec<(Unknown, Vec<String>)> = Vec::new();
     for unknown in unknowns {
@@ -142,7 +145,7 @@ fn capacity(base: &Base<'_>, model: &mut Model, index: usize, endpoints: &[usize
     }
 }
 
-/// Reports CPU time that is assumed, or that no request explains.
+/// Warns if a service's CPU time is assumed instead of measured, or if it uses more CPU than its requests explain.
 fn cpu_time(model: &mut Model, service: &crate::model::Service) {
     let used = significant(service.used_cores, 2);
     let cores = service.cores;
@@ -211,7 +214,7 @@ fn missing_calls(base: &Base<'_>, model: &mut Model, service: usize, endpoints: 
         let name = &model.services[service].name;
         model.notes.push(format!("removed the calls from {name} to {}, because no trace has them", listed(dropped)));
     }
-    // A consumer depends on its broker without calling it.
+    // Do not report a consumer's call to its broker as missing if the broker delivers messages to it.
     let delivers = |broker: usize| {
         let own = model.endpoints.iter().enumerate().filter(|(_, endpoint)| endpoint.service == broker);
         let mut consumers = own

@@ -1,15 +1,15 @@
 //! Limits on the time and memory that rules take. All are counts, so they trigger identically on every machine.
 //!
-//! Some follow from a rule and the length of the run, and [`Watch::excesses`](crate::watch::Watch::excesses) checks
-//! them beforehand. The others depend on the series. A rule that exceeds one of those fails from then on, and its
-//! status says why.
+//! Some limits depend only on the rule and the length of the run, and
+//! [`Watch::excesses`](crate::watch::Watch::excesses) checks them beforehand. The others depend on the series and are
+//! checked during the run. A rule that exceeds one fails from then on, and its status says why.
 
 use sim_core::SimDuration;
 use sim_core::digits::grouped;
 
 use crate::series::Store;
 
-/// The maximum number of subquery steps per evaluation. A month at one-minute steps needs less than half of it.
+/// The maximum number of subquery steps per evaluation. For scale, a month at one-minute steps needs about 43,000.
 pub(crate) const STEPS_MAX: u64 = 100_000;
 /// The maximum number of subquery steps of one rule in a run.
 const RUN_STEPS_MAX: u64 = 100_000_000;
@@ -78,7 +78,7 @@ pub(crate) fn too_many_flushes(interval: SimDuration, duration: SimDuration) -> 
     })
 }
 
-/// A limit that has stopped a rule.
+/// The error for a rule that was stopped because it exceeded a resource limit.
 #[derive(Clone, Copy, Debug, thiserror::Error)]
 #[error("{subject} exceeded the limit of {} {unit}", grouped(*.limit))]
 pub(crate) struct LimitExceeded {
@@ -90,7 +90,7 @@ pub(crate) struct LimitExceeded {
 /// The resources that one rule has used so far.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Usage {
-    /// The samples of the current evaluation.
+    /// The number of samples read in the current evaluation.
     samples: u64,
     earlier_samples: u64,
     /// The rule's contribution to [`Store::size`].
@@ -117,7 +117,8 @@ impl Usage {
         self.exceeded.map_or(Ok(()), Err)
     }
 
-    /// Counts `samples`, and what has been added to the store since the last count.
+    /// Charges the rule for reading `samples` and for the store's growth since the last call. Fails if this exceeds a
+    /// limit.
     #[inline]
     pub(crate) fn add(&mut self, samples: usize, store: &Store) -> Result<(), LimitExceeded> {
         let size = store.size();

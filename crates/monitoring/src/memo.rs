@@ -38,7 +38,8 @@ impl Hasher for Mixer {
     }
 }
 
-/// A map that first tries the entry after the one that it found last, and so rarely needs to hash.
+/// A map optimised for lookups in insertion order. It first checks the entry after the previous hit, and so rarely
+/// needs to hash.
 #[derive(Clone, Debug)]
 pub struct Memo<K, V> {
     entries: IndexMap<K, V, Mixed>,
@@ -63,7 +64,7 @@ impl<K: Hash + Eq, V> Memo<K, V> {
         Some(self.take(at))
     }
 
-    /// The value of `key`, which `make` supplies the first time.
+    /// Returns the value of `key`, inserting the result of `make` if the key is absent.
     #[inline]
     pub fn get_or(&mut self, key: K, make: impl FnOnce() -> V) -> &mut V {
         let is_next = self.entries.get_index(self.next).is_some_and(|(next, _)| *next == key);
@@ -86,10 +87,11 @@ impl<K: Hash + Eq, V> Memo<K, V> {
     }
 }
 
-/// A map from keys to positions that is emptied in constant time, and then filled with nearly the same keys.
+/// A map from keys to indices that clears in constant time. It is fastest when refilled with nearly the same keys.
 #[derive(Clone, Debug)]
 pub(crate) struct Positions<K> {
-    /// The round in which each key was last inserted, and its position then.
+    /// For each key, the generation (`round`) in which it was last inserted, and its index. Entries of earlier
+    /// generations count as cleared.
     entries: Memo<K, (u64, usize)>,
     round: u64,
 }
@@ -105,7 +107,7 @@ impl<K: Hash + Eq> Positions<K> {
         self.round += 1;
     }
 
-    /// Returns whether the key is new.
+    /// Sets the position of `key`. Returns true if the key had not been inserted since the last `clear`.
     pub(crate) fn insert(&mut self, key: K, position: usize) -> bool {
         let (round, _) = std::mem::replace(self.entries.get_or(key, || (0, 0)), (self.round, position));
         round != self.round
@@ -122,7 +124,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_value_is_made_once_whatever_the_order() {
+    fn get_or_computes_each_value_once_in_any_lookup_order() {
         let mut memo = Memo::default();
         let mut made = Vec::new();
         for key in [1, 2, 3, 1, 2, 3, 1, 3, 4, 2, 2, 4, 1_u32] {

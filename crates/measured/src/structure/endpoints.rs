@@ -1,7 +1,7 @@
-//! Gives each traced request an endpoint.
+//! Assigns each traced request to an endpoint of the model.
 //!
-//! A service with spans gets one for each route. A dependency gets one for each statement or route of each calling
-//! endpoint, because their times differ. Rare ones are merged.
+//! A traced service gets one endpoint per route. An untraced dependency gets one per calling endpoint and statement or
+//! route, because their durations differ. Rarely used endpoints are merged.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,20 +16,21 @@ use crate::units::listed;
 
 /// A dependency's endpoint with fewer requests than this is merged with the others for the same command.
 const DEPENDENCY_REQUESTS_MIN: usize = 15;
-/// A route with a smaller share of its service's requests is merged into `other`, unless it is the only one.
+/// A route with less than this fraction of its service's requests is merged into `other`, unless it is the only rare
+/// route.
 const ROUTE_SHARE_MIN: f64 = 0.001;
-/// The endpoint of a request that is left out.
+/// The sentinel endpoint index for a request that is excluded from the model.
 pub(super) const NONE: u32 = u32::MAX;
 /// An endpoint with this many external requests is an entry point.
 const EXTERNAL_REQUESTS_MIN: usize = 5;
 /// An endpoint is also an entry point if more than one in this many requests is external.
 const EXTERNAL_ONE_IN: usize = 10;
 
-/// What the requests of one endpoint have in common.
+/// The key by which traced requests are grouped into endpoints.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Key {
     route: Route,
-    /// For a dependency, the base endpoints that it can be derived from.
+    /// For an untraced dependency, the names of the base scenario's endpoints to use as a template.
     preferred: Option<&'static [&'static str]>,
     caller: Option<usize>,
     statement: u64,
@@ -68,13 +69,13 @@ pub(super) fn assign(traced: &mut Traced<'_>, base: &Base<'_>, model: &mut Model
     traced.roots = traced.by_endpoint.iter().map(|all| roots(all, traced)).collect();
 }
 
-/// The external requests of an endpoint. Requests with a missing parent span count only if they are the majority;
-/// otherwise the span was probably lost.
+/// Selects an endpoint's requests that come from external clients. Requests with a missing parent span count as
+/// external only if they are the majority; otherwise the parent span was probably lost.
 fn roots(all: &[usize], traced: &Traced<'_>) -> Vec<usize> {
     let with = |cause: Cause| all.iter().copied().filter(move |index| traced.requests[*index].source == cause);
     let are_external = 2 * with(Cause::MissingParent).count() > all.len();
     let roots: Vec<usize> = with(Cause::Client).chain(with(Cause::MissingParent).filter(|_| are_external)).collect();
-    // A few external requests to an internal service are probably manual tests.
+    // Ignore external requests if there are only a few: they are probably manual tests of an internal service.
     if roots.len() >= EXTERNAL_REQUESTS_MIN || EXTERNAL_ONE_IN * roots.len() > all.len() { roots } else { Vec::new() }
 }
 
@@ -117,7 +118,8 @@ fn create(groups: Groups, traced: &mut Traced<'_>, base: &Base<'_>, model: &mut 
     }
 }
 
-/// Merges the rarest groups: first those of one command or route, then all.
+/// Merges rare groups of requests to limit the number of endpoints: first by command or route, then into the catch-all
+/// route `other`.
 fn merge_rare(groups: BTreeMap<Key, Vec<usize>>, limit: usize) -> Vec<(Key, Vec<usize>)> {
     let total: usize = groups.values().map(Vec::len).sum();
     let is_few = |key: &Key, count: usize| key.preferred.is_some() && count < DEPENDENCY_REQUESTS_MIN;
@@ -147,7 +149,8 @@ fn merge(
     merged
 }
 
-/// The endpoint for a key, which is added unless the base scenario has it. `is_only` says that it is the only key.
+/// Returns the endpoint for the requests grouped under `key`, adding it unless the base scenario has it. `is_only` is
+/// true if the service has no other group.
 fn endpoint(key: &Key, (service, is_only): (usize, bool), base: &Base<'_>, model: &mut Model) -> usize {
     let bases = base.endpoints_of(service);
     let is_dependency = key.preferred.is_some();
@@ -194,8 +197,8 @@ fn endpoint(key: &Key, (service, is_only): (usize, bool), base: &Base<'_>, model
     own
 }
 
-/// Leaves out the requests that would make an endpoint call itself, directly or not. Their callers get their time and
-/// their calls. Returns whether there were any.
+/// Breaks call cycles by removing the requests that would make an endpoint call itself, directly or indirectly. Each
+/// removed request's time and calls move to its caller. Returns whether any were removed.
 fn break_cycles(traced: &mut Traced<'_>, model: &mut Model) -> bool {
     let parent = |request: &crate::normalise::Request| match request.source {
         Cause::Call(parent) | Cause::Message(Some(parent)) if request.endpoint != NONE => Some(parent as usize),
@@ -225,7 +228,7 @@ fn break_cycles(traced: &mut Traced<'_>, model: &mut Model) -> bool {
         request.calls.retain(|call| call.callee.is_none_or(|callee| !left_out[callee as usize]));
         request.endpoint = if *is_left_out { NONE } else { request.endpoint };
     }
-    // Callees come after their callers, so calls move up through several levels.
+    // Iterate in reverse, callees before callers, so that calls can move up through several removed requests.
     for index in (0..left_out.len()).rev().filter(|index| left_out[*index]) {
         let calls = std::mem::take(&mut traced.requests[index].calls);
         let cause = traced.requests[index].source;

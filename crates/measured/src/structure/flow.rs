@@ -1,8 +1,8 @@
 //! Combines the steps of many requests into one flow with counts and probabilities.
 //!
-//! The sequences are aligned to a common template by their longest common subsequences, so each request has a count in
-//! each slot. Slots that vary together become one branch, which keeps correlations such as a query and a cache write
-//! after a miss. The others vary independently.
+//! The call sequences are aligned to a common template by their longest common subsequences. Each position in the
+//! template is a slot, which records how often each request makes that call. Correlated slots become one branch, such
+//! as a query and a cache write after a miss. Other slots vary independently.
 
 use std::collections::BTreeMap;
 
@@ -16,28 +16,30 @@ use crate::shape::Shape;
 
 /// The maximum number of alternatives in one branch.
 const WAYS_MAX: usize = 8;
-/// How many slots ahead to search for a correlated slot.
+/// How many positions ahead in a call sequence to search for a call that is correlated with the current one.
 const REACH: usize = 12;
-/// Beyond this many slots, steps are added to any slot of their kind.
+/// The maximum length of the aligned call sequence. Beyond it, a step is merged into any existing position with the
+/// same kind of call.
 const SLOTS_MAX: usize = 200;
 /// Calls are dependent if the chi-squared statistic exceeds its mean by this many standard deviations.
 const DEPENDENCE_SIGMAS: f64 = 4.0;
-/// Raises the chi-squared limit, for the long tail that few degrees of freedom have.
+/// A margin that raises the chi-squared threshold, because the distribution has a long tail at few degrees of freedom.
 const DEPENDENCE_MARGIN: f64 = 4.0;
-/// The quantiles at which too many distinct call counts are divided into ranges.
+/// If a call's repeat count takes too many distinct values, the counts are grouped into ranges at these quantiles.
 const COUNT_QUANTILES: [f64; 8] = [0.15, 0.35, 0.55, 0.75, 0.9, 0.97, 0.995, 1.0];
-/// The peak concurrency of a stage is looked for at the starts of at most this many calls.
+/// To bound the cost of finding the peak concurrency of parallel calls, at most this many call start times are checked.
 const STARTS_CHECKED_MAX: usize = 100;
 
-/// One position of the template.
+/// One position in the common call sequence to which all requests of an endpoint are aligned.
 struct Slot<'a> {
     token: &'a Token,
-    /// The number of calls or holds of each request.
+    /// For each request, how many calls or connection holds it has at this position.
     counts: Vec<usize>,
     items: Vec<&'a Item>,
 }
 
-/// The nodes of the flow, each with the sum of the own time before it.
+/// Infers a common call sequence from the steps of many requests. Each node is returned with the total time that
+/// requests spend in the service just before it.
 pub(super) fn infer(requests: &[&[Item]]) -> Vec<(Node, f64)> {
     let slots = align(requests);
     let kinds: Vec<Kind> = slots.iter().map(Kind::from_slot).collect();
@@ -60,7 +62,8 @@ pub(super) fn infer(requests: &[&[Item]]) -> Vec<(Node, f64)> {
     nodes
 }
 
-/// The runs of equal steps. Parallel stages stay apart, because their count is that of their calls.
+/// Groups consecutive identical steps. Parallel steps are never grouped, because their count means the fan-out, not
+/// repetitions.
 fn runs(items: &[Item]) -> impl Iterator<Item = &[Item]> {
     items.chunk_by(|a, b| a.token == b.token && !matches!(a.token, Token::Parallel(_)))
 }
@@ -85,11 +88,12 @@ fn align<'a>(requests: &[&'a [Item]]) -> Vec<Slot<'a>> {
     slots
 }
 
-/// Adds the slots that a sequence needs, and returns the slot of each of its tokens.
+/// Aligns `sequence` with the common call sequence in `slots`, inserting missing positions. Returns the position of
+/// each of its steps.
 fn merge<'a>(slots: &mut Vec<Slot<'a>>, sequence: &[&'a Token], requests: usize) -> Vec<usize> {
     let new = |token| Slot { token, counts: vec![0; requests], items: Vec::new() };
     let (aligned, rest) = sequence.split_at(if slots.len() < SLOTS_MAX { sequence.len().min(SLOTS_MAX) } else { 0 });
-    // The length of the longest common subsequence of each two suffixes.
+    // `common[i][j]` is the length of the longest common subsequence of `slots[i..]` and `aligned[j..]`.
     let mut common = vec![vec![0_u16; aligned.len() + 1]; slots.len() + 1];
     for slot in (0..slots.len()).rev() {
         for step in (0..aligned.len()).rev() {
@@ -124,7 +128,7 @@ fn merge<'a>(slots: &mut Vec<Slot<'a>>, sequence: &[&'a Token], requests: usize)
     positions
 }
 
-/// The different counts that requests have in these slots, each with its number of requests.
+/// Counts the requests that have each distinct combination of call counts at these positions of the call sequence.
 fn patterns(slots: &[Slot<'_>]) -> BTreeMap<Vec<usize>, usize> {
     let mut patterns = BTreeMap::new();
     for request in 0..slots[0].counts.len() {
@@ -133,7 +137,8 @@ fn patterns(slots: &[Slot<'_>]) -> BTreeMap<Vec<usize>, usize> {
     patterns
 }
 
-/// The last slot of the branch that begins at `first`.
+/// Returns the last position whose calls are correlated with those from `first` onwards, and so belong in the same
+/// branch.
 fn last_dependent(slots: &[Slot<'_>], first: usize) -> usize {
     let varies = |slot: &Slot<'_>| slot.counts.iter().any(|count| *count != slot.counts[0]);
     let mut last = first;
@@ -166,7 +171,8 @@ fn are_dependent(group: &[Slot<'_>], next: &Slot<'_>) -> bool {
     statistic > freedom + DEPENDENCE_SIGMAS * (2.0 * freedom).sqrt() + DEPENDENCE_MARGIN
 }
 
-/// The counts of each alternative, with its share. Too many counts of one slot are replaced by the means of ranges.
+/// Returns the alternatives of a branch, each as a probability and a call count per position. If a position has too
+/// many distinct counts, they are grouped into ranges and averaged.
 fn ways(slots: &[Slot<'_>]) -> Vec<(f64, Vec<usize>)> {
     let mut patterns = patterns(slots);
     let requests = slots[0].counts.len();
@@ -187,10 +193,10 @@ fn ways(slots: &[Slot<'_>]) -> Vec<(f64, Vec<usize>)> {
     patterns.into_iter().rev().map(|(counts, count)| (count as f64 / requests as f64, counts)).collect()
 }
 
-/// The step that a slot represents, which is repeated according to the slot's count.
+/// The step at one position of the inferred call sequence, before it is expanded to a given number of calls.
 enum Kind {
     Repeated(Node),
-    /// The endpoint of each call in the order of their starts, and how many calls a request has in flight at most.
+    /// Parallel calls: their endpoints in order of start time, and the limit on concurrent calls per request, if any.
     Parallel(Vec<usize>, Option<usize>),
 }
 
@@ -251,7 +257,8 @@ fn width(stages: &[&Item]) -> Option<usize> {
 mod tests {
     use super::*;
 
-    /// The flow of these sequences of calls, each with its number of requests.
+    /// Infers the call flow from test data, given as (sequence of called endpoints, number of requests with that
+    /// sequence).
     fn flow(sequences: &[(&[usize], usize)]) -> Vec<Node> {
         let item =
             |target: &usize| Item { token: Token::Call(*target), gap: 0.0, calls: vec![], inner: vec![], held: 0.0 };
@@ -273,13 +280,13 @@ mod tests {
     }
 
     #[test]
-    fn alternatives_exclude_each_other() {
+    fn mutually_exclusive_calls_become_alternatives_of_one_branch() {
         let either = Node::Branch(vec![(0.6, vec![Node::Call(0)]), (0.4, vec![Node::Call(1)])]);
         assert_eq!(flow(&[(&[0], 60), (&[1], 40)]), [either]);
     }
 
     #[test]
-    fn a_loop_keeps_its_mean_count() {
+    fn inferred_flow_preserves_the_mean_call_count_of_a_loop() {
         let loops: Vec<Vec<usize>> = (1..=40).map(|count| vec![7; count]).collect();
         let nodes = flow(&loops.iter().map(|calls| (&calls[..], 5)).collect::<Vec<_>>());
         let [Node::Branch(ways)] = &nodes[..] else { panic!("{nodes:?}") };

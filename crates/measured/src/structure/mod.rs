@@ -29,18 +29,20 @@ use crate::normalise::{self, Request};
 use crate::samples::median;
 use crate::{Options, capacity, profile};
 
-/// The part of each recording that is held out for validation. It is at the end, so a drift shows.
+/// The fraction of each recording that is held out for validation. It is taken from the end, so that drift over time
+/// causes a mismatch.
 const HELD_OUT: f64 = 0.25;
-/// Traces of less than this fraction of the counted requests give way to the counted latency.
+/// If less than this fraction of requests is traced, the latency from logs or metrics is preferred to that from traces.
 const SAMPLED_SHARE: f64 = 0.5;
-/// Failures get their own duration below this multiple of the mean latency of successes.
+/// Failures get a separate duration distribution if their mean is below this multiple of the mean latency of successes.
 const FAST_FAILURE: f64 = 0.7;
-/// Failures get their own duration from this multiple of the mean latency of successes.
+/// Failures get a separate duration distribution if their mean is at least this multiple of the mean latency of
+/// successes.
 const SLOW_FAILURE: f64 = 1.4;
-/// A gap in the recording is longer than this many median intervals between traces.
+/// A pause counts as a gap in the recording only if it exceeds this multiple of the median interval between traces.
 const GAP_INTERVALS: f64 = 20.0;
 
-/// A part of the recordings.
+/// Which time range of the recording to use: all of it, the part for fitting, or the part held out for validation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Part {
     All,
@@ -72,11 +74,12 @@ impl Part {
 pub(crate) struct Evidence<'a> {
     pub(crate) telemetry: &'a Telemetry,
     pub(crate) options: &'a Options,
-    /// The names of the trace files, for comments.
+    /// The names of the trace files, to cite in the scenario's `// measured:` comments.
     pub(crate) trace_files: &'a str,
     /// What was read from each file.
     pub(crate) files: &'a [crate::ImportSummary],
-    /// Whether the whole recording has one entry point, once that is known. A part of it then uses the same names.
+    /// Whether the whole recording has a single entry point, or `None` if not yet known. It keeps workload names
+    /// consistent when only part of the recording is used.
     pub(crate) has_one_entry: Option<bool>,
 }
 
@@ -117,7 +120,7 @@ impl Traced<'_> {
     }
 }
 
-/// The model that a part of the telemetry gives. Its service times still include queueing.
+/// Infers a model of the system from one part of the telemetry. The model's service times still include queueing.
 pub(crate) fn infer(base: &Base<'_>, evidence: Evidence<'_>, part: Part) -> Model {
     let mut names = Names::new(base.scenario);
     let mut model = Model::default();
@@ -188,7 +191,7 @@ fn trace_period(traces: &telemetry::traces::Traces, part: Part) -> Range<f64> {
     let first = starts.first().copied().unwrap_or(0);
     let last = starts.last().copied().unwrap_or(0);
     let intervals = || starts.windows(2).map(|pair| normalise::seconds(pair[0], pair[1]));
-    // A gap in the recording says nothing about the usual interval.
+    // Exclude gaps in the recording when computing the mean interval between traces.
     let longest = profile::GAP_MIN.max(GAP_INTERVALS * median(intervals().collect()));
     let seconds = normalise::seconds(first, last);
     let idle = intervals().filter(|interval| *interval > longest).sum::<f64>();

@@ -1,6 +1,7 @@
 //! Routes measured traffic through the proxies of the base scenario that have no spans of their own.
 //!
-//! Such a proxy gets a copy of its endpoint for each route, so that a mix of routes reaches the services behind it.
+//! Each untraced proxy gets one copy of its endpoint per route, so that the services behind it receive the measured mix
+//! of routes.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,13 +9,14 @@ use super::{Traced, routes};
 use crate::base::{Base, Role};
 use crate::model::{Body, Endpoint, Model, Route};
 
-/// The score of a hop whose name matches the route, where a generic name scores 1.
+/// When choosing a path through proxies, the score of an endpoint whose name matches the route. A generically named
+/// endpoint scores 1.
 const NAME_MATCH_SCORE: usize = 4;
 
-/// A base endpoint: its service, and its index there.
+/// An endpoint of the base scenario, as (service index, endpoint index).
 type Hop = (usize, usize);
 
-/// A service that requests reach directly or through proxies.
+/// A backend endpoint, with the chain of untraced proxies (possibly empty) that leads to it.
 #[derive(Clone, Debug)]
 pub(super) struct Front {
     pub(super) proxies: Vec<Hop>,
@@ -24,7 +26,7 @@ pub(super) struct Front {
 
 pub(super) struct Proxies<'a, 'b> {
     pub(super) base: &'a Base<'b>,
-    /// What each workload of the base scenario reaches.
+    /// For each workload of the base scenario, the backend endpoints that it reaches directly or through proxies.
     pub(super) fronts: Vec<Vec<Front>>,
     traced: BTreeSet<usize>,
     copies: BTreeMap<(Hop, Route), usize>,
@@ -62,7 +64,7 @@ impl<'a, 'b> Proxies<'a, 'b> {
             && !endpoints.any(|endpoint| endpoint.has_open_time())
     }
 
-    /// The services that calls to these endpoints reach, nearest first.
+    /// Follows calls to `targets` through untraced proxies, and returns the backend endpoints reached, nearest first.
     pub(super) fn behind(&self, targets: impl Iterator<Item = Hop>) -> Vec<Front> {
         let front = |(service, endpoint): Hop| Front { proxies: Vec::new(), service, endpoint };
         let mut pending: Vec<Front> = targets.map(front).collect();
@@ -86,8 +88,8 @@ impl<'a, 'b> Proxies<'a, 'b> {
         fronts
     }
 
-    /// Chooses the front through which a route reaches `service`, or any service if that is `None`. It matches by name,
-    /// because a proxy's endpoints are named after their paths.
+    /// Chooses the proxy chain in `fronts` by which `route` reaches `service`, or any service if that is `None`. It
+    /// matches by name, because a proxy's endpoints are named after their paths.
     pub(super) fn choose<'f>(&self, fronts: &'f [Front], service: Option<usize>, route: &Route) -> Option<&'f Front> {
         let score = |front: &&Front| {
             let hops = front.proxies.iter().copied().chain([(front.service, front.endpoint)]);
@@ -103,7 +105,7 @@ impl<'a, 'b> Proxies<'a, 'b> {
         fronts.iter().rev().filter(|front| service.is_none_or(|service| front.service == service)).max_by_key(score)
     }
 
-    /// The endpoint of the first proxy of `front` that leads to `endpoint`.
+    /// Gives each proxy in `front` an endpoint that forwards towards `endpoint`, and returns the outermost one.
     pub(super) fn lead(&mut self, front: &Front, endpoint: usize, model: &mut Model) -> usize {
         let Endpoint { route, name, description, .. } = model.endpoints[endpoint].clone();
         let name = if route == Route::default() { name } else { routes::name(&route) };
@@ -130,7 +132,7 @@ impl<'a, 'b> Proxies<'a, 'b> {
                 body,
                 ..Endpoint::default()
             };
-            // An earlier calibration has made the copy already.
+            // Reuse the proxy's endpoint for this route if an earlier calibration created it. Otherwise add a new one.
             let own = routes::of_base(self.base, *service, *index);
             let key = (*hop, copy.route.clone());
             let copy = match model.endpoints[own].name == name && model.endpoints[own].body == Body::Fixed {

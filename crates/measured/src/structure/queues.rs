@@ -1,7 +1,7 @@
 //! Connects the endpoints that publish messages to those that process them, through queues.
 //!
-//! A consumer's span leads to its producer as a child or by a link. Those without either are matched by their
-//! destination. If no producer is traced, the messages become a workload.
+//! A consumer span is matched to its producer through its parent span or a span link, or else by destination name. If
+//! no producer is traced, the messages become a workload.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,13 +15,14 @@ use crate::normalise::{Cause, Request, seconds};
 use crate::samples::median;
 use crate::units::time;
 
-/// A mean within this distance of 1, plus sampling error, counts as one message per request.
+/// The mean number of messages per request is rounded to 1 if it is within this distance of 1, plus sampling error.
 const ONE_MESSAGE_TOLERANCE: f64 = 0.1;
 /// The sampling error allowed in the messages per request, in standard errors.
 const ONE_MESSAGE_SIGMAS: f64 = 4.0;
 /// A floor on the square root of the sample size, which bounds the error allowed to small samples.
 const SAMPLE_ROOT_MIN: f64 = 10.0;
-/// Consumer lag is compared between the first and the last of this many parts of the messages.
+/// To detect growing consumer lag, the messages are split by time into this many parts, and the first and last parts
+/// are compared.
 const LAG_PARTS: usize = 4;
 /// A consumer is saturated only if its final lag exceeds this many seconds.
 const LAG_MIN_S: f64 = 1.0;
@@ -52,7 +53,8 @@ pub(super) fn infer(
         for (publisher, share) in &shares {
             let sent = traced.requests_of(*publisher).filter(|request| request.is_ok()).count().max(1) as f64;
             let each = total * share / sent;
-            // Some messages are still queued when a recording ends, and linked traces are sampled separately.
+            // Round a ratio near 1 to exactly 1. The counts can differ because some messages are still queued when the
+            // recording ends, and linked traces are sampled separately.
             let each =
                 if (each - 1.0).abs() < ONE_MESSAGE_TOLERANCE + ONE_MESSAGE_SIGMAS / sent.sqrt().max(SAMPLE_ROOT_MIN) {
                     1.0
@@ -69,7 +71,8 @@ pub(super) fn infer(
             entries.push((endpoint, consumer));
         }
     }
-    // Messages that no span processes are still in the backlog, or their traces were not sampled. They are not lost.
+    // Scale up so that every published message is delivered. A message without a consumer span is still queued or was
+    // not sampled; it is not lost.
     for endpoint in &mut model.endpoints {
         if let Body::Dependency(queues) = &mut endpoint.body {
             let delivered = queues.iter().map(|(_, each)| each).sum::<f64>().min(1.0);
@@ -79,7 +82,7 @@ pub(super) fn infer(
     entries
 }
 
-/// Reports a consumer whose messages wait longer and longer.
+/// Warns if a consumer's lag grows during the recording, which means that it is saturated.
 fn report_lag(traced: &Traced<'_>, messages: &[&Request], consumer: usize, model: &mut Model) {
     let wait = |message: &&Request| match message.source {
         Cause::Message(Some(published)) => {
@@ -106,7 +109,7 @@ fn report_lag(traced: &Traced<'_>, messages: &[&Request], consumer: usize, model
     }
 }
 
-/// The endpoints that publish the messages, each with its share.
+/// Finds the endpoints that publish `messages`, each with the fraction that it publishes.
 fn publishers(traced: &Traced<'_>, messages: &[&Request], destination: &str, model: &Model) -> Vec<(usize, f64)> {
     let mut counts: BTreeMap<usize, usize> = BTreeMap::new();
     for message in messages {

@@ -10,7 +10,8 @@ const NAME_LENGTH_MAX: usize = 48;
 /// The maximum number of endpoints per service, and in total. Each is simulated in every round of fitting.
 const SERVICE_ENDPOINTS_MAX: usize = 40;
 const ENDPOINTS_MAX: usize = 1_500;
-/// The bonus that ranks a route with as many segments above one with an added or removed prefix.
+/// The score bonus for two routes with the same number of path segments, so that they outrank a match that needs a
+/// prefix added or removed.
 const SAME_LENGTH_SCORE: usize = 100;
 
 /// The catch-all route into which rare routes are merged.
@@ -57,7 +58,8 @@ pub(super) fn name(route: &Route) -> String {
     }
 }
 
-/// How well a counted route matches a traced one; `None` if it does not. A proxy can add or remove a prefix.
+/// Scores how well a route from logs or metrics matches a traced route, or returns `None` for no match. It allows for a
+/// proxy adding or removing a path prefix.
 pub(super) fn similarity(counted: &Route, traced: &Route) -> Option<usize> {
     if !counted.method.is_empty() && !traced.method.is_empty() && counted.method != traced.method {
         return None;
@@ -78,7 +80,8 @@ pub(super) fn similarity(counted: &Route, traced: &Route) -> Option<usize> {
     (equal > 0 || is_same_length).then_some(equal + if is_same_length { SAME_LENGTH_SCORE } else { 0 })
 }
 
-/// The base endpoint that has a route's name, or whose name's words are in the route.
+/// Finds the base scenario's endpoint for `route`: by exact name, or else the longest name whose words appear in the
+/// route.
 pub(super) fn named(endpoints: &[BaseEndpoint<'_>], route: &Route) -> Option<usize> {
     let own = name(route);
     let route_words = words(&route.label());
@@ -95,7 +98,8 @@ fn is_probe(endpoint: &BaseEndpoint<'_>) -> bool {
     endpoint.name == "health" && endpoint.role == Role::Fixed
 }
 
-/// The base endpoint for the routes that match none by name: one of `preferred`, or else the first that can change.
+/// Chooses the base scenario's endpoint for routes that match no name: one of `preferred`, or else the first that
+/// calibration may modify.
 pub(super) fn default(endpoints: &[BaseEndpoint<'_>], preferred: &[&str]) -> Option<usize> {
     let by_name = |name: &&str| endpoints.iter().position(|endpoint| endpoint.name == *name);
     let named = preferred.iter().chain(&["request", "other"]).find_map(by_name);
@@ -108,7 +112,7 @@ pub(super) fn of_base(base: &Base<'_>, service: usize, endpoint: usize) -> usize
     base.endpoints[..service].iter().map(Vec::len).sum::<usize>() + endpoint
 }
 
-/// Adds an endpoint under a name that its service does not have yet.
+/// Adds an endpoint to the model and returns its index. If the name is taken in its service, a number is appended.
 pub(super) fn add(model: &mut Model, mut endpoint: Endpoint) -> usize {
     let is_taken = |name: &String| {
         model.endpoints.iter().any(|existing| existing.service == endpoint.service && existing.name == *name)
@@ -130,7 +134,7 @@ mod tests {
     }
 
     #[test]
-    fn routes_give_readable_names() {
+    fn routes_are_converted_to_lowercase_hyphenated_endpoint_names() {
         let names = ["GET /products/*", "GET /", "shop.Stock/Reserve", "é/…"].map(|label| name(&route(label)));
         assert_eq!(names, ["get-products-id", "get-root", "shop-stock-reserve", "é"]);
     }

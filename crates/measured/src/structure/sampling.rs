@@ -1,4 +1,4 @@
-//! Finds the share of the requests that have a trace, and looks for signs that they were not chosen at random.
+//! Estimates the trace sampling ratio, and looks for signs of biased sampling, such as tail sampling.
 
 use std::collections::BTreeMap;
 
@@ -15,23 +15,28 @@ use crate::units::{percent, time};
 /// A sampling ratio above this counts as 1. The shortfall is attributed to recordings that start and end at different
 /// times.
 const COMPLETE: f64 = 0.9;
-/// A time before 1980 counts from the start of the recording, as in a Chrome trace, so its real date is unknown.
+/// The Unix time of 1980. Earlier timestamps are taken to be relative to the start of the recording, as in a Chrome
+/// trace, so their real date is unknown.
 const UNDATED: f64 = 315_532_800.0;
-/// Counts are incomplete if the traces reach this multiple of them, plus sampling error.
+/// A log or counter is considered incomplete if the number of traces reaches this multiple of its request count, plus
+/// sampling error.
 const UNDERCOUNT_FACTOR: f64 = 1.1;
 /// The sampling error allowed in a number of traces, in standard deviations.
 const COUNT_SIGMAS: f64 = 4.0;
-/// Counts are taken from the period of the traces if they cover this fraction of it.
+/// Request counts are restricted to the time range of the traces only if they cover at least this fraction of that
+/// range.
 const COMMON_PERIOD_MIN: f64 = 0.5;
-/// Traces are biased above this multiple of the counted error rate, plus sampling error.
+/// Trace sampling counts as biased if the traced error rate exceeds this multiple of the rate in logs or metrics, plus
+/// sampling error.
 const ERROR_BIAS_FACTOR: f64 = 1.5;
-/// Traces are biased above this multiple of the counted mean latency, plus sampling error.
+/// Trace sampling counts as biased if the traced mean latency exceeds this multiple of the mean in logs or metrics,
+/// plus sampling error.
 const LATENCY_BIAS_FACTOR: f64 = 1.15;
 /// The sampling error allowed in the mean latency of traces, in standard errors.
 const LATENCY_SIGMAS: f64 = 3.0;
-/// Without counts, it takes this many traces to suspect tail sampling.
+/// Without logs or metrics to compare with, tail sampling is suspected only if there are at least this many traces.
 const BIAS_TRACES_MIN: f64 = 20.0;
-/// Without counts, a larger fraction of failed traces suggests tail sampling.
+/// Without logs or metrics to compare with, tail sampling is suspected if more than this fraction of the traces failed.
 const FAILED_TRACES_MAX: f64 = 0.2;
 
 /// Sets the model's sampling ratio, and the rate of each traced endpoint.
@@ -44,7 +49,7 @@ pub(super) fn infer(evidence: Evidence<'_>, traced: &Traced<'_>, counted: &mut [
     let mut by_service: BTreeMap<usize, Vec<&Counted>> = BTreeMap::new();
     counted.iter().for_each(|counts| by_service.entry(counts.service).or_default().push(counts));
     let endpoints = model.by_service();
-    // The best comparison is at the service with the most requests that both count.
+    // Estimate the sampling ratio at the service with the most traced requests that logs or metrics also cover.
     let pairs = by_service.iter().map(|(service, counted)| {
         let is_counted = |index: &&usize| counted.iter().any(|counts| counts.endpoint.is_none_or(|own| own == **index));
         let requests: Vec<&Request> =
@@ -71,7 +76,8 @@ pub(super) fn infer(evidence: Evidence<'_>, traced: &Traced<'_>, counted: &mut [
     if let Some((ratio, basis)) = found.filter(|(ratio, _)| *ratio / kept <= COMPLETE) {
         model.notes.push(format!("the traces are {} of the requests, judging by {basis}", percent(ratio / kept)));
     }
-    // With too few traces, the rate itself is reported as unknown elsewhere.
+    // Warn about an unknown sampling ratio, unless there are so few traces that the request rate itself is reported as
+    // unknown.
     if found.is_none()
         && traced.requests.iter().filter(|request| !matches!(request.source, Cause::Call(_))).count() >= TRACES_MIN
     {
@@ -101,7 +107,8 @@ pub(super) fn infer(evidence: Evidence<'_>, traced: &Traced<'_>, counted: &mut [
     }
 }
 
-/// Reports counts from a different period than the traces, because their ratio then does not give the sampling ratio.
+/// Warns if the logs or metrics cover a different period than the traces, since comparing them then does not give the
+/// sampling ratio.
 fn report_other_period(traced: &Traced<'_>, counted: &[Counted], model: &mut Model) {
     let distance =
         |counts: &Counted| (counts.period.start - traced.period.end).max(traced.period.start - counts.period.end);
@@ -120,7 +127,8 @@ fn report_other_period(traced: &Traced<'_>, counted: &[Counted], model: &mut Mod
     }
 }
 
-/// Scales up the counts of a service that has more traces than counted requests, as with the log of one replica.
+/// Scales up a service's request counts from logs or metrics if it has more traces than that, as when only one
+/// replica's log was supplied.
 fn complete_counts(traced: &Traced<'_>, counted: &mut [Counted], model: &mut Model) {
     for (service, endpoints) in model.by_service().into_iter().enumerate() {
         let is_traced =
@@ -147,7 +155,8 @@ fn complete_counts(traced: &Traced<'_>, counted: &mut [Counted], model: &mut Mod
     }
 }
 
-/// The rate of counted requests in the period of the traces, or else in their own.
+/// The request rate from a log or metric during the traced period. Falls back to its overall rate if the two periods
+/// overlap too little.
 fn rate_during(counted: &Counted, traced: &Traced<'_>) -> Option<f64> {
     let start = traced.period.start.max(counted.period.start);
     let end = traced.period.end.min(counted.period.end);

@@ -1,4 +1,5 @@
-//! Divides one request into its own time and stages of calls, and finds when it holds a database connection.
+//! Splits a traced request into stages of outgoing calls and its own time between them, and finds when it holds a
+//! database connection.
 //!
 //! Calls that overlap form one stage. A connection is held from its checkout or the start of a transaction until the
 //! last query before the next checkout, the end of the transaction, or its release. Without such spans, each query
@@ -13,17 +14,18 @@ use super::attempts::{LogicalCall, logical_calls};
 use super::proxies::Targets;
 use crate::normalise::{Request, resolution, seconds};
 
-/// Own time shorter than this many seconds inside a held connection is counted as outside it.
+/// Time spent in the service while holding a connection is modelled as part of the hold only if it lasts at least this
+/// many seconds.
 const HELD_MIN: f64 = 3e-4;
 
-/// What a request did, without the order of its calls.
+/// A summary of where one traced request spent its time, and which database connections it held.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Timeline {
-    /// The request's own time outside held connections, in seconds.
+    /// The seconds that the request spent in its service, neither waiting for a call nor holding a connection.
     pub(crate) own: f64,
     /// The total time spent checking out connections, in seconds.
     pub(crate) checkout: f64,
-    /// The start and end of the longest uninterrupted interval of own time.
+    /// The start and end of the longest interval in which the request made no call.
     pub(crate) longest: (u64, u64),
     /// The database and the period of each held connection.
     pub(crate) holds: Vec<(usize, u64, u64)>,
@@ -31,18 +33,18 @@ pub(crate) struct Timeline {
     /// A database that the request queries before and after another call, if no span shows whether it keeps the
     /// connection.
     pub(crate) interrupted: Option<usize>,
-    /// Whether a call failed in the end.
+    /// Whether one of the request's awaited calls failed after all its retries.
     pub(crate) has_failed_call: bool,
 }
 
-/// What identifies a step when requests are compared.
+/// The kind and target of a step, used to align the call sequences of different requests.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Token {
     Call(usize),
     /// Parallel calls to these distinct endpoints, sorted.
     Parallel(Vec<usize>),
     Detached(usize),
-    /// The database, and the endpoint of the first query.
+    /// A held connection, identified by the database service and the endpoint of the first query.
     Hold(usize, usize),
 }
 
@@ -50,11 +52,11 @@ pub(super) enum Token {
 #[derive(Clone, Debug)]
 pub(super) struct Item {
     pub(super) token: Token,
-    /// The request's own time before this step, in seconds.
+    /// The seconds that the request spent in its service between the previous step and this one.
     pub(super) gap: f64,
-    /// For parallel calls, the endpoint and the period of each.
+    /// For parallel calls, the (endpoint, start, end) of each call.
     pub(super) calls: Vec<(usize, u64, u64)>,
-    /// For a held connection, its steps and the own time among them.
+    /// For a held connection, the steps made while holding it. `held` is the time spent between those steps.
     pub(super) inner: Vec<Item>,
     pub(super) held: f64,
 }
@@ -63,13 +65,14 @@ pub(super) struct Item {
 struct Stage {
     start: u64,
     end: u64,
-    /// Empty for a checkout.
+    /// The (endpoint, start, end) of each call in this stage. Empty for a connection checkout.
     calls: Vec<(usize, u64, u64)>,
     database: Option<(usize, DatabaseAction)>,
     is_detached: bool,
 }
 
-/// The timeline of a request, its steps, and its own time after the last.
+/// Analyses one traced request. Returns its timing summary, its steps, and the seconds that it spent after the last
+/// step.
 pub(super) fn from_request(request: &Request, traced: &Traced<'_>, targets: &Targets) -> (Timeline, Vec<Item>, f64) {
     let calls = logical_calls(request, traced, targets);
     let stages = stages(request, &calls, traced);
@@ -125,7 +128,8 @@ pub(super) fn from_request(request: &Request, traced: &Traced<'_>, targets: &Tar
     (timeline, items, gap + gaps[stages.len()])
 }
 
-/// See [`Timeline::interrupted`].
+/// Finds a database that the request queries both before and after another call, with no span that shows whether it
+/// holds the connection meanwhile.
 fn interrupted(stages: &[Stage]) -> Option<usize> {
     use DatabaseAction::{Begin, Checkout, End, Release};
     // For each database, the last stage that queries it, and whether any span shows a transaction or a connection.
@@ -184,7 +188,8 @@ fn stages(request: &Request, calls: &[LogicalCall<'_>], traced: &Traced<'_>) -> 
     });
     let mut all: Vec<Stage> = checkouts.chain(calls.iter().map(of_call)).collect();
     all.sort_by_key(|stage| stage.start);
-    // Go's database/sql resets a connection as it takes it from the pool, and not as it returns it.
+    // If the first database span is a release, treat releases as checkouts: Go's database/sql resets a connection when
+    // taking it from the pool, not when returning it.
     if all.iter().find_map(|stage| stage.database).is_some_and(|(_, action)| action == DatabaseAction::Release) {
         let actions = all.iter_mut().filter_map(|stage| stage.database.as_mut()).map(|(_, action)| action);
         actions
@@ -194,7 +199,7 @@ fn stages(request: &Request, calls: &[LogicalCall<'_>], traced: &Traced<'_>) -> 
     let mut stages: Vec<Stage> = Vec::new();
     let mut awaited = usize::MAX;
     for stage in all {
-        // With coarse timestamps, calls in sequence seem to overlap a little.
+        // Ignore overlap within the timestamp error, since coarse timestamps make sequential calls seem to overlap.
         let error = resolution(stage.start);
         let overlaps = |last: &&mut Stage| {
             stage.start + error < last.end || stage.start == last.start && stage.end > stage.start + error
@@ -214,7 +219,8 @@ fn stages(request: &Request, calls: &[LogicalCall<'_>], traced: &Traced<'_>) -> 
     stages
 }
 
-/// The later stages that use one database, up to its next checkout: the first of each kind, and the last of all.
+/// The indices of the upcoming stages that use one database before its next checkout: the next release, transaction
+/// begin and transaction end, and the last use.
 #[derive(Clone, Copy, Default)]
 struct Later {
     release: Option<usize>,
@@ -223,7 +229,8 @@ struct Later {
     last: Option<usize>,
 }
 
-/// For each stage, the last stage of the hold that it would begin; `None` if it uses no database.
+/// For each stage of calls, returns the index of the last stage for which a connection acquired there stays held.
+/// `None` if the stage uses no database.
 fn last_held(stages: &[Stage]) -> Vec<Option<usize>> {
     let mut lasts = vec![None; stages.len()];
     let mut by_database = BTreeMap::<usize, Later>::new();
@@ -234,7 +241,8 @@ fn last_held(stages: &[Stage]) -> Vec<Option<usize>> {
             DatabaseAction::Release => None,
             DatabaseAction::Checkout => later.release.or(later.last),
             DatabaseAction::Begin => later.release.or(later.end),
-            // A commit without a span for its start ends a transaction that the first query began.
+            // If a commit follows with no BEGIN span before it, assume that this query began the transaction, and hold
+            // the connection until the commit.
             _ => later.release.or(later.end.filter(|end| later.begin.is_none_or(|begin| begin > *end))),
         };
         lasts[index] = Some(last.unwrap_or(index));

@@ -1,4 +1,5 @@
-//! Measures each traced endpoint: its flow of calls, its own time, its failures, and the transit of calls to it.
+//! Measures each traced endpoint: its call sequence, its time outside calls, its failures, and the gap between its
+//! callers' client spans and its server spans.
 
 use std::collections::BTreeMap;
 
@@ -15,14 +16,15 @@ use crate::units::{count, counted};
 
 /// The maximum number of requests from which a flow is inferred. Larger sets are sampled evenly.
 const FLOW_REQUESTS_MAX: usize = 4_000;
-/// The quantile of the transit times that stands for a call that did not queue.
+/// This quantile of the gaps between client and server spans estimates the overhead of a call that did not queue.
 const UNQUEUED_QUANTILE: f64 = 0.1;
-/// A checkout's time beyond this multiple of an uncontended one is a wait for the pool.
+/// The part of a connection checkout beyond this multiple of the uncontended checkout time counts as waiting for the
+/// pool.
 const CHECKOUT_WAIT_FACTOR: f64 = 1.5;
-/// The quantile that stands for an uncontended checkout.
+/// This quantile of the connection checkout durations estimates the uncontended checkout time.
 const FREE_CHECKOUT_QUANTILE: f64 = 0.25;
 
-/// Returns the timeline of each request.
+/// Stores the measurements of every traced endpoint in `model`, and returns the timing summary of each request.
 pub(super) fn measure(traced: &Traced<'_>, targets: &Targets, model: &mut Model) -> Vec<Timeline> {
     let mut timelines = vec![Timeline::default(); traced.requests.len()];
     let mut clients: Vec<Option<&Call>> = vec![None; traced.requests.len()];
@@ -73,7 +75,8 @@ pub(super) fn measure(traced: &Traced<'_>, targets: &Targets, model: &mut Model)
     timelines
 }
 
-/// The requests that show what an endpoint usually does: the successful ones with spans of their own, if it has any.
+/// Selects the requests that represent an endpoint's normal behaviour, preferring successful requests that have server
+/// spans.
 fn typical(all: &[usize], traced: &Traced<'_>) -> Vec<usize> {
     let rank = |index: &usize| (traced.requests[*index].is_ok(), !traced.requests[*index].is_dependency);
     let best = all.iter().map(rank).max();
@@ -89,7 +92,8 @@ fn flow(sequences: &[(Vec<Item>, f64)]) -> Flow {
 }
 
 fn own_time(typical: &[usize], timelines: &[Timeline], traced: &Traced<'_>) -> OwnTime {
-    // A checkout takes some time even if a connection is free.
+    // A checkout takes some time even if a connection is free. Count that much as service time, and only the rest as
+    // waiting.
     let checkouts = typical.iter().map(|index| timelines[*index].checkout).filter(|time| *time > 0.0);
     let usual = CHECKOUT_WAIT_FACTOR * quantile(&sorted(checkouts.collect()), FREE_CHECKOUT_QUANTILE);
     let own = |index: &usize| {
@@ -101,7 +105,7 @@ fn own_time(typical: &[usize], timelines: &[Timeline], traced: &Traced<'_>) -> O
     OwnTime { known_wait: mean(&waits), ..OwnTime::new(Shape::fit(&sorted(typical.iter().map(own).collect())), source) }
 }
 
-/// The failures that no failed call explains.
+/// Measures the failures that an endpoint causes itself: failed requests in which no outgoing call failed.
 fn failure(all: &[usize], typical: &[usize], timelines: &[Timeline], traced: &Traced<'_>) -> Option<Failure> {
     let (failed, passed): (Vec<usize>, Vec<usize>) = all.iter().partition(|index| !traced.requests[**index].is_ok());
     let own = failed.iter().filter(|index| !timelines[**index].has_failed_call);

@@ -1,7 +1,7 @@
 //! Infers the workloads: the rate at each entry point over time, and its mix of routes.
 //!
-//! An entry point keeps the workload that leads to it in the base scenario. Logs and metrics give its rate, or else the
-//! roots of the traces do.
+//! If the base scenario has a workload for an entry point, that workload is reused. Its rate comes from logs and
+//! metrics, or else from root spans.
 
 use std::collections::BTreeMap;
 
@@ -24,21 +24,24 @@ use crate::units::{count, counted};
 /// and bursty above `BURSTY`.
 const EVEN: f64 = 0.25;
 const BURSTY: f64 = 4.0;
-/// At or above this dispersion, requests overlap about as often as with Poisson arrivals.
+/// Arrivals count as random (Poisson-like) if the variance-to-mean ratio of their counts is at least this value.
 const RANDOM: f64 = 0.7;
 /// The minimum number of traces needed to estimate the spacing of requests.
 const SPACED_MIN: usize = 5;
 
-/// The traced and counted requests of one workload.
+/// The requests of one workload, as seen in traces and in logs or metrics.
 #[derive(Default)]
 struct Traffic<'a> {
-    /// The endpoint that clients call, the one behind it that handles the request, and the traced roots there.
+    /// For each traced route: the endpoint that clients call (possibly a proxy), the endpoint that handles the
+    /// requests, and those root requests.
     traced: Vec<(usize, usize, Vec<&'a Request>)>,
-    /// The endpoint that clients call if that is known, the requests, and the share of them that come from outside.
+    /// For each count from logs or metrics: the endpoint that clients call, if known, the count, and the fraction that
+    /// comes from external clients.
     counted: Vec<(Option<usize>, &'a Counted, f64)>,
 }
 
-/// Returns the factor by which leaving out the gaps of the recording raises its rates.
+/// Infers the workloads and adds them to `model`. Returns the factor by which rates rise when the recording's gaps are
+/// excluded.
 pub(super) fn infer(
     (traced, counted): (&Traced<'_>, &[Counted]),
     publishers: &[(usize, usize)],
@@ -104,8 +107,8 @@ pub(super) fn infer(
     coverage.factor
 }
 
-/// The workload for requests from outside to a service, and the endpoint that it calls for them. `None` if the base
-/// scenario has a caller for them that is not traced.
+/// Returns the name of the workload that sends external requests to `service`, and the endpoint that it calls. `None`
+/// if the base scenario shows that they come from an untraced service instead.
 fn enter(
     service: usize,
     endpoint: Option<usize>,
@@ -162,7 +165,8 @@ fn workload(
     let from_counts = period.and_then(|period| {
         LoadProfile::fit(&timed.iter().flat_map(scaled).collect::<Vec<_>>(), &period, &coverage.gaps)
     });
-    // Counters that are scraped a few times a minute cannot show how requests are spaced.
+    // Use counts to judge burstiness only at a resolution of 1 s or finer. Counters scraped a few times per minute
+    // cannot show it.
     let is_exact = timed.iter().flat_map(|(_, counts, _)| &counts.stats.arrivals).all(|counts| counts.length <= 1.0);
     let dispersion = from_traces
         .as_ref()
@@ -215,7 +219,7 @@ fn workload(
 /// Returns each endpoint's fraction of the client traffic, the rate of traced routes that the counts omit, and the
 /// combined measurements. `per_trace` is the rate that one trace represents, and `factor` corrects the counts for gaps.
 fn mix(traffic: &Traffic<'_>, per_trace: f64, factor: f64, model: &Model) -> (Vec<(usize, f64)>, f64, Observed) {
-    // Each target with the endpoint behind it, and its weight.
+    // Each entry is (endpoint that clients call, endpoint that handles the request, weight).
     let mut parts: Vec<(usize, usize, f64)> = Vec::new();
     for (target, counts, share) in &traffic.counted {
         let of_service =
@@ -230,7 +234,7 @@ fn mix(traffic: &Traffic<'_>, per_trace: f64, factor: f64, model: &Model) -> (Ve
             ),
         }
     }
-    // A route that bypasses the proxy is in the traces, but not in its log.
+    // Add the traced routes that the counts omit, such as routes that bypass the proxy whose log was read.
     let has_rate = traffic.counted.iter().any(|(_, counts, _)| counts.rate().is_some());
     if !has_rate && !traffic.traced.is_empty() {
         parts.clear();
@@ -268,7 +272,7 @@ fn mix(traffic: &Traffic<'_>, per_trace: f64, factor: f64, model: &Model) -> (Ve
     (mix.into_iter().collect(), uncounted, observed)
 }
 
-/// Finds the guessed workloads of services whose requests all have a traced caller.
+/// Marks a guessed workload as obsolete if the traces show that its services receive requests only from other services.
 fn find_obsolete(traced: &Traced<'_>, proxies: &Proxies<'_, '_>, model: &mut Model) {
     let by_service = model.by_service();
     let is_traced = |service: usize| {

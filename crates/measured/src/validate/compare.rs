@@ -1,7 +1,7 @@
-//! Compares one run with one part of the recording.
+//! Compares a simulation of the calibrated scenario with a part of the recording.
 //!
-//! A measured percentile has a range, from its sample size and from the resolution of its source, and the simulated one
-//! must be within the tolerance of that range.
+//! Each measured percentile has an uncertainty range, from its sample size and the resolution of its source. The
+//! simulated percentile must be within a tolerance of that range.
 
 use super::rows::{self, range};
 use super::{Comparison, ERRORS, LATENCY_FLOOR, Miss, PERCENTILES, diagnose};
@@ -22,25 +22,26 @@ const ROUTE_FLOOR: f64 = 0.005;
 const ROUTE_ERROR_RATE_TOLERANCE: f64 = 0.05;
 /// With fewer simulated requests than this, a difference within their sampling error is inconclusive.
 const SIMULATED_MIN: f64 = 1_000.0;
-/// Agreement does not count if a larger fraction of the requests could not be compared.
+/// The scenario is not validated if more than this fraction of the requests could not be compared with the simulation.
 const UNCOMPARED_MAX: f64 = 0.5;
-/// A measured percentile shows agreement only if the ends of its range are within this factor.
+/// A measured percentile is precise enough to confirm a match only if its upper bound is within this factor of its
+/// lower bound.
 const RANGE_RATIO_MAX: f64 = 3.0;
-/// The range of a percentile may be wider by this multiple of [`LATENCY_FLOOR`].
+/// Extra width allowed in a measured percentile's uncertainty range, as a multiple of [`LATENCY_FLOOR`].
 const RANGE_FLOORS: f64 = 2.0;
-/// A service's traced rate is checked from this many requests.
+/// A service's request rate from traces is compared with the simulation only if it has at least this many requests.
 const TRACED_REQUESTS_MIN: f64 = 50.0;
-/// A service's counted rate is checked above this many requests per second.
+/// A service's request rate from logs or metrics is compared with the simulation only if it exceeds this many req/s.
 const COUNTED_RATE_MIN: f64 = 0.5;
-/// A busy route must get this fraction of its measured rate.
+/// A busy route's simulated request rate must be at least this fraction of its measured rate.
 const ROUTE_RATE_MIN: f64 = 0.5;
-/// The smallest multiple of its measured p50 at which a route matches.
+/// A route's simulated p50 must be at least this multiple of its measured p50.
 const ROUTE_P50_MIN: f64 = 0.5;
-/// The largest multiple of its measured p50 at which a route matches.
+/// A route's simulated p50 must be at most this multiple of its measured p50.
 const ROUTE_P50_MAX: f64 = 2.0;
 
 impl Comparison {
-    /// `fitted` is the model that was run, and `measured` has the measurements.
+    /// Compares `simulation`, a run of the `fitted` model, with the recorded metrics in `measured`.
     pub(crate) fn new(fitted: &Model, measured: &Model, simulation: Option<&Simulation>) -> Comparison {
         let mut comparison = Comparison { objections: measured.objections.clone(), ..Comparison::default() };
         let Some(simulation) = simulation else {
@@ -129,7 +130,8 @@ impl Comparison {
                 let text = format!("{name} has a {percentile} of {} instead of {}", time(simulated), time(real));
                 miss(size(0.0), size(chance(share, histogram.count() as f64)) > 1.0, text);
             }
-            // A histogram with one wide bucket agrees with almost anything.
+            // Count the percentile as a match only if it was measured precisely. A wide histogram bucket would match
+            // almost anything.
             if high < RANGE_RATIO_MAX * low + RANGE_FLOORS * LATENCY_FLOOR {
                 agreed.push(format!("a {percentile} of {} (measured {})", time(simulated), time(real)));
             }
@@ -146,7 +148,7 @@ impl Comparison {
     fn check_routes(&mut self, endpoints: &[(Row, &Endpoint)], scale: Option<f64>) {
         let is_busy =
             |endpoint: &Endpoint| endpoint.observed.count >= (ROUTE_SHARE_MIN * self.requests).max(ROUTE_REQUESTS_MIN);
-        // The spans of a dependency include the waits of its callers.
+        // Skip untraced dependencies, because their client spans include time spent waiting in the caller.
         let is_own = |endpoint: &Endpoint| !matches!(endpoint.body, Body::Dependency(_));
         let miss = |(row, endpoint): &(Row, &Endpoint)| {
             let observed = &endpoint.observed;
@@ -177,7 +179,8 @@ impl Comparison {
             let Some(real) = service.counted_rate.filter(|rate| *rate > COUNTED_RATE_MIN).or(traced) else { continue };
             let runs = endpoints.iter().filter_map(|endpoint| simulation.endpoints.get(&model.reference(*endpoint)));
             let simulated = runs.map(|run| run.attempts).sum::<f64>() / simulated_total * total;
-            // Traces can miss requests, so they only give a lower bound.
+            // For a rate from traces, flag only a simulated rate that is too low: traces can miss requests, so they
+            // give a lower bound.
             let is_off = match service.counted_rate {
                 Some(_) => (simulated / real - 1.0).abs() > RATE_TOLERANCE,
                 None => simulated / real < 1.0 - RATE_TOLERANCE - ERRORS / requests.sqrt(),
@@ -191,7 +194,8 @@ impl Comparison {
     }
 }
 
-/// Traces can miss requests, so only too low a rate counts.
+/// Describes the mismatch if a route's simulated rate is far below its measured rate. A higher rate is accepted,
+/// because traces can miss requests.
 fn route_rate(row: &Row, scale: Option<f64>) -> Option<String> {
     let real = row.measured.rate?;
     let simulated = row.simulated.rate.unwrap_or(0.0) * scale?;

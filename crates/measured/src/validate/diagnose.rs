@@ -1,4 +1,4 @@
-//! Names the likely cause of a mismatch.
+//! Finds the likely cause of a mismatch between the calibrated scenario and the recording.
 
 use std::collections::BTreeSet;
 
@@ -10,17 +10,17 @@ use crate::model::{Body, Endpoint, Model};
 use crate::profile::rate_text;
 use crate::units::time;
 
-/// Load is blamed only if it exceeds the measured rate by more than this fraction.
+/// A mismatch is blamed on excess load only if the simulated rate exceeds the measured rate by more than this fraction.
 const EXCESS_LOAD_MIN: f64 = 0.1;
-/// A wait inside a span counts above this many standard errors.
+/// Simulated waiting inside a service is treated as real only if it exceeds this many standard errors.
 const WAIT_SIGMAS: f64 = 3.0;
-/// Queueing is blamed above this fraction of the latency.
+/// A mismatch is blamed on queueing only if the simulated wait exceeds this fraction of the latency.
 const WAIT_SHARE_MIN: f64 = 0.3;
 /// An endpoint is blamed only if its p50 is off by more than this fraction.
 const P50_TOLERANCE: f64 = 0.15;
 
-/// Describes the likely cause among the endpoints that `workload` reaches, or among all endpoints. `scale` converts
-/// simulated rates to measured ones.
+/// Describes the likely cause of a mismatch. It examines the endpoints that `workload` reaches, or all endpoints if
+/// that is `None`. `scale` converts simulated rates to measured ones.
 pub(super) fn suspect(
     model: &Model,
     simulation: &Simulation,
@@ -44,7 +44,7 @@ pub(super) fn suspect(
     Some(format!("requests wait {} at {service}, {cause}", time(wait)))
 }
 
-/// The simulated and the measured rate of a service in words, if the simulated one is clearly higher.
+/// Returns "<simulated rate> instead of <measured rate>" if a service's simulated load is clearly higher than measured.
 fn excess_load(service: &str, rows: &[(Row, &Endpoint)], scale: f64) -> Option<String> {
     let own = rows.iter().filter(|(row, _)| row.place.strip_prefix(service).is_some_and(|rest| rest.starts_with('/')));
     let metrics = |(row, endpoint): &(Row, &Endpoint)| {
@@ -82,13 +82,14 @@ fn queueing<'a>(
     Some((&model.services[model.endpoints[index].service].name, wait))
 }
 
-/// The endpoint whose p50 differs the most.
+/// Describes the endpoint whose simulated p50 differs the most from its measured p50.
 fn furthest(rows: &[(Row, &Endpoint)], is_reached: &dyn Fn(&str) -> bool) -> Option<String> {
     let weighed = |(row, Endpoint { observed, .. }): &(Row, &Endpoint)| {
         let real = row.measured.latency[0]?;
         let simulated = row.simulated.latency[0]?;
         let (low, high) = range(observed.latency.as_ref()?, 0)?;
-        // Callers inherit a difference, so the share of their own latency points to where it arises.
+        // Also weight by the relative difference. Callers inherit a callee's absolute error, so the relative error is
+        // largest at its source.
         let weight = (simulated - real).abs() * libm::log(simulated.max(1e-9) / real.max(1e-9)).abs() * observed.count;
         let differs = (simulated / real - 1.0).abs() > P50_TOLERANCE && !(low..=high).contains(&simulated);
         let text = || format!("{} has a p50 of {} instead of {}", row.place, time(simulated), time(real));

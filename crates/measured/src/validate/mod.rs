@@ -8,13 +8,13 @@ use crate::model::Objection;
 use crate::units::{count, listed};
 use crate::{Row, Verdict};
 
-/// Each percentile, with its tolerance.
+/// The latency percentiles to compare, as (name, quantile, relative tolerance).
 const PERCENTILES: [(&str, f64, f64); 3] = [("p50", 0.5, 0.15), ("p95", 0.95, 0.25), ("p99", 0.99, 0.3)];
-/// A difference in latency that no client notices, in seconds.
+/// Latency differences below this many seconds are ignored, since no client would notice them.
 const LATENCY_FLOOR: f64 = 0.001;
 /// The minimum number of held-out requests for a validation.
 pub(crate) const REQUESTS_MIN: f64 = 20.0;
-/// The width of a measurement's range in standard errors.
+/// The uncertainty allowed on each side of a measurement, in standard errors.
 const ERRORS: f64 = 2.0;
 
 #[derive(Clone, Debug)]
@@ -22,13 +22,13 @@ pub(crate) struct Validation {
     pub(crate) verdict: Verdict,
     pub(crate) summary: String,
     pub(crate) advice: &'static str,
-    /// Whether the rows are those of the held-out part.
+    /// Whether the comparisons use only the part of the recording that was held out from fitting.
     pub(crate) is_held_out: bool,
     pub(crate) entry_points: Vec<Row>,
     pub(crate) endpoints: Vec<Row>,
 }
 
-/// A difference beyond its tolerance.
+/// A difference between a simulated and a measured metric that exceeds its tolerance.
 #[derive(Clone, Debug)]
 struct Miss {
     /// The size of the difference, as a multiple of the tolerance.
@@ -61,7 +61,7 @@ impl Comparison {
         self.misses.iter().max_by(|a, b| a.size.total_cmp(&b.size))
     }
 
-    /// The start of a sentence about the held-out part.
+    /// Builds the opening words of a summary sentence about the part of the recording that was held out from fitting.
     fn part(&self) -> String {
         let requests =
             if self.requests > 0.0 { format!(" ({} requests)", count(self.requests)) } else { String::new() };
@@ -73,7 +73,7 @@ impl Comparison {
         Some(format!("{start} {}.{}", self.worst()?.text, suspect.unwrap_or_default()))
     }
 
-    /// Why nothing could be held out, and what to do about it.
+    /// Explains why the scenario could not be validated on held-out data, and what the user should record instead.
     fn shortcoming(&self) -> (&'static str, &'static str) {
         match self {
             Comparison { has_latency: false, .. } => (
@@ -96,7 +96,8 @@ impl Comparison {
     }
 }
 
-/// Combines the comparison on the held-out part, if there is one, with that of the final scenario on all the recording.
+/// Decides the calibration verdict from the comparison on held-out data, if any, and the comparison on the whole
+/// recording.
 pub(crate) fn verdict(held_out: Option<Comparison>, whole: Comparison) -> Validation {
     let undecided =
         whole.undecided.iter().chain(held_out.iter().flat_map(|comparison| &comparison.undecided)).next().cloned();

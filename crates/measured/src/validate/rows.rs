@@ -12,10 +12,11 @@ use crate::{EndpointMetrics, Row};
 
 /// A percentile is compared only if at least this many requests lie above it.
 const BEYOND_MIN: f64 = 3.0;
-/// A percentile in the first bucket is shown only if that ends below this multiple of [`LATENCY_FLOOR`].
+/// A percentile in a histogram's first bucket is shown only if the bucket's upper bound is below this multiple of
+/// [`LATENCY_FLOOR`].
 const FIRST_BUCKET_FLOORS: f64 = 5.0;
 
-/// The row of each measured endpoint.
+/// Builds a row of measured and simulated metrics for each endpoint in the recording.
 pub(super) fn endpoints<'a>(fitted: &Model, measured: &'a Model, simulation: &Simulation) -> Vec<(Row, &'a Endpoint)> {
     // Numbered names can differ between parts of a recording, so endpoints are matched by their descriptions.
     let mut described: BTreeMap<(&str, &str), Vec<String>> = BTreeMap::new();
@@ -43,7 +44,8 @@ pub(super) fn endpoints<'a>(fitted: &Model, measured: &'a Model, simulation: &Si
             _ => own,
         };
         let run = simulation.endpoints.get(&place);
-        // A caller's span includes the transit, which is simulated in the caller.
+        // If latency was measured at the caller, add the network and framework overhead, which the simulation models in
+        // the caller.
         let transit = transits.get(&place).copied().filter(|_| endpoint.observed.includes_queue).unwrap_or(0.0);
         let mut row = row(place, &endpoint.observed, run, simulation.seconds);
         row.simulated.latency.iter_mut().flatten().for_each(|latency| *latency += transit);
@@ -52,7 +54,7 @@ pub(super) fn endpoints<'a>(fitted: &Model, measured: &'a Model, simulation: &Si
     rows
 }
 
-/// The range of a measured percentile; `None` if too few requests are beyond it.
+/// The uncertainty range of a measured latency percentile, or `None` if too few requests lie above that percentile.
 pub(super) fn range(latency: &Latency, index: usize) -> Option<(f64, f64)> {
     let share = PERCENTILES[index].1;
     let (low, high) = latency.quantile_bounds[index]?;
@@ -68,7 +70,7 @@ pub(super) fn range(latency: &Latency, index: usize) -> Option<(f64, f64)> {
 pub(super) fn row(place: String, measured: &Observed, run: Option<&Simulated>, seconds: f64) -> Row {
     let percentile = |index: usize| {
         let latency = measured.latency.as_ref()?;
-        // A histogram says nothing about the values inside its first bucket.
+        // Omit a percentile that falls in a wide first histogram bucket, where its value is unknown.
         let is_known = |(low, high): &(f64, f64)| *low > 0.0 || *high < FIRST_BUCKET_FLOORS * LATENCY_FLOOR;
         range(latency, index).filter(is_known).map(|_| quantile(&latency.samples, PERCENTILES[index].1))
     };

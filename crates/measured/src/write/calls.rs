@@ -1,4 +1,4 @@
-//! Writes calls. They keep the policies and the routing that the base scenario has for their callee.
+//! Writes the call steps of a calibrated scenario, keeping the base scenario's policies and routing for each callee.
 
 use language::schema::Step;
 use models::policy::CallPolicy;
@@ -9,13 +9,14 @@ use crate::base::{BaseEndpoint, Site};
 use crate::model::{Body, Link, Mark, Retry};
 use crate::units::duration;
 
-/// The comment with which the import marks nginx's retries.
+/// The comment with which the importer marks nginx retries that apply only to idempotent methods.
 const IDEMPOTENT_ONLY: &str = "// Not for POST, LOCK or PATCH";
-/// A configured timeout below this multiple of the measured one accounts for it.
+/// A configured timeout is taken to explain the measured timeout if it is below this multiple of the measured value.
 const TIMEOUT_MATCH_FACTOR: f64 = 1.2;
 
 impl<'b> Writer<'_, 'b> {
-    /// The base scenario's call from an endpoint, or else from its service, to a service.
+    /// Finds a call to `service` in the base scenario, first in the `caller` endpoint and then in the other endpoints
+    /// of its service.
     fn site(&self, caller: usize, service: usize) -> Option<(&BaseEndpoint<'b>, &Site<'b>)> {
         let caller = &self.model.endpoints[caller];
         let endpoints = self.base.endpoints_of(caller.service);
@@ -70,7 +71,8 @@ impl<'b> Writer<'_, 'b> {
         let has_guess = policies.iter().any(Item::has_guess);
         match &policies[..] {
             [] => Item::group(open, fields, ")"),
-            // Every call to a store has a guessed timeout, so keep it on the call's line for brevity.
+            // Keep a single guessed policy on the call's line for brevity, since every call to a data store has a
+            // guessed timeout.
             [only] if has_guess && only.clone().unmarked().lines_in_list().len() == 1 => {
                 fields.push(Item::group("[", vec![only.clone().unmarked()], "]").named("policies"));
                 Item::group(open, fields, ")").marked(&Mark::Guess)
@@ -82,7 +84,8 @@ impl<'b> Writer<'_, 'b> {
         }
     }
 
-    /// The configured policies, with the measured ones in place of guesses.
+    /// Returns a call's policies from the base scenario, with guessed values replaced by the measured timeout and
+    /// retries.
     fn policies(&self, caller: usize, callee: usize) -> Vec<Item> {
         let service = self.model.endpoints[callee].service;
         let method = &self.model.endpoints[callee].route.method;
@@ -116,7 +119,8 @@ impl<'b> Writer<'_, 'b> {
         policies.into_iter().map(|(_, item)| item).collect()
     }
 
-    /// The steps of a proxy's endpoint for the route of `callee`, without the paths that lead to other services.
+    /// Copies the steps of a proxy's endpoint for the route of `callee`, omitting the branches that lead to other
+    /// services.
     pub(super) fn forward(
         &self,
         endpoint: &BaseEndpoint<'_>,
@@ -159,7 +163,8 @@ impl<'b> Writer<'_, 'b> {
             let own = self.of_base(site.service, site.endpoint);
             let target = callee.and_then(|callee| self.counterpart(callee, site.service)).unwrap_or(own);
             let reference = self.refer(target);
-            // Without its endpoint, a call is ambiguous once the service has several.
+            // Rewrite a call that names only the service if calibration added endpoints to that service, since it would
+            // be ambiguous.
             let is_same = target == own
                 && (site.call.to.contains('/')
                     || self.by_service[site.service].len() == self.base.endpoints[site.service].len());
@@ -168,7 +173,7 @@ impl<'b> Writer<'_, 'b> {
         Item::copy(self.base, path, &replacements)
     }
 
-    /// The endpoint of `service` with the route of `endpoint`.
+    /// Finds the endpoint of `service` that serves the same route as `endpoint`.
     fn counterpart(&self, endpoint: usize, service: usize) -> Option<usize> {
         let wanted = &self.model.endpoints[endpoint];
         let is_same = |other: &&usize| {
@@ -184,10 +189,11 @@ impl<'b> Writer<'_, 'b> {
     }
 }
 
-/// Adds a measured retry, unless the configuration explains it.
+/// Adds the retry policy inferred from traces, unless a configured policy already accounts for the observed retries.
 fn add_retry(policies: &mut Vec<(Option<&CallPolicy>, Item)>, retry: &Retry) {
     let configured = policies.iter().enumerate().find_map(|(index, (policy, item))| match policy {
-        // A proxy's retries select errors by class, and have no client spans.
+        // Match proxy retries only with a policy that has `retry_on`, as a proxy's policy does, and client retries only
+        // with one that does not.
         Some(CallPolicy::Retry(own)) if own.retry_on.is_empty() != retry.is_in_proxy => {
             Some((index, own.attempts, item))
         }

@@ -13,9 +13,10 @@ use crate::base::component_path;
 use crate::model::{Cache, Mark, Queue};
 use crate::units::{count, percent};
 
-/// The age at which an unprocessed message fails a check, as in an import of configuration.
+/// The maximum message age in the check generated for each new queue. The configuration importer uses the same value.
 const MESSAGE_AGE: &str = "10s";
-/// Messages are delivered only once to a consumer with a higher error rate than this.
+/// Redelivery is disabled for a consumer whose error rate exceeds this fraction, since it would multiply the recorded
+/// load.
 const REDELIVERED_FAILURES_MAX: f64 = 0.25;
 
 fn field(name: &str, value: impl ToString, mark: &Mark) -> Item {
@@ -23,7 +24,8 @@ fn field(name: &str, value: impl ToString, mark: &Mark) -> Item {
 }
 
 impl Writer<'_, '_> {
-    /// Returns the checks that new queues need.
+    /// Writes the inferred pools, locks, caches and queues to `patch`. Returns the `expect` entries to add for new
+    /// queues.
     pub(super) fn components(&self, patch: &mut Patch<'_, '_>) -> Vec<Item> {
         let mut all: Vec<(String, Item)> = Vec::new();
         for ((_, callee), pool) in
@@ -84,14 +86,16 @@ impl Writer<'_, '_> {
         Item::group("Cache(", fields, ")")
     }
 
-    /// Returns the value of a new queue. A queue that the base scenario already has is changed in place instead.
+    /// Returns the RON definition of a new queue. If the base scenario already has the queue, edits it in `patch`
+    /// instead.
     fn queue(&self, queue: &Queue, patch: &mut Patch<'_, '_>) -> Option<Item> {
         let to = quoted(&self.model.reference(queue.consumer));
         let traced = Mark::Measured("the consumer's spans".to_owned());
         let prefetch = queue.prefetch.as_ref().map(|(limit, mark)| Item::new(limit.to_string()).marked(mark));
         let configured =
             queue.base.as_ref().and_then(|name| Some((component_path(name), self.base.scenario.components.get(name)?)));
-        // The recorded rate already includes redeliveries. At this error rate, unlimited redelivery would multiply it.
+        // Disable redelivery if the consumer fails often. The recorded rate already includes redeliveries, and more
+        // would multiply it.
         let failure = self.model.endpoints[queue.consumer].failure.as_ref();
         let deliveries = failure
             .filter(|failure| failure.share > REDELIVERED_FAILURES_MAX)
@@ -136,7 +140,8 @@ impl Writer<'_, '_> {
         }
     }
 
-    /// The partitions of a stream whose number is a guess: those that the spans name, or one for each busy consumer.
+    /// Infers a stream's partition count if the base scenario only guesses it: the count seen in spans, or else one per
+    /// concurrently active consumer.
     fn partitions(&self, queue: &Queue, path: &str, component: &Component) -> Option<(usize, Mark)> {
         let Component::Stream(stream) = component else { return None };
         let service = self.base.service(self.model.endpoints[queue.consumer].service);
@@ -147,7 +152,7 @@ impl Writer<'_, '_> {
         found.filter(|_| self.base.is_unknown(&format!("{path}.partitions")))
     }
 
-    /// Removes the components that only replaced steps used, and the guessed checks on them.
+    /// Removes the components that no step uses after calibration, and their guessed `expect` entries.
     fn remove_unused(&self, patch: &mut Patch<'_, '_>) {
         let mentions = patch.mentions();
         let mut used = BTreeSet::new();
@@ -169,7 +174,7 @@ impl Writer<'_, '_> {
         }
     }
 
-    /// The paths of the guessed checks on a workload or a component.
+    /// The paths of the `expect` entries marked `// guess` that concern the workload or component named `subject`.
     pub(super) fn guessed_checks(&self, subject: &str) -> Vec<String> {
         let is_about = |check: &language::schema::Expect| {
             check.slo.as_deref() == Some(subject)

@@ -23,7 +23,7 @@ struct Writer<'a, 'b> {
     base: &'a Base<'b>,
     model: &'a Model,
     by_service: Vec<Vec<usize>>,
-    /// The endpoints that something refers to.
+    /// The endpoints that must be written because a call, workload or setting refers to them.
     needed: RefCell<BTreeSet<usize>>,
 }
 
@@ -45,7 +45,7 @@ pub(crate) fn scenario(base: &Base<'_>, model: &Model, validation: Option<&Valid
     patch.apply()
 }
 
-/// The value of the field `calibration`.
+/// Builds the scenario's `calibration` field, which records the verdict, the recorded rates and the unknown limits.
 fn record(model: &Model, validation: &Validation) -> Item {
     let text = |name: &str, text: &str| Item::new(quoted(text)).named(name);
     let rate = |workload: &crate::model::Workload| {
@@ -91,7 +91,8 @@ impl Writer<'_, '_> {
         self.by_service[own.service].iter().copied().filter(is_derived).collect()
     }
 
-    /// Whether measured endpoints have taken the place of a placeholder, so that it stays only if something calls it.
+    /// Whether measured endpoints have replaced this guessed endpoint of the base scenario. It is then kept only if
+    /// something still calls it.
     fn is_superseded(&self, index: usize) -> bool {
         let endpoint = &self.model.endpoints[index];
         let Some(own) = endpoint.base.map(|own| &self.base.endpoints[endpoint.service][own]) else { return false };
@@ -157,7 +158,7 @@ impl Writer<'_, '_> {
             })
     }
 
-    /// Keeps the endpoints that probes, pools and releases name.
+    /// Marks the endpoints that probes, pools and releases refer to as needed, so that they are not removed.
     fn refer_from_settings(&self) {
         for (service, (name, settings)) in self.base.scenario.services.iter().enumerate() {
             let probed: Vec<&String> =

@@ -9,19 +9,20 @@ use crate::base::Base;
 struct Edit {
     range: Range<usize>,
     text: String,
-    /// For a replaced value, the new mark of its line. `Some(None)` removes the mark.
+    /// For a replaced value, the new `// guess` or `// measured:` comment of its line. `Some(None)` removes that
+    /// comment.
     mark: Option<Option<String>>,
 }
 
-/// The positions of each quoted string, and of each of its prefixes that ends before a dot. New text has the position
-/// `usize::MAX`.
+/// An index of the names that a scenario's text mentions. It maps each quoted string, and each prefix of it before a
+/// dot, to its byte offsets. Newly added text has the offset `usize::MAX`.
 #[derive(Default)]
 pub(super) struct Mentions(BTreeMap<String, Vec<usize>>);
 
 impl Mentions {
     fn add(&mut self, text: &str, position: usize) {
         let ends = text.match_indices('.').map(|(at, _)| at).chain([text.len()]);
-        // Text with a line break lies between two strings, so it is not a name.
+        // Skip text that contains a line break: it lies between two quoted strings, so it is not a name.
         for end in ends.filter(|_| !text.contains('\n')) {
             self.0.entry(text[..end].to_owned()).or_default().push(position);
         }
@@ -36,7 +37,7 @@ impl Mentions {
 pub(super) struct Patch<'a, 'b> {
     base: &'a Base<'b>,
     edits: Vec<Edit>,
-    /// The closing brackets before which something has been added.
+    /// The byte offsets of the closing brackets before which items have already been appended.
     extended: Vec<usize>,
 }
 
@@ -50,7 +51,7 @@ impl<'a, 'b> Patch<'a, 'b> {
         &line[..line.len() - line.trim_start().len()]
     }
 
-    /// The bytes of a field or an entry with its key, or of an element.
+    /// The byte range of the value at `path`, including its field name or map key if it has one.
     fn with_key(&self, path: &str) -> Option<Range<usize>> {
         let span = self.base.span(path)?;
         let text = self.base.source.text();
@@ -89,7 +90,8 @@ impl<'a, 'b> Patch<'a, 'b> {
         let lines: String =
             value.named(name).lines_in_list().iter().flat_map(|line| [&indent, line.as_str()]).collect();
         let is_followed = !self.base.line_after(at).trim().is_empty();
-        // The line break after the last new field is added once.
+        // Remove the trailing line break added with an earlier field, so that only the last new field is followed by
+        // one.
         self.edits.retain(|edit| edit.range != (at..at) || edit.text != indent);
         self.edits.push(Edit { range: at..at, text: lines, mark: None });
         self.edits.extend(is_followed.then_some(Edit { range: at..at, text: indent, mark: None }));
@@ -111,7 +113,8 @@ impl<'a, 'b> Patch<'a, 'b> {
                 self.edits.push(Edit { range: last..last, text: ",".to_owned(), mark: None });
             }
             if !self.base.line_before(close).trim().is_empty() {
-                // The line's mark applies to the existing values, so keep it with them.
+                // The closing bracket moves to a new line. Keep any `// guess` or `// measured:` comment on the old
+                // line, with the values that it describes.
                 let rest = self.base.line_after(close);
                 let mark = mark_position(rest)
                     .filter(|_| last > span.start + 1)
@@ -157,12 +160,12 @@ impl<'a, 'b> Patch<'a, 'b> {
         self.edits.push(Edit { range: start..end, text: String::new(), mark: None });
     }
 
-    /// The bytes of values of the base scenario, with their keys.
+    /// The byte ranges of the values at `paths` in the base scenario, including their keys.
     pub(super) fn ranges(&self, paths: &[&str]) -> Vec<Range<usize>> {
         paths.iter().filter_map(|path| self.with_key(path)).collect()
     }
 
-    /// The names in the text of the base scenario that is kept so far, and in the new text.
+    /// Indexes the quoted names that the scenario would contain after the edits made so far.
     pub(super) fn mentions(&self) -> Mentions {
         let text = self.base.source.text();
         let mut mentions = Mentions::default();
@@ -196,7 +199,7 @@ impl<'a, 'b> Patch<'a, 'b> {
     }
 }
 
-/// Replaces the marks of the lines on which replaced values end.
+/// Updates the `// guess` and `// measured:` comments on the lines where replaced values end.
 fn with_marks(text: &str, marks: &[(usize, Option<String>)]) -> String {
     let mut result = String::new();
     let mut done = 0;

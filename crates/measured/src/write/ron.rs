@@ -5,18 +5,19 @@ use language::text::GUESS;
 use crate::base::{Base, MEASURED};
 use crate::model::Mark;
 
-/// The longest value that stays on one line. Steps are indented by 20 columns or more.
+/// The maximum length of a value written on one line. It leaves room for the indentation of steps, which is 20 columns
+/// or more.
 const WIDTH: usize = 96;
 pub(super) const INDENT: &str = "    ";
 
-/// A value, a field or an entry, without its comma.
+/// The RON text of a value, struct field or map entry, without a trailing comma.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Item {
     /// The comment lines above the item.
     comments: Vec<String>,
     /// The item's lines, of which there is at least one. Indentation is relative to the first.
     lines: Vec<String>,
-    /// The comment at the end of its last line.
+    /// The `// guess` or `// measured:` comment at the end of the item's last line.
     mark: Option<String>,
 }
 
@@ -35,7 +36,7 @@ pub(super) fn comment(mark: &Mark) -> String {
     }
 }
 
-/// The position of the mark in the rest of a line.
+/// The byte offset of the `// guess` or `// measured:` comment in `rest`, the remainder of a line.
 pub(super) fn mark_position(rest: &str) -> Option<usize> {
     rest.find(MEASURED).or_else(|| rest.trim_end().strip_suffix(GUESS).map(str::len))
 }
@@ -45,7 +46,8 @@ impl Item {
         Item { lines: vec![text.into()], ..Item::default() }
     }
 
-    /// A value of the base scenario, with some of the values inside it replaced, and with its comments.
+    /// Copies the value at `path` from the base scenario with its comments, applying the (path, new text)
+    /// `replacements` inside it.
     pub(super) fn copy(base: &Base<'_>, path: &str, replacements: &[(String, String)]) -> Option<Item> {
         let span = base.span(path)?;
         let mut text = base.source.text()[span.clone()].to_owned();
@@ -71,7 +73,7 @@ impl Item {
         Some(Item { comments, lines, mark })
     }
 
-    /// Items between brackets, on one line if they fit and have no comments.
+    /// Encloses `items` in `open` and `close`, on one line if they fit and have no comments.
     pub(super) fn group(open: &str, items: Vec<Item>, close: &str) -> Item {
         let is_plain = |item: &Item| item.lines.len() == 1 && item.comments.is_empty() && item.mark.is_none();
         let parts: Vec<&str> = items.iter().map(|item| item.lines[0].as_str()).collect();
@@ -107,7 +109,7 @@ impl Item {
         self
     }
 
-    /// Adds the comment lines above a field of the base scenario, if it has any.
+    /// Copies to this item the comment lines above the entry at `path` in the base scenario, if there are any.
     pub(super) fn commented_as(mut self, base: &Base<'_>, path: &str) -> Item {
         let Some(span) = base.span(path) else { return self };
         let above = base.source.text()[..span.start - base.line_before(span.start).len()].lines().rev().map(str::trim);
@@ -124,7 +126,7 @@ impl Item {
         self.lines.iter().chain(&self.mark).any(|line| line.trim_end().ends_with(GUESS))
     }
 
-    /// Whether any part of it is a guess or an earlier measurement.
+    /// Whether any line of this item is marked `// guess` or `// measured:`, so that calibration may replace it.
     pub(super) fn is_open(&self) -> bool {
         self.lines.iter().chain(&self.mark).any(|line| mark_position(line).is_some())
     }
@@ -143,7 +145,7 @@ impl Item {
         lines
     }
 
-    /// The text and mark with which the item replaces a value on a line that has this indentation.
+    /// Returns the item's text, indented to replace a value on a line with this `indent`, and its end-of-line comment.
     pub(super) fn in_place(&self, indent: &str) -> (String, Option<&str>) {
         (self.lines.join(&format!("\n{indent}")), self.mark.as_deref())
     }

@@ -11,7 +11,7 @@ use crate::model::{Body, Flow, Node};
 use crate::shape::Shape;
 use crate::units::{counted, percent, significant};
 
-/// The minimum own time, in seconds, that gets a step inside a held connection.
+/// Time spent in the service while holding a connection is written as a step only if it is at least this many seconds.
 const HELD_MIN: f64 = 5e-5;
 /// A proxy's own time is written only above this many seconds.
 const FORWARD_TIME_MIN_S: f64 = 1e-5;
@@ -32,7 +32,7 @@ fn using(component: &str, steps: Vec<Item>) -> Item {
     Item::group("Use(", std::iter::once(Item::new(quoted(component)).named("of")).chain(steps).collect(), ")")
 }
 
-/// A step that runs `times` times on average.
+/// Repeats `step` so that it runs `times` times on average, using a `Branch` for the fractional part.
 fn repeated(step: &Item, times: f64, source: &str) -> Vec<Item> {
     let whole = times.floor();
     let rest = times.fract();
@@ -97,7 +97,8 @@ impl<'b> Writer<'_, 'b> {
         found
     }
 
-    /// An endpoint without measurements of its own. If routes were derived from it, it is their mix.
+    /// Writes the steps of an endpoint that has no measurements. If it was split into measured routes, it becomes a
+    /// weighted branch over those routes.
     fn unmeasured(&self, index: usize) -> Vec<Item> {
         let routes = self.derived(index);
         let total: f64 = routes.iter().map(|route| self.model.endpoints[*route].observed.count.max(1.0)).sum();
@@ -149,7 +150,8 @@ impl<'b> Writer<'_, 'b> {
         replaced.filter(|_| !has_other && self.base.is_open(&own.step_path(position)))
     }
 
-    /// A step of the base scenario. A call is made as often as the rate of its callee requires.
+    /// Copies a step of the base scenario. A call is repeated or made less frequent so that its callee receives the
+    /// measured rate.
     fn base_step(&self, index: usize, own: &BaseEndpoint<'_>, position: usize) -> Vec<Item> {
         let factor = |callee: usize| {
             let factor = self.model.services[callee].call_factor?;
@@ -258,7 +260,7 @@ impl<'b> Writer<'_, 'b> {
         items
     }
 
-    /// Steps inside the caller's pool for a service, if it has one.
+    /// Wraps `steps` in a `Use` of the caller's connection pool for `service`, if it has one.
     fn pooled(&self, caller: usize, service: usize, steps: Vec<Item>, context: &Context<'_>) -> Vec<Item> {
         match self.link(caller, service).and_then(|link| link.pool.as_ref()) {
             Some(pool) => vec![using(&pool.name, steps).measured(context.source)],
@@ -272,7 +274,7 @@ enum Replaced {
     Failure,
 }
 
-/// The context for writing the nodes of one flow.
+/// The context for writing the steps of one endpoint's inferred call sequence.
 #[derive(Clone, Copy)]
 struct Context<'a> {
     source: &'a str,

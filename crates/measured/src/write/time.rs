@@ -11,22 +11,25 @@ use crate::units::time;
 
 /// A `Work` or `Sleep` step shorter than this many seconds is omitted.
 const NEGLIGIBLE: f64 = 1e-5;
-/// The CPU time with which an event loop resumes a request after a call, and the utilisation from which it matters.
+/// The CPU seconds that an event loop takes to resume a request after a call, and the utilisation above which this is
+/// modelled.
 const RESUME: f64 = 1e-4;
 const RESUME_UTILISATION: f64 = 0.03;
-/// The extra turns on an event loop take at most this fraction of a request's CPU time.
+/// Resuming a request on an event loop after its calls takes at most this fraction of the request's CPU time.
 const RESUME_SHARE_MAX: f64 = 0.3;
-/// A comment mentions removed queueing only above this fraction of the measured time.
+/// A `// measured:` comment says that queueing was subtracted only if it exceeds this fraction of the measured time.
 const NOTED_QUEUEING_SHARE: f64 = 0.02;
-/// A comment mentions removed queueing only above this many seconds.
+/// A `// measured:` comment says that queueing was subtracted only if it exceeds this many seconds.
 const NOTED_QUEUEING_S: f64 = 1e-4;
-/// A comment mentions removed calls if less than this fraction of the latency remains.
+/// A `// measured:` comment says that time in calls was subtracted if less than this fraction of the latency remains.
 const NOTED_OWN_SHARE: f64 = 0.9;
-/// From this fraction of CPU time, its comment also cites the source of the latency.
+/// If at least this fraction of an endpoint's time is CPU time, the comment on its `Work` step also cites the source of
+/// the latency.
 const MOSTLY_CPU: f64 = 0.5;
-/// At least this fraction of an endpoint's time counts as its own when a lock is placed.
+/// When sizing a locked section, at least this fraction of an endpoint's time is treated as its own work instead of
+/// call overhead.
 const LOCKABLE_SHARE_MIN: f64 = 0.05;
-/// A lock that covers more than this fraction of the time covers all of it.
+/// A lock held for more than this fraction of an endpoint's time is written as covering all of that time.
 const FULLY_LOCKED: f64 = 0.98;
 /// A `Work` or `Sleep` below this fraction of the total gets no step of its own.
 const NEGLIGIBLE_SHARE: f64 = 0.002;
@@ -42,7 +45,8 @@ pub(super) fn step(name: &str, shape: &Shape) -> Item {
 }
 
 impl Writer<'_, '_> {
-    /// The CPU time of each turn that a request takes on its event loop besides the main one; 0 if these do not matter.
+    /// The CPU time that an event loop takes to resume a request after each call. It is 0 unless the endpoint is traced
+    /// and runs on a busy event loop.
     pub(super) fn resume_time(&self, endpoint: usize) -> f64 {
         let service = &self.model.services[self.model.endpoints[endpoint].service];
         let is_busy = service.cores.is_some_and(|cores| service.used_cores > RESUME_UTILISATION * cores);
@@ -59,7 +63,8 @@ impl Writer<'_, '_> {
         shape.simplified(self.model.endpoints[endpoint].observed.latency.as_ref().map_or(0.0, |latency| latency.mean))
     }
 
-    /// The steps of an endpoint's own time, less the CPU time that is written `elsewhere`.
+    /// Writes the steps for an endpoint's time outside calls, minus the `elsewhere` seconds of CPU time that other
+    /// steps already cover.
     pub(super) fn own_time(&self, index: usize, elsewhere: f64) -> Vec<Item> {
         let endpoint = &self.model.endpoints[index];
         let (Some(own), service) = (&endpoint.time, &self.model.services[endpoint.service]) else { return Vec::new() };
@@ -92,7 +97,8 @@ impl Writer<'_, '_> {
             let steps = split(&shape, cpu, [&cpu_source, &source]).into_iter();
             return steps.map(|item| if is_guess(&item) { item.marked(&Mark::Guess) } else { item }).collect();
         };
-        // The transit of calls is not spent under the lock.
+        // Scale down the locked fraction, because `total` includes the network overhead of calls, which is not spent
+        // under the lock.
         let share = lock.share * (own.mean / total).clamp(LOCKABLE_SHARE_MIN, 1.0).max(cpu / total);
         let share = if share > FULLY_LOCKED { 1.0 } else { share };
         let inside = split(&shape.scaled(share), cpu * share, [&cpu_source, &source]);
@@ -109,7 +115,8 @@ pub(super) fn lock_name(service: &str) -> String {
     format!("{service}-lock")
 }
 
-/// Splits a time with this shape into `cpu` seconds of `Work` and a `Sleep`. `sources` has the source comment for each.
+/// Splits the duration distribution `shape` into a `Work` step of `cpu` seconds and a `Sleep` step for the rest.
+/// `sources` holds their `// measured:` comments.
 pub(super) fn split(shape: &Shape, cpu: f64, sources: [&str; 2]) -> Vec<Item> {
     let total = shape.mean();
     let waiting = shape.mean() - cpu;

@@ -12,13 +12,13 @@ use crate::units::{duration, significant};
 
 /// The smallest weight of an endpoint in a mix, in percent.
 const WEIGHT_MIN: f64 = 1e-4;
-/// The latency thresholds, in seconds, from which a workload's is chosen.
+/// The round values, in seconds, from which a workload's SLO latency threshold is chosen.
 const ROUND_THRESHOLDS_S: [f64; 8] = [1.0, 2.0, 3.0, 5.0, 10.0, 20.0, 30.0, 60.0];
 /// A latency threshold is at least this multiple of the measured p99.
 const P99_HEADROOM: f64 = 2.0;
 
 impl Writer<'_, '_> {
-    /// Returns the checks that new workloads need.
+    /// Writes the measured workloads to `patch`. Returns the `expect` entries to add for new workloads.
     pub(super) fn workloads(&self, patch: &mut Patch<'_, '_>) -> Vec<Item> {
         let keys = (!self.model.caches.is_empty())
             .then(|| Item::new(format!("Uniform(keys: {})", guessed_keys(self.base))).marked(&Mark::Guess));
@@ -80,7 +80,8 @@ impl Writer<'_, '_> {
         let rate_path = format!("{path}.rate");
         match measured.and_then(rate) {
             Some(rate) if self.base.is_open(&rate_path) => patch.replace(&rate_path, &rate),
-            // Rewrite the guessed rate unchanged, so that it keeps its mark if another value on its line is replaced.
+            // Rewrite the guessed rate unchanged, so that it keeps its `// guess` comment if another value on its line
+            // is replaced.
             _ if self.base.is_guess(&rate_path) => {
                 Item::copy(self.base, &rate_path, &[]).iter().for_each(|rate| patch.replace(&rate_path, rate))
             }
@@ -107,7 +108,8 @@ impl Writer<'_, '_> {
         }
     }
 
-    /// Makes a run as long as the recording if its rate changes, so that the run reaches the recorded peak.
+    /// Extends the scenario's `duration` to the length of the recording if the load profile would otherwise be cut off,
+    /// so that a run reaches the recorded peak.
     fn extend_duration(&self, patch: &mut Patch<'_, '_>) {
         let is_written = |workload: &&Workload| {
             let path = format!("{}.rate", workload_path(&workload.name));
@@ -123,7 +125,7 @@ impl Writer<'_, '_> {
         }
     }
 
-    /// The field `to` or `mix`.
+    /// Writes a workload's `to` field if it calls one endpoint, or else its weighted `mix`.
     fn targets(&self, workload: &Workload) -> Item {
         if let [(only, _)] = workload.mix[..] {
             return Item::new(self.refer(only)).named("to");

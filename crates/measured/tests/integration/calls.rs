@@ -1,4 +1,4 @@
-//! The order, number and outcome of calls, as traces show them.
+//! Tests that calibration infers the order, number and outcome of calls from traces.
 
 use measured::Verdict;
 
@@ -7,7 +7,7 @@ use crate::support::fixtures::telemetry::{
 };
 use crate::support::{EMPTY, calibrate, configured, near, node_services};
 
-/// Calls a and b in parallel, then c. The p50 is 171 ms.
+/// Generates traces of requests that call services `a` and `b` in parallel, then `c`. The p50 latency is 171 ms.
 pub(super) fn fan_out() -> String {
     traces(10, 60, |trace, start| {
         let both = trace.call("a", start, 100.0).max(trace.call("b", start, 100.0));
@@ -17,7 +17,7 @@ pub(super) fn fan_out() -> String {
 }
 
 #[test]
-fn parallel_and_sequential_calls_keep_their_stages() {
+fn calibration_reproduces_the_latency_of_parallel_and_sequential_calls() {
     for base in [EMPTY, &node_services(&["a", "b", "c"])] {
         let calibrated = calibrate(base, &[&fan_out()]);
         assert_eq!(calibrated.result.verdict, Verdict::Matches);
@@ -28,7 +28,7 @@ fn parallel_and_sequential_calls_keep_their_stages() {
 }
 
 #[test]
-fn calls_keep_their_order_and_number() {
+fn calibration_preserves_the_order_and_number_of_calls() {
     let recording = traces(5, 60, |trace, start| {
         let first = trace.call("z", start, 20.0);
         let end = (0..10).map(|_| trace.call("a", first, 30.0)).fold(0.0, f64::max);
@@ -40,7 +40,7 @@ fn calls_keep_their_order_and_number() {
 }
 
 #[test]
-fn traces_replace_the_calls_that_addresses_suggest() {
+fn traced_calls_replace_calls_guessed_from_configured_addresses() {
     let mut number = 0;
     let recording = traces(10, 60, |trace, start| {
         number += 1;
@@ -59,7 +59,7 @@ fn traces_replace_the_calls_that_addresses_suggest() {
 }
 
 #[test]
-fn a_loop_of_queries_keeps_its_spread() {
+fn calibration_reproduces_the_mean_and_p95_of_a_variable_length_query_loop() {
     let mut number = 0;
     let recording = traces(10, 60, |trace, start| {
         number += 1;
@@ -72,7 +72,8 @@ fn a_loop_of_queries_keeps_its_spread() {
     near(run.clients("p95"), 61.0, 0.1);
 }
 
-/// Up to two attempts of 150 ms each. a returns 503 to 10% of them.
+/// Traces a request that makes up to two attempts to call service `a`, each with a 150 ms timeout. 10% of attempts get
+/// a 503.
 fn retried(trace: &mut Traces, start: f64) {
     let mut at = start;
     let mut is_ok = false;
@@ -94,7 +95,7 @@ fn retried(trace: &mut Traces, start: f64) {
 }
 
 #[test]
-fn retries_hide_errors_and_timeouts_expose_a_slow_dependency() {
+fn inferred_retry_masks_errors_and_inferred_timeout_fails_slow_calls() {
     let slow = r#"faults=[(what: Latency(delay: Constant("200ms")), target: (service: "a"), when: At("0s"))]"#;
     for base in [EMPTY, &node_services(&["a"])] {
         let calibrated = calibrate(base, &[&traces(10, 60, retried)]);
@@ -107,7 +108,7 @@ fn retries_hide_errors_and_timeouts_expose_a_slow_dependency() {
 }
 
 #[test]
-fn errors_belong_to_the_route_that_has_them() {
+fn errors_are_modelled_only_on_the_route_that_failed() {
     let mut number = 0;
     let recording = traces(10, 60, |trace, start| {
         number += 1;
@@ -131,7 +132,7 @@ fn a_tolerated_404_does_not_fail_the_caller() {
     assert_eq!(calibrate(EMPTY, &[&recording]).run(10).error_rate(), 0.0);
 }
 
-/// Publishes a message in 3 ms, which `a` processes in `period`.
+/// Traces a request that publishes a message in 3 ms. Service `a` processes it during `period` (start, end).
 pub(super) fn publish(trace: &mut Traces, start: f64, period: (f64, f64)) {
     let queue = |span: crate::support::fixtures::telemetry::Span| {
         span.tag("messaging.system", "rabbitmq").tag("messaging.destination.name", "jobs")
@@ -154,7 +155,7 @@ fn a_request_does_not_wait_for_the_consumer_of_its_message() {
 }
 
 #[test]
-fn a_request_does_not_wait_for_a_span_that_follows_from_it() {
+fn follows_from_spans_become_calls_that_the_request_does_not_wait_for() {
     let trace = |number: u64| {
         let start = (crate::support::fixtures::telemetry::EPOCH + number) * 1_000_000;
         let span = |id: &str, service: &str, delay: u64, duration: u64, references: serde_json::Value| {

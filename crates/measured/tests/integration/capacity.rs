@@ -1,4 +1,5 @@
-//! Limits that a calm recording must reveal: workers, cores, pools, locks and consumers.
+//! Tests that calibration infers the limits of workers, cores, pools, locks and consumers from a recording at normal
+//! load.
 
 use language::text::Source;
 
@@ -7,7 +8,7 @@ use crate::support::fixtures::telemetry::{Servers, combined, counter, database, 
 use crate::support::{EMPTY, SHOP, calibrate, configured, load, near, node_services};
 
 #[test]
-fn concurrency_limits_come_from_commands_and_images() {
+fn import_derives_worker_and_connection_limits_from_compose_commands_and_images() {
     let compose = include_str!("../../../../tests/reality/systems/shop/compose.yaml");
     let text = configured(&[
         ("compose.yaml", compose),
@@ -31,7 +32,7 @@ fn overlapping_spans_raise_a_guessed_number_of_workers() {
 }
 
 #[test]
-fn a_single_thread_saturates_with_or_without_cpu_metrics() {
+fn single_thread_capacity_is_inferred_with_or_without_cpu_metrics() {
     let mut event_loop = Servers(vec![0.0]);
     let recording = traces(10, 60, |trace, start| {
         let (begin, end) = event_loop.serve(start, trace.about(15.0));
@@ -49,7 +50,7 @@ fn a_single_thread_saturates_with_or_without_cpu_metrics() {
 }
 
 #[test]
-fn cpu_usage_separates_work_from_waiting_whatever_its_labels() {
+fn process_and_container_cpu_metrics_split_service_time_into_cpu_and_waiting() {
     let recording = traces(10, 60, |trace, start| {
         let end = trace.call("a", start, 70.0);
         trace.root(start, end);
@@ -58,7 +59,7 @@ fn cpu_usage_separates_work_from_waiting_whatever_its_labels() {
     let pod = "job=kubelet namespace=default pod=a-5d8c7b9f64-h2x4q";
     for usage in [
         counter("process_cpu_seconds_total", "job=a", 0.15),
-        // The series without a container is the sum of the pod's containers.
+        // The series without a `container` label is the pod's total, and must not be counted a second time.
         [container(&format!("{pod} container=a")), container(pod)].concat(),
         container("job=cadvisor container_label_com_docker_compose_service=a name=shop-a-1"),
     ] {
@@ -72,13 +73,13 @@ fn cpu_usage_separates_work_from_waiting_whatever_its_labels() {
 }
 
 #[test]
-fn a_log_gives_the_requests_that_share_the_cpu_usage() {
+fn cpu_time_per_request_is_derived_from_a_cpu_metric_and_an_access_log() {
     let requests = log(10, 120, |_, time| combined(time, "GET /", 200, "0.070"));
     let cpu = reply(&[counter("process_cpu_seconds_total", "job=front", 0.15)]);
     near(calibrate(&node_services(&[]), &[&requests, &cpu]).run(10).metric("service", "front", "cpu"), 0.15, 0.1);
 }
 
-/// Queries of 100 ms on three connections. `connect` is the wait for one.
+/// Generates traces of 100 ms queries on a pool of three connections. The `connect` span is the wait for a connection.
 fn pooled(rate: u32) -> String {
     let mut pool = Servers(vec![0.0; 3]);
     traces(rate, 60, |trace, start| {
@@ -90,7 +91,7 @@ fn pooled(rate: u32) -> String {
 }
 
 #[test]
-fn a_pool_limits_throughput_and_its_checkout_is_not_a_query() {
+fn inferred_pool_limits_throughput_and_checkout_spans_do_not_count_as_queries() {
     let compose = r#"services:
   front:
     build: .
@@ -109,7 +110,7 @@ fn a_pool_limits_throughput_and_its_checkout_is_not_a_query() {
 }
 
 #[test]
-fn a_mutex_inside_a_span_limits_throughput() {
+fn lock_inferred_from_waits_inside_spans_limits_throughput() {
     let mut mutex = Servers(vec![0.0]);
     let recording = traces(6, 100, |trace, start| {
         let (_, end) = mutex.serve(start, trace.about(50.0));
@@ -120,7 +121,7 @@ fn a_mutex_inside_a_span_limits_throughput() {
 }
 
 #[test]
-fn a_consumer_at_its_limit_falls_behind_at_a_higher_rate() {
+fn inferred_consumer_concurrency_limit_causes_a_backlog_at_higher_load() {
     let mut consumers = Servers(vec![0.0; 2]);
     let recording = traces(10, 60, |trace, start| {
         let period = consumers.serve(start + 4.0, trace.about(125.0));

@@ -11,7 +11,7 @@ fn steady_log() -> String {
 }
 
 #[test]
-fn a_guess_marker_on_a_line_with_several_steps_covers_only_work() {
+fn guess_comment_on_a_shared_line_applies_only_to_the_work_step() {
     let base = r#"Scenario(name: "shop", duration: "1min", services: {
   "front": (endpoints: { "get": [Work("2ms"), Sleep("3ms"), Call(to: "a", policies: [Timeout("1s")])] }), // guess
   "a": (endpoints: { "get": [Sleep("5ms")] }),
@@ -38,7 +38,7 @@ fn caveat(calibrated: &Calibrated, overrides: &[&str]) -> String {
 }
 
 #[test]
-fn a_run_warns_of_a_kept_rate_below_the_recording() {
+fn run_warns_if_a_hand_written_rate_is_below_the_recorded_rate() {
     let calibrated = calibrate(&SHOP.replace(r#""7/s"), // guess"#, r#""1/s"),"#), &[&steady_log()]);
     let message = caveat(&calibrated, &[]);
     assert!(message.contains("reaches only 1 of the recorded 20 req/s for customers"), "{message}");
@@ -46,7 +46,7 @@ fn a_run_warns_of_a_kept_rate_below_the_recording() {
 }
 
 #[test]
-fn a_recorded_peak_is_no_extrapolation() {
+fn run_warns_about_load_only_if_its_peak_differs_from_the_recorded_peak() {
     let second = |second: u32| {
         let line = combined(&format!("10:{:02}:{:02}", second / 60, second % 60), "GET /", 200, "0.050\n");
         line.repeat(if (100..130).contains(&second) { 40 } else { 4 })
@@ -58,7 +58,7 @@ fn a_recorded_peak_is_no_extrapolation() {
 }
 
 #[test]
-fn a_cache_has_the_keys_of_the_workload_that_uses_it() {
+fn inferred_cache_is_sized_by_the_key_count_of_the_workload_that_uses_it() {
     let services = r#"services: {
         "other": (endpoints: { "get": [Work("1ms")] }),
         "front": (workers: None, endpoints: { "request": [Work("1ms")] }), // guess
@@ -81,7 +81,7 @@ fn a_cache_has_the_keys_of_the_workload_that_uses_it() {
 }
 
 #[test]
-fn a_traced_consumer_replaces_the_stand_in_of_its_broker() {
+fn traced_consumer_replaces_the_guessed_consume_endpoint_of_the_broker() {
     let compose = r#"services:
   front: {image: "node:22", ports: ["80:8000"], environment: {KAFKA_BROKERS: "kafka:9092"}}
   a: {image: "node:22", ports: ["81:8000"], environment: {KAFKA_BROKERS: "kafka:9092"}}

@@ -1,4 +1,4 @@
-//! Recordings that are incomplete or misleading, and must not give an optimistic scenario.
+//! Tests that incomplete or misleading recordings do not produce an optimistic scenario.
 
 use crate::support::fixtures::telemetry::{
     CLIENT, PRODUCER, SERVER, combined, counter, database, log, reply, span, traces,
@@ -10,7 +10,7 @@ fn page_log(rate: u32, seconds: u32) -> String {
 }
 
 #[test]
-fn a_log_of_one_replica_does_not_lower_the_rate() {
+fn log_from_one_replica_is_scaled_up_to_the_traced_rate() {
     let recording = traces(20, 60, |trace, start| trace.root(start, start + 18.0));
     let calibrated = calibrate(EMPTY, &[&recording, &page_log(5, 60)]);
     near(calibrated.rate(), 20.0, 0.05);
@@ -18,7 +18,7 @@ fn a_log_of_one_replica_does_not_lower_the_rate() {
 }
 
 #[test]
-fn a_route_that_the_log_lacks_keeps_its_traffic() {
+fn workload_rate_includes_traced_routes_missing_from_the_log() {
     let mut number = 0;
     let recording = traces(20, 60, |trace, start| {
         number += 1;
@@ -28,7 +28,7 @@ fn a_route_that_the_log_lacks_keeps_its_traffic() {
 }
 
 #[test]
-fn an_expected_database_error_is_neither_optional_nor_retried() {
+fn handled_database_errors_infer_no_fallback_or_retry() {
     let recording = traces(10, 60, |trace, start| {
         for at in [start, start + 6.0, start + 12.0] {
             let is_duplicate = trace.uniform() < 0.02;
@@ -42,7 +42,7 @@ fn an_expected_database_error_is_neither_optional_nor_retried() {
 }
 
 #[test]
-fn a_loop_that_survives_errors_has_no_retries() {
+fn repeated_calls_in_a_loop_are_not_mistaken_for_retries() {
     let recording = traces(10, 60, |trace, start| {
         for at in [start, start + 6.0, start + 12.0] {
             let status = if trace.uniform() < 0.05 { 503 } else { 200 };
@@ -56,7 +56,7 @@ fn a_loop_that_survives_errors_has_no_retries() {
 }
 
 #[test]
-fn a_recursive_request_keeps_its_calls() {
+fn database_calls_are_kept_when_a_recursive_request_is_flattened() {
     let recording = traces(10, 30, |trace, start| {
         let client = trace.add(span("front", "GET", CLIENT, start, start + 16.0).tag("server.address", "front"));
         let inner = trace.add(span("front", "GET /page", SERVER, start + 1.0, start + 15.0).under(client));
@@ -67,7 +67,7 @@ fn a_recursive_request_keeps_its_calls() {
 }
 
 #[test]
-fn a_gap_between_exports_is_not_a_quiet_period() {
+fn gap_between_trace_exports_is_reported_and_does_not_lower_the_rate() {
     let recording = traces(5, 120, |trace, start| {
         let start = if start > 60_000.0 { start + 600_000.0 } else { start };
         trace.root(start, start + 18.0);
@@ -78,7 +78,7 @@ fn a_gap_between_exports_is_not_a_quiet_period() {
 }
 
 #[test]
-fn a_run_reaches_the_recorded_peak() {
+fn scenario_duration_is_extended_to_include_the_recorded_peak() {
     let recording = traces(10, 150, |trace, start| {
         // The first 900 requests are spread over 15 minutes.
         let start = if start < 90_000.0 { 10.0 * start } else { start + 810_000.0 };
@@ -88,7 +88,7 @@ fn a_run_reaches_the_recorded_peak() {
 }
 
 #[test]
-fn a_lock_around_parallel_calls_and_the_line_ends_are_kept() {
+fn calibration_preserves_a_hand_written_lock_and_the_line_endings() {
     let base = r#"Scenario(
     name: "x",
     duration: "1min",
@@ -118,8 +118,9 @@ fn a_lock_around_parallel_calls_and_the_line_ends_are_kept() {
 }
 
 #[test]
-fn messages_in_the_backlog_are_still_delivered() {
-    // One consumer needs 150 ms for each of ten messages a second, and the recording ends before it has caught up.
+fn messages_still_queued_when_the_recording_ends_are_not_modelled_as_lost() {
+    // Messages arrive at 10 per second but the only consumer takes 150 ms each, so a backlog remains when the recording
+    // ends.
     let mut free: f64 = 0.0;
     let recording = traces(10, 60, |trace, start| {
         let begin = free.max(start + 5.0);
@@ -137,7 +138,7 @@ fn messages_in_the_backlog_are_still_delivered() {
 }
 
 #[test]
-fn cpu_usage_of_another_day_is_not_used() {
+fn cpu_metrics_from_a_different_day_than_the_traces_are_ignored() {
     let recording = traces(10, 60, |trace, start| trace.root(start + 9e7, start + 9e7 + 18.0));
     let cpu = reply(&[counter("process_cpu_seconds_total", "job=front", 0.01)]);
     let calibrated = calibrate(EMPTY, &[&recording, &cpu]);

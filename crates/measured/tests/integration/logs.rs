@@ -1,4 +1,4 @@
-//! Access logs: the rate, latency and errors of each format.
+//! Tests that calibration reads the request rate, latency and errors from each access log format.
 
 use measured::{Options, Recordings, Verdict};
 
@@ -57,7 +57,7 @@ fn envoy_logs_behind_a_kubectl_prefix_are_read() {
 }
 
 #[test]
-fn timestamps_in_milliseconds_give_the_rate() {
+fn request_rate_is_derived_from_millisecond_unix_timestamps() {
     let time = |number: u32| EPOCH * 1_000 + u64::from(number) * 100;
     check(|number, _| format!(r#"{{"time":{},"path":"/","status":200,"request_time":0.02}}"#, time(number)), 20.0, 0.0);
 }
@@ -68,7 +68,7 @@ fn a_retried_request_takes_the_time_of_all_its_attempts() {
 }
 
 #[test]
-fn websocket_sessions_are_not_slow_requests() {
+fn websocket_sessions_are_excluded_from_latency() {
     let line = |number, time: &str| match number % 50 {
         49 => combined(time, "GET /", 101, "30.000 30.000"),
         _ => combined(time, "GET /", 200, "0.020 0.020"),
@@ -77,14 +77,14 @@ fn websocket_sessions_are_not_slow_requests() {
 }
 
 #[test]
-fn byte_counts_are_not_durations() {
+fn trailing_byte_counts_are_not_parsed_as_durations() {
     let calibrated = check(|_, time| combined(time, "GET /", 200, "412 90350"), 2.0, 0.0);
     assert_eq!(calibrated.result.verdict, Verdict::Unvalidated);
     assert!(calibrated.reports("still guesses"));
 }
 
 #[test]
-fn an_assumed_unit_is_stated_and_can_be_set() {
+fn assumed_duration_unit_is_reported_and_can_be_overridden() {
     let line = |_, time: &str| format!(r#"{{"timestamp":"2026-01-05T{time}Z","path":"/","status":200,"duration":40}}"#);
     assert!(check(line, 40.0, 0.0).reports("--duration-unit"));
     let mut options = Options::default();
@@ -103,7 +103,7 @@ fn a_stray_date_is_reported_and_does_not_change_the_rate() {
 }
 
 #[test]
-fn malformed_lines_are_counted_and_a_file_of_them_is_an_error() {
+fn malformed_lines_are_counted_and_a_file_without_valid_lines_is_rejected() {
     let read = |text: &str| {
         let mut recordings = Recordings::default();
         recordings.read("access.log", text.as_bytes())?;

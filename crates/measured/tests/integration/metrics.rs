@@ -1,4 +1,5 @@
-//! Prometheus metrics. Unless a test says otherwise, shop serves 100 requests per second in 20 ms on average.
+//! Tests of calibration from Prometheus metrics. Unless a test says otherwise, `shop` serves 100 req/s with a mean
+//! latency of 20 ms.
 
 use measured::{Recordings, Verdict};
 use serde_json::{Value, json};
@@ -6,7 +7,7 @@ use serde_json::{Value, json};
 use crate::support::fixtures::telemetry::{EPOCH, counter, histogram, reply, series};
 use crate::support::{Calibrated, SHOP, calibrate, near};
 
-/// The mean latency of a scenario whose guess was kept.
+/// The mean latency in milliseconds if calibration leaves the guessed service time unchanged.
 const GUESSED: f64 = 2.0;
 
 fn requests() -> Vec<Value> {
@@ -28,7 +29,7 @@ fn check(files: &[&str], mean: f64, error_rate: f64) -> Calibrated {
 }
 
 #[test]
-fn garbage_collection_pauses_are_not_latency() {
+fn gc_pause_metrics_are_not_used_as_request_latency() {
     let quantiles = [(0.0, 2e-5), (0.25, 4e-5), (0.5, 5e-5), (0.75, 7e-5), (1.0, 3e-4)];
     let pauses =
         quantiles.map(|(q, value)| series("go_gc_duration_seconds", &format!("job=shop quantile={q}"), |_| value));
@@ -51,7 +52,7 @@ fn sizes_outgoing_calls_and_gauges_do_not_set_the_rate_or_latency() {
 }
 
 #[test]
-fn timestamps_of_the_text_format_are_milliseconds() {
+fn prometheus_text_format_timestamps_are_read_as_milliseconds() {
     let line = |at| format!("http_requests_total{{job=\"shop\",code=\"200\"}} {} {}\n", 100 * at, (EPOCH + at) * 1_000);
     let samples: String = (0..=120_u64).step_by(15).map(line).collect();
     check(&[&format!("# TYPE http_requests_total untyped\n{samples}")], GUESSED, 0.0);
@@ -68,7 +69,7 @@ fn a_request_that_both_istio_proxies_report_counts_once() {
 }
 
 #[test]
-fn spans_without_a_status_are_successes() {
+fn span_metrics_with_unset_status_count_as_successes() {
     let calls = [("UNSET", 60.0), ("OK", 20.0), ("ERROR", 20.0)].map(|(status, rate)| {
         let labels = format!("service_name=shop span_kind=SPAN_KIND_SERVER status_code=STATUS_CODE_{status}");
         counter("traces_span_metrics_calls_total", &labels, rate)
@@ -89,7 +90,7 @@ fn grpc_statuses_give_the_error_rate() {
 }
 
 #[test]
-fn envoy_reports_milliseconds() {
+fn envoy_latency_histogram_is_read_as_milliseconds() {
     let latency = histogram("envoy_cluster_upstream_rq_time", "envoy_cluster_name=shop", 100.0, 20.0);
     let requests = counter("envoy_cluster_upstream_rq_total", "envoy_cluster_name=shop", 100.0);
     check(&[&reply(&[requests, latency])], 20.0, 0.0);
@@ -108,7 +109,7 @@ fn a_native_histogram_gives_the_latency() {
 }
 
 #[test]
-fn empty_results_and_nan_change_nothing() {
+fn empty_query_results_and_nan_samples_are_ignored() {
     let mut unnamed = series("", "job=shop", |_| f64::NAN);
     unnamed[0]["metric"] = json!({ "job": "shop" });
     check(&[&reply(&[plain()]), &reply(&[]), &reply(&[unnamed])], 20.0, 0.0);
@@ -122,7 +123,7 @@ fn the_error_of_a_failed_query_is_shown() {
 }
 
 #[test]
-fn a_very_low_rate_is_kept() {
+fn a_very_low_request_rate_is_not_rounded_to_zero() {
     let metrics = reply(&[counter("http_requests_total", "job=shop code=200", 0.0005)]);
     near(calibrate(SHOP, &[&metrics]).rate(), 0.0005, 0.02);
 }

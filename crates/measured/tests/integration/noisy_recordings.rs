@@ -1,4 +1,5 @@
-//! Recordings as they come from real systems: with stray lines, rare traffic, missing parts and contradictions.
+//! Tests of calibration on realistic recordings, which have stray lines, rare traffic, missing parts and
+//! contradictions.
 
 use measured::Verdict;
 
@@ -12,7 +13,7 @@ pub(super) fn haproxy(time: &str, backend: &str, status: u16, request: &str) -> 
 }
 
 #[test]
-fn failures_in_a_log_take_their_own_time() {
+fn logged_failures_get_a_duration_separate_from_successes() {
     let line = |number, time: &str| match number % 10 {
         0 => combined(time, "GET /", 504, "2.000"),
         _ => combined(time, "GET /", 200, "0.020"),
@@ -23,7 +24,7 @@ fn failures_in_a_log_take_their_own_time() {
 }
 
 #[test]
-fn a_rare_backend_and_the_proxys_own_responses_do_not_prevent_a_match() {
+fn rare_backend_and_proxy_generated_responses_do_not_prevent_validation() {
     let line = |number, time: &str| match number % 4 {
         _ if number == 799 => haproxy(time, "rare/r1", 200, "GET /r HTTP/1.1"),
         0 => haproxy(time, "in/<NOSRV>", 401, "GET /admin HTTP/1.1"),
@@ -37,7 +38,7 @@ fn a_rare_backend_and_the_proxys_own_responses_do_not_prevent_a_match() {
 }
 
 #[test]
-fn a_request_that_gets_no_server_or_no_response_fails_at_its_backend() {
+fn requests_with_no_server_or_no_response_count_as_backend_failures() {
     let line = |number, time: &str| match number % 10 {
         0 => haproxy(time, "in/<NOSRV>", 503, "GET / HTTP/1.1"),
         _ => haproxy(time, "in/w1", 200, "GET / HTTP/1.1"),
@@ -55,14 +56,14 @@ fn a_request_that_gets_no_server_or_no_response_fails_at_its_backend() {
 }
 
 #[test]
-fn a_single_quantile_leaves_the_median_and_the_errors_unknown() {
+fn median_and_errors_are_reported_as_unmeasured_if_metrics_have_only_a_p99() {
     let p99 = series("http_request_duration_seconds", "job=front quantile=0.99", |_| 0.2);
     let calibrated = calibrate(EMPTY, &[&reply(&[p99, counter("http_requests_total", "job=front", 10.0)])]);
     assert!(calibrated.reports("errors are not measured") && calibrated.reports("median latency is not measured"));
 }
 
 #[test]
-fn a_log_of_iis_is_read() {
+fn iis_log_gives_the_request_rate_and_latency() {
     let header = "#Software: Microsoft Internet Information Services 10.0\n\
         #Fields: date time s-ip cs-method cs-uri-stem cs-uri-query sc-status sc-substatus time-taken\n";
     let lines = log(10, 60, |_, time| format!("2026-01-05 {} ::1 GET /cart - 200 0 35", &time[..8]));
@@ -72,7 +73,7 @@ fn a_log_of_iis_is_read() {
 }
 
 #[test]
-fn a_very_low_rate_is_simulated_for_long_enough() {
+fn one_request_per_hour_is_simulated_long_enough_to_validate() {
     let line = |number: u32| {
         let day = format!("[{:02}/Jan", 1 + number / 24);
         let time = format!("{:02}:00:00", number % 24);
@@ -84,7 +85,7 @@ fn a_very_low_rate_is_simulated_for_long_enough() {
 }
 
 #[test]
-fn a_rare_job_has_its_recorded_rate_and_a_single_trace_has_none() {
+fn rare_job_does_not_inflate_the_rate_and_a_single_trace_gets_a_guessed_rate() {
     let mut number = 0;
     let recording = traces(5, 60, |trace, start| {
         number += 1;
@@ -99,7 +100,7 @@ fn a_rare_job_has_its_recorded_rate_and_a_single_trace_has_none() {
 }
 
 #[test]
-fn a_gap_is_left_out_of_the_rates_of_endpoints_too() {
+fn recording_gaps_are_excluded_from_measured_endpoint_rates() {
     let recording = traces(5, 120, |trace, start| {
         let start = if start > 20_000.0 { start + 200_000.0 } else { start };
         trace.root(start, start + 18.0);
@@ -112,7 +113,7 @@ fn a_gap_is_left_out_of_the_rates_of_endpoints_too() {
 }
 
 #[test]
-fn missing_spans_and_other_periods_are_reported() {
+fn missing_spans_and_mismatched_recording_periods_are_reported() {
     let mut number = 0;
     let recording = traces(10, 60, |trace, start| {
         number += 1;
@@ -135,7 +136,7 @@ fn missing_spans_and_other_periods_are_reported() {
 }
 
 #[test]
-fn a_store_is_not_the_service_that_it_is_named_after() {
+fn database_named_after_its_caller_becomes_a_separate_service() {
     let recording = traces(10, 30, |trace, start| {
         let query = span("front", "select", CLIENT, start, start + 4.0).tag("cassandra.keyspace", "front");
         trace.add(query.tag("peer.service", "front"));
@@ -150,7 +151,7 @@ fn a_store_is_not_the_service_that_it_is_named_after() {
 }
 
 #[test]
-fn a_handler_that_follows_its_poll_is_the_consumers_work() {
+fn handler_span_after_a_poll_span_counts_as_consumer_service_time() {
     let recording = traces(10, 30, |trace, start| {
         let poll = trace.add(span("a", "poll", CONSUMER, start + 5.0, start + 5.001).tag("kafka.topic", "jobs"));
         trace.add(span("a", "on-message", 1, start + 6.0, start + 25.0).under(poll));
@@ -181,7 +182,7 @@ fn from_processes(processes: &[(&str, usize)]) -> String {
 }
 
 #[test]
-fn replicas_are_hosts_and_fewer_than_configured_are_a_mismatch() {
+fn replicas_are_counted_by_host_and_fewer_than_configured_cause_a_mismatch() {
     let one_host = from_processes(&[("h", 1), ("h", 2), ("h", 3), ("h", 4)]);
     assert_eq!(calibrate(EMPTY, &[&one_host]).scenario.services["front"].replica_count(), 1);
     let base = node_services(&[]).replace("workers: None,", "replicas: 3, workers: None,");
@@ -194,7 +195,7 @@ fn replicas_are_hosts_and_fewer_than_configured_are_a_mismatch() {
 }
 
 #[test]
-fn a_route_that_is_faster_than_a_service_does_not_call_it() {
+fn guessed_call_is_removed_from_a_route_that_is_faster_than_the_callee() {
     let route = |labels: &str, rate, mean| histogram("http_request_duration_seconds", labels, rate, mean);
     let routes = [route("job=front route=/home", 5.0, 0.002), route("job=front route=/item", 5.0, 0.2)];
     let calibrated = calibrate(&node_services(&["a"]), &[&reply(&[routes.concat(), route("job=a", 5.0, 0.08)])]);
@@ -205,7 +206,7 @@ fn a_route_that_is_faster_than_a_service_does_not_call_it() {
 }
 
 #[test]
-fn errors_that_cancel_at_the_entry_point_are_a_mismatch() {
+fn wrong_route_latencies_cause_a_mismatch_even_if_overall_latency_matches() {
     let services = r#"services: { "app": (workers: None, endpoints: { "a": [Sleep("10ms")], "b": [Sleep("90ms")] }) }"#;
     let workloads = r#"workloads: { "customers": (mix: { "app/a": 2, "app/b": 1 }, rate: "10/s") }"#;
     let line = |number: u32, time: &str| match number % 6 {
@@ -231,7 +232,7 @@ fn a_counter_that_several_processes_share_is_not_trusted() {
 }
 
 #[test]
-fn the_frontend_and_the_backends_of_a_proxy_count_once() {
+fn requests_counted_at_haproxy_frontend_and_backends_are_not_doubled() {
     let total = |side: &str, name: &str, count: u32| {
         format!("haproxy_{side}_http_responses_total{{proxy=\"{name}\",code=\"2xx\"}} {count}\n")
     };
@@ -250,7 +251,7 @@ fn the_frontend_and_the_backends_of_a_proxy_count_once() {
 }
 
 #[test]
-fn a_recording_of_an_incident_validates_nothing() {
+fn recording_with_a_50_percent_error_rate_leaves_the_scenario_unvalidated() {
     let requests =
         log(10, 60, |number, time| combined(time, "GET /", if number % 2 == 0 { 499 } else { 200 }, "0.020"));
     let result = calibrate(EMPTY, &[&requests]).result;

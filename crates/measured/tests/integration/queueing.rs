@@ -1,4 +1,4 @@
-//! Waiting inside and before spans: what it must be attributed to, and what it must not.
+//! Tests of how calibration attributes waiting inside and before spans to locks, CPU, queues or the network.
 
 use measured::Verdict;
 
@@ -10,7 +10,7 @@ fn front(settings: &str) -> String {
 }
 
 #[test]
-fn a_single_thread_that_queues_inside_its_spans_keeps_its_latency_and_its_limit() {
+fn calibration_reproduces_latency_and_capacity_of_a_thread_that_queues_inside_spans() {
     let mut thread = Servers(vec![0.0]);
     let mut latencies = Vec::new();
     let recording = traces(40, 120, |trace, start| {
@@ -30,7 +30,7 @@ fn a_single_thread_that_queues_inside_its_spans_keeps_its_latency_and_its_limit(
 }
 
 #[test]
-fn threads_that_share_a_core_get_no_lock() {
+fn no_lock_is_inferred_for_threads_that_share_a_core() {
     // The start, the remaining work and the trace of each request in progress.
     let mut running = Vec::<(f64, f64, (u64, u64))>::new();
     let mut now = 0.0;
@@ -54,7 +54,7 @@ fn threads_that_share_a_core_get_no_lock() {
 }
 
 #[test]
-fn a_slight_slowdown_under_overlap_is_not_a_lock() {
+fn no_lock_is_inferred_from_a_slight_slowdown_of_concurrent_requests() {
     let mut previous = f64::MIN;
     let recording = traces(30, 150, |trace, start| {
         let end = start + trace.about(20.0) + 0.15 * (previous + 6.0 - start).max(0.0);
@@ -65,7 +65,7 @@ fn a_slight_slowdown_under_overlap_is_not_a_lock() {
 }
 
 #[test]
-fn a_queue_that_the_scenario_lacks_prevents_a_match() {
+fn unexplained_wait_before_server_spans_prevents_validation() {
     let recording = traces(10, 60, |trace, start| {
         let gap = 1.0 - 40.0 * libm::log(trace.uniform());
         let length = trace.about(80.0);
@@ -89,7 +89,7 @@ fn network_time_counts_in_both_measured_and_simulated_latency() {
 }
 
 #[test]
-fn a_steady_latency_refutes_assumed_cpu_time() {
+fn assumed_cpu_time_is_reduced_if_latency_is_steady_under_random_arrivals() {
     // Move a third of the timestamps down to an even second, so that the arrivals vary as much as random ones.
     let requests = log(10, 120, |number, time| {
         let line = combined(time, "GET /", 200, &format!("0.{}", 100 + number % 9));
@@ -106,7 +106,7 @@ fn a_steady_latency_refutes_assumed_cpu_time() {
 }
 
 #[test]
-fn paced_requests_do_not_refute_assumed_cpu_time() {
+fn assumed_cpu_time_is_not_reduced_if_arrivals_are_evenly_paced() {
     let second = |second: u32| {
         let time = format!("10:{:02}:{:02}", second / 60, second % 60);
         let line = move |number: u32| combined(&time, "GET /", 200, &format!("0.0{}\n", 43 + number % 5));
@@ -118,7 +118,7 @@ fn paced_requests_do_not_refute_assumed_cpu_time() {
 }
 
 #[test]
-fn a_mutex_that_is_seldom_contended_prevents_a_match() {
+fn weak_evidence_of_a_mutex_leaves_the_scenario_unvalidated() {
     let mut mutex = Servers(vec![0.0]);
     let recording = traces(10, 400, |trace, start| {
         let length = trace.log_normal(100.0, 0.33);
@@ -135,7 +135,7 @@ fn a_mutex_that_is_seldom_contended_prevents_a_match() {
 }
 
 #[test]
-fn a_request_with_a_thousand_queries_keeps_them_all() {
+fn calibration_preserves_1000_queries_per_request() {
     let recording = traces(1, 6, |trace, start| {
         let end = (0..1_000).fold(start, |at, _| trace.query("db", at, 0.5));
         trace.root(start, end);

@@ -13,7 +13,7 @@ use measured::Verdict;
 
 use crate::support::{Calibrated, EMPTY, calibrate, load, near};
 
-/// The workers are 40% to 65% busy, so that queueing is a good part of the latency.
+/// The ground-truth scenario. Its workers are 40% to 65% busy, so that queueing is a significant part of the latency.
 const KNOWN: &str = r#"Scenario(
     name: "Known",
     duration: "10min",
@@ -31,7 +31,7 @@ const KNOWN: &str = r#"Scenario(
     workloads: { "crowd": (to: "shop/buy", rate: Steps([("0s", "80/s"), ("4min", "130/s"), ("7min", "80/s")])) },
 )"#;
 
-/// The same system as its configuration shows it.
+/// The `KNOWN` system with guessed values, as an import of its configuration would give. Calibration starts from it.
 const GUESSED: &str = r#"Scenario(
     name: "Guessed",
     duration: "10min",
@@ -55,7 +55,7 @@ const GUESSED: &str = r#"Scenario(
 )
 "#;
 
-/// The access log, the traces of a tenth of the requests, and the metrics.
+/// The telemetry exported from a run of `KNOWN`: the access log, traces of 10% of the requests, and metrics.
 static EXPORTS: LazyLock<[String; 3]> = LazyLock::new(|| {
     let loaded = load(&Source::new("known.ron", KNOWN), &[]);
     let scenario = &loaded.scenario;
@@ -82,7 +82,7 @@ fn own_time(calibrated: &Calibrated, service: &str) -> f64 {
 }
 
 #[test]
-fn a_log_and_traces_recover_the_scenario() {
+fn calibration_recovers_the_original_scenario_from_its_log_and_traces() {
     let calibrated = calibrate(&GUESSED.replace(": wrong", ""), &[&EXPORTS[0], &EXPORTS[1]]);
     assert_eq!(calibrated.result.verdict, Verdict::Matches);
     for (service, time) in [("shop", 25.0), ("stock", 8.0), ("mail", 10.0)] {
@@ -97,8 +97,9 @@ fn a_log_and_traces_recover_the_scenario() {
 
 #[test]
 fn sampled_traces_alone_recover_the_service_times() {
-    // At a tenth of the rate nothing queues. The 1 ms that requests waited at shop stays in its time, and their wait at
-    // stock, which is outside the spans of stock, is spent in the caller too.
+    // The traces show only a tenth of the real rate, at which the simulation has no queueing to subtract. So `shop`
+    // gets 26 ms: its 25 ms plus 1 ms of real queueing. Queueing at `stock` is outside its spans, and is attributed to
+    // the caller.
     let calibrated = calibrate(&GUESSED.replace(": wrong", ""), &[&EXPORTS[1]]);
     let Step::Work(work) = &calibrated.scenario.services["shop"].endpoints[0][0] else { panic!("Work comes first") };
     near(1e3 * work.mean(&Default::default()).unwrap(), 26.0, 0.03);
@@ -114,7 +115,7 @@ fn metrics_recover_the_service_times() {
 }
 
 #[test]
-fn exports_alone_give_a_valid_scenario() {
+fn exported_telemetry_gives_a_valid_scenario_without_a_base_scenario() {
     let calibrated = calibrate(EMPTY, &[&EXPORTS[0], &EXPORTS[1]]);
     assert_eq!(calibrated.services(), ["mail", "shop", "stock"]);
     near(own_time(&calibrated, "shop"), 25.0, 0.2);

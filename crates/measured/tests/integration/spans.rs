@@ -1,4 +1,4 @@
-//! Trace formats, and the services and times that client spans stand for.
+//! Tests of trace formats, and of the services and durations that calibration infers from client spans.
 
 use serde_json::{Value, json};
 
@@ -6,7 +6,7 @@ use crate::support::fixtures::telemetry::{CLIENT, EPOCH, ROOT, SERVER, database,
 use crate::support::{EMPTY, calibrate, configured, near, node_services};
 
 #[test]
-fn a_database_is_found_by_its_host_or_added() {
+fn database_span_matches_a_service_by_host_or_adds_a_new_service() {
     let compose = r#"services:
   front: {image: "node:22", ports: ["80:8000"], environment: {DATABASE_URL: "postgresql://db/app"}}
   db: {image: "postgres:16"}

@@ -1,4 +1,4 @@
-//! Calibrates in process, and runs the result.
+//! Test helpers that run calibration in process and simulate the calibrated scenario.
 
 use std::path::Path;
 
@@ -11,17 +11,17 @@ use measured::{Calibration, Options, Recordings};
 
 use crate::support::fixtures::telemetry::compose;
 
-/// The scenario that telemetry alone is fitted to.
+/// An empty base scenario, for calibrating from telemetry alone.
 pub(super) const EMPTY: &str =
     "Scenario(\n    name: \"empty\",\n    duration: \"10min\",\n    services: {},\n    workloads: {},\n)\n";
 
-/// The scenario of configuration files, given by name and text.
+/// Imports configuration files, given as (name, content), and returns the scenario text.
 pub(super) fn configured(files: &[(&str, &str)]) -> String {
     let files: Vec<File> = files.iter().map(|&(name, text)| File { name: name.into(), text: text.into() }).collect();
     import::read(&files).unwrap_or_else(|error| panic!("{error}")).draft("imported", &["files"]).text()
 }
 
-/// The scenario of [`compose`].
+/// Imports the Docker Compose file that [`compose`] generates for `callees`, and returns the scenario text.
 pub(super) fn node_services(callees: &[&str]) -> String {
     configured(&[("compose.yaml", &compose(callees))])
 }
@@ -49,7 +49,7 @@ impl Calibrated {
     pub(super) fn new(recordings: &Recordings, base: &str) -> Calibrated {
         let result = recordings.calibrate(&Source::new("base.ron", base), Path::new(""), &|_| {});
         let result = result.unwrap_or_else(|errors| panic!("{}", errors.render(false)));
-        // The test harness shows this if the test fails.
+        // Print the calibrated scenario and notes, which the test harness shows if the test fails.
         #[expect(clippy::print_stdout)]
         {
             println!("{}{:#?}", result.source.text(), result.notes);

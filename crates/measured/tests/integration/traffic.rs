@@ -1,4 +1,4 @@
-//! The rate and the mix of routes, also from a sample of the traces.
+//! Tests that calibration infers the request rate and the mix of routes, including from sampled traces.
 
 use std::fmt::Write;
 
@@ -16,7 +16,7 @@ const COMPOSE: &str = r#"services:
 const NGINX: &str = "events {}\nhttp { server { listen 80; location / { proxy_pass http://front:8000; } } }\n";
 
 #[test]
-fn routes_keep_their_mix_and_one_rate_scales_them_all() {
+fn routes_form_one_workload_with_the_recorded_mix() {
     let mut number = 0;
     // A quarter of the requests have traces. The 60 scrapes and probes are not part of the mix.
     let recording = traces(6, 60, |trace, start| {
@@ -47,7 +47,8 @@ fn routes_keep_their_mix_and_one_rate_scales_them_all() {
     }
 }
 
-/// A tenth of 50 requests per second. `by_id` keeps the lowest IDs, as OpenTelemetry's ratio sampler does.
+/// Generates a 10% head sample of traces from 50 req/s. With `by_id`, only the lowest trace IDs appear, as with
+/// OpenTelemetry's ratio sampler.
 fn head_sample(by_id: bool) -> String {
     traces(5, 120, |trace, start| {
         trace.id.1 /= if by_id { 10 } else { 1 };
@@ -57,7 +58,7 @@ fn head_sample(by_id: bool) -> String {
 }
 
 #[test]
-fn a_head_sample_gives_the_full_rate() {
+fn full_request_rate_is_recovered_from_head_sampled_traces() {
     let mut options = Options::default();
     options.sample_ratio = Some(0.1);
     near(calibrate_with(options, EMPTY, &[&head_sample(false)]).rate(), 50.0, 0.05);
@@ -92,7 +93,7 @@ fn a_sample_that_favours_errors_or_slow_requests_is_reported() {
 }
 
 #[test]
-fn more_spans_than_are_kept_still_give_the_rate() {
+fn request_rate_is_correct_when_a_recording_exceeds_the_span_limit() {
     // 6,000 traces of 100 spans, at 10 per second.
     let mut recording = String::new();
     for trace in 1..=6_000_u64 {

@@ -4,7 +4,7 @@ use crate::support::fixtures::telemetry::{CLIENT, combined, database, histogram,
 use crate::support::{EMPTY, calibrate, node_services};
 
 #[test]
-fn a_call_between_two_queries_may_hold_a_connection() {
+fn calibration_warns_that_a_call_between_two_queries_may_hold_a_connection() {
     let reports = |is_between: bool, has_commit: bool| {
         let recording = traces(10, 30, |trace, start| {
             let mut end = trace.query("db", start, 2.0);
@@ -47,7 +47,7 @@ fn a_route_in_both_a_log_and_a_metric_has_one_endpoint() {
 }
 
 #[test]
-fn a_callee_that_is_called_too_often_is_not_blamed_for_its_settings() {
+fn mismatch_summary_blames_the_call_count_if_a_service_is_called_too_often() {
     let base = r#"Scenario(name: "s", duration: "1min", services: {
         "front": (workers: None, endpoints: { "get": [Call(to: "a/get"), Call(to: "a/get")] }),
         "a": (workers: 1, endpoints: { "get": [Sleep("40ms")] }),

@@ -28,7 +28,7 @@ fn erratic() -> Vec<serde_json::Value> {
 }
 
 #[test]
-fn an_erratic_counter_does_not_replace_a_log() {
+fn log_rate_is_preferred_to_a_counter_that_keeps_falling() {
     let metrics = reply(&[erratic()]);
     let requests = log(50, 120, |_, time| combined(time, "GET /page", 200, ""));
     let recording = traces(5, 120, |trace, start| trace.root(start, start + 17.0));
@@ -37,7 +37,7 @@ fn an_erratic_counter_does_not_replace_a_log() {
 }
 
 #[test]
-fn an_erratic_counter_is_found_in_several_files() {
+fn counter_that_keeps_falling_is_detected_when_split_across_files() {
     let part = |is_early: bool| {
         let mut all = erratic();
         for entry in &mut all {
@@ -54,7 +54,7 @@ fn an_erratic_counter_is_found_in_several_files() {
 }
 
 #[test]
-fn a_frontend_is_not_dropped_for_an_unrelated_metric() {
+fn proxy_frontend_rate_is_kept_if_other_metrics_count_far_fewer_requests() {
     let frontend = counter("haproxy_frontend_http_responses_total", "proxy=shop code=2xx", 500.0);
     let metrics = reply(&[frontend, histogram("http_request_duration_seconds", "job=admin", 2.0, 0.02)]);
     near(calibrate(EMPTY, &[&metrics]).rate(), 502.0, 0.01);
@@ -62,14 +62,14 @@ fn a_frontend_is_not_dropped_for_an_unrelated_metric() {
 }
 
 #[test]
-fn a_route_that_can_make_a_fast_call_is_not_assumed_to_make_none() {
+fn validation_fails_if_a_fast_route_could_still_make_a_guessed_call() {
     let route = |labels: &str, rate, mean| histogram("http_request_duration_seconds", labels, rate, mean);
     let front = [route("job=front route=/home", 4.0, 0.012), route("job=front route=/item", 6.0, 0.2)].concat();
     assert_doubt(&node_services(&["a"]), &[&reply(&[front, route("job=a", 10.0, 0.05)])], "could make a fast call");
 }
 
 #[test]
-fn much_missing_data_prevents_a_match() {
+fn many_missing_spans_prevent_validation() {
     let recording = |unseen: u32, orphans: u32| {
         let mut number = 0;
         traces(10, 60, |trace, start| {
@@ -107,7 +107,7 @@ fn a_busy_route_that_is_never_simulated_is_a_mismatch() {
 }
 
 #[test]
-fn a_load_balancers_redirects_are_not_its_targets_latency() {
+fn load_balancer_redirects_are_excluded_from_backend_latency() {
     let alb = log(10, 60, |number, time| {
         let outcome = if number % 5 < 3 { "- -1 -1 -1 301 -" } else { "10.0.0.1:80 0.000 0.100 0.000 200 200" };
         let time = format!("2026-01-05T{time}Z");
@@ -137,7 +137,7 @@ fn a_backend_excluded_by_name_is_reported() {
 }
 
 #[test]
-fn a_gap_counts_neither_for_the_held_out_part_nor_for_the_rate() {
+fn recording_gaps_are_excluded_from_the_validation_window_and_the_rate() {
     let after_gap = |from: f64| {
         traces(5, 40, |trace, start| {
             let start = if start > from { start + 600_000.0 } else { start };

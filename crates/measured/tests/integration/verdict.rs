@@ -1,4 +1,4 @@
-//! The verdict, and what a calibration may change in a scenario.
+//! Tests of the calibration verdict, and of which values calibration may change in a scenario.
 
 use measured::Verdict;
 
@@ -35,7 +35,7 @@ fn steady_log() -> String {
 }
 
 #[test]
-fn only_guesses_are_replaced() {
+fn calibration_replaces_only_lines_marked_as_guesses() {
     let calibrated = calibrate(HAND_WRITTEN, &[&steady_log()]);
     let mut lines = calibrated.text().lines();
     for line in HAND_WRITTEN.lines().filter(|line| !line.ends_with("// guess")) {
@@ -46,7 +46,7 @@ fn only_guesses_are_replaced() {
 }
 
 #[test]
-fn a_scenario_without_guesses_only_gets_a_verdict() {
+fn scenario_without_guesses_is_unchanged_except_for_an_appended_verdict() {
     let given = HAND_WRITTEN.replace(" // guess", "");
     let calibrated = calibrate(&given, &[&format!("?\n{}", steady_log())]);
     assert!(calibrated.text().starts_with(given.strip_suffix(")\n").unwrap()));
@@ -75,7 +75,7 @@ fn a_mismatch_names_the_service_at_which_requests_wait() {
 }
 
 #[test]
-fn a_small_difference_inside_the_system_is_no_mismatch() {
+fn small_difference_at_an_internal_service_does_not_cause_a_mismatch() {
     let base = r#"Scenario(
     name: "shop",
     duration: "1min",
@@ -97,13 +97,13 @@ fn a_small_difference_inside_the_system_is_no_mismatch() {
 }
 
 #[test]
-fn a_single_trace_validates_nothing() {
+fn a_single_trace_leaves_the_scenario_unvalidated() {
     let recording = traces(1, 1, |trace, start| trace.root(start, start + 18.0));
     assert_eq!(calibrate(EMPTY, &[&recording]).result.verdict, Verdict::Unvalidated);
 }
 
 #[test]
-fn calibrating_again_changes_little() {
+fn recalibrating_keeps_the_structure_and_latency_of_the_scenario() {
     let first = calibrate(&node_services(&["a", "b", "c"]), &[&fan_out()]);
     let second = calibrate(first.text(), &[&fan_out()]);
     assert_eq!(second.result.verdict, Verdict::Matches);

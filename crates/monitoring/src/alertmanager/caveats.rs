@@ -17,14 +17,14 @@ impl Alertmanager {
         is_firing && !self.is_muted(labels, now) && self.config.routes_of(labels).into_iter().any(is_due)
     }
 
-    /// A label that a route requires and that the simulation does not have, such as an external label.
+    /// Finds a label that a route requires but that simulated alerts never have, such as a Prometheus external label.
     pub(crate) fn unknown_route_label(&self, is_known: &dyn Fn(&str) -> bool) -> Option<&str> {
         let mut matchers = self.config.routes.iter().flat_map(|route| &route.matchers.0);
         matchers.find(|matcher| !matcher.matches("") && !is_known(&matcher.label)).map(|matcher| &*matcher.label)
     }
 
-    /// Why an alert could be muted in production. `unevaluated` has the fixed labels of the rules that could fire in
-    /// production without firing in the simulation.
+    /// Returns a reason why an alert could be muted in production although it was not in the simulation. `unevaluated`
+    /// has the fixed labels of the rules that could fire only in production.
     pub(crate) fn may_mute(&self, labels: &Labels, unevaluated: &[Labels]) -> Option<String> {
         let routes = self.config.routes_of(labels).into_iter().map(|id| &self.config.routes[id]);
         let mut notifying = routes.filter(|route| !self.config.receivers[&route.receiver].is_empty());
@@ -36,7 +36,8 @@ impl Alertmanager {
         let mut inhibitions = self.config.inhibitions.iter().filter(|rule| rule.target.hold(labels));
         let source = inhibitions.find_map(|rule| {
             unevaluated.iter().find(|source| {
-                // A rule sets its severity itself. Any other label can come from its series.
+                // Assume that a label which the rule does not set could have any value, taken from its series.
+                // `severity` is the exception, since rules set it themselves.
                 let is_open = |name: &str| name != "severity" && !source.contains_key(name);
                 let holds =
                     |matcher: &Matcher| is_open(&matcher.label) || matcher.matches(value_of(source, &matcher.label));

@@ -37,7 +37,7 @@ pub struct Config {
 #[derive(Clone, Debug)]
 pub(super) struct Route {
     pub(super) matchers: Matchers,
-    /// Whether it is muted or active only at some times, which is not modelled.
+    /// Whether the route has mute or active time intervals, which are not modelled.
     pub(super) has_time_intervals: bool,
     continues: bool,
     children: Vec<usize>,
@@ -49,7 +49,8 @@ pub(super) struct Route {
     pub(super) repeat_interval: SimDuration,
 }
 
-/// While an alert fires that matches `source`, those that match `target` are muted if the labels of `equal` are the same.
+/// An inhibition rule: a firing alert that matches `source` mutes the alerts that match `target` and have the same
+/// values of the `equal` labels.
 #[derive(Clone, Debug)]
 pub(super) struct Inhibition {
     pub(super) source: Matchers,
@@ -191,7 +192,7 @@ impl Route {
 struct File {
     global: Option<Global>,
     route: Spanned<Node>,
-    /// An `Option`, like several other lists, because YAML allows a key without a value.
+    /// The inhibition rules. Like several other lists, this is an `Option` because YAML allows a key without a value.
     inhibit_rules: Option<Vec<Spanned<Rule>>>,
     #[serde(default)]
     receivers: Vec<Spanned<Receiver>>,

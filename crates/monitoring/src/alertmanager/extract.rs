@@ -1,6 +1,7 @@
 //! Extracts the routing from an Alertmanager file, so that a copy contains no credentials.
 //!
-//! Only the fields that the simulation reads are kept. A list of secret fields would miss those of new integrations.
+//! An allowlist keeps only the fields that the simulation reads. A denylist of secret fields would miss those of new
+//! integrations.
 
 use crate::rules::Problem;
 use crate::rules::yaml::{self, Node, Value};
@@ -40,7 +41,8 @@ enum Section {
     Integration,
 }
 
-/// Returns a file that gives the same [`Config`](super::Config) as `text`, without comments and unread fields.
+/// Returns a copy of the Alertmanager file `text` without comments or the fields that the simulation ignores. It parses
+/// to the same [`Config`](super::Config).
 ///
 /// # Errors
 ///
@@ -71,7 +73,7 @@ fn remove_unread(node: &mut Node, section: Section) {
 }
 
 impl Section {
-    /// The fields that are copied whole.
+    /// The fields of this section that are copied unchanged, with everything nested in them.
     fn fields(self) -> &'static [&'static str] {
         match self {
             Section::File => &[],
@@ -143,7 +145,7 @@ time_intervals: [{ name: nights, time_intervals: [{ location: SECRET }] }]
 "#;
 
     #[test]
-    fn a_copy_has_the_same_routing_and_no_credentials() {
+    fn extracted_config_has_the_same_routing_and_no_credentials() {
         let copy = extract(EVERY_FIELD).unwrap();
         assert!(!copy.contains("SECRET"), "{copy}");
         let [original, copied] = [EVERY_FIELD, &copy].map(|text| format!("{:?}", text.parse::<Config>().unwrap()));

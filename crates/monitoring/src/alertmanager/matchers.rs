@@ -101,7 +101,7 @@ mod tests {
     }
 
     #[test]
-    fn a_missing_label_is_empty() {
+    fn a_missing_label_matches_as_the_empty_string() {
         assert!(holds("service=\"\"", &[]));
         assert!(holds("service!=api", &[]));
         assert!(holds("service=~\"api|\"", &[]));

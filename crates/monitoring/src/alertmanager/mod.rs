@@ -33,7 +33,8 @@ pub type Labels = BTreeMap<String, String>;
 pub struct Alertmanager {
     config: Config,
     alerts: BTreeMap<Labels, Activity>,
-    /// The alerts that match the source of an inhibition, by its index and their values of its `equal` labels.
+    /// The alerts that can inhibit others, keyed by the inhibition rule's index and the alerts' values of that rule's
+    /// `equal` labels.
     sources: BTreeMap<(usize, Vec<String>), Vec<Labels>>,
     silences: Vec<Silence>,
     groups: BTreeMap<GroupKey, Group>,
@@ -81,7 +82,7 @@ pub struct Notification {
 /// The index of a route, and the group's values of its `group_by` labels.
 type GroupKey = (usize, Labels);
 
-/// The period in which an alert fires, according to the posts so far.
+/// The period in which an alert fires, according to what Prometheus has posted so far.
 #[derive(Clone, Copy, Debug)]
 struct Activity {
     from: Time,
@@ -117,7 +118,7 @@ impl Alertmanager {
         &self.config.left_out
     }
 
-    /// The shortest `group_interval` of its routes.
+    /// The shortest `group_interval` of all configured routes.
     pub(crate) fn shortest_interval(&self) -> SimDuration {
         self.config.routes.iter().map(|route| route.group_interval).min().unwrap_or(SimDuration::MAX)
     }

@@ -97,7 +97,8 @@ impl Detect for Forecast {
         if self.seen <= 2 * self.length {
             self.distances.push(distance);
             if self.seen == 2 * self.length {
-                // A single error per point is too noisy, so start every point at the mean error.
+                // Initialise the typical error at every point of the season with the overall mean, because one sample
+                // per point is too noisy.
                 self.distances = vec![mean(self.distances.iter().copied()); self.length];
             }
             return 0.0;

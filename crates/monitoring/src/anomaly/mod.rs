@@ -54,7 +54,7 @@ pub trait Settings {
         self.check().map_err(|message| SettingsError::new(format_args!("{message}")))
     }
 
-    /// How long the detector must watch a series before it can fire. The default is no time.
+    /// How long the detector must observe a series before it can fire. Defaults to zero.
     fn training(&self) -> SimDuration {
         SimDuration::ZERO
     }

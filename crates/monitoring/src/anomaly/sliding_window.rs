@@ -13,7 +13,8 @@ pub(super) struct Recent {
     baseline: fn(Vec<f64>) -> (f64, f64),
 }
 
-// Stored runs are named by a hash of this text, so it must not contain the address of a function.
+// Omit the function pointer: stored runs are identified by a hash of the `Debug` output, which must not contain
+// addresses.
 impl std::fmt::Debug for Recent {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Recent").field("length", &self.length).field("values", &self.values).finish_non_exhaustive()
@@ -21,7 +22,7 @@ impl std::fmt::Debug for Recent {
 }
 
 impl Recent {
-    /// Compares with the last `length` values.
+    /// Creates a detector that compares each sample with the `baseline` of the last `length` samples.
     pub(super) fn new(length: usize, baseline: fn(Vec<f64>) -> (f64, f64)) -> Recent {
         Recent { length, values: VecDeque::new(), baseline }
     }

@@ -35,7 +35,7 @@ impl Comparison {
 pub struct Matcher {
     /// The label's name.
     pub label: String,
-    /// How its value is compared.
+    /// How the label's value is compared with `value`.
     pub comparison: Comparison,
     /// The string or regular expression to compare with.
     pub value: String,
@@ -136,7 +136,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn expressions_match_whole_values() {
+    fn regex_matchers_must_match_the_whole_label_value() {
         let matches =
             |comparison, pattern: &str, value| Matcher::new("code", comparison, pattern).unwrap().matches(value);
         assert!(matches(Comparison::Like, "5..", "503"));

@@ -18,7 +18,7 @@ pub(crate) fn has_unicode_class(pattern: &str) -> bool {
 ///
 /// # Errors
 ///
-/// A mistake that RE2 rejects and `regex-lite` would accept.
+/// If the pattern has a syntax error that RE2 rejects but `regex-lite` would accept.
 pub(crate) fn translate(pattern: &str) -> Result<String, RegexError> {
     let mut translated = String::new();
     let mut rest = pattern;

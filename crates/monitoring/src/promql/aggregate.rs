@@ -15,7 +15,8 @@ pub(super) struct Aggregation {
     reduction: Reduction,
 }
 
-// Stored runs are named by a hash of this text, so it must not contain the address of a function.
+// Print only the name: stored runs are identified by a hash of the `Debug` output, which must not contain function
+// addresses.
 impl std::fmt::Debug for Aggregation {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str(self.name)
@@ -51,18 +52,19 @@ static AGGREGATIONS: [Aggregation; 11] = [
     Aggregation { name: "bottomk", takes_number: true, reduction: Reduction::First(f64::partial_cmp) },
 ];
 
-/// The aggregation of this name.
+/// Looks up an aggregation operator by name.
 pub(super) fn find(name: &str) -> Option<&'static Aggregation> {
     AGGREGATIONS.iter().find(|aggregation| aggregation.name == name)
 }
 
 impl Aggregation {
-    /// Whether it selects elements, with all their labels, instead of combining them.
+    /// Whether this aggregation selects series with all their labels, as `topk` does, instead of combining them.
     pub(super) fn keeps_labels(&self) -> bool {
         matches!(self.reduction, Reduction::First(_))
     }
 
-    /// Reduces and empties the `groups`, in the order in which they were met. The results replace those in `vector`.
+    /// Aggregates and empties each group, in order of first appearance. `vector` is cleared and reused as the buffer
+    /// for the results.
     pub(super) fn apply(&self, number: f64, groups: &mut Groups<Item>, mut vector: Vec<Item>) -> Vec<Item> {
         vector.clear();
         groups.drain(|identity, group| match self.reduction {

@@ -151,13 +151,15 @@ pub(super) struct Join {
     counted: GroupingLabels,
     /// The signature of each series: the labels on which it is matched.
     signatures: Memo<Identity, Identity>,
-    /// The signatures of the side that is looked up.
+    /// An index of one operand's elements by their matching labels, in which the other operand's elements are looked
+    /// up.
     lookup: Positions<Identity>,
     /// The labels of `group_left` or `group_right`, once they are interned.
     included: Option<Vec<Symbol>>,
     /// The labels of the result for each pair of series.
     results: Memo<(Identity, Identity), Identity>,
-    /// The signatures that have been matched, each with the labels of its result if a side may have many.
+    /// The matches made so far, used to detect duplicates: the matching labels and, with `group_left` or `group_right`,
+    /// the result labels.
     matched: Positions<(Identity, Identity)>,
 }
 
@@ -172,7 +174,8 @@ impl Join {
         *self.signatures.get_or(identity, || self.counted.select(identity, symbols))
     }
 
-    /// Indexes `side` by signature for lookups. Returns whether its signatures are all different.
+    /// Indexes the elements of `side` by their matching labels. Returns false if two elements have the same matching
+    /// labels.
     fn index(&mut self, side: &[Item], symbols: &mut Symbols) -> bool {
         self.lookup.clear();
         let mut are_distinct = true;
@@ -217,7 +220,8 @@ impl Join {
         matching: &Matching,
         symbols: &mut Symbols,
     ) -> Result<Vec<Item>, EvaluationError> {
-        // As in Prometheus, duplicates on one side are no error while the other is empty.
+        // Return before the duplicate check: as in Prometheus, duplicates on one side are not an error if the other
+        // side is empty.
         if left.is_empty() || right.is_empty() {
             return Ok(Vec::new());
         }

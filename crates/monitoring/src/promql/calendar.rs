@@ -1,11 +1,11 @@
-//! The parts of the date of a Unix time, in UTC.
+//! Converts Unix times to UTC date components for PromQL functions such as `month()` and `year()`.
 
 use jiff::Span;
 use jiff::civil::Date;
 
 /// The Gregorian calendar repeats itself after this many days, which are 400 years.
 const CYCLE_DAYS: i64 = 146_097;
-/// Times beyond this many seconds from 1970, some 300,000 years, have no date.
+/// Date functions return NaN for times more than this many seconds (about 300,000 years) from 1970.
 const SECONDS_MAX: f64 = 1e13;
 
 /// The equivalent date in the 400-year cycle that begins in 1970, and the number of years to add to get the real date.
@@ -34,7 +34,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn dates_reach_beyond_the_range_of_jiff() {
+    fn date_components_are_correct_beyond_the_year_9999() {
         let ymd = |time| [year(time), part(time, |date| date.month().into()), part(time, |date| date.day().into())];
         // From GNU date: `date -u -d @SECONDS`.
         assert_eq!(ymd(-1.0), [1969.0, 12.0, 31.0]);

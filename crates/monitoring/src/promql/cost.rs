@@ -10,7 +10,8 @@ impl Query {
         steps(&self.expression, settings.default_step())
     }
 
-    /// Extends `retention` to all that the query reads when it is evaluated for a time `delay` milliseconds ago.
+    /// Extends `retention` to cover every sample that the query reads when it is evaluated `delay` milliseconds in the
+    /// past.
     pub(crate) fn retain(&self, delay: i64, retention: &mut Retention) {
         retain(&self.expression, delay, retention);
     }
@@ -27,7 +28,8 @@ fn steps(expression: &Expression, default_step: i64) -> u64 {
     }
 }
 
-/// `age` is the longest time in milliseconds by which the evaluation of `expression` lies in the past.
+/// Extends `retention` to cover the samples that `expression` reads when it is evaluated up to `age` milliseconds in
+/// the past.
 fn retain(expression: &Expression, age: i64, retention: &mut Retention) {
     let (selector, length) = match expression {
         Expression::Select(selector) => (selector, LOOK_BACK),
@@ -39,6 +41,6 @@ fn retain(expression: &Expression, age: i64, retention: &mut Retention) {
         Some(metric) => retention.by_metric.entry(metric.to_owned()).or_default(),
         None => &mut retention.all,
     };
-    // A closed window includes the sample at its beginning.
+    // Add 1 ms, because a closed window (Prometheus 2) includes the sample at its start.
     *kept = (*kept).max(age + selector.offset.max(0) + length + 1);
 }

@@ -1,8 +1,8 @@
 //! Decides, before a run, which parts of a query can have data.
 //!
-//! A selector without data empties everything that is computed from it, except that `or` needs only one side, and
-//! `unless` only its left one. `absent()` of such a selector would always hold, and so would a default such as
-//! `or vector(0)`. Neither says anything about the simulated system, so they count as having no data either.
+//! If a selector matches no simulated series, every expression that uses it is empty too, except that `or` needs only
+//! one side and `unless` only its left side. `absent()` of such a selector would always return a result, as would a
+//! default such as `or vector(0)`. Neither says anything about the simulated system, so both count as having no data.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -27,20 +27,21 @@ pub(crate) enum Data {
     Simulated,
 }
 
-/// What can be known of an expression before a run.
+/// The result of statically checking whether the simulation supplies the series that an expression needs.
 #[derive(Clone, Debug)]
 pub(crate) struct Coverage {
     pub(crate) data: Data,
     /// Why the expression, or a part of it, has no data. Without duplicates.
     pub(crate) gaps: Vec<String>,
-    /// Whether an alternative has no data, so that the real expression could have results that this one lacks.
+    /// Whether part of the expression, such as one side of `or`, has no data, so that production could have results
+    /// that the simulation lacks.
     pub(crate) is_partial: bool,
     /// Whether the expression could have results that it would not have in production, as when the right side of
     /// `unless` has no data.
     pub(crate) is_excessive: bool,
 }
 
-/// Returns the coverage of a selector.
+/// A callback that reports whether the simulation supplies series for a selector.
 pub(crate) type Lookup<'a> = &'a mut dyn FnMut(&Selector) -> Coverage;
 
 impl Coverage {
@@ -58,7 +59,8 @@ impl Coverage {
         self.merge(Coverage { is_partial: true, is_excessive: true, ..Coverage::missing(reason) }, data)
     }
 
-    /// The coverage of a value that is computed from all results together, and changes if some are lacking.
+    /// Adjusts the coverage for a value computed from all input series, such as a sum. Missing or extra inputs can make
+    /// it wrong in either direction.
     fn combined(self) -> Coverage {
         let is_inexact = self.is_partial || self.is_excessive;
         Coverage { is_partial: is_inexact, is_excessive: is_inexact, ..self }
@@ -102,7 +104,8 @@ impl Coverage {
     }
 
     fn unless(self, exception: Coverage) -> Coverage {
-        // The fewer results the exception has, the more the expression has, and the other way round.
+        // Swap the flags of the right side: missing results there give `unless` extra results, and extra results there
+        // remove some.
         let is_excessive = exception.is_partial || !exception.has_data();
         let exception = Coverage { is_partial: exception.is_excessive, is_excessive, ..exception };
         match self.data {
@@ -115,7 +118,7 @@ impl Coverage {
 }
 
 impl Query {
-    /// The coverage of those results that satisfy `wanted`.
+    /// Checks whether the simulation supplies data for the query's results that satisfy the label matchers in `wanted`.
     pub(crate) fn coverage(&self, wanted: &[Matcher], lookup: Lookup<'_>) -> Coverage {
         match &self.unsupported {
             Some(error) => Coverage::missing(error.message.clone()),
@@ -125,7 +128,8 @@ impl Query {
 
     /// The value of `label` that all results have, if the selectors that they come from require one.
     pub(crate) fn only_value(&self, label: &str) -> Option<String> {
-        // Follows a value that no series has down to the selectors that would have to supply it.
+        // Propagate an impossible value of the label through the query, to find the selectors from which the label
+        // comes.
         let probe = [Matcher::new(label, Comparison::Equal, "\0").ok()?];
         let mut values = BTreeSet::new();
         let found = self.coverage(&probe, &mut |selector| {
@@ -217,7 +221,7 @@ fn binary(
     };
     match operator {
         Operator::Unless => of_left.unless(of_right),
-        // A ratio whose numerator is only a default is as uninformative as that default.
+        // If the numerator is only a fallback such as `or vector(0)`, treat the whole ratio as a fallback too.
         Operator::Divide if of_left.data == Data::Default && of_right.has_data() => of_left,
         _ if are_vectors && wanted.is_empty() && [of_left.data, of_right.data] == [Data::Simulated; 2] => {
             unmatched(sides, matching, lookup).unwrap_or_else(|| of_left.and(of_right))
@@ -226,7 +230,7 @@ fn binary(
     }
 }
 
-/// The gap of a join on a label that one selector always has and the other never.
+/// Reports missing data if a join can never match, because one side always has an `on` label and the other never does.
 fn unmatched(sides: &[Expression; 2], matching: &Matching, lookup: Lookup<'_>) -> Option<Coverage> {
     let Grouping::By(labels) = &matching.labels else { return None };
     // Nested joins are left out, to keep the analysis linear in the size of the expression.

@@ -159,7 +159,7 @@ impl Expression {
         }
     }
 
-    /// Whether it matches two vectors with `on`.
+    /// Whether this expression contains a binary operator with an `on` clause.
     pub(super) fn has_join(&self) -> bool {
         let mut found = false;
         self.each(&mut |expression| {
@@ -173,7 +173,8 @@ impl Expression {
     pub(super) fn function(&self) -> Option<&'static str> {
         match self {
             Expression::Call { function, .. } => Some(function.name),
-            // This is part of `count_values`, which the inner `ValueToLabel` node reports.
+            // Skip the synthetic `count` that implements `count_values`. The inner `ValueToLabel` node reports that
+            // name.
             Expression::Aggregate { of, .. } if matches!(**of, Expression::ValueToLabel { .. }) => None,
             Expression::Aggregate { aggregation, .. } => Some(aggregation.name),
             Expression::Absent { of, .. } if of.kind() == Kind::Range => Some("absent_over_time"),

@@ -13,7 +13,7 @@ use crate::series::Sample;
 /// A PromQL function.
 pub(super) struct Function {
     pub(super) name: &'static str,
-    /// The kinds of its arguments.
+    /// The types of the function's arguments.
     pub(super) takes: &'static [Kind],
     /// The number of trailing arguments that are optional.
     pub(super) optional: usize,
@@ -27,14 +27,15 @@ pub(super) enum Reads {
     All,
     /// The last two samples.
     Newest,
-    /// The first, the last and those around each reset, for an [`Extrapolation`].
+    /// The first and last samples, and the samples around each counter reset, as needed for an [`Extrapolation`].
     Change {
         is_counter: bool,
         is_rate: bool,
     },
 }
 
-// Stored runs are named by a hash of this text, so it must not contain the address of a function.
+// Print only the name: stored runs are identified by a hash of the `Debug` output, which must not contain function
+// addresses.
 impl std::fmt::Debug for Function {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str(self.name)
@@ -65,7 +66,7 @@ pub(super) enum SpecialFunction {
 }
 
 impl Function {
-    /// The number of samples that it needs in its range for a meaningful result.
+    /// The minimum number of samples that this function needs in its range for a meaningful result.
     pub(super) fn samples_needed(&self) -> usize {
         if self.name.ends_with("_over_time") { 1 } else { 2 }
     }
@@ -78,12 +79,12 @@ impl Function {
     }
 }
 
-/// The function of this name.
+/// Looks up a supported PromQL function by name.
 pub(super) fn find(name: &str) -> Option<&'static Function> {
     FUNCTIONS.iter().find(|function| function.name == name)
 }
 
-/// The arguments of a function of Prometheus that is not implemented here, and how many of them are optional.
+/// For a valid PromQL function that is not implemented, returns its argument types and how many of them are optional.
 pub(super) fn unsupported(name: &str) -> Option<(&'static [Kind], usize)> {
     Some(match name {
         "acos" | "acosh" | "asin" | "asinh" | "atan" | "atanh" | "cos" | "cosh" | "sin" | "sinh" | "tan" | "tanh"
@@ -139,7 +140,7 @@ static FUNCTIONS: &[Function] = &[
     Function { takes: &[Vector, Scalar], ..each("clamp_max", |value, to| clamp(value, f64::NEG_INFINITY, to[0])) },
     part_of_date("minute", |seconds, _| (seconds / 60.0).floor().rem_euclid(60.0)),
     part_of_date("hour", |seconds, _| (seconds / 3_600.0).floor().rem_euclid(24.0)),
-    // The first of January 1970 was a Thursday.
+    // Add 4 because 1 January 1970 was a Thursday, and Sunday is 0.
     part_of_date("day_of_week", |seconds, _| ((seconds / 86_400.0).floor() + 4.0).rem_euclid(7.0)),
     part_of_date("day_of_month", |seconds, _| calendar::part(seconds, |date| date.day().into())),
     part_of_date("day_of_year", |seconds, _| calendar::part(seconds, |date| date.day_of_year())),
@@ -227,7 +228,8 @@ pub(super) struct Extrapolation {
 }
 
 impl Extrapolation {
-    /// For a window with `count` samples, at least two, from `first` to `last`. The arguments are in milliseconds.
+    /// Prepares the extrapolation for the window `from..to`, which has `count` samples (at least two) between the times
+    /// `first` and `last`. Times are in milliseconds.
     #[inline]
     pub(super) fn new((from, to): (i64, i64), (first, last): (i64, i64), count: usize, is_rate: bool) -> Extrapolation {
         let sampled = seconds(last - first);

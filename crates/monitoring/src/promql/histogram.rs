@@ -14,7 +14,7 @@ use crate::series::{Identity, Symbol, Symbols};
 pub(super) struct Histograms {
     /// The label `le`.
     label: Symbol,
-    /// The bound of each series, if it is a bucket.
+    /// The parsed `le` bound of each series, or `None` if it is not a bucket.
     bounds: Memo<Identity, Option<f64>>,
     /// The bounds and counts of each histogram.
     buckets: Groups<(f64, f64)>,
@@ -44,7 +44,7 @@ impl Histograms {
     }
 }
 
-/// The quantile of buckets, each a bound and a count.
+/// Computes quantile `q` from `buckets`, given as (upper bound, cumulative count).
 fn quantile(q: f64, buckets: &mut Vec<(f64, f64)>) -> f64 {
     if q.is_nan() {
         return f64::NAN;

@@ -129,7 +129,8 @@ pub(crate) fn string(text: &str) -> Result<(usize, String), StringError> {
             value.push(c);
             continue;
         }
-        // An escape with a prefix letter has its digits after that letter.
+        // Parses a numeric escape. `prefix` is 1 if a letter precedes the digits, as in `\x41`, and 0 for an octal
+        // escape.
         let mut code = |prefix: usize, digits: usize, radix: u32| {
             let number = text.get(at + 1 + prefix..at + 1 + prefix + digits)?;
             characters.nth(prefix + digits - 1)?;

@@ -40,7 +40,7 @@ use crate::series::{Identity, Labels, Store, millis};
 /// Prometheus' lookback delta, in milliseconds: how long the latest sample of a series stays visible.
 const LOOK_BACK: i64 = 5 * 60_000;
 
-/// Which samples a window holds.
+/// Whether a range selector includes a sample that lies exactly at the start of its window.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Windows {
     /// Excludes a sample at the start of the window, as in Prometheus 3. A 5-minute window holds 10 samples at 30 s
@@ -56,7 +56,7 @@ pub enum Windows {
 pub struct Settings {
     /// How often rules are evaluated, and the step of subqueries that name none. Default 1min.
     pub evaluation_interval: SimDuration,
-    /// Which samples a window holds. Default: as in version 3.
+    /// Whether a range includes a sample at the very start of its window. Default: no, as in Prometheus 3.
     pub windows: Windows,
 }
 
@@ -138,7 +138,7 @@ pub(crate) struct Item {
 #[derive(Clone, Debug)]
 pub struct Query {
     expression: Arc<Expression>,
-    /// The first part that Prometheus accepts and that cannot be evaluated here.
+    /// The first feature in the query that is valid in Prometheus but that gameday cannot evaluate.
     unsupported: Option<ParseError>,
 }
 
@@ -147,7 +147,7 @@ impl Query {
     ///
     /// # Errors
     ///
-    /// The first mistake in it, the first feature that is not supported, or that it has too many subquery steps.
+    /// If the expression is invalid, uses an unsupported feature, or has too many subquery steps.
     pub fn parse(text: &str) -> Result<Query, ParseError> {
         let query = Query::parse_valid(text)?;
         let excess =
@@ -155,17 +155,18 @@ impl Query {
         query.unsupported.clone().or(excess).map_or(Ok(query), Err)
     }
 
-    /// As [`Query::parse`], but an unsupported feature is an error only when the query is evaluated.
+    /// Parses any valid PromQL expression. Unlike [`Query::parse`], it accepts unsupported features, which fail only at
+    /// evaluation.
     pub(crate) fn parse_valid(text: &str) -> Result<Query, ParseError> {
         parse::parse(text)
     }
 
-    /// The metrics that it selects by name.
+    /// The names of the metrics that this query selects by exact name.
     pub fn metrics(&self) -> Vec<&str> {
         self.selectors().into_iter().filter_map(Selector::metric).collect()
     }
 
-    /// Its series selectors, in the order in which they are written.
+    /// The query's series selectors, in the order in which they are written.
     pub fn selectors(&self) -> Vec<&Selector> {
         let mut found = Vec::new();
         self.expression.each(&mut |expression| {
@@ -176,7 +177,7 @@ impl Query {
         found
     }
 
-    /// The functions and aggregations that it uses.
+    /// The names of the functions and aggregations that this query uses.
     pub fn functions(&self) -> Vec<&'static str> {
         let mut found = Vec::new();
         self.expression.each(&mut |expression| found.extend(expression.function()));
@@ -195,7 +196,7 @@ impl Query {
         Ok(items.into_iter().map(element).collect())
     }
 
-    /// As [`Query::evaluate`], with the `state` of earlier evaluations on the same store.
+    /// Evaluates the query at `now`, reusing the caches in `state` from earlier evaluations on the same store.
     pub(crate) fn evaluate_with(
         &self,
         store: &mut Store,
@@ -210,7 +211,7 @@ impl Query {
     }
 }
 
-/// A number as Prometheus writes it.
+/// Formats a number as Prometheus does, with `+Inf` and `-Inf` for infinities.
 pub(crate) fn format_number(value: f64) -> String {
     if value.is_infinite() { format!("{}Inf", if value > 0.0 { '+' } else { '-' }) } else { value.to_string() }
 }

@@ -1,7 +1,7 @@
-//! Records, during a run, the parts of a query that had input and could never turn it into a result.
+//! Detects, during a run, subexpressions that receive input series but never produce a result.
 //!
-//! Such a part keeps an alert silent whatever happens to the system: a join whose sides never match, a range with too
-//! few samples, or a quantile without buckets.
+//! Such a subexpression stops an alert from ever firing. Examples are a join whose sides never match, a range with too
+//! few samples, and `histogram_quantile` without buckets.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -23,22 +23,24 @@ pub(super) enum Obstacle {
     TooFewSamples { length: SimDuration, selector: String },
 }
 
-/// Whether a part worked in one evaluation, or why it could not. `None` if it had no input.
+/// Whether a subexpression produced a result from its input in one evaluation, or why it could not. `None` if it had no
+/// input.
 pub(super) type Finding = Option<Result<(), Obstacle>>;
 
-/// What the evaluations of one query have shown so far.
+/// The problems seen so far while evaluating one query that prevent or cap its results.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Obstacles {
-    /// By the part's position in [`Expression::each`]. A part that has worked once is not examined again.
+    /// The status of each subexpression, keyed by its index in [`Expression::each`]. One that has produced a result is
+    /// not examined again.
     parts: BTreeMap<usize, Result<(), Obstacle>>,
     /// The highest finite bound of a histogram, if a quantile has reached it.
     ceiling: Option<f64>,
-    /// Whether `histogram_quantile` was given series without a bound.
+    /// Whether `histogram_quantile` was given series without an `le` label.
     lacks_buckets: bool,
 }
 
 impl Obstacles {
-    /// Why a part of the query has never worked.
+    /// Explains why a subexpression has never produced a result despite having input, if there is one.
     pub(crate) fn blocked(&self) -> Option<String> {
         let lacks_buckets = || "the input of histogram_quantile has no label le".to_owned();
         self.parts
@@ -52,14 +54,16 @@ impl Obstacles {
         self.ceiling.map(|bound| format!("a quantile cannot exceed the highest simulated bucket, {bound}"))
     }
 
-    /// Records the `finding` for the part at `position`. Returns whether the part works.
+    /// Records the `finding` for the subexpression at `position`. Returns whether that subexpression can produce
+    /// results.
     pub(super) fn record(&mut self, position: usize, finding: Finding) -> bool {
         let works = matches!(finding, Some(Ok(())));
         self.parts.extend(finding.map(|finding| (position, finding)));
         works
     }
 
-    /// Records the `quantiles` of a vector whose highest finite bound is `ceiling`.
+    /// Records whether `histogram_quantile` had no buckets, or returned a value capped at `ceiling`, the highest finite
+    /// bucket bound.
     pub(super) fn quantiles(&mut self, ceiling: Option<f64>, quantiles: &[Item]) {
         if quantiles.iter().any(|quantile| Some(quantile.value) == ceiling) {
             self.ceiling = ceiling;
@@ -68,9 +72,9 @@ impl Obstacles {
     }
 }
 
-/// Examines the `vectors` that the `sides` of a join have yielded.
+/// Checks whether the two sides of a join can ever match, given the `vectors` that they evaluated to.
 ///
-/// Filtered sides may well concern different pods, so they count as matching if they have the same label names.
+/// Filtered sides may currently select different pods, so for them it is enough that the label names are the same.
 pub(super) fn join(sides: &[Expression; 2], vectors: [&[Item]; 2], join: &mut Join, symbols: &mut Symbols) -> Finding {
     if vectors.iter().any(|side| side.is_empty()) {
         return None;
@@ -96,7 +100,8 @@ pub(super) fn join(sides: &[Expression; 2], vectors: [&[Item]; 2], join: &mut Jo
     })
 }
 
-/// Whether an expression may leave out some series of its metrics. A recorded metric has a colon in its name.
+/// Whether an expression may omit some series of its metrics. A metric with a colon in its name counts, because its
+/// recording rule may filter.
 fn is_filtered(expression: &Expression) -> bool {
     let mut found = false;
     expression.each(&mut |part| {

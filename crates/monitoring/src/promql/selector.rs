@@ -13,7 +13,7 @@ pub struct Selector {
     pub(super) matchers: Vec<Matcher>,
     /// The `offset` modifier, in milliseconds.
     pub(super) offset: i64,
-    /// Whether `@ start()` or `@ end()` fixes its time to that of the rule's evaluation.
+    /// Whether `@ start()` or `@ end()` pins this selector to the rule's evaluation time.
     pub(super) is_pinned: bool,
     /// Identifies the matchers in the store's cache of selections.
     pub(super) key: String,
@@ -26,12 +26,12 @@ impl Selector {
         Selector { matchers, offset: 0, is_pinned: false, key }
     }
 
-    /// All its matchers, including those of the metric's name.
+    /// All matchers of this selector, including any on `__name__`.
     pub fn matchers(&self) -> &[Matcher] {
         &self.matchers
     }
 
-    /// This selector with `more` matchers.
+    /// Returns a copy of this selector with the matchers in `more` added.
     pub(super) fn narrowed(&self, more: &[Matcher]) -> Selector {
         let new = more.iter().filter(|matcher| !self.key.contains(&format!(",{matcher},")));
         Selector::new(self.matchers.iter().chain(new).cloned().collect())

@@ -1,7 +1,7 @@
-//! What a query remembers between its evaluations on one store.
+//! Caches that a query keeps between evaluations on the same store.
 //!
-//! Each part of a query sees the same series at every evaluation. It therefore computes their output labels once, and
-//! after that handles only numbers.
+//! A subexpression sees mostly the same series at every evaluation, so it computes their output labels once and
+//! afterwards processes only sample values.
 
 use std::sync::Arc;
 
@@ -17,7 +17,7 @@ use crate::limits::Usage;
 use crate::memo::{Memo, Mixed, Positions};
 use crate::series::{Identity, Sample, SelectionId, Symbols};
 
-/// The state of a query.
+/// The caches, detected problems and resource usage that a query keeps between evaluations.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct QueryState {
     /// The expression that was last evaluated, and the state of its parts.
@@ -26,17 +26,19 @@ pub(crate) struct QueryState {
     pub(crate) usage: Usage,
 }
 
-/// The state of one part of an expression. Each cache is created when the part first needs it.
+/// The cached state of one subexpression. Each cache is created on first use.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Part {
-    /// Its position in [`Expression::each`].
+    /// The subexpression's index in the pre-order traversal of [`Expression::each`].
     pub(super) position: usize,
     pub(super) is_scalar: bool,
     /// The state of each of [`Expression::operands`].
     pub(super) operands: Vec<Part>,
-    /// Whether it has turned input into a result, so that [`Obstacles`] need not examine it again.
+    /// Whether this subexpression has ever produced a result from its input, so that [`Obstacles`] need not examine it
+    /// again.
     pub(super) has_worked: bool,
-    /// Whether its evaluation can no longer fail, intern a string or show an obstacle.
+    /// Whether evaluating this subexpression has no side effects (errors, interned strings or detected problems), so
+    /// that it can be skipped.
     pub(super) is_pure: bool,
     pub(super) selection: Option<SelectionId>,
     pub(super) distinct: Option<Box<Positions<Identity>>>,
@@ -55,7 +57,8 @@ impl Part {
         Part { position, is_scalar: expression.kind() == Kind::Scalar, operands, ..Part::default() }
     }
 
-    /// Removes the names of the metrics, since the values now mean something else.
+    /// Drops the metric name from each element, as PromQL does after transforming values. Fails if two series then have
+    /// the same labels.
     pub(super) fn unnamed(&mut self, mut vector: Vec<Item>) -> Result<Vec<Item>, EvaluationError> {
         let Some(name) = vector.first().map(|item| item.identity.name) else { return Ok(vector) };
         let mut have_one_name = true;
@@ -81,7 +84,7 @@ impl Part {
 /// Collects values in groups, by the series that they come from.
 #[derive(Clone, Debug)]
 pub(super) struct Groups<T> {
-    /// The number of each series' group.
+    /// For each series, the index of its group in `groups`.
     numbers: Memo<Identity, usize>,
     groups: IndexMap<Identity, Vec<T>, Mixed>,
     /// The indices of the non-empty groups, in the order in which they received their first value.
@@ -111,7 +114,7 @@ impl<T> Groups<T> {
         values.push(value);
     }
 
-    /// Puts the groups that have values in the order of their labels.
+    /// Sorts the non-empty groups by their labels.
     pub(super) fn sort(&mut self, symbols: &Symbols) {
         let labels = |number: &usize| *self.groups.get_index(*number).expect("groups are never removed").0;
         let compare = |a: &usize, b: &usize| symbols.compare(labels(a), labels(b));

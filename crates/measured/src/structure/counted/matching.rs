@@ -202,7 +202,7 @@ impl Placer<'_, '_, '_> {
             None if name.is_some() && !can_be_entry => return Vec::new(),
             None => self.proxies.fronts.concat(),
         };
-        // The pages that a proxy serves by itself come last.
+        // Sort proxies last, so that a request is attributed to the proxy itself only as a last resort.
         let mut services: Vec<usize> = fronts.iter().map(|front| front.service).collect();
         let roots = (0..self.traced.by_endpoint.len())
             .filter(|index| found.is_none() && self.traced.roots(*index).next().is_some());
@@ -232,7 +232,8 @@ impl Placer<'_, '_, '_> {
         front.map(|front| front.service).or(services.first().copied())
     }
 
-    /// The endpoint for an untraced route, or `Some(None)` for the service as a whole.
+    /// Finds or adds the endpoint for a route that has no traces. `Some(None)` means that its counts apply to the whole
+    /// service.
     fn endpoint(
         &mut self,
         service: usize,
@@ -264,7 +265,8 @@ impl Placer<'_, '_, '_> {
         let is_same =
             |endpoint: &Endpoint| endpoint.service == service && endpoint.route == route && endpoint.body == Body::Kept;
         let existing = self.model.endpoints.iter().position(is_same);
-        // In a traced service, do not derive from the placeholder: the traces have superseded its calls.
+        // In a traced service, do not copy the base scenario's guessed endpoint, because the traces have replaced its
+        // calls.
         let name = routes::name(&route);
         let description = route.label();
         let base = default.filter(|_| !is_traced);

@@ -1,4 +1,4 @@
-//! Measures endpoints by the requests that logs and metrics count.
+//! Derives the rate, error rate and latency of endpoints from access logs and metrics.
 
 mod callees;
 mod frontends;
@@ -18,16 +18,17 @@ use crate::samples::merged;
 use crate::shape::{SHORTEST, Shape};
 use crate::units::count;
 
-/// Up to this many standard errors of the gap between counted and sampled latency count as own time.
+/// If logs or metrics show a higher latency than sampled traces, up to this many standard errors of the difference
+/// count as time in the service itself.
 const SAMPLING_SIGMAS: f64 = 3.0;
 
 /// Request counts from a log or metric, with the service and endpoint that they belong to.
 pub(super) struct Counted {
     pub(super) stats: RequestStats,
     pub(super) service: usize,
-    /// `None` for all the requests of a service that has several endpoints.
+    /// The endpoint that handled the requests, or `None` if the counts cover a whole service with several endpoints.
     pub(super) endpoint: Option<usize>,
-    /// The period that they were counted in; empty if it is unknown.
+    /// The time range that the counts cover. Empty if it is unknown.
     pub(super) period: Range<f64>,
 }
 
@@ -38,7 +39,7 @@ impl Counted {
     }
 }
 
-/// The requests of several routes together.
+/// Combines the counts, error rates and latencies of several routes into one measurement.
 pub(super) fn combined(all: &[&Counted]) -> Observed {
     let total: f64 = all.iter().map(|counts| counts.stats.total).sum();
     let failed = all.iter().filter_map(|counts| counts.stats.failed).reduce(|a, b| a + b).filter(|_| total > 0.0);
@@ -53,7 +54,7 @@ pub(super) fn combined(all: &[&Counted]) -> Observed {
     }
 }
 
-/// Adds the counted requests to their endpoints.
+/// Stores the measurements from logs and metrics in the model's endpoints.
 pub(super) fn apply(counted: &[Counted], traced: &Traced<'_>, base: &Base<'_>, model: &mut Model) {
     let mut groups: BTreeMap<(usize, Option<usize>), Vec<&Counted>> = BTreeMap::new();
     counted.iter().for_each(|counts| groups.entry((counts.service, counts.endpoint)).or_default().push(counts));
@@ -67,7 +68,7 @@ pub(super) fn apply(counted: &[Counted], traced: &Traced<'_>, base: &Base<'_>, m
         if endpoint.is_none() && by_service[service].iter().any(|index| traced.count(*index) > 0) {
             continue;
         }
-        // Without routes, every endpoint has the service's latency.
+        // If the counts are not split by route, apply the service's overall latency to each of its endpoints.
         for index in endpoint.map_or(by_service[service].clone(), |index| vec![index]) {
             let target = &mut model.endpoints[index];
             let role = target.base.map(|index| base.endpoints[service][index].role);

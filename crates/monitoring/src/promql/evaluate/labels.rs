@@ -65,7 +65,8 @@ impl Evaluator<'_> {
             let source = symbols.text(symbols.get(identity, from));
             let mut value = String::new();
             let Some(captures) = pattern.captures(source) else { return Ok(None) };
-            // Each reference can insert the whole source. Expanding is safe while that stays within a few megabytes.
+            // Refuse to expand if the result could exceed a few megabytes. Each `$` reference can insert the whole
+            // source value.
             let longest = to.matches('$').count() * source.len();
             if longest > 100 * VALUE_BYTES_MAX {
                 return Err(longest);
@@ -92,7 +93,7 @@ impl Evaluator<'_> {
         })
     }
 
-    /// The vector, with `label` set to the `value` for the labels of each element.
+    /// Evaluates `of`, and sets `label` on each element to the result of calling `value` with that element's labels.
     fn relabelled(
         &mut self,
         of: &Expression,

@@ -162,7 +162,7 @@ impl Evaluator<'_> {
         part: &mut Part,
         now: i64,
     ) -> Result<Value, EvaluationError> {
-        // No function takes more than two numbers, or more than one vector or range.
+        // Fixed-size storage suffices: no function takes more than two scalars, or more than one vector or range.
         let mut numbers = [0.0; 2];
         let mut count = 0;
         let mut of = None;
@@ -240,7 +240,7 @@ fn is_pure(expression: &Expression, part: &mut Part) -> bool {
     if !part.is_pure {
         let is_own_pure = match expression {
             Expression::Number(_) | Expression::Empty => true,
-            // Series of one metric stay distinct without their name.
+            // Require a single metric name, so that dropping the name cannot cause a duplicate-series error.
             Expression::Select(selector) => part.selection.is_some() && selector.metric().is_some(),
             Expression::Range { of, .. } => part.has_worked && of.metric().is_some(),
             Expression::Call { function, .. } => {

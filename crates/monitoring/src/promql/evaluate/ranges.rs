@@ -24,7 +24,7 @@ impl Evaluator<'_> {
         (if selector.is_pinned { self.instant } else { now }) - selector.offset
     }
 
-    /// The series of a selector, and their number. `None` if there are none.
+    /// Returns the ID of the set of series that match `selector`, and their count. `None` if no series matches.
     #[inline]
     fn select(&mut self, selector: &Selector, part: &mut Part) -> Option<(SelectionId, usize)> {
         if self.store.is_empty() {
@@ -34,7 +34,7 @@ impl Evaluator<'_> {
         Some((selection, self.store.select(selection, &selector.matchers))).filter(|(_, count)| *count > 0)
     }
 
-    /// The value of the newest sample of each series, or with `is_time` its time.
+    /// Returns the value of the newest sample of each matching series, or that sample's timestamp if `is_time` is true.
     pub(super) fn latest(
         &mut self,
         selector: &Selector,
@@ -109,7 +109,7 @@ impl Evaluator<'_> {
         let step = step.unwrap_or(self.settings.default_step());
         let to = if *is_pinned { self.instant } else { now } - offset;
         let from = to - length;
-        // An error drops what has been collected.
+        // Take the buffer out of the cache, so that an early return on error discards partly collected samples.
         let mut series = part.steps.take().unwrap_or_default();
         // Steps are aligned to multiples of the step size, regardless of the evaluation time.
         let mut at = self.begin(to, *length).div_euclid(step) * step + step;
@@ -130,7 +130,8 @@ impl Evaluator<'_> {
         Ok(vector)
     }
 
-    /// Records whether a range that lies within the lifetime of a series can hold the samples that `function` needs.
+    /// Records whether `range` is long enough to hold the samples that `function` needs. A series younger than the
+    /// range is no evidence that it is too short.
     pub(super) fn examine_range(&mut self, range: &Expression, part: &mut Part, now: i64, function: &Function) {
         let (Expression::Range { of: selector, length }, false) = (range, part.has_worked) else { return };
         let Some((selection, _)) = self.select(selector, part) else { return };
@@ -152,8 +153,8 @@ impl Evaluator<'_> {
     }
 }
 
-/// Appends the `rate`, `increase` or `delta` of each series in `rows`. Returns the number of samples that it has read
-/// at resets.
+/// Appends the `rate`, `increase` or `delta` of each series over `rows` to `vector`. Returns the number of extra
+/// samples read to handle counter resets.
 #[inline]
 fn changes(
     Found { block, columns, identities }: &Found<'_>,

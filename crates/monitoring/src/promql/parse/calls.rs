@@ -72,7 +72,8 @@ impl Parser<'_> {
                 let at = self.at();
                 match matcher::anchored(&self.text()?) {
                     Ok(pattern) => Expression::Replace { of, label, to, from, pattern },
-                    // Prometheus loads such a rule, and fails to evaluate it.
+                    // Defer the error for an invalid regex to evaluation, because Prometheus also loads such a rule and
+                    // fails only then.
                     Err(error) => {
                         self.unsupported(at, error.to_string());
                         *of
@@ -99,7 +100,7 @@ impl Parser<'_> {
         Ok(call)
     }
 
-    /// Checks the arguments of a function that is not implemented, and returns a placeholder of its type.
+    /// Checks the arguments of a function that is not implemented, and returns a dummy expression of its result type.
     fn unsupported_call(&mut self, name: &str, at: usize) -> Result<Expression, ParseError> {
         let unknown = || ParseError::new(at, format!("unknown function {name}"));
         let (takes, optional) = functions::unsupported(name).ok_or_else(unknown)?;

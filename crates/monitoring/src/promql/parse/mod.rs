@@ -39,7 +39,7 @@ pub(super) fn parse(text: &str) -> Result<Query, ParseError> {
 struct Parser<'a> {
     tokens: Vec<(usize, Token<'a>)>,
     next: usize,
-    /// How many parts the expression has so far.
+    /// The number of subexpressions parsed so far.
     parts: usize,
     unsupported: Option<ParseError>,
 }
@@ -91,7 +91,7 @@ impl<'a> Parser<'a> {
         ParseError::new(self.at(), format!("expected {wanted}, found {found}"))
     }
 
-    /// Notes something that Prometheus accepts and that cannot be evaluated here.
+    /// Records a feature that is valid in Prometheus but that gameday cannot evaluate. Only the first is kept.
     fn unsupported(&mut self, at: usize, message: impl Into<String>) {
         self.unsupported.get_or_insert(ParseError::new(at, message));
     }
@@ -108,7 +108,7 @@ impl<'a> Parser<'a> {
         Ok(text)
     }
 
-    /// A duration in milliseconds.
+    /// Parses a duration, and returns it in milliseconds.
     fn duration(&mut self) -> Result<i64, ParseError> {
         let Token::Number(seconds) = *self.peek() else { return Err(self.unexpected("a duration such as 5m")) };
         if !(0.0..1e10).contains(&seconds) {
@@ -171,7 +171,7 @@ impl<'a> Parser<'a> {
         }
     }
 
-    /// A primary expression with its range or subquery, `offset` and `@`.
+    /// Parses a primary expression, followed by any range or subquery, `offset` and `@` modifiers.
     fn modified(&mut self) -> Result<Expression, ParseError> {
         let mut is_bare = *self.peek() != Token::Sign("(");
         let mut of = self.primary()?;
@@ -197,7 +197,7 @@ impl<'a> Parser<'a> {
         }
     }
 
-    /// The rest of a range or a subquery, after its opening bracket. `is_bare` is false if `of` is in parentheses.
+    /// Parses a range or a subquery after its opening bracket. `is_bare` is false if `of` is in parentheses.
     fn range(&mut self, of: Expression, is_bare: bool, at: usize) -> Result<Expression, ParseError> {
         let length = self.length()?;
         let range = if self.takes(":") {
@@ -224,7 +224,7 @@ impl<'a> Parser<'a> {
         Ok(range)
     }
 
-    /// The time after `@`. In a rule, `start()` and `end()` are both the time of the evaluation.
+    /// Parses the time after `@`. In a rule, `start()` and `end()` both mean the evaluation time.
     fn instant(&mut self, at: usize) -> Result<(), ParseError> {
         if self.takes_name("start") || self.takes_name("end") {
             self.expect("(")?;
@@ -266,7 +266,7 @@ impl<'a> Parser<'a> {
                     if is_sampling {
                         self.unsupported(at, format!("function {lower} is not supported"));
                     }
-                    // These have the syntax of `topk`.
+                    // Parse `limitk` and `limit_ratio` as `topk`, which has the same syntax.
                     if let Some(aggregation) = aggregate::find(if is_sampling { "topk" } else { &lower }) {
                         return self.aggregate(aggregation);
                     }
