@@ -4,8 +4,9 @@ use std::path::Path;
 
 fn main() {
     build_support::export_source_hash(&["src"], &["src/built_in.rs"]);
-    // `library` has a symbolic link to each file, because `cargo package` follows no link to another package's folder.
-    // Git on Windows may check links out as plain files.
+    // Prefer the `library` folder, which links to each scenario file separately because `cargo package` does not follow
+    // a link to another package's folder. Fall back to `../../scenarios` if the links were checked out as plain files,
+    // as Git on Windows may do.
     let library = if Path::new("library/data").is_dir() { "library" } else { "../../scenarios" };
     println!("cargo::rustc-env=LIBRARY_FOLDER=../{library}/");
 }

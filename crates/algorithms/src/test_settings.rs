@@ -1,6 +1,7 @@
 //! Reads settings in unit tests, with the RON extensions and the deserializer that scenario files use.
 //!
-//! `ron::from_str` would compile and optimise the parser again for every type.
+//! Tests use this instead of `ron::from_str`, which would slow the build by instantiating the parser again for every
+//! type.
 
 use ron::extensions::Extensions;
 use ron::{Deserializer, Options};

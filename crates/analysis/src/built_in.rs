@@ -52,11 +52,12 @@ pub fn text(name: &str) -> Option<&'static str> {
     all().into_iter().find_map(|(known, text)| (known == name).then_some(text))
 }
 
-/// Reads the file at `path`, or the built-in scenario of that name. A local `NAME` or `NAME.ron` wins.
+/// Reads the file at `path`, or the built-in scenario of that name. A local file called `NAME` or `NAME.ron` takes
+/// precedence.
 ///
 /// # Errors
 ///
-/// As [`Source::read`].
+/// Returns the same errors as [`Source::read`].
 pub fn read(path: &str) -> Result<Source, Diagnostic> {
     Source::read_or_built_in(path, &all())
 }
@@ -66,12 +67,14 @@ pub fn provides(path: &str) -> bool {
     text(path).is_some() && !Path::new(path).is_file() && !Path::new(&format!("{path}.ron")).is_file()
 }
 
-/// Where the scenario at `path` finds its data: in `folder`, and then in [`DATA`] if it is built in.
+/// Returns where to look for the data files of the scenario at `path`: first in `folder` and then, for a built-in
+/// scenario, in [`DATA`].
 pub fn data_files<'a>(path: &str, folder: &'a Path) -> DataFiles<'a> {
     DataFiles::in_folder(folder).or_built_in(if provides(path) { DATA } else { &[] })
 }
 
-/// The path and text of the notice for a data file with this content, if it is third-party data of the library.
+/// If `content` is one of the built-in third-party data files, returns the path and text of the notice that must
+/// accompany it.
 pub fn notice(content: &[u8]) -> Option<(&'static str, &'static str)> {
     let (file, _) = DATA.iter().find(|(_, text)| text.as_bytes() == content)?;
     let (_, notice) = NOTICES.iter().find(|(data, _)| data == file)?;

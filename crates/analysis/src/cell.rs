@@ -1,4 +1,4 @@
-//! A cell: the metrics of one replication at one point, stored as text with a checksum.
+//! Stores the metrics of one replication of one scenario configuration (a "cell" of a study) as text with a checksum.
 //!
 //! A cell is named by the replication number and a hash of the resolved scenario and its data files, not by its
 //! position in a study. It can therefore be reused after an interruption, on another machine, or in a larger study.
@@ -17,14 +17,15 @@ use crate::derived_metrics;
 use crate::metrics::timeline::{self, Step};
 use crate::run::Finished;
 
-/// The results of one replication at one point of a study.
+/// The results of one replication of one of the configurations that a study compares.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Cell {
-    /// The kind, subject, name and value of each metric. Metrics of single servers and undefined values are omitted.
+    /// Each metric's key and value. The key is the kind of object measured (such as `service`), that object's name and
+    /// the metric's name. Metrics of single servers and undefined values are omitted.
     pub figures: Vec<([String; 3], f64)>,
-    /// The fingerprint of its events.
+    /// A hash of the events that the replication executed.
     pub digest: u64,
-    /// Events executed.
+    /// The number of simulation events executed.
     pub events: u64,
     /// The number of client requests.
     pub requests: u64,
@@ -33,7 +34,7 @@ pub struct Cell {
     pub timeline: Vec<Step>,
 }
 
-/// The key under which a cell is stored.
+/// The key under which one replication's results are stored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct CellName {
     /// The fingerprint of the scenario that was run.
@@ -66,13 +67,13 @@ fn hash(before: u64, text: &str) -> u64 {
 
 /// The names of the metrics in [`derived_metrics::fixed_replicas`].
 const REPLICA_METRICS: [&str; 2] = [metric::REPLICAS_MEAN, metric::REPLICA_HOURS];
-/// The prefix of the last line of a complete cell.
+/// The first field of the last line of a replication's stored results, which marks them as complete.
 const END: &str = "end";
-/// Begins a line of the timeline.
+/// The first field of each stored line that holds one interval of the timeline.
 const STEP: &str = "step";
 
 impl Cell {
-    /// Creates the cell of a finished replication from its metrics.
+    /// Collects the results of a finished replication for storage.
     #[doc(hidden)]
     pub fn new(metrics: Vec<MetricValue>, run: &Finished, replication: u32) -> Cell {
         let to_row = |MetricValue { metric: Metric { kind, subject, name, .. }, value, .. }: MetricValue| {
@@ -83,7 +84,8 @@ impl Cell {
         Cell { figures: metrics, digest: run.digest, events: run.events, requests: run.requests, timeline }
     }
 
-    /// Reads a cell in format 1, which has a unit on each line and no timeline. `None` if it is damaged.
+    /// Parses results stored in the older format 1, which has a unit on each line and no timeline. Returns `None` if
+    /// the text is damaged.
     pub fn parse_format1(text: &str) -> Option<Cell> {
         let text = text.strip_suffix('\n')?;
         let (body, end) = text.split_at(text.rfind('\n').map_or(0, |newline| newline + 1));
@@ -103,14 +105,14 @@ impl Cell {
         derived_metrics::value(metric, &self.figures)
     }
 
-    /// The [`value`](Cell::value) of each of `metrics`, in one pass over the cell.
+    /// Returns the [`value`](Cell::value) of each of `metrics`, looking them up in one pass over the stored metrics.
     #[doc(hidden)]
     pub fn values(&self, metrics: &[Metric]) -> Vec<f64> {
         fn key(Metric { kind, subject, name, .. }: &Metric) -> [&str; 3] {
             [name, subject, kind]
         }
         let mut stored: BTreeMap<[&str; 3], f64> = metrics.iter().map(|metric| (key(metric), f64::NAN)).collect();
-        // In reverse, so that the first of two equal keys wins.
+        // Iterate in reverse, so that if a metric is stored twice, its first value is the one kept.
         for ([kind, subject, name], value) in self.figures.iter().rev() {
             stored.entry([name, subject, kind]).and_modify(|found| *found = *value);
         }
@@ -125,7 +127,8 @@ impl Cell {
         let mut missing = derived_metrics::fixed_replicas(scenario);
         let known = self.figures.iter().map(|(key, _)| key);
         let known: BTreeSet<_> = known.filter(|key| REPLICA_METRICS.contains(&key[2].as_str())).collect();
-        // A replication that exceeded the simulator's limits has no metrics, and must not get any.
+        // Add only the metrics that are not stored yet. Add none to a replication without metrics: it exceeded the
+        // simulator's limits, and must stay empty.
         missing.retain(|(key, _)| !self.figures.is_empty() && !known.contains(key));
         let is_changed = !missing.is_empty();
         self.figures.extend(missing);
@@ -134,7 +137,8 @@ impl Cell {
 }
 
 impl Cell {
-    /// Writes each number in the shortest form that parses back to the same value.
+    /// Serialises the results as tab-separated text with a checksum. Each number is written in the shortest form that
+    /// parses back to the same value.
     #[doc(hidden)]
     pub fn to_text(&self) -> String {
         let mut text = String::new();
@@ -231,7 +235,7 @@ mod tests {
     }
 
     #[test]
-    fn a_cell_round_trips_and_truncated_or_corrupt_text_is_rejected() {
+    fn stored_results_round_trip_and_truncated_or_corrupt_text_is_rejected() {
         let text = cell().to_text();
         assert_eq!(Cell::from_text(&text), Some(cell()));
         for end in 0..text.len() {

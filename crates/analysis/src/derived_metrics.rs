@@ -7,8 +7,9 @@
 //! | `replicas` | run, service | replicas | The mean replica count. For the run, the total of all services. |
 //! | `replica_hours` | run | h | The total of all services |
 //!
-//! Results of earlier releases therefore support them too. A scenario without a cluster stores no replica metrics,
-//! because its replica counts cannot change; they are read from the scenario instead.
+//! Because they are derived, these metrics are also available for results stored by earlier gameday releases. A
+//! scenario without a cluster stores no replica metrics, because its replica counts cannot change. The counts are read
+//! from the scenario instead.
 
 use std::collections::BTreeMap;
 
@@ -22,10 +23,11 @@ use sim_core::{Time, metric};
 
 /// Successful requests per second.
 pub const THROUGHPUT: &str = "throughput";
-/// The mean replica count of a service, or the total of the run.
+/// The name of the metric for a service's mean replica count or, for the whole run, the sum over all services.
 pub const REPLICAS: &str = "replicas";
 
-/// The kind, subject and name of a stored metric, and its value.
+/// A stored metric's key and value. The key is the kind of object measured (such as `service`), that object's name and
+/// the metric's name.
 #[doc(hidden)]
 pub type Row = ([String; 3], f64);
 
@@ -39,13 +41,15 @@ pub fn is_derived(metric: &Metric) -> bool {
     )
 }
 
-/// Whether `metric` needs the [`fixed_replicas`] of a scenario without a cluster.
+/// Whether `metric` is a replica count or replica-hours. For a scenario without a cluster, these come from
+/// [`fixed_replicas`].
 #[doc(hidden)]
 pub fn counts_replicas(metric: &Metric) -> bool {
     matches!((metric.kind.as_str(), metric.name.as_str()), ("run" | "service", REPLICAS | metric::REPLICA_HOURS))
 }
 
-/// The replica metrics that a run of `scenario` does not store. Empty if the scenario has a cluster.
+/// Computes each service's mean replicas and replica-hours from its fixed replica count, because a run without a
+/// cluster does not store them. Empty if the scenario has a cluster.
 pub(crate) fn fixed_replicas(scenario: &Scenario) -> Vec<Row> {
     if scenario.has_cluster() {
         return Vec::new();
@@ -60,7 +64,8 @@ pub(crate) fn fixed_replicas(scenario: &Scenario) -> Vec<Row> {
     scenario.services.iter().flat_map(rows).collect()
 }
 
-/// The stored metric `name` of the subject of `metric`, or NaN.
+/// Looks up the stored metric called `name` for the same service, workload or other object as `metric`. Returns NaN if
+/// it is missing.
 fn stored(metric: &Metric, name: &str, rows: &[Row]) -> f64 {
     let found = rows.iter().find(|(key, _)| key[0] == metric.kind && key[1] == metric.subject && key[2] == name);
     found.map_or(f64::NAN, |(_, value)| *value)
@@ -77,7 +82,8 @@ pub(crate) fn value(metric: &Metric, rows: &[Row]) -> f64 {
         name if !is_derived(metric) => own(name),
         ERROR_RATE => 100.0 - own(metric::OK_SHARE),
         THROUGHPUT if own(metric::OK) == 0.0 => 0.0,
-        // The measured time is not stored, but it is `requests / rate`.
+        // Divide the successful requests by the measurement's duration. That duration is not stored, but equals
+        // `requests / rate`.
         THROUGHPUT => own(metric::OK) / own(metric::REQUESTS) * own(metric::RATE),
         REPLICAS if metric.kind == "service" => own(metric::REPLICAS_MEAN),
         REPLICAS => total(metric::REPLICAS_MEAN),
@@ -85,8 +91,8 @@ pub(crate) fn value(metric: &Metric, rows: &[Row]) -> f64 {
     }
 }
 
-/// The mean of `metric` and the half-width of its confidence interval, for a run of `scenario` whose replications were
-/// not kept. `recorded` has the same pair for each stored metric, by kind, subject and name.
+/// Estimates the mean of `metric` and the half-width of its confidence interval, for a run whose individual
+/// replications were not kept. `recorded` holds the mean and half-width of each stored metric.
 ///
 /// The interval of `error_rate` is that of `ok_share`, its complement. The interval of a total is
 /// the sum of its parts' intervals, which is an upper bound. Returns `None` if the metric is undefined.
@@ -115,7 +121,8 @@ pub fn estimate(
     (!mean.is_nan()).then_some((mean, Some(half_width).filter(|width| !width.is_nan())))
 }
 
-/// The stored or derived metric that `name` stands for in a check, in the `results` of `loaded`.
+/// Resolves a metric name, as written in a check of the scenario `loaded`, and returns its stored or derived value from
+/// `results`.
 ///
 /// # Errors
 ///
@@ -136,7 +143,8 @@ pub fn named(loaded: &Loaded, results: &Results, name: &str) -> Result<MetricVal
             ),
         )
     });
-    // Results leave out a count that is zero.
+    // Results omit counters that are zero, so treat a missing counter as 0. Any other missing metric, including an
+    // alert's, is undefined.
     let missing = if metric.counted && !metric.kind.starts_with("alert") { 0.0 } else { f64::NAN };
     let (value, half_width) = estimate(&metric, &loaded.scenario, &recorded.collect()).unwrap_or((missing, None));
     let (low, high) = half_width.map(|half_width| sim_core::results::possible(&metric.unit, value, half_width)).unzip();

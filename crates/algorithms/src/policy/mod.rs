@@ -97,8 +97,9 @@ pub trait Policy: DynClone {
         false
     }
 
-    /// Returns the call's deadline from before this layer changed it, so that a fork from an outer layer can start from
-    /// that. Only policies that change [`CallContext::deadline`] need this.
+    /// Returns the deadline that the call had before this policy changed it, so that a parallel attempt (such as a
+    /// hedge) from an outer policy starts with that deadline. Only policies that change [`CallContext::deadline`] need
+    /// this.
     fn deadline_before(&self, _memo: &CallState) -> Option<Time> {
         None
     }
@@ -106,7 +107,8 @@ pub trait Policy: DynClone {
 
 dyn_clone::clone_trait_object!(Policy);
 
-/// Calls [`Policy::settle_error`] if the outcome has a detail, and otherwise [`Policy::settle`].
+/// Reports an attempt's outcome to a policy: through [`Policy::settle_error`] if there is an error detail, and
+/// otherwise through [`Policy::settle`].
 #[inline]
 #[doc(hidden)]
 pub fn settle(
@@ -147,7 +149,7 @@ pub enum FastPathHint {
     None,
     /// The policy admits every call and delivers every success unchanged.
     Passes,
-    /// As `Passes`, and the policy sets a timer of this duration for every call.
+    /// The policy admits every call, sets a timer of this duration for it, and delivers every success unchanged.
     Wakes(SimDuration),
 }
 
@@ -223,7 +225,7 @@ pub enum Settle {
     Wait,
     /// Sends the call through the inner layers again.
     Retry {
-        /// The backoff before the retry. It is ignored when the attempt that ended was a fork.
+        /// The backoff before the retry. It is ignored if the attempt that ended was a parallel one, such as a hedge.
         after: SimDuration,
         /// The backend for the retry.
         to: To,
@@ -266,7 +268,7 @@ pub struct CallContext<'a> {
     pub effects: &'a mut Vec<Effect>,
 }
 
-/// A layer's state for one call. The policy decides what the fields mean.
+/// The scratch state that a policy keeps for one call. Each policy decides what the fields mean.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct CallState {
     /// A counter, such as the number of attempts so far.
@@ -355,7 +357,7 @@ impl CallPolicy {
     }
 }
 
-/// The candidate changes that halve and double the `limit` of the policy called `name`.
+/// Returns the changes that `gameday advise` tries: half and double the time `limit` of the policy called `name`.
 fn other_limits(name: &str, limit: SimDuration) -> [CandidateChange; 2] {
     let change = |span| {
         CandidateChange::new("", format!("{name}(\"{span}\")"), format!("set the {} to {span}", name.to_lowercase()))

@@ -12,7 +12,7 @@ use sim_core::Time;
 use super::{Admit, CallContext, CallState, Policy, Report, Settle, Wake};
 use crate::outcome::{ErrorDetail, Outcome};
 
-/// An instance for each caller.
+/// Wraps a policy so that each calling replica gets its own instance of it.
 #[derive(Clone)]
 pub(super) struct PerCaller {
     template: Box<dyn Policy>,

@@ -386,7 +386,7 @@ mod tests {
         let within = |jitter, low: f64, high: f64| {
             let all = ms(&Retry { jitter, ..fixed.clone() }, 10_000);
             let (min, max) = all.iter().fold((f64::MAX, 0.0f64), |(a, b), &w| (a.min(w), b.max(w)));
-            // Inside the range, and reaching to within 1 % of both its ends.
+            // All backoffs must lie within the range, and the smallest and largest must come within 1% of its ends.
             let slack = (high - low) / 100.0;
             assert!(min >= low && min < low + slack && max <= high && max > high - slack, "{jitter:?}: {min}..{max}");
         };
@@ -406,7 +406,7 @@ mod tests {
     }
 
     #[test]
-    fn the_cap_holds_before_or_after_the_jitter() {
+    fn backoff_exceeds_max_only_if_the_cap_is_applied_before_the_jitter() {
         let jitter = Jitter::PlusMinus(Ratio::new(0.2));
         let grpc = Retry { jitter, max: SimDuration::from_millis(100), ..Retry::default() };
         assert!(waits(&grpc, 1_000).into_iter().any(|wait| wait > grpc.max));

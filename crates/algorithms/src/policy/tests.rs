@@ -75,7 +75,8 @@ proptest! {
     fn the_token_bucket_matches_a_refilling_counter(times in instants(), size in 1u32..9, between in 1u64..100) {
         let rate = Rate::per_second(1_000.0 / between as f64);
         let mut bucket = TokenBucket { rate, size: Some(size) }.build();
-        // The level is in milliseconds of refill, to avoid rounding. At exactly one token, either result is accepted.
+        // The reference bucket counts its tokens as milliseconds of refill time, to avoid rounding. When it holds
+        // exactly one token, the test accepts either decision.
         let (mut level, mut last) = (u64::from(size) * between, 0);
         for now in times {
             level = (level + now - last).min(u64::from(size) * between);

@@ -1,4 +1,4 @@
-//! A member whose main loop waits for its disk, as in etcd.
+//! Models how a Raft member's main loop blocks while it waits for a disk sync, as in etcd.
 //!
 //! One loop handles timer ticks, outgoing messages, committed entries and the write-ahead log. While it waits for a
 //! sync, the member still processes incoming messages, but it sends nothing, applies nothing and serves no reads. Only
@@ -13,7 +13,8 @@ use sim_core::SimDuration;
 use super::journal::WriteId;
 use super::member::Output;
 
-/// The longest sync that does not block the loop. It is comparable to a round trip between members.
+/// A disk sync of up to this duration is treated as not blocking the main loop. It is comparable to a round trip
+/// between members.
 const NEGLIGIBLE: SimDuration = SimDuration::from_millis(1);
 
 /// The state of one member's loop.
@@ -25,7 +26,8 @@ pub(super) struct MainLoop {
 }
 
 impl MainLoop {
-    /// Starts to wait for a sync. Returns false if it is negligible, or if the loop is already waiting for another.
+    /// Blocks the main loop until a disk sync completes. Returns false without blocking if the sync is negligibly
+    /// short, or if the loop is already blocked.
     pub(super) fn block(&mut self, write: WriteId, takes: SimDuration) -> bool {
         let blocks = takes > NEGLIGIBLE && self.waits_for.is_none();
         if blocks {
@@ -34,13 +36,14 @@ impl MainLoop {
         blocks
     }
 
-    /// The duration of the sync for which the loop waits, if it does.
+    /// Returns the duration of the disk sync that blocks the main loop, or `None` if the loop is not blocked.
     #[inline]
     pub(super) fn wait(&self) -> Option<SimDuration> {
         self.waits_for.map(|(_, takes)| takes)
     }
 
-    /// Removes the outputs that need the loop, and keeps them until the sync completes.
+    /// Takes the outputs that a blocked main loop cannot perform, such as sending messages, out of `outputs`, and keeps
+    /// them until the disk sync completes.
     pub(super) fn hold(&mut self, outputs: &mut Vec<Output>) {
         let needs_loop =
             |output: &mut Output| !matches!(output, Output::Write { .. } | Output::Sync(_) | Output::Wake(_));

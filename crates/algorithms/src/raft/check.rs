@@ -93,7 +93,8 @@ pub struct Checks {
     /// The entries by index, starting at `first`. Old entries that all members have committed are discarded.
     known: VecDeque<Known>,
     first: Index,
-    /// The entries observed at the same indices with other terms.
+    /// Entries whose term differs from that of the first entry observed at their index, each with the term of its
+    /// predecessor.
     others: BTreeMap<(Index, Term), (Entry, Term)>,
     /// The highest index that any member has committed, and the latest term in which it advanced.
     committed: Index,
@@ -140,7 +141,8 @@ impl Checks {
         if first != id {
             self.report(now, Rule::ElectionSafety, || format!("{first} and {id} lead in term {term}"));
         }
-        // Exempt a stale leader, which won an election before that commit but learns of it only now.
+        // Check leader completeness only if the leader's term is later than that of the latest commit. A stale leader
+        // may have won its election before that commit, and be learning of the win only now.
         if term > self.committed_in
             && let Some(Known { committed: Some(committed), .. }) = self.known(self.committed).copied()
             && self.committed > member.log().start().index
@@ -221,7 +223,7 @@ impl Checks {
         }
     }
 
-    /// Whether the entry `index` that `member` has just committed is safe on enough disks.
+    /// Checks that the entry at `index`, which `member` has just committed, is durable on the disks of a quorum.
     fn check_quorum(
         &mut self,
         now: Time,
@@ -262,7 +264,7 @@ impl Watch for Checks {
         if self.members.len() <= offset {
             self.members.resize(offset + 1, Seen::default());
         }
-        // A group's first configuration is in no step's output.
+        // Read the initial membership from the log, because no output of a member ever reports it.
         self.members[offset].configuration = *member.log().configuration();
     }
 

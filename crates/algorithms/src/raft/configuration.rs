@@ -11,7 +11,7 @@ use std::fmt;
 
 use super::log::Index;
 
-/// A member of a group, below [`MemberId::LIMIT`].
+/// The ID of a Raft group member. It must be less than [`MemberId::LIMIT`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct MemberId(pub u8);
 
@@ -128,12 +128,13 @@ pub struct Configuration {
 }
 
 impl Configuration {
-    /// A group of voters.
+    /// Creates a configuration with these voters and no learners.
     pub const fn of(voters: Members) -> Configuration {
         Configuration { voters, outgoing: Members::NONE, learners: Members::NONE }
     }
 
-    /// Whether two sets of voters are in force.
+    /// Whether a membership change is in progress, so that both the old and the new voters must agree (joint
+    /// consensus).
     pub const fn is_joint(&self) -> bool {
         !self.outgoing.is_empty()
     }
@@ -154,7 +155,8 @@ impl Configuration {
         majority(self.voters) && (self.outgoing.is_empty() || majority(self.outgoing))
     }
 
-    /// The highest value that a quorum has reached, where `reached` says how far each voter is.
+    /// Returns the highest value, such as a log index, that a quorum of voters has reached. `reached` gives each
+    /// voter's value.
     pub fn reached_by_quorum<T: Ord + Copy + Default>(&self, reached: impl Fn(MemberId) -> T) -> T {
         let by_majority = |voters: Members| {
             // Insertion sort, because groups are small.
@@ -168,7 +170,8 @@ impl Configuration {
                 }
                 values[place] = value;
             }
-            // The lower median: with five voters, three have reached the third-lowest value.
+            // The lower median is the highest value that a majority has reached: of five voters, three have reached the
+            // third-lowest value.
             values[voters.len().saturating_sub(1) / 2]
         };
         match self.outgoing.is_empty() {
@@ -200,7 +203,7 @@ impl Configurations {
         Configurations(vec![(index, configuration)])
     }
 
-    /// The latest in the log: in force whether it is committed or not.
+    /// Returns the latest configuration in the log, with its index. It applies even before it is committed.
     pub(super) fn latest(&self) -> &(Index, Configuration) {
         self.0.last().expect("a snapshot has a configuration")
     }
@@ -237,7 +240,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_joint_quorum_needs_both_majorities() {
+    fn a_joint_quorum_needs_a_majority_of_both_the_old_and_the_new_voters() {
         let members = |ids: &[u8]| ids.iter().copied().map(MemberId).collect::<Members>();
         let joint = Configuration { voters: members(&[0, 3, 4]), outgoing: members(&[0, 1, 2]), ..Default::default() };
         assert!(joint.is_quorum(members(&[0, 1, 3])));

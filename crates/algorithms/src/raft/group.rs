@@ -69,7 +69,7 @@ pub struct GroupSettings {
     pub sync_candidate: Option<Distribution>,
 }
 
-/// Five members of one data centre, with flash disks.
+/// The default group has five members in one data centre, with flash disks.
 impl Default for GroupSettings {
     fn default() -> GroupSettings {
         GroupSettings {
@@ -181,7 +181,8 @@ impl Clock {
 
     #[inline]
     fn shows(&self, now: Time) -> Time {
-        // A paused clock has `since` in the future.
+        // While the clock is paused, `since` is the end of the pause. Clamp to it, so that the reading does not
+        // advance.
         let now = now.max(self.since);
         match self.rate == 1.0 {
             true => self.showed + now.since(self.since),
@@ -237,7 +238,8 @@ pub struct Group<W = ()> {
     now: Time,
     queue: Queue<Event>,
     in_flight: Slots<Option<Envelope>>,
-    /// The outputs that the owner has yet to handle, in order.
+    /// The outputs, such as entries to apply, that the code driving this group has yet to fetch with `next`, oldest
+    /// first.
     for_owner: std::collections::VecDeque<(MemberId, Output)>,
     outputs: Vec<Output>,
     network: Network,
@@ -263,12 +265,13 @@ struct Network {
     cut: Vec<Members>,
     /// The extra latency between each pair of members, with one row per sender.
     distances: Vec<SimDuration>,
-    /// When the last message of each pair arrives, where messages stay in order.
+    /// The arrival time of the latest message between each pair of members, used to keep messages in order. Empty if
+    /// messages may be reordered.
     arrivals: Vec<Time>,
 }
 
 impl Network {
-    /// When a message arrives, if it does.
+    /// Samples the arrival time of a message sent now. Returns `None` if it is lost or the link is cut.
     fn arrival(&mut self, now: Time, from: MemberId, to: MemberId) -> Option<Time> {
         if self.cut[from.index()].contains(to) || self.rng.chance(self.loss) {
             return None;
@@ -385,7 +388,8 @@ impl<W: Watch> Group<W> {
 
     // ---- Running
 
-    /// Runs until an output needs the owner, and returns it. Returns `None` on reaching `end`.
+    /// Runs the group until a member produces an output that the caller must handle, such as entries to apply. Returns
+    /// `None` on reaching `end`.
     #[inline]
     pub fn next(&mut self, end: Time) -> Option<(MemberId, Output)> {
         loop {
@@ -421,7 +425,7 @@ impl<W: Watch> Group<W> {
         }
     }
 
-    /// Handles events while `go_on` returns true, discarding the outputs for the owner.
+    /// Handles events while `go_on` returns true, discarding the outputs that `next` would return.
     pub fn run_while(&mut self, mut go_on: impl FnMut(&Self) -> bool) {
         while go_on(self) && self.handle_next(Time::MAX) {
             self.for_owner.clear();
@@ -481,7 +485,8 @@ impl<W: Watch> Group<W> {
         }
     }
 
-    /// Whether nothing would happen now but a round of heartbeats of `leader`.
+    /// Whether the group's only remaining activity is the heartbeats of `leader`, so that simulating them can be
+    /// skipped.
     fn is_idle(&self, leader: MemberId) -> bool {
         let member = self.member(leader);
         // The only pending events must be the members' timers.
@@ -606,11 +611,12 @@ impl<W: Watch> Group<W> {
         }
     }
 
-    /// Crashes a member, and discards its outputs that the owner has not handled.
+    /// Crashes a member, and discards its outputs that `next` has not returned yet.
     pub fn crash(&mut self, id: MemberId, loss: Loss) {
         self.leave_idle();
         let host = &mut self.hosts[id.index()];
-        // A machine without power may still lose its disk.
+        // Ignore a crash of a member that is already down, except for disk loss, which can also happen while it is
+        // down.
         if !host.is_up && loss != Loss::Disk {
             return;
         }

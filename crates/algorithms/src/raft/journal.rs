@@ -18,7 +18,7 @@ use std::collections::VecDeque;
 use super::configuration::MemberId;
 use super::log::{Entry, Index, Log, Term};
 
-/// The number of a write to the disk of one member, from 1.
+/// The sequence number of a member's disk write, starting at 1.
 pub type WriteId = u64;
 
 /// The kind of crash, which determines the writes that are lost.
@@ -35,7 +35,7 @@ pub enum Loss {
     Disk,
 }
 
-/// Term and vote.
+/// A member's persistent election state: its current term, and the candidate that it voted for in that term.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Ballot {
     pub(super) term: Term,
@@ -50,7 +50,7 @@ pub(super) struct Undo {
     pub(super) kept: Index,
     /// The entries after `kept` that the write removed.
     pub(super) removed: Vec<Entry>,
-    /// The log that a snapshot took the place of.
+    /// The previous log, if this write replaced it with a snapshot.
     pub(super) replaced: Option<Box<Log>>,
 }
 
@@ -60,7 +60,7 @@ pub(super) struct Journal {
     undos: VecDeque<Undo>,
     /// The last synced write. The write after it is the first of `undos`.
     pub(super) synced: WriteId,
-    /// The last write that the operating system has.
+    /// The last write that has been handed to the operating system, whether or not it has been synced.
     pub(super) written: WriteId,
 }
 
@@ -101,7 +101,8 @@ impl Journal {
         while self.last() > survives {
             let undo = self.undos.pop_back().expect("an unsynced write has an undo record");
             let torn = match loss {
-                // A partly written snapshot is discarded, and a write without entries is atomic.
+                // Keep the first entries of the torn write. This applies only to appends: a partly written snapshot is
+                // discarded, and a write without entries is atomic.
                 Loss::Torn(entries) if self.last() == survives && undo.replaced.is_none() => {
                     let added = (log.last_index() - undo.kept).min(u64::from(entries));
                     (added > 0).then(|| (*ballot, log.copy(undo.kept + 1, added as usize)))

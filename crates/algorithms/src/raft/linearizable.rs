@@ -22,7 +22,8 @@ pub struct Operation<T> {
     pub what: T,
 }
 
-/// The maximum number of prefixes to explore, because the search space of some histories is too large.
+/// The checker gives up after exploring this many partial orderings of the operations, because some histories have too
+/// many.
 const BUDGET: usize = 200_000;
 
 /// Returns whether `history` is linearizable, or `None` if the search exceeds its budget. `apply` returns the state
@@ -142,7 +143,7 @@ mod tests {
     }
 
     #[test]
-    fn a_stale_read_is_found() {
+    fn a_stale_read_after_a_completed_write_is_not_linearizable() {
         let operation = |called, answered, what| Operation { called, answered, what };
         let write = operation(1, 2, RegisterOp::Write(1));
         assert_eq!(is_linearizable(&0, &[write, operation(3, 4, RegisterOp::Read(0))], apply), Some(false));

@@ -13,7 +13,7 @@ use std::collections::VecDeque;
 
 use super::configuration::{Configuration, Configurations, MemberId};
 
-/// The number of an entry in the log, from 1; 0 is before the first.
+/// The index of a log entry, starting at 1. Index 0 is the position before the first entry.
 pub type Index = u64;
 
 /// A Raft term (an election epoch), counted from 1.
@@ -24,9 +24,9 @@ pub type Term = u64;
 /// Positions compare as logs do in an election: a later term wins, then a longer log.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Position {
-    /// The term of the leader that proposed it.
+    /// The term of the leader that proposed the entry.
     pub term: Term,
-    /// Its number in the log.
+    /// The entry's index in the log.
     pub index: Index,
 }
 
@@ -35,7 +35,7 @@ pub struct Position {
 pub enum Payload {
     /// A no-op, which a new leader appends to learn the commit index.
     Blank,
-    /// A command for the group's owner to apply.
+    /// A command for the application's state machine.
     Command(u64),
     /// The group's membership from this entry on.
     Configuration(Configuration),
@@ -44,7 +44,7 @@ pub enum Payload {
 /// An entry of the replicated log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Entry {
-    /// The term in which it was proposed.
+    /// The term in which the entry was proposed.
     pub term: Term,
     /// The entry's content.
     pub payload: Payload,
@@ -53,11 +53,11 @@ pub struct Entry {
 /// A snapshot of the state machine, which replaces the entries up to `last`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Snapshot {
-    /// The last entry that it covers.
+    /// The last log entry that the snapshot covers.
     pub last: Position,
     /// The group's membership as of `last`.
     pub configuration: Configuration,
-    /// The number under which its owner keeps the state.
+    /// The ID under which the application stores the snapshot's state.
     pub state: u64,
     /// The size in bytes, which determines the number of chunks to send.
     pub bytes: u64,
@@ -141,8 +141,8 @@ impl Log {
         self.configurations.may_vote(id, commit)
     }
 
-    /// The last entry up to `index` whose term is at most `term`. It is the last point at which this log can match one
-    /// that has `term` at `index`. The entry may have been compacted.
+    /// Finds the last entry at or before `index` whose term is at most `term`. This is the latest point at which this
+    /// log can match another log that has `term` at `index`. The entry may have been compacted.
     pub(super) fn last_up_to(&self, index: Index, term: Term) -> Position {
         let mut index = index.min(self.last_index());
         while self.term(index).is_some_and(|own| own > term) {
@@ -157,7 +157,7 @@ impl Log {
         self.configurations = Configurations::new(self.start.index, configuration);
     }
 
-    /// `count` entries from `index` on, or as many as there are.
+    /// Copies up to `count` entries, starting at `index`.
     pub(super) fn copy(&self, index: Index, count: usize) -> Vec<Entry> {
         let from = (index - self.start.index - 1) as usize;
         let to = self.entries.len().min(from + count);

@@ -57,18 +57,18 @@ pub enum Input<'a> {
     Start,
     /// The member's timer has fired, or its clock was set.
     Wake,
-    /// The group leaves idle mode (see [`Member::is_settled`]). Only heartbeats were skipped, the last of them at this
-    /// time.
+    /// The simulation stops skipping the heartbeats of an idle group (see [`Member::is_settled`]). The last skipped
+    /// heartbeat would have been sent at this time.
     Rested(Time),
     /// A message arrives.
     Message(MemberId, Message),
-    /// The operating system has this write and all before it.
+    /// This write and all earlier ones have been handed to the operating system, but may not be durable yet.
     Written(WriteId),
     /// This write and all earlier ones are durable.
     Synced(WriteId),
-    /// The owner has applied all entries up to this one.
+    /// The application has applied all log entries up to this index.
     Applied(Index),
-    /// Commands for the log, in their order.
+    /// Proposes these commands for the log, in order.
     Propose(&'a [u64]),
     /// A linearizable read with this ID. It may never complete if messages are lost or the leader changes.
     Read(u64),
@@ -81,11 +81,12 @@ pub enum Input<'a> {
     },
     /// Transfers leadership to this member.
     Transfer(MemberId),
-    /// The owner has saved a snapshot of its state, so older entries can be compacted.
+    /// The application has saved a snapshot of its state, so older entries can be compacted.
     Compact {
-        /// The last entry that the state contains.
+        /// The last log entry that the snapshot includes.
         index: Index,
-        /// The owner's ID for the saved state. It may be requested until a later one is durable on all members.
+        /// The application's ID for the snapshot. The snapshot may be requested until a later one is durable on all
+        /// members.
         state: u64,
         /// The size of the saved state in bytes.
         bytes: u64,
@@ -97,8 +98,8 @@ pub enum Input<'a> {
 pub enum Output {
     /// Send a message.
     Send(MemberId, Message),
-    /// Pass changes to the operating system, then report [`Input::Written`]. The changes stay in the member, and only
-    /// the number of entries matters for timing.
+    /// Simulate handing a write to the operating system, then report [`Input::Written`]. No data is passed, because the
+    /// member keeps it and only the number of entries affects timing.
     Write {
         /// The ID of the write.
         write: WriteId,
@@ -111,9 +112,9 @@ pub enum Output {
     Apply(Index),
     /// Replace the state with that of this snapshot. State 0 is the initial state of every group.
     Restore(Snapshot),
-    /// This read may be answered from the state as it is now.
+    /// The read with this ID may now be served from the member's current state.
     Readable(u64),
-    /// This read cannot be answered here.
+    /// This member cannot serve the read with this ID.
     ReadRefused(u64),
     /// The command was rejected because this member does not lead, or is transferring leadership. Includes the leader,
     /// if another is known.
@@ -125,7 +126,7 @@ pub enum Output {
     Wake(Time),
 }
 
-/// A read that waits until it is certain that the leader still leads.
+/// A linearizable read that waits for a quorum to confirm that this member is still the leader.
 #[derive(Clone, Copy, Debug)]
 struct PendingRead {
     from: MemberId,
@@ -152,7 +153,8 @@ pub struct Member {
     ballot: Ballot,
     log: Log,
     journal: Journal,
-    /// How to undo what this step has changed so far.
+    /// The record for undoing the changes to persistent state made while handling the current input, in case a crash
+    /// loses them.
     undo: Option<Undo>,
     /// The last write for which a sync has been requested.
     syncing: WriteId,
@@ -181,7 +183,7 @@ pub struct Member {
     // Leader state.
     peers: Vec<Progress>,
     round: Round,
-    /// The last round that a quorum has answered.
+    /// The latest heartbeat round that a quorum has acknowledged.
     quorum_round: Round,
     heartbeat_at: Time,
     reads: VecDeque<PendingRead>,
@@ -189,7 +191,8 @@ pub struct Member {
     early_reads: Vec<(MemberId, u64)>,
     /// The target and deadline of a leadership transfer.
     transfer: Option<(MemberId, Time)>,
-    /// Whether the leader has told a transfer target to campaign, which lets others vote despite the lease.
+    /// Whether the leader's read lease is invalid because it has told a transfer target to start an election. Other
+    /// members vote in that election despite the lease.
     lease_is_void: bool,
 }
 
@@ -261,7 +264,7 @@ impl Member {
         self.commit
     }
 
-    /// The last entry that its owner has applied.
+    /// Returns the index of the last entry that the application has applied.
     #[inline]
     pub fn applied(&self) -> Index {
         self.applied
@@ -372,7 +375,9 @@ impl Member {
     fn start(&mut self, cx: &mut Cx<'_>) {
         cx.out.push(Output::Restore(*self.log.snapshot()));
         self.reset_election_timer(cx);
-        // It may have acknowledged a leader just before it crashed, and that leader's lease relies on it.
+        // With lease reads, ignore vote requests for one election timeout after starting. This member may have
+        // acknowledged a leader just before it crashed, and that leader's lease assumes that it will not vote for
+        // another.
         if matches!(self.settings.reads, Reads::Lease(_)) {
             self.ignore_votes_until = cx.now + self.settings.election_timeout.0;
         }
@@ -394,7 +399,7 @@ impl Member {
                 _ => self.campaign(cx, false),
             }
         } else if deadline < Time::MAX && deadline > cx.now + self.settings.election_timeout.1 {
-            // Its clock was set back.
+            // A deadline this far ahead means that the member's clock was set back, so restart the timers.
             self.reset_election_timer(cx);
             self.heartbeat_at = self.heartbeat_at.min(cx.now);
         }
@@ -421,7 +426,8 @@ impl Member {
             return;
         }
         self.transfer = self.transfer.filter(|(_, until)| cx.now < *until);
-        // Only this timer moves the deadline, so that the heartbeats sent for reads do not postpone these checks.
+        // Advance `heartbeat_at` only here. If the extra heartbeats sent for reads advanced it too, they would postpone
+        // the quorum and transfer checks above.
         self.heartbeat_at = cx.now + self.settings.heartbeat;
         self.heartbeat(cx);
     }
@@ -460,8 +466,8 @@ impl Member {
             let message = Message { term, body: Body::Vote { last, tentative, transfer } };
             match tentative {
                 true => cx.out.push(Output::Send(to, message)),
-                // Persist the candidacy first. Otherwise, after a crash, it could run again in this term with a
-                // different log and reuse the votes.
+                // Send real vote requests only after the new term is on disk. Otherwise, after a crash, this member
+                // could campaign again in the same term with a different log and reuse the votes.
                 false => self.send_message_after_sync(cx, to, message),
             }
         }
@@ -518,7 +524,8 @@ impl Member {
         let last = self.log.last_index();
         self.peers.resize_with(MemberId::LIMIT, Progress::new);
         self.peers.iter_mut().for_each(|peer| peer.reset(last));
-        // No read is served until a quorum has accepted an entry of this term, so the lease can start now.
+        // Start the read lease now. That is safe, because no read is served until a quorum has accepted an entry of
+        // this term.
         self.quorum_round = Round { sent: cx.now, ..self.round };
         self.heartbeat_at = cx.now + self.settings.heartbeat;
         (self.transfer, self.lease_is_void) = (None, false);
@@ -675,7 +682,7 @@ impl Member {
 
     // ---- Replication (section 5.3)
 
-    /// A leader adds an entry of its own term to its log.
+    /// Appends an entry of the current term to the leader's log.
     fn add(&mut self, payload: Payload) {
         self.begin_write();
         self.log.push(Entry { term: self.ballot.term, payload });
@@ -818,7 +825,8 @@ impl Member {
         }
     }
 
-    /// Commits what a quorum has, if it is of this term: earlier entries could still be replaced (section 5.4.2).
+    /// Commits up to the highest entry replicated on a quorum, but only if that entry is from the current term. Entries
+    /// of earlier terms could still be overwritten (section 5.4.2 of the Raft paper).
     fn advance_commit(&mut self, cx: &mut Cx<'_>) {
         let (since, configuration) = *self.log.configuration();
         let reached = self.reached_by_quorum(&configuration);
@@ -863,7 +871,7 @@ impl Member {
     }
 
     fn has_applied(&mut self, cx: &mut Cx<'_>, index: Index) {
-        // Ignore a report about a state that a snapshot has since replaced.
+        // Ignore an outdated `Applied` report, which can arrive after a snapshot has replaced the state.
         if index > self.applied && index <= self.commit {
             self.applied = index;
             self.answer_reads(cx);
@@ -1082,7 +1090,7 @@ impl Member {
     }
 }
 
-/// The behaviour that seeded bugs change. See [`Mutant`].
+/// Helpers that implement the deliberate bugs used for mutation testing. See [`Mutant`].
 impl Member {
     #[inline]
     fn has(&self, bug: Mutant) -> bool {

@@ -6,19 +6,19 @@ use sim_core::Time;
 
 use super::log::{Entry, Index, Position, Snapshot, Term};
 
-/// A round of heartbeats; later ones are greater.
+/// Identifies one round of heartbeats from the leader to all members. Later rounds compare as greater.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Round {
-    /// Its number, from 1.
+    /// The round's sequence number, starting at 1.
     pub number: u64,
-    /// When it was sent, by the leader's clock.
+    /// When the round was sent, by the leader's clock.
     pub sent: Time,
 }
 
 /// A Raft message with its term. A pre-vote request carries the term after the sender's own.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Message {
-    /// The sender's term, or the one that a tentative vote is about.
+    /// The sender's term or, for a pre-vote, the term that the election would have.
     pub term: Term,
     /// The message's content.
     pub body: Body,
@@ -54,26 +54,26 @@ pub enum Body {
     },
     /// Acknowledges that the sender's log matches the leader's and is durable, up to `matched`.
     Appended {
-        /// The last entry known to be the same.
+        /// The index of the last entry known to match the leader's log.
         matched: Index,
     },
     /// Rejects an append, because the sender lacks the preceding entry.
     Conflict {
         /// The index of the missing entry.
         previous: Index,
-        /// The last entry up to there that the two logs may share.
+        /// The sender's last entry, at or before `previous`, that could match the leader's log.
         hint: Position,
     },
     /// A heartbeat from the leader.
     Heartbeat {
         /// The leader's commit index, capped at the last entry that the receiver is known to have.
         commit: Index,
-        /// Which round this is.
+        /// The heartbeat round that this message belongs to.
         round: Round,
     },
     /// The response to a heartbeat.
     Heard {
-        /// The round that is answered.
+        /// The heartbeat round being acknowledged.
         round: Round,
     },
     /// A part of a snapshot.
@@ -87,7 +87,7 @@ pub enum Body {
     },
     /// Acknowledges a snapshot chunk.
     Received {
-        /// The last entry of that snapshot.
+        /// Identifies the snapshot by the index of its last entry.
         index: Index,
         /// The number of bytes received, which is the offset of the next chunk.
         bytes: u64,
@@ -122,7 +122,7 @@ impl Message {
 }
 
 impl Body {
-    /// Whether it is a heartbeat or the answer to one.
+    /// Whether this message is a heartbeat or a heartbeat response.
     pub(super) const fn is_heartbeat(&self) -> bool {
         matches!(self, Body::Heartbeat { .. } | Body::Heard { .. })
     }

@@ -5,13 +5,13 @@
 use crate::support::labelled::labelled;
 
 labelled! {
-    /// A seeded bug.
+    /// A deliberate bug that tests can enable in the Raft implementation.
     pub enum Mutant {
         /// Commits entries of earlier terms by counting their replicas (Raft paper, figure 8).
         Figure8 = "figure 8",
-        /// Changes the voters in one step, however many change.
+        /// Changes any number of voters in one step, without joint consensus.
         SingleStep = "single step",
-        /// Cuts the log after the point where an append begins, even where the entries are the same.
+        /// Truncates the log at the start of every append, even if the existing entries match the new ones.
         OverTruncate = "over-truncate",
         /// Compares logs by length first, then by term.
         LogCompare = "log compare",
@@ -19,7 +19,7 @@ labelled! {
         ReadQuorum = "read quorum",
         /// The leader commits entries without waiting for a quorum.
         LonelyCommit = "lonely commit",
-        /// Counts the new voters only while old and new ones must agree.
+        /// Counts only the new voters during joint consensus, when the old voters must agree too.
         JointIgnored = "joint ignored",
         /// Answers reads before an entry of the leader's own term is committed.
         ReadEarly = "early read",
@@ -35,7 +35,7 @@ labelled! {
         Unsorted = "unsorted progress",
         /// Accepts a snapshot that is older than what is committed.
         SnapshotRace = "snapshot race",
-        /// Keeps the members of the log that a snapshot replaced.
+        /// Keeps the old log's membership after installing a snapshot, instead of using the snapshot's.
         StaleMembership = "stale membership",
         /// A leader counts its own entries before they are on its disk.
         Unflushed = "unflushed entry",
@@ -45,7 +45,7 @@ labelled! {
         LostVote = "lost vote",
         /// Serves lease reads during a leadership transfer.
         TransferRead = "transfer read",
-        /// Gives up where more than fifty entries are in conflict.
+        /// The leader ignores a rejected append if more than fifty entries conflict, so the follower never catches up.
         ConflictLivelock = "conflict livelock",
     }
 }

@@ -25,7 +25,7 @@ pub enum Flow {
     Snapshot {
         /// The snapshot being sent.
         snapshot: Snapshot,
-        /// How many bytes of it have arrived.
+        /// The number of snapshot bytes that the member has received.
         received: u64,
     },
 }
@@ -41,7 +41,7 @@ pub struct Progress {
     pub flow: Flow,
     /// The last index of each append message in flight.
     pub(super) in_flight: VecDeque<Index>,
-    /// The last round of heartbeats that it has answered.
+    /// The latest heartbeat round that the member has acknowledged.
     pub(super) round: Round,
 }
 
@@ -71,7 +71,7 @@ impl Progress {
     /// Records that the member has all entries up to `matched`. Returns whether that advances its match index.
     #[inline]
     pub(super) fn advance(&mut self, matched: Index) -> bool {
-        // Responses can arrive out of order.
+        // Never lower the match index, because responses can arrive out of order.
         let advanced = matched > self.matched;
         self.matched = self.matched.max(matched);
         let matched = self.matched;

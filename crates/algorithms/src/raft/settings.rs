@@ -57,7 +57,7 @@ pub struct Settings {
     pub mutant: Option<Mutant>,
 }
 
-/// etcd's timeouts.
+/// The default timeouts are those of etcd.
 impl Default for Settings {
     fn default() -> Settings {
         Settings {
@@ -79,7 +79,7 @@ impl Default for Settings {
 }
 
 impl Settings {
-    /// Whether the members have this bug.
+    /// Whether this deliberate bug is enabled for mutation testing.
     #[inline]
     pub(super) fn has(&self, bug: Mutant) -> bool {
         #[cfg(any(test, feature = "mutants"))]

@@ -27,25 +27,26 @@ pub trait Program: Send + Sync + RefUnwindSafe {
     /// Whether the script reads this variable, or calls a function of this name.
     fn uses(&self, variable: &str) -> bool;
 
-    /// The autoscaler with these settings.
+    /// Builds an autoscaler that runs this script with these settings.
     fn autoscaler(&self, settings: &ScriptedAutoscaler) -> Box<dyn Scale>;
 
-    /// The balancer.
+    /// Builds a load balancer that runs this script.
     fn balancer(&self) -> Box<dyn Balance>;
 
-    /// The retry policy with these settings.
+    /// Builds a retry policy that runs this script with these settings.
     fn retry(&self, settings: &ScriptedRetry) -> Box<dyn Policy>;
 
-    /// Whether the new version is healthy, given the requests to the stable and to the new one. `None` if undecided.
+    /// Runs the script on the request metrics of the stable and the new version. Returns whether the new version is
+    /// healthy, or `None` if the script is undecided.
     fn verdict(&self, versions: &[Observed; 2], state: &mut SavedState) -> Option<bool>;
 }
 
-/// What a script keeps between two verdicts.
+/// The state that a canary check's script keeps from one evaluation to the next.
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct SavedState(pub Option<Arc<dyn State>>);
 
-/// Plain data, in a form that only the interpreter knows.
+/// A script's saved state. It is plain data, and only the interpreter knows its concrete type.
 pub trait State: Any + fmt::Debug + Send + Sync + RefUnwindSafe {}
 
 /// What a script decides.
@@ -74,7 +75,7 @@ pub struct Script<'a> {
     pub file: Option<&'a str>,
     /// The script's constants, by name.
     pub params: &'a BTreeMap<String, Parameter>,
-    /// The names of the variables that the settings add to those of the role.
+    /// The names of the extra script variables that the `signals` setting defines.
     pub signals: Vec<&'a str>,
     slot: &'a Slot,
 }
@@ -96,7 +97,7 @@ impl fmt::Debug for Slot {
 }
 
 impl<'a> Script<'a> {
-    /// Keeps the result of `compile`, which is called only if the script has none yet.
+    /// Compiles the script by calling `compile`, and stores the result. Does nothing if a result is already stored.
     pub fn attach(&self, compile: impl FnOnce() -> Result<Arc<dyn Program>, String>) {
         self.slot.0.get_or_init(compile);
     }

@@ -1,4 +1,4 @@
-//! A constant of a script.
+//! The value of a named constant that a scenario passes to a script in `params`.
 
 use std::borrow::Cow;
 use std::fmt;

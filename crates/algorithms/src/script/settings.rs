@@ -17,7 +17,7 @@ use crate::support::refuse::refuse;
 /// The upper limit on `attempts`, the same as for `Retry`.
 const ATTEMPTS_MAX: u32 = 1_000;
 
-/// Declares settings that have a script besides the given fields.
+/// Declares the settings struct of a scripted strategy, with the given fields plus `code`, `file` and `params`.
 macro_rules! scripted {
     ($(#[$about:meta])* pub struct $name:ident { $($fields:tt)* }) => {
         $(#[$about])*
@@ -79,7 +79,8 @@ impl ScriptedAutoscaler {
         Script { signals: self.signals.keys().map(String::as_str).collect(), ..self.script_for(Role::Autoscaler) }
     }
 
-    /// The variables that come from signals, in the order of [`Reading::signals`](scale::Reading::signals).
+    /// Returns each script variable whose value must be measured, with its signal, in the order of
+    /// [`Reading::signals`](scale::Reading::signals).
     pub fn measured(&self) -> Vec<(&str, Signal)> {
         let own = [("rate", Signal::Rate(String::new())), ("in_flight", Signal::Waiting(String::new()))];
         let named = self.signals.iter().map(|(name, signal)| (name.as_str(), signal.clone()));
@@ -143,7 +144,7 @@ impl balance::Settings for ScriptedBalancer {
 }
 
 impl Balancer {
-    /// The scripts of this balancer and of those inside it.
+    /// Returns the scripts used by this balancer and by any balancers nested in it.
     pub fn scripts(&self) -> Vec<Script<'_>> {
         match self {
             Balancer::Script(own) => vec![own.script_for(Role::Balancer)],

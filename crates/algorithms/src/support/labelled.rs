@@ -15,7 +15,7 @@ macro_rules! labelled {
             /// All variants in declaration order, so that `variant as usize` is the index.
             pub const ALL: [$name; [$($name::$entry),+].len()] = [$($name::$entry),+];
 
-            /// The name in results.
+            /// Returns the name under which this variant appears in simulation results.
             pub const fn label(self) -> &'static str {
                 match self {
                     $($name::$entry => $crate::support::labelled::label!($entry $($label)?),)+

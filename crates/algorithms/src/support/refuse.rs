@@ -18,7 +18,8 @@ macro_rules! refuse {
 
 pub use refuse;
 
-/// Converts the result of a `check` method for the default `validate` of a trait. The whole text becomes the message.
+/// Converts the string error of a settings trait's `check` method into a `SettingsError` without a field path. The
+/// default `validate` methods use this.
 #[inline(never)]
 pub fn from_check(result: Result<(), String>) -> Result<(), SettingsError> {
     result.map_err(|message| SettingsError::new(format_args!("{message}")))

@@ -14,12 +14,12 @@ pub struct SlotId<T> {
 }
 
 impl<T> SlotId<T> {
-    /// The slot's index, for tables kept beside the slots.
+    /// Returns the slot's index without its generation, for indexing side tables.
     pub fn index(self) -> usize {
         self.index as usize
     }
 
-    /// The whole id in one word.
+    /// Packs the ID's index and generation into one `u64`.
     #[doc(hidden)]
     pub fn word(self) -> u64 {
         u64::from(self.index) << 32 | u64::from(self.generation)
@@ -66,12 +66,13 @@ impl<T> std::fmt::Debug for SlotId<T> {
     }
 }
 
-/// Values under stable ids. A separate `Tag` lets other modules hold ids without importing `T`.
+/// A generational arena that stores values under stable IDs. The separate `Tag` type lets other modules hold IDs
+/// without importing `T`.
 #[derive(Clone, Debug)]
 #[doc(hidden)]
 pub struct Slots<T, Tag = T> {
     slots: Vec<Slot<T>>,
-    /// The slot that was freed last, or `u32::MAX`.
+    /// The head of the free list: the index of the most recently freed slot, or `u32::MAX` if no slot is free.
     free: u32,
     tag: PhantomData<fn() -> Tag>,
 }
@@ -99,7 +100,8 @@ impl<T, Tag> Slots<T, Tag> {
 
     /// Stores a value, and returns its id and a reference to it.
     ///
-    /// The value is built in its slot. Moving it there would read it right after it was written, which stalls the CPU.
+    /// The value comes from a closure so that it can be built directly in its slot. Building it elsewhere and moving it
+    /// would read memory that was just written, which stalls the CPU.
     #[inline(always)]
     pub fn insert_and_get(&mut self, make: impl FnOnce() -> T) -> (SlotId<Tag>, &mut T) {
         if self.is_full() {
@@ -120,7 +122,7 @@ impl<T, Tag> Slots<T, Tag> {
         (SlotId { index, generation: 1, marker: PhantomData }, &mut self.slots[index as usize].value)
     }
 
-    /// Whether the next insertion adds a slot.
+    /// Whether all slots are occupied, so that the next insertion grows the arena.
     #[inline(always)]
     pub fn is_full(&self) -> bool {
         self.free as usize >= self.slots.len()
@@ -207,7 +209,7 @@ impl<T> Default for Lists<T> {
 }
 
 impl<T> Lists<T> {
-    /// The list at `id`, if any; without one, it is empty.
+    /// Returns the list with this ID, or an empty slice if `id` is `None`.
     #[inline]
     pub fn get(&self, id: Option<ListId>) -> &[T] {
         id.map_or(&[], |id| &self.lists[id.index()])
@@ -247,7 +249,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_stale_id_finds_nothing() {
+    fn a_removed_id_returns_none_after_its_slot_is_reused() {
         let mut slots: Slots<_> = Slots::default();
         let first = slots.insert_with(|| 'a');
         slots.remove(first);

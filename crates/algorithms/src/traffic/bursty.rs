@@ -51,7 +51,7 @@ impl Bursty {
     }
 }
 
-/// A phase with its factor scaled.
+/// A traffic phase whose rate factor has been normalised, so that the factors average 1 over time.
 #[derive(Clone, Copy)]
 struct Level {
     factor: f64,
@@ -94,12 +94,13 @@ impl Arrive for Running {
         }
         loop {
             let phase = self.phase?;
-            // A factor of zero asks for an infinite area: no arrival before the phase ends.
+            // If the phase's factor is zero, the division gives infinity, so no request arrives before the phase ends.
             let arrival = self.clock.advance(exponential(rng) / self.levels[phase].factor);
             if arrival.is_some() || self.clock.is_spent() {
                 return arrival;
             }
-            // The rest of the draw can be discarded, because the exponential distribution is memoryless.
+            // The phase ended before the next arrival, so enter the next phase and draw again. Discarding the old draw
+            // is valid because the exponential distribution is memoryless.
             self.enter((phase + 1) % self.levels.len(), self.clock.halt(), rng);
         }
     }

@@ -36,7 +36,7 @@ fn half_a_minute() -> SimDuration {
 }
 
 impl Clients {
-    /// The metrics of persistent clients, which facts refer to by index.
+    /// The metrics that persistent clients report. Recorded values refer to a metric by its index in this array.
     pub const READINGS: [Reading; 4] = [
         Reading { name: "connected", kind: Kind::Level("clients"), better: Better::Higher },
         Reading { name: "fullest", kind: Kind::Level("clients"), better: Better::Neither },

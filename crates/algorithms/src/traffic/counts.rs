@@ -23,7 +23,7 @@ use super::traces::CountTrace;
 use super::{Arrive, BuildContext, Settings};
 use crate::support::refuse::refuse;
 
-/// The limit up to which an `f64` represents every integer exactly.
+/// The maximum total number of requests. Above 2^53, an `f64` cannot represent every integer.
 const REQUESTS_MAX: f64 = (1_u64 << 53) as f64;
 
 /// Arrivals generated from recorded request counts per interval.
@@ -56,7 +56,7 @@ pub(crate) fn scale_default() -> Ratio {
     Ratio::ONE
 }
 
-/// An interval's density, in two halves that together hold an area of 1.
+/// The probability density of arrival times within one recorded interval, as two linear halves with a total area of 1.
 #[derive(Clone, Copy, Debug, Default)]
 struct Density {
     halves: [Slope; 2],
@@ -64,9 +64,10 @@ struct Density {
 }
 
 impl Density {
-    /// The density of an interval of `length` with counts that are not all zero.
+    /// Builds the arrival density of an interval with `count` requests, from the counts of the intervals `before` and
+    /// `after` it. `count` must not be zero.
     fn new(length: f64, before: u64, count: u64, after: u64) -> Density {
-        // Rates relative to the interval's mean rate.
+        // Compute the rate at the boundary with each neighbouring interval, relative to this interval's mean rate.
         let edge = |neighbour: u64| {
             let share = neighbour as f64 / count as f64;
             ((1.0 + share) * 0.5).min(2.0 * share).min(2.0)
@@ -90,18 +91,18 @@ impl Density {
 struct Running {
     trace: Arc<CountTrace>,
     scale: f64,
-    /// The run's beginning in the recording, in ns.
+    /// The offset in the recording at which the run starts, in nanoseconds.
     from: u64,
-    /// The interval after the present one.
+    /// The index of the next recorded interval.
     next: usize,
     /// The recorded total of all intervals before `next`.
     total: u64,
-    /// The present interval's beginning in the recording, in ns.
+    /// The offset in the recording at which the current interval starts, in nanoseconds.
     begin: u64,
     density: Density,
     /// Arrivals still to come in the present interval.
     remaining: u64,
-    /// The share of the present interval's arrivals that is expected beyond the last one.
+    /// The fraction of the current interval's probability mass that lies after the latest arrival.
     beyond: f64,
     last: u64,
 }
@@ -144,7 +145,7 @@ impl Running {
         Some(())
     }
 
-    /// The next arrival in the recording, in ns.
+    /// Generates the next arrival time, in nanoseconds from the start of the recording.
     #[inline(always)]
     fn next_recorded(&mut self, rng: &mut Rng) -> Option<u64> {
         if self.remaining == 0 {
@@ -153,7 +154,8 @@ impl Running {
         self.beyond *= exp_minus(exponential(rng) / self.remaining as f64);
         self.remaining -= 1;
         let offset = (self.density.position(1.0 - self.beyond) + 0.5) as u64;
-        // Rounding must not carry an arrival over the interval's end, nor before the last one.
+        // Clamp the time, so that rounding cannot move an arrival past the end of its interval or before the previous
+        // arrival.
         let offset = offset.min(self.trace.interval.as_nanos() - 1);
         self.last = self.last.max(self.begin + offset);
         Some(self.last)
@@ -172,7 +174,7 @@ impl Arrive for Running {
     }
 }
 
-/// `exp(-x)`; the series is exact to 4e-14 where it is used, which is nearly always.
+/// Computes `exp(-x)`. For small `x`, which is the usual case, it uses a Taylor series that is accurate to 4e-14.
 #[inline]
 fn exp_minus(x: f64) -> f64 {
     if x < 1.0 / 1024.0 { 1.0 - x * (1.0 - x * (0.5 - x * (1.0 / 6.0))) } else { libm::exp(-x) }

@@ -10,16 +10,17 @@
 
 use sim_core::Time;
 
-/// Chords per wave, and per slope that is multiplied with another factor.
+/// The number of straight segments that approximate one period of a wave, or one ramp that is multiplied by another
+/// factor.
 const CHORDS: u128 = 256;
 
-/// A rate over time: a sum of products.
+/// A request rate over time, as the sum of several terms. Each term is a base rate multiplied by time-varying factors.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Curve {
     pub(super) terms: Vec<Term>,
 }
 
-/// One product: a rate per second times dimensionless factors.
+/// One term of a rate curve: a base rate per second, multiplied by time-varying factors.
 #[derive(Clone, Debug)]
 pub(super) struct Term {
     pub(super) per_second: f64,
@@ -35,7 +36,8 @@ pub(super) enum Factor {
     Wave { amplitude: f64, period: u64, peak_at: u64 },
 }
 
-/// Where a line bends or jumps: the values just before and from `at` (in ns) on.
+/// A point at which a piecewise-linear function changes slope or jumps. It holds the values just before and just after
+/// the time `at` (in ns).
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Knot {
     pub(super) at: u64,
@@ -43,7 +45,7 @@ pub(super) struct Knot {
     pub(super) after: f64,
 }
 
-/// The two limits of a function at an instant; they differ at a jump.
+/// A function's values just before and just after an instant. They differ only where the function jumps.
 #[derive(Clone, Copy, Debug)]
 struct OneSidedLimits {
     before: f64,
@@ -57,7 +59,7 @@ impl Factor {
             Factor::Wave { amplitude, period, peak_at } => {
                 let phase = wave_phase(now, *period, *peak_at) as f64 / *period as f64;
                 let value = 1.0 + amplitude * libm::cos(std::f64::consts::TAU * phase);
-                // With an amplitude of 1, rounding can give a slightly negative value in the trough.
+                // Clamp at zero: with an amplitude of 1, rounding can make the wave's lowest point slightly negative.
                 OneSidedLimits { before: value.max(0.0), after: value.max(0.0) }
             }
         }
@@ -70,7 +72,8 @@ impl Factor {
         }
     }
 
-    /// The end of the linear segment that starts at `now`. `fine` also divides slopes into chords.
+    /// Returns the end time of the linear segment that starts at `now`. If `fine` is set, each ramp is also split into
+    /// `CHORDS` segments.
     fn segment_end(&self, now: u64, fine: bool) -> u64 {
         match self {
             Factor::Line(knots) => {
@@ -127,7 +130,7 @@ fn wave_phase(now: u64, period: u64, peak_at: u64) -> u64 {
 fn next_chord(offset: u64, length: u64) -> u64 {
     let length = u128::from(length);
     let index = u128::from(offset) * CHORDS / length + 1;
-    // The result is at most `length` rounded up to a chord, so it fits in a `u64`.
+    // The cast is safe: the result exceeds `length` by at most one 256th of it, so it fits in a `u64`.
     (index * length).div_ceil(CHORDS) as u64
 }
 
@@ -166,12 +169,13 @@ impl Curve {
         self.terms.iter().map(|term| term.segment_end(now)).min().unwrap_or(u64::MAX)
     }
 
-    /// The linear segment from `begin` to the next bend, or to `limit` if that is earlier.
+    /// Returns the linear segment from `begin` to the curve's next change of slope, or to `limit` if that is earlier.
     fn segment(&self, begin: u64, limit: u64) -> Segment {
         let bend = self.segment_end(begin);
         let end = bend.min(limit);
         let rate = self.at(begin).after * 1e-9;
-        // After the last bend the rate is constant, so do not evaluate it at the end of time.
+        // The curve's last segment never ends and has a constant rate, so reuse the starting rate instead of evaluating
+        // the curve at its end.
         let rate_end = if bend == u64::MAX { rate } else { self.at(end).before * 1e-9 };
         Segment { begin, end, slope: Slope::new((end - begin) as f64, rate, rate_end) }
     }
@@ -203,14 +207,14 @@ pub(super) struct Slope {
     pub(super) slope: f64,
     /// `1 / slope`, or `1 / rate` if the rate is constant. Multiplying is cheaper than dividing.
     inverse: f64,
-    /// The rate changes so little that differences of rates would lose digits.
+    /// Whether the rate changes so little that subtracting two of its values would lose floating-point precision.
     gentle: bool,
     /// The integral of the rate over the interval.
     pub(super) area: f64,
 }
 
 impl Slope {
-    /// From `rate` to `rate_end` over `length`, in whatever units suit the caller.
+    /// Creates a rate that changes linearly from `rate` to `rate_end` over `length`. Any consistent units can be used.
     pub(super) fn new(length: f64, rate: f64, rate_end: f64) -> Slope {
         let rise = rate_end - rate;
         let slope = if rise == 0.0 { 0.0 } else { rise / length };
@@ -252,15 +256,15 @@ pub(super) struct Clock {
 }
 
 impl Clock {
-    /// Creates a clock at time zero. It stops at the first bend at or after `end`, because otherwise a periodic curve
-    /// with a very low rate could be followed almost forever.
+    /// Creates a clock at time zero. It stops at the first segment boundary at or after `end`. Without that limit, the
+    /// search for the next arrival on a periodic curve with a very low rate could take almost forever.
     pub(super) fn new(curve: Curve, end: Time) -> Clock {
         let segment = curve.segment(0, u64::MAX);
         Clock { curve, segment, area: 0.0, last: 0, halt: u64::MAX, end: end.as_nanos() }
     }
 
     /// Advances until `area` more arrivals are expected, and returns that time, which never decreases. Returns `None`
-    /// if the clock reaches its halt or its end first.
+    /// if the clock first reaches the time set by `halt_at`, or the end of the run.
     #[inline(always)]
     pub(super) fn advance(&mut self, area: f64) -> Option<Time> {
         self.area += area;
@@ -268,12 +272,13 @@ impl Clock {
             self.find_segment()?;
         }
         let offset = (self.segment.slope.position(self.area) + 0.5) as u64;
-        // Rounding may move an instant by one nanosecond, but never before the one that preceded it.
+        // Rounding can shift the time by a nanosecond, so make sure that it is not earlier than the previous arrival.
         self.last = self.last.max((self.segment.begin.saturating_add(offset)).min(self.segment.end));
         Some(Time::from_nanos(self.last))
     }
 
-    /// Advances to the segment in which the area is reached. Returns `None` if the halt or the end comes first.
+    /// Advances to the segment that contains the next arrival. Returns `None` if the time set by `halt_at`, or the end
+    /// of the run, comes first.
     #[cold]
     fn find_segment(&mut self) -> Option<()> {
         while self.area >= self.segment.slope.area {
@@ -291,20 +296,21 @@ impl Clock {
         Some(())
     }
 
-    /// Lets the clock, which must have reached its halt or not have moved, run on to `halt`.
+    /// Sets the time at which the clock next pauses, such as the end of a traffic phase. The clock must have reached
+    /// its previous pause, or not have advanced yet.
     pub(super) fn halt_at(&mut self, halt: u64) {
         let begin = if self.halt == u64::MAX { self.segment.begin } else { self.segment.end };
         self.halt = halt;
         self.segment = self.curve.segment(begin, halt);
     }
 
-    /// Whether no arrival will ever follow the halt.
+    /// Whether no arrivals can follow the current segment, because the run has ended or the rate stays at zero.
     pub(super) fn is_spent(&self) -> bool {
         let now = self.segment.end;
         now >= self.end || (self.curve.segment_end(now) == u64::MAX && self.curve.at(now).after == 0.0)
     }
 
-    /// The halt that was set last.
+    /// Returns the pause time that `halt_at` last set, in nanoseconds.
     pub(super) fn halt(&self) -> u64 {
         self.halt
     }

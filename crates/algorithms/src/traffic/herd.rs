@@ -9,7 +9,7 @@ use sim_core::{Draw, Rng, SettingsError, SimDuration, Time, forward_check};
 use super::{Arrive, BuildContext, Settings};
 use crate::support::refuse::refuse;
 
-/// Generous upper limits, to catch typing errors.
+/// The maximum requests per burst, and the maximum number of bursts. They are generous, and only catch typing errors.
 const COUNT_MAX: u32 = 10_000_000;
 const TIMES_MAX: u64 = 1_000_000;
 

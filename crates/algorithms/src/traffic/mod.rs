@@ -202,7 +202,8 @@ impl Visit {
     forward_check!(pub fn check(&self));
 }
 
-/// The clock of a process that follows the workload's rate; panics if there is none, see [`Arrivals::validate`].
+/// Builds the clock that turns the workload's rate profile into arrival times. Panics if the workload has no rate,
+/// which [`Arrivals::validate`] rules out.
 fn clock(context: &BuildContext) -> curve::Clock {
     let profile = context.profile.as_ref().expect("this arrival process needs a rate");
     curve::Clock::new(profile.curve(), context.end.unwrap_or(Time::MAX))

@@ -124,7 +124,7 @@ impl Profile {
         self.curve().max()
     }
 
-    /// Returns the shortest period of its waves, if it has any.
+    /// Returns the shortest period of any wave in this profile, or `None` if it has no waves.
     pub fn period_min(&self) -> Option<SimDuration> {
         match self {
             Profile::Wave { period, .. } => Some(*period),
@@ -191,7 +191,7 @@ impl Profile {
             }
             Profile::Shaped { rate, by } => (rate.as_per_second(), by.iter().map(Shape::factor).collect()),
         };
-        // A term of rate zero would only add bends.
+        // Skip a term with a rate of zero: it adds no traffic, but would split the curve into more segments.
         if per_second > 0.0 {
             terms.push(Term { per_second, factors });
         }
@@ -250,7 +250,7 @@ fn spike([base, peak]: [f64; 2], at: SimDuration, [rise, hold, fall]: [SimDurati
     for (at, value) in [(at, base), (at + rise, peak), (at + rise + hold, peak), (at + rise + hold + fall, base)] {
         let at = at.as_nanos();
         match knots.last_mut() {
-            // A rise or fall of no length is a jump.
+            // A rise or fall that takes no time gives two points at the same instant, so merge them into one jump.
             Some(last) if last.at == at => last.after = value,
             _ => knots.push(Knot { at, before: value, after: value }),
         }

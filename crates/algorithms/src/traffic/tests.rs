@@ -33,7 +33,7 @@ fn times(arrivals: &impl Settings, context: &BuildContext, limit: usize) -> Vec<
     std::iter::from_fn(|| running.next(&mut rng)).take(limit).map(Time::as_secs_f64).collect()
 }
 
-/// A daily wave in miniature, with a ramp and a spike on it; the formula below is written independently.
+/// A test profile that combines a 40 s wave, a ramp and a spike. `busy_rate` computes the same rate independently.
 fn busy() -> Profile {
     Profile::Shaped {
         rate: rate(50.0),
@@ -58,7 +58,7 @@ fn busy_rate(t: f64) -> f64 {
     50.0 * wave * ramp * spike
 }
 
-/// The integral of [`busy_rate`] at each of `times`, which rise.
+/// Integrates [`busy_rate`] from 0 to each of `times`, which must be in ascending order.
 fn busy_areas(times: &[f64]) -> Vec<f64> {
     const STEP: f64 = 1e-4;
     let mut area = 0.0;
@@ -117,7 +117,7 @@ fn deterministic_arrivals_occur_when_the_rate_integral_reaches_an_integer() {
     }
     let busy_times = times(&Deterministic {}, &context_with(&busy()), 10_000);
     for (index, area) in busy_areas(&busy_times).into_iter().enumerate() {
-        // The piecewise linear approximation of the wave is off by a few parts in 100,000.
+        // Allow for the piecewise-linear approximation of the wave, which is off by a few parts in 100,000.
         let expected = (index + 1) as f64;
         assert!((area - expected).abs() < 3e-5 * expected + 0.01, "arrival {index} at an integral of {area}");
     }
@@ -236,7 +236,7 @@ fn read(text: &str) -> Profile {
 }
 
 #[test]
-fn profiles_parse_as_documented() {
+fn the_documented_profile_examples_parse_to_the_expected_rates() {
     let profile = read(
         r#"Shaped(rate: "1000/s", by: [
             Wave(amplitude: "60%", period: "1d", peak_at: "20h"),

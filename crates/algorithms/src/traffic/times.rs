@@ -103,7 +103,8 @@ impl Arrive for LoopedReplay {
 /// Converts a recorded arrival time to simulated time.
 fn replayed(recorded: Time, from: Time, speed: f64) -> Time {
     let offset = recorded.since(from);
-    // Division by 1 would round times beyond 2^53 ns, about 104 days.
+    // Skip scaling at normal speed, because floating-point arithmetic would round times beyond 2^53 ns (about 104
+    // days).
     Time::ZERO + if speed == 1.0 { offset } else { offset.scale(1.0 / speed) }
 }
 

@@ -106,9 +106,9 @@ struct Bucket {
     interval: SimDuration,
     /// The burst allowance: how far calls may run ahead of the steady rate's schedule before they are rejected.
     max_ahead: SimDuration,
-    /// How far ahead of the rate calls may be before they are delayed.
+    /// How far calls may run ahead of the steady rate's schedule without being delayed.
     undelayed: SimDuration,
-    /// When the rate has caught up with all calls so far.
+    /// When all calls admitted so far will have drained at the steady rate, so that the full burst is available again.
     clear: Time,
 }
 

@@ -48,7 +48,7 @@ impl LimitSettings for Cycles {
     }
 }
 
-/// The permits of the present cycle.
+/// The running state of resilience4j's rate limiter: the permits left in the current cycle.
 #[derive(Clone, Copy, Debug)]
 pub struct Permits {
     settings: Cycles,
@@ -76,7 +76,7 @@ impl Permits {
         let missing = i64::from(wanted) - self.left;
         let wait = match missing {
             ..=0 => SimDuration::ZERO,
-            // Each later cycle adds `limit` permits.
+            // Too few permits are left, so wait for enough later cycles. Each cycle adds `limit` permits.
             _ => {
                 let cycles = (missing - limit + limit - 1).max(0) / limit;
                 SimDuration::from_nanos((self.cycle + 1) * period - nanos + cycles as u64 * period)

@@ -57,7 +57,7 @@ pub trait LimitSettings {
     fn build(&self) -> Box<dyn Limit>;
 }
 
-/// The candidate changes that halve and double `rate`.
+/// Returns the changes that `gameday advise` tries: half and double the `rate`.
 fn other_rates(rate: Rate) -> Vec<CandidateChange> {
     let rates = [0.5, 2.0].map(|times| Rate::per_second(times * rate.as_per_second()));
     rates
@@ -65,7 +65,7 @@ fn other_rates(rate: Rate) -> Vec<CandidateChange> {
         .into()
 }
 
-/// The candidate changes that halve and double a limit of `limit` calls per `span`.
+/// Returns the changes that `gameday advise` tries: half and double the limit of `limit` calls per `span`.
 fn other_limits(limit: u32, span: SimDuration) -> Vec<CandidateChange> {
     let limits = [(limit / 2).max(1), limit.saturating_mul(2)];
     limits.map(|limit| CandidateChange::new("limit", limit, format!("set the rate limit to {limit} per {span}"))).into()
@@ -140,7 +140,7 @@ impl Settings for RateLimit {
     }
 }
 
-/// A running limit.
+/// The running state of a rate limit: one limiter for all calls, or one per request key.
 #[derive(Clone)]
 struct RateLimitPolicy {
     template: Box<dyn Limit>,

@@ -106,7 +106,8 @@ impl Limit for Counts {
         let window = u128::from(self.window.as_nanos());
         let left = window - u128::from(now.as_nanos()) % window;
         let before = if self.slides { u128::from(self.counts[0]) * left } else { 0 };
-        // In calls times nanoseconds, so that nothing is rounded.
+        // Multiply all call counts by the window's length in nanoseconds, so that weighting the previous window needs
+        // no rounding.
         let counted = before + u128::from(self.counts[1]) * window;
         (counted + window <= u128::from(self.limit) * window).then(|| {
             self.counts[1] += 1;

@@ -1,4 +1,5 @@
-//! Searches for a seeded bug with the algorithm of `gameday search`, either at random or guided by abstract states.
+//! Searches for a fault schedule that exposes a deliberate Raft bug, using the algorithm of `gameday search`. The
+//! search is either random or guided by coverage of abstract states.
 //!
 //! The abstract states are independent of any bug. They describe a member's state when it receives each kind of
 //! message, and how far the members have diverged.
@@ -14,7 +15,8 @@ use crate::raft::group::{Host, Watch};
 use crate::raft::{Body, Input, Loss, Member, MemberId, Mutant, Output, Role};
 
 const PLANS: Plans = Plans { members: 5, faults: 20 };
-/// The trial budget of a second shrinking pass, and the fault count above which that pass tries more seeds.
+/// Settings of the second pass that minimises a failing fault schedule: its maximum number of trials, and the number of
+/// remaining faults above which it tries more seeds.
 const SECOND_PASS: (u32, usize) = (1_500, 10);
 
 #[derive(Default)]
@@ -89,12 +91,12 @@ fn attempt<W: Watch>(plan: &Plan, mutant: Mutant, watch: W) -> Result<W, &'stati
     match catch_unwind(AssertUnwindSafe(|| trial::run(plan, Some(mutant), watch))) {
         Ok((watch, Ok(_))) => Ok(watch),
         Ok((_, Err(violation))) => Err(violation.rule.label()),
-        // One of the member's own assertions failed.
+        // A panic means that an assertion inside the Raft implementation failed, which also counts as finding the bug.
         Err(_) => Err("an assertion"),
     }
 }
 
-/// A trial that shows a bug.
+/// The result of a successful search: the fault plan that exposes a bug, and the Raft guarantee that it violates.
 pub(super) struct Found {
     /// The number of trials that the search needed.
     pub(super) trials: u64,

@@ -78,14 +78,14 @@ fn selected() -> impl Iterator<Item = Mutant> {
     Mutant::ALL.into_iter().filter(move |mutant| selected.as_deref().is_none_or(|selected| selected == mutant.label()))
 }
 
-/// A number from the environment.
+/// Reads a number from the environment variable `name`, or returns `default` if it is not set.
 fn number(name: &str, default: u64) -> u64 {
     std::env::var(name).map_or(default, |value| value.parse().expect("a whole number"))
 }
 
 /// Every test run searches for one seeded bug, to prove that the checks can fail.
 #[test]
-fn a_seeded_bug_is_found_and_shrunk() {
+fn search_finds_the_local_read_bug_and_shrinks_it_to_at_most_five_faults() {
     let found = explore::find(Mutant::LocalRead, 0, true, 200).expect("200 trials find the bug");
     let plan = explore::shrunk(&found, Mutant::LocalRead);
     assert_eq!(found.rule, "linearizability");

@@ -39,7 +39,7 @@ pub(super) struct Injection {
     pub(super) seed: u64,
 }
 
-/// The inputs that determine a trial.
+/// The seeds, group size and fault schedule that fully determine one randomised Raft test run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Plan {
     /// The seed for the group's settings.
@@ -54,7 +54,7 @@ pub(super) struct Plan {
     pub(super) clear_at: Time,
 }
 
-/// The space of plans, given by the maximum numbers of members and faults.
+/// The search space of fault plans, bounded by the maximum numbers of members and faults.
 pub(super) struct Plans {
     pub(super) members: usize,
     pub(super) faults: usize,
@@ -87,8 +87,8 @@ impl Space for Plans {
         self.continued(plan, from, vec![Fault::Heal], rng)
     }
 
-    /// Keeps the plan up to `moment` or shortly before, then continues with its recent kinds of fault and some new
-    /// ones.
+    /// Mutates a plan: keeps its faults up to `moment` or shortly before, and generates the rest anew from its most
+    /// recent kinds of fault and some random kinds.
     fn vary(&self, plan: &Plan, moment: Time, rng: &mut RequestRng) -> Plan {
         let back = SimDuration::from_millis([0, 20, 200][rng.below(3)]).scale(rng.unit());
         let from = Time::ZERO + moment.since(Time::ZERO).saturating_sub(back);

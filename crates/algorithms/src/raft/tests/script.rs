@@ -14,7 +14,7 @@ struct Script {
     transcript: String,
 }
 
-/// The transcript of a script.
+/// Runs a test script against a Raft group, and returns the transcript.
 pub(super) fn play(script: &str) -> String {
     let mut played = Script { group: group(""), transcript: String::new() };
     for line in script.lines() {

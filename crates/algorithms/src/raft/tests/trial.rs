@@ -23,7 +23,7 @@ const POLL_INTERVAL: SimDuration = SimDuration::from_micros(500);
 /// The time allowed for recovery, in multiples of the maximum election timeout.
 const RECOVERY_TIMEOUTS: u64 = 20;
 
-/// The value that each key has: the number of the operation that wrote it, or 0.
+/// The replicated key-value state. Each key holds the number of the operation that last wrote it, or 0 if none has.
 type State = [u64; KEYS];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -68,7 +68,7 @@ struct RaftTrial<W> {
     history: [Vec<Operation<RegisterOp>>; KEYS],
     /// The state and applied index of each member.
     states: Vec<(State, u64)>,
-    /// Snapshots, by their numbers.
+    /// The saved snapshots, indexed by snapshot ID.
     saved: Vec<State>,
     answered: usize,
     /// Whether all faults are over.
@@ -150,7 +150,8 @@ fn settings(plan: &Plan, mutant: Option<Mutant>) -> GroupSettings {
     }
 }
 
-/// Most messages take up to `usual`. The fraction `late` takes long enough to arrive in a later term.
+/// Returns a message delay distribution. Most messages take up to `usual`, but the fraction `late` can take long enough
+/// to arrive in a later term.
 fn delay(usual: SimDuration, late: f64) -> Distribution {
     let uniform = |high| Distribution::Uniform { low: SimDuration::from_micros(50), high };
     Distribution::Mixture(vec![(1.0 - late, uniform(usual)), (late, uniform(SimDuration::from_millis(400)))])
@@ -161,7 +162,8 @@ impl<W: Watch> RaftTrial<W> {
         self.run_until(clear_at)?;
         self.clear_faults();
         self.run_until(clear_at + timeout / 2)?;
-        // A reverted membership change may have left a member stopped that belongs to the group.
+        // Start and stop members again, because a membership change may have been reverted since, leaving a current
+        // member stopped.
         self.sync_membership();
         self.run_until(clear_at + timeout)?;
         if self.check_liveness().is_err() {
@@ -262,7 +264,7 @@ impl<W: Watch> RaftTrial<W> {
         }
     }
 
-    /// Handles a member's output as its owner.
+    /// Acts as the application for a member: applies entries, restores snapshots and completes client operations.
     fn serve(&mut self, id: MemberId, output: Output) {
         match output {
             Output::Apply(index) => self.apply(id, index),
@@ -312,7 +314,7 @@ impl<W: Watch> RaftTrial<W> {
     fn start_operation(&mut self, client: usize, waits_for: u64) {
         if waits_for > 0 {
             match self.open.remove(&waits_for) {
-                // The write may still take effect.
+                // An abandoned write may still take effect, so record it in the history as having no response.
                 Some(PendingOperation { key, called, is_write: true, .. }) => {
                     self.history[key].push(Operation {
                         called,
@@ -393,7 +395,8 @@ impl<W: Watch> RaftTrial<W> {
                 if let Some(leader) = self.group.leader() {
                     self.group.step(leader, Input::Transfer(id));
                     if rng.chance(0.5) {
-                        // The old leader does not hear what comes of it.
+                        // Cut all links to the old leader, so that it does not learn the result of the leadership
+                        // transfer.
                         all.without(leader).iter().for_each(|id| self.group.cut(id, Members::NONE.with(leader)));
                     }
                 }

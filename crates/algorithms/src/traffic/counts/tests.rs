@@ -54,14 +54,14 @@ fn counts() -> impl Strategy<Value = Vec<u64>> {
 
 proptest! {
     #[test]
-    fn every_interval_gets_exactly_its_count_in_order(counts in counts(), seed: u64) {
+    fn arrivals_are_sorted_and_match_the_recorded_count_of_every_interval(counts in counts(), seed: u64) {
         let arrivals = arrivals(&settings(1.0, SimDuration::ZERO), &counts, seed);
         prop_assert!(arrivals.is_sorted());
         prop_assert_eq!(binned(&arrivals, counts.len()), counts);
     }
 
     #[test]
-    fn scaling_keeps_every_running_total(counts in counts(), scale in 0.0..3.0_f64) {
+    fn scaled_cumulative_counts_are_accurate_to_half_a_request(counts in counts(), scale in 0.0..3.0_f64) {
         let bins = binned(&arrivals(&settings(scale, SimDuration::ZERO), &counts, 1), counts.len());
         let (mut total, mut recorded) = (0, 0);
         for (bin, count) in bins.into_iter().zip(counts) {
@@ -73,7 +73,7 @@ proptest! {
     }
 
     #[test]
-    fn the_rate_is_continuous_never_negative_and_holds_the_count(counts in counts()) {
+    fn the_rate_is_continuous_non_negative_and_integrates_to_the_recorded_count(counts in counts()) {
         let density = |index: usize| {
             let before = index.checked_sub(1).map_or(counts[index], |before| counts[before]);
             let after = counts.get(index + 1).copied().unwrap_or(counts[index]);
@@ -113,15 +113,16 @@ proptest! {
         prop_assert!(shifted.is_sorted());
         prop_assert_eq!(intervals(&shifted, from.as_nanos()), intervals(&whole, from.as_nanos()));
         if from < INTERVAL {
-            // In the first interval, both runs use the same random numbers.
+            // If the offset lies in the first interval, both runs use the same random numbers, so their remaining
+            // arrivals must be identical.
             let kept: Vec<u64> = whole.into_iter().filter(|&time| time >= from.as_nanos()).collect();
             prop_assert_eq!(shifted, kept);
         }
     }
 }
 
-/// Pearson's chi-square of arrivals in 50 cells of each interval against the definition of the rate.
-/// Each interval's count is fixed, which leaves 49 degrees of freedom per interval.
+/// Divides each interval into 50 bins, and compares the arrivals per bin with the expected rate by Pearson's chi-square
+/// test. Each interval's count is fixed, which leaves 49 degrees of freedom per interval.
 #[test]
 fn arrivals_within_an_interval_follow_its_density() {
     const CELLS: usize = 50;
@@ -136,7 +137,8 @@ fn arrivals_within_an_interval_follow_its_density() {
     let mut chi_square = 0.0;
     for (cell, &observed) in cells.iter().enumerate() {
         let fraction = (cell % CELLS) as f64 / CELLS as f64;
-        // The rate is linear within a cell, because its bend lies on a cell boundary, so the midpoint rule is exact.
+        // The rate at a bin's midpoint gives its exact expected count, because the rate changes slope only at bin
+        // boundaries.
         let expected = rate(&counts, cell / CELLS, fraction + 0.5 / CELLS as f64) / CELLS as f64 * runs as f64;
         if expected > 0.0 {
             chi_square += (observed - expected) * (observed - expected) / expected;
@@ -144,7 +146,8 @@ fn arrivals_within_an_interval_follow_its_density() {
             assert_eq!(observed, 0.0);
         }
     }
-    // 6 intervals with 49 degrees of freedom each: mean 294, deviation 24.
+    // With 6 non-empty intervals of 49 degrees of freedom each, chi-square has mean 294 and standard deviation 24.
+    // Allow about three deviations.
     assert!((294.0 - 75.0..294.0 + 75.0).contains(&chi_square), "{chi_square}");
 }
 
