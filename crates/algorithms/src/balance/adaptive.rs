@@ -104,7 +104,8 @@ struct Scoring {
     /// Statistics of the recent calls to all backends combined, indexed by the caller's region.
     all: Vec<Recent>,
     distances: Distances,
-    /// The available backends, grouped by region. Empty if they are all in one region.
+    /// The available backends, grouped by region. Empty if they are all in one region, or if latency has no weight in
+    /// the score.
     regions: Vec<(RegionId, Vec<BackendId>)>,
 }
 

@@ -41,7 +41,7 @@ pub struct Backends {
     up: Vec<bool>,
     /// Whether each backend is up, has a weight above 0, and is not ejected.
     open: Vec<bool>,
-    /// The open backends in ascending order, as of the last [`Backends::refresh`].
+    /// The IDs of the backends that can take calls, in ascending order, as of the last [`Backends::refresh`].
     open_ids: Vec<BackendId>,
     /// Running sums of the weights of `open_ids`; empty while these weights are equal.
     weight_sums: Vec<u64>,
@@ -57,7 +57,7 @@ pub struct Backends {
 }
 
 impl Backends {
-    /// Returns the number of backends, open or not.
+    /// Returns the total number of backends, including those that are down or ejected.
     pub fn len(&self) -> usize {
         self.weights.len()
     }
@@ -67,7 +67,8 @@ impl Backends {
         self.weights.is_empty()
     }
 
-    /// Returns the open backends in ascending order. The list is refreshed before each pick.
+    /// Returns the backends that can take calls (in service and not ejected), in order of ID. The list is refreshed
+    /// before each pick.
     pub fn open_ids(&self) -> &[BackendId] {
         &self.open_ids
     }
@@ -87,22 +88,23 @@ impl Backends {
         self.up[id.index()] && self.weights[id.index()] > 0
     }
 
-    /// Returns whether the backend is open and not in `tried`, so that [`pick`](super::Balance::pick) may return it.
+    /// Returns whether the backend can take calls and is not in `tried`, so that [`pick`](super::Balance::pick) may
+    /// return it.
     pub fn is_candidate(&self, id: BackendId, tried: &[BackendId]) -> bool {
         self.open[id.index()] && !tried.contains(&id)
     }
 
-    /// Returns the open backends that are not in `tried`, in ascending order.
+    /// Returns the backends that can take calls and are not in `tried`, in order of ID.
     pub fn candidates<'a>(&'a self, tried: &'a [BackendId]) -> impl Iterator<Item = BackendId> + Clone + 'a {
         self.open_ids.iter().copied().filter(move |id| !tried.contains(id))
     }
 
-    /// Returns whether all open backends have the same weight.
+    /// Returns whether all backends that can take calls have the same weight.
     pub fn weights_are_equal(&self) -> bool {
         self.weight_sums.is_empty()
     }
 
-    /// Returns the total weight of the open backends.
+    /// Returns the total weight of the backends that can take calls.
     pub fn open_weight(&self) -> u64 {
         self.open_weight
     }
@@ -112,7 +114,8 @@ impl Backends {
         self.in_flight
     }
 
-    /// Draws uniformly from the candidates that are not in `taken`. Returns `None` if there are none.
+    /// Picks an available backend uniformly at random, excluding those in `choice.tried` and `taken`. Returns `None` if
+    /// none is left.
     pub fn draw(&self, choice: &mut Choice<'_>, taken: &[BackendId]) -> Option<BackendId> {
         if self.open_ids.is_empty() {
             return None;
@@ -200,13 +203,13 @@ impl Backends {
         self.up[id.index()] = up;
     }
 
-    /// Recomputes whether the backend is open, and returns whether that changed.
+    /// Recomputes whether the backend can take calls, and returns whether that changed.
     pub(crate) fn reopen(&mut self, id: BackendId, is_ejected: bool) -> bool {
         let open = self.is_in_service(id) && !is_ejected;
         std::mem::replace(&mut self.open[id.index()], open) != open
     }
 
-    /// Brings the lists of open backends up to date.
+    /// Rebuilds the cached list of the backends that can take calls, and the sums of their weights.
     pub(crate) fn refresh(&mut self) {
         self.open_ids.clear();
         self.open_ids.extend((0..self.open.len() as u32).map(BackendId).filter(|id| self.open[id.index()]));

@@ -9,7 +9,7 @@
 use super::min_tree::MinTree;
 use super::{BackendId, Backends};
 
-/// An earliest-deadline-first schedule of the open backends.
+/// An earliest-deadline-first schedule of the available backends.
 #[derive(Clone, Default)]
 pub(crate) struct Deadlines {
     /// The backends ordered by deadline, then by insertion. A deadline is stored as the bits of a positive float, which
@@ -25,13 +25,13 @@ impl Deadlines {
         let index = self.tree.first_except(tried.iter().map(|id| id.index()))?;
         let id = BackendId(index as u32);
         let (deadline, _) = self.tree.get(index).expect("the earliest backend has a deadline");
-        // A backend that a retry skipped may be overdue. The schedule's clock must not go backwards.
+        // Never move the schedule's clock backwards: a backend that a retry skipped may have a deadline in the past.
         self.now = self.now.max(f64::from_bits(deadline));
         self.enter(id, weight(id));
         Some(id)
     }
 
-    /// Adds newly opened backends to the schedule, and removes closed ones.
+    /// Adds backends that have become available to the schedule, and removes those that no longer are.
     pub(crate) fn changed(&mut self, backends: &Backends, weight: impl Fn(BackendId) -> f64) {
         self.tree.resize(backends.len());
         for id in (0..backends.len() as u32).map(BackendId) {

@@ -151,7 +151,7 @@ impl Balance for LeastThenSmooth {
 
 #[derive(Clone)]
 struct LeastThenOldest {
-    /// The open backends by rounded load, then by when they were queued.
+    /// The available backends, ordered by rounded load and then by when that load last changed.
     queue: MinTree<(u64, u64)>,
     queued: u64,
 }

@@ -1,5 +1,5 @@
-//! Open backends bucketed by calls in flight, so that picking a random least loaded backend takes one draw at any pool
-//! size.
+//! Buckets the available backends by calls in flight, so that picking a random least loaded backend takes one draw at
+//! any pool size.
 
 use sim_core::Draw;
 
@@ -12,7 +12,7 @@ pub(crate) struct Levels {
     levels: Vec<Vec<BackendId>>,
     /// For each available backend, the index of its bucket in `levels` and its position within that bucket.
     places: Vec<Option<(usize, usize)>>,
-    /// All levels below this one are empty.
+    /// All buckets of `levels` below this index are empty.
     lowest: usize,
 }
 
@@ -24,7 +24,7 @@ impl Levels {
         }
     }
 
-    /// Moves a backend after its calls in flight changed by one, or after it was opened or closed.
+    /// Moves a backend to the right bucket after its number of calls in flight or its availability has changed.
     pub(crate) fn update(&mut self, id: BackendId, backends: &Backends) {
         let level = backends.is_open(id).then(|| backends.connections[id.index()] as usize);
         let place = self.places[id.index()];

@@ -135,12 +135,12 @@ pub trait Balance {
     /// Called after a call ends. `backends` no longer counts it as in flight.
     fn settled(&mut self, _now: Time, _picked: Picked, _settled: &Settled, _backends: &Backends) {}
 
-    /// Called after backends are added, opened or closed, or their weights or metrics change. Resize per-backend state
+    /// Called after backends are added, or their availability, weights or metrics change. Resize per-backend state
     /// here.
     fn changed(&mut self, _now: Time, _backends: &Backends) {}
 
-    /// Returns the groups in panic mode, for a balancer in an upper tier. All in-service backends of these groups
-    /// receive traffic, even if ejected. The default is none.
+    /// For a balancer that chooses among groups, such as regions, returns the groups in Envoy's panic mode. All
+    /// in-service backends of these groups receive traffic, even if ejected. The default is none.
     fn panicking(&self) -> &[BackendId] {
         &[]
     }

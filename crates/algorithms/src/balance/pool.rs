@@ -295,8 +295,8 @@ impl Pool {
         self.balancer.allows(caller, backend, &self.backends)
     }
 
-    /// Counts another attempt on the same backend, even if it is out of service. Returns `None` at the connection
-    /// limit.
+    /// Records a retry on the same backend as in flight, even if that backend is out of service. Returns `None` if it
+    /// is at its connection limit.
     #[doc(hidden)]
     pub fn repeat(&mut self, now: Time, backend: BackendId) -> Option<Picked> {
         self.has_room(backend).then(|| self.count(now, backend))

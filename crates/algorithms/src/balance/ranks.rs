@@ -19,7 +19,7 @@ pub(super) struct Ranks {
     credits: Vec<i64>,
     /// Each open backend's position in the heap of its rank.
     positions: Vec<u32>,
-    /// All ranks below this one are empty.
+    /// All entries of `ranks` below this index are empty.
     lowest: usize,
 }
 
@@ -49,7 +49,7 @@ impl Rank {
         }
     }
 
-    /// Replaces the member at a position, and restores the order of the heap.
+    /// Replaces the heap entry at position `at`, and restores the heap order.
     fn replace(&mut self, mut at: usize, member: Member, positions: &mut [u32]) {
         let members = self.members.as_mut_slice();
         let mut put = |members: &mut [Member], at: usize, member: Member| {
@@ -83,12 +83,12 @@ impl Rank {
 }
 
 impl Ranks {
-    /// Creates the index from the backends' credits. No backend is open yet.
+    /// Creates an empty index that starts from each backend's smooth round-robin credit.
     pub(super) fn new(credits: Vec<i64>) -> Ranks {
         Ranks { credits, ..Ranks::default() }
     }
 
-    /// Returns the total credit of each backend.
+    /// Consumes the index, and returns each backend's total smooth round-robin credit.
     pub(super) fn into_credits(self) -> Vec<i64> {
         let given = |at: usize| self.places.get(at).copied().flatten().map_or(0, |rank| self.ranks[rank].given);
         self.credits.iter().enumerate().map(|(at, credit)| credit + given(at)).collect()
@@ -101,7 +101,7 @@ impl Ranks {
         (0..backends.len() as u32).for_each(|id| self.update(BackendId(id), backends));
     }
 
-    /// Moves a backend after its calls in flight changed, or after it was opened or closed.
+    /// Moves a backend to the right heap after its number of calls in flight or its availability has changed.
     #[inline]
     pub(super) fn update(&mut self, id: BackendId, backends: &Backends) {
         let rank = backends.is_open(id).then(|| backends.connections[id.index()] as usize);

@@ -95,7 +95,7 @@ impl Balancer {
         }
     }
 
-    /// The balancer that picks the replica.
+    /// Returns the innermost nested balancer, which picks the individual replica.
     fn last_tier(&mut self) -> &mut Balancer {
         if matches!(self, Balancer::Tiers(tiers) if tiers.0.is_empty()) {
             return self;
@@ -140,7 +140,7 @@ impl Ramp {
         weight.saturating_mul(self.scale)
     }
 
-    /// Starts or restarts the window of a backend.
+    /// Starts or restarts a backend's slow start period.
     pub(super) fn start(&mut self, now: Time, id: BackendId) {
         self.warming.retain(|(other, _)| *other != id);
         self.warming.push((id, now));

@@ -60,7 +60,8 @@ impl Credits {
         Credits { health, weights: Vec::new(), effective: Vec::new(), current: Vec::new() }
     }
 
-    /// Moves the credits out, for use by the rank index of least connections.
+    /// Takes the backends' accumulated round-robin credits, so that least connections can maintain them in its `Ranks`
+    /// index.
     pub(crate) fn take(&mut self) -> Vec<i64> {
         std::mem::take(&mut self.current)
     }

@@ -202,7 +202,8 @@ impl Tree {
         }
     }
 
-    /// Summarises `node` as the single backend that its parent's balancer sees.
+    /// Aggregates the weight, health and utilisation of the backends below `node`, so that its parent's balancer can
+    /// treat them as one backend.
     fn summary(&self, node: usize, is_copy: bool) -> Summary {
         let parts = &self.nodes[node].parts;
         let open = parts.open_ids();

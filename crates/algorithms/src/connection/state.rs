@@ -131,7 +131,7 @@ pub struct Connection {
     is_draining: bool,
     pub(super) streams: u32,
     pub(super) requests: u32,
-    /// When the handshake began, and afterwards when the connection last became idle.
+    /// While the connection opens, when its handshake began. Once it is open, when it last became idle.
     pub(super) since: Time,
     /// When the client last heard from the server.
     heard: Time,

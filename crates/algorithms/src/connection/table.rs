@@ -140,7 +140,7 @@ impl ConnectionTable {
         id
     }
 
-    /// Removes a connection that the server no longer holds. Calls on it lose their streams.
+    /// Removes a connection whose server side is not open, and detaches any calls that are still assigned to it.
     pub fn remove(&mut self, now: Time, id: ConnectionId) {
         while let Some(&call) = self.calls(id).last() {
             self.take_stream(now, call);
@@ -230,7 +230,7 @@ impl ConnectionTable {
         Some(stream)
     }
 
-    /// All calls with a stream.
+    /// Returns all calls that are queued for a connection or assigned to one.
     pub fn streams(&self) -> impl Iterator<Item = (CallId, Stream)> {
         self.streams.iter().flatten().map(|(call, stream, _)| (*call, *stream))
     }

@@ -143,7 +143,7 @@ impl Reverted {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Drift {
-    /// The replica count in the cluster, and that in Git.
+    /// The replica counts differ. The first is the count in the cluster, and the second is the count in Git.
     Replicas(u32, u32),
     /// The deployed version differs from the version in Git.
     Version,

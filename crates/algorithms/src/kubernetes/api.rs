@@ -198,7 +198,7 @@ pub struct Load {
 #[derive(Clone, Copy, Debug, Default)]
 struct LevelQueue {
     load: Load,
-    /// The work of the queued requests, in seat-seconds.
+    /// The work of the queued requests, in seat-seconds (units of concurrency multiplied by execution time).
     backlog: f64,
     /// The fraction of new requests that start executing before they time out in the queue, or `None` if all do.
     admitted: Option<f64>,
@@ -311,7 +311,8 @@ impl ApiServers {
         self.reading.wait = self.reading.wait.max(wait.unwrap_or_default());
     }
 
-    /// Submits an individual request that costs `cost` seat-seconds.
+    /// Submits one request, and returns whether and when it completes. `cost` is its concurrency units (seats)
+    /// multiplied by its execution time in seconds.
     pub fn ask(&mut self, now: Time, level: Level, cost: f64, rng: &mut impl Draw) -> Answer {
         self.work_until(now);
         let wait = self.wait(level);

@@ -364,7 +364,7 @@ impl<W: Watch> Group<W> {
         &self.watch
     }
 
-    /// Returns the observer mutably, so that the owner can report events that the group cannot see.
+    /// Returns the observer mutably, so that the caller can report events that the group cannot see.
     pub fn watch_mut(&mut self) -> &mut W {
         &mut self.watch
     }

@@ -860,7 +860,7 @@ impl Member {
         }
     }
 
-    /// Advances the commit index to `index`, and tells the owner to apply the entries.
+    /// Advances the commit index to `index`, and tells the application to apply the entries.
     #[inline]
     fn commit_to(&mut self, cx: &mut Cx<'_>, index: Index) {
         let index = index.min(self.log.last_index());
@@ -903,7 +903,8 @@ impl Member {
         let peer = &mut self.peers[from.index()];
         peer.round = if self.settings.has(Mutant::ReadReuse) { latest } else { peer.round.max(round) };
         match &mut peer.flow {
-            // An earlier probe has had time to arrive, so another can be sent.
+            // The follower has answered a heartbeat, so any earlier probing append has had time to arrive. Allow
+            // another to be sent.
             Flow::Probe { waits } => *waits = false,
             Flow::Stream => self.probe_for_loss(cx, from),
             Flow::Snapshot { .. } => self.send_chunk(cx, from),

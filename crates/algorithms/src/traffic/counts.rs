@@ -33,9 +33,9 @@ pub struct Counts {
     /// Path of the CSV file. It needs a header, a time column (`t_s`, `t_ms`, `t_us` or `t_ns`) with the start of each
     /// interval, and a column of counts. A Grafana export, with dates in a column `Time`, is also accepted.
     pub file: String,
-    /// Name of the column with the counts. A name such as `requests_per_s`, `rps` or `rpm` marks rates instead. Beside
-    /// dates, so do a unit in the cells and fractions, and counts need a name that ends in `count`. Default:
-    /// `requests`, or the only series of a Grafana export.
+    /// Name of the column with the counts. A name such as `requests_per_s`, `rps` or `rpm` marks rates instead. In a
+    /// file with dates, values with a unit or a fractional part also mark rates, and a column of counts needs a name
+    /// that ends in `count`. Default: `requests`, or the only series of a Grafana export.
     #[serde(default = "column_default")]
     pub column: String,
     /// Percentage of the recorded traffic to generate. Rounding remainders carry over to the next interval. Default:

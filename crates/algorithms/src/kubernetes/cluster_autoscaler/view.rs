@@ -99,7 +99,7 @@ impl Pool {
     }
 }
 
-/// What the autoscaler wants done.
+/// An action that the cluster autoscaler asks its caller to perform.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[expect(missing_docs, reason = "the fields are ids and node counts")]
 pub enum Action {

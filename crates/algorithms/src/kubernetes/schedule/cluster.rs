@@ -252,7 +252,7 @@ impl Cluster {
         self.amounts(id, |amounts| &amounts.requested)
     }
 
-    /// The specification with which a class was registered.
+    /// Returns the specification shared by all pods of this scheduling class.
     pub fn class(&self, class: ClassId) -> &ClassSpec {
         &self.classes[class.index()].spec
     }

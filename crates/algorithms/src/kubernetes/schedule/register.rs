@@ -99,7 +99,7 @@ enum TermEffect {
 }
 
 impl Class {
-    /// Adds the entries for a new node.
+    /// Extends this pod class's per-node tables for a newly added node.
     pub(super) fn push_node(&mut self, labels: &Labels) {
         let affinity = &self.spec.node_affinity;
         if let Some(allowed) = &mut self.allowed {

@@ -32,7 +32,7 @@ impl Match {
     }
 }
 
-/// The pods that a tally counts.
+/// Selects the pods that a `Tally` counts per topology domain.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Members {
     /// The pods of one class.
@@ -79,7 +79,8 @@ impl Tally {
         Tally { members, skips_terminating, domains, domain: Vec::new(), counts: Vec::new(), nodes: Vec::new(), sum: 0 }
     }
 
-    /// Moves `node` and its `pods` to `domain`. [`NONE`] excludes the node from the tally.
+    /// Assigns `node`, which has `pods` matching pods, to a topology domain. With [`NONE`], the node's pods are not
+    /// counted.
     pub(super) fn set_domain(&mut self, node: usize, domain: u32, pods: u32) {
         if node >= self.domain.len() {
             self.domain.resize(node + 1, NONE);

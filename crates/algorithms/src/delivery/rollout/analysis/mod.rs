@@ -124,9 +124,9 @@ pub enum Verdict {
 pub struct Run {
     settings: Analysis,
     next: Time,
-    /// The observations of stable and canary since the last measurement.
+    /// The request metrics of the stable and canary versions since the last measurement.
     window: [Observed; 2],
-    /// The observations of stable and canary since the analysis began.
+    /// The request metrics of the stable and canary versions since the analysis began.
     all: [Observed; 2],
     /// The measurement counts of each check, and the reason for its last failure.
     checks: Vec<(Counters, Option<Reason>)>,

@@ -161,8 +161,8 @@ impl Settings for Canary {
         (!self.router).then(|| sync::fenceposts(self.max_surge, self.max_unavailable, replicas))
     }
 
-    /// Returns the traffic needed by each analysis step, at the weight set before it. The background analysis is
-    /// included if its first interval ends while the first weight still applies.
+    /// Returns the minimum traffic that each analysis step needs, given the canary's weight at that step. The
+    /// background analysis is included only if its first measurement happens before the second weight change.
     fn demands(&self) -> Vec<Demand> {
         if !self.router {
             return Vec::new();

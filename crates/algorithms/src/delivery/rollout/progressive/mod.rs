@@ -184,7 +184,7 @@ struct ProgressiveRollout {
     next: Option<Time>,
     /// Whether the primary runs the new version.
     taken_over: bool,
-    /// The observations of stable and canary since the last tick.
+    /// The request metrics of the stable and canary versions since the checks were last evaluated.
     window: [Observed; 2],
     progress: Progress,
     /// The reason for the most recent failure of a check or of the progress deadline.

@@ -118,7 +118,8 @@ impl Calculator {
         if backwards { current } else { replicas }
     }
 
-    /// Multiplies the ready pods by `value / target`. When scaling from zero, the ratio itself is the count.
+    /// Proposes the number of ready pods multiplied by `value / target`. When scaling from zero, proposes `value /
+    /// target` itself.
     fn towards_value(&self, value: i64, target: i64, reading: &Reading<'_>) -> Result<Proposal, Failure> {
         let ratio = value as f64 / target as f64;
         let proposal = |replicas| Proposal { replicas, utilization: None, usage: value };
