@@ -33,7 +33,7 @@ impl Scenario {
     ///
     /// # Errors
     ///
-    /// If it cannot be read or is invalid.
+    /// If the scenario cannot be read or is invalid.
     pub fn load(path: impl AsRef<Path>) -> Result<Scenario, Error> {
         let path = path.as_ref().to_string_lossy().into_owned();
         gameday_analysis::load(&path, &[])?;

@@ -3,7 +3,8 @@
 use language::Loaded;
 use sim_core::results::Table;
 
-/// The tables that qualify the results of a run.
+/// Builds the tables that say how far a run's results can be trusted: guessed inputs, caveats and the calibration
+/// verdict.
 pub fn qualifications(loaded: &Loaded, is_interrupted: bool) -> impl Iterator<Item = Table> {
     [guesses(loaded), caveats(loaded, is_interrupted), calibration(loaded)].into_iter().flatten()
 }

@@ -20,7 +20,8 @@ pub struct Registry {
 }
 
 impl Registry {
-    /// An empty registry of the crate with this name and version. Stored runs are reused only by the same version.
+    /// Creates an empty registry for the crate with this name and version. Stored runs are reused only by the same
+    /// version.
     pub fn new(name: &str, version: &str) -> Registry {
         Registry { provider: format!("{name} {version}"), strategies: Vec::new() }
     }
@@ -61,7 +62,8 @@ impl Registry {
         self
     }
 
-    /// Makes the strategies available to all scenarios of this process. Each of several tests can do so.
+    /// Makes the strategies available to all scenarios of this process. Several tests can safely install the same
+    /// registry.
     ///
     /// # Errors
     ///

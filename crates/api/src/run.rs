@@ -24,7 +24,7 @@ impl Run {
         Run { loaded, results }
     }
 
-    /// The metric with a name as in a check, such as `"error_rate"` or `"web.p99"`, with its unit and its interval.
+    /// Looks up a metric by the name that a check would use, such as `"error_rate"` or `"web.p99"`.
     /// The value is NaN if nothing was measured.
     ///
     /// # Errors
@@ -34,7 +34,7 @@ impl Run {
         gameday_analysis::derived_metrics::named(&self.loaded, &self.results, name).map_err(Error::Name)
     }
 
-    /// Whether the scenario has checks, and all of them have passed. An inconclusive check has not.
+    /// Whether the scenario has checks and all of them passed. An inconclusive check does not count as passed.
     pub fn passed(&self) -> bool {
         !self.results.checks.is_empty() && self.results.checked(Verdict::Pass) == self.results.checks.len()
     }

@@ -138,7 +138,7 @@ fn subject_object(metrics: &[&MetricValue], replications: u32) -> Value {
         match measured.metric.name.split_once('.') {
             Some((metric::FAILED, reason)) => drop(failed.insert(reason.to_owned(), value)),
             _ if measured.metric.name == metric::FAILED => drop(failed.insert("total".to_owned(), value)),
-            // "latency.p99" is "p99_ms", "wait.mean" is "wait_mean_ms".
+            // Convert the name to a JSON key: "latency.p99" becomes "p99_ms", and "wait.mean" becomes "wait_mean_ms".
             _ => {
                 let unit = if measured.metric.unit == "ms" { "_ms" } else { "" };
                 let name =
@@ -175,7 +175,7 @@ fn by_subject<'a>(results: &'a Results, kind: &str) -> Vec<Vec<&'a MetricValue>>
     subjects
 }
 
-/// A fault or an operator action that hit nothing.
+/// The JSON object for a fault or an operator action that affected nothing.
 pub fn missed_object(missed: &Missed) -> Value {
     json!({ "kind": missed.kind, "name": missed.name, "reason": missed.reason.id() })
 }

@@ -32,7 +32,7 @@ impl Sweep {
         self
     }
 
-    /// Adds a metric to the results. Without any, they have the headline metrics.
+    /// Adds a metric to the results. If none is added, the results have the headline metrics.
     pub fn metric(mut self, name: &str) -> Sweep {
         self.request.metrics.push(name.to_owned());
         self

@@ -1,7 +1,8 @@
 //! Errors that cross the trait objects without losing their type.
 //!
-//! An error of a deserialized type is recorded and replayed in the format's error type. An error of the format stays
-//! with the adapter that received it, while a placeholder unwinds the type's code.
+//! An error raised by the type being deserialized is recorded, and later converted to the data format's error type. An
+//! error raised by the format is kept in the adapter that received it, while a dummy error propagates through the
+//! type's code.
 
 use std::fmt;
 
@@ -74,11 +75,12 @@ impl Error {
     }
 }
 
-/// Holds an error of the format until control returns to the format.
+/// Stores the data format's original error while a dummy error propagates through the deserialized type's code.
 pub(crate) struct Held<E>(Option<E>);
 
 impl<E: de::Error> Held<E> {
-    /// Runs a type's code. If it fails, returns the format's own error, or else the type's.
+    /// Runs a type's deserialization code. On failure, returns the stored error of the data format, or else converts
+    /// the type's error.
     pub(crate) fn scope(run: impl FnOnce(&mut Held<E>) -> Done) -> Result<(), E> {
         let mut held = Held(None);
         run(&mut held).map_err(|error| held.0.unwrap_or_else(|| error.replay()))

@@ -80,7 +80,7 @@ impl<'de> de::Visitor<'de> for Visitor<'_> {
         self.scalar(Input::Unsigned(value))
     }
 
-    // YAML reports any long run of digits this way, even in a field that is ignored.
+    // Accept 128-bit integers, because the YAML parser reports any long run of digits as one, even in an ignored field.
     fn visit_i128<E: de::Error>(self, value: i128) -> Result<(), E> {
         self.scalar(i64::try_from(value).map_or(Input::Float(value as f64), Input::Signed))
     }

@@ -41,7 +41,8 @@ impl<'de, T: DeserializeOwned> Deserialize<'de> for Dynamic<T> {
 /// Deserializes a `T` by converting from an intermediate type, which is erased.
 pub struct Erased<T>(Box<Read<T>>);
 
-/// Calls its argument with a seed, and returns the value unless that failed.
+/// A type-erased deserializer of `T`. It passes a serde seed to the callback, and returns the value, or `None` on
+/// failure.
 type Read<T> = dyn Fn(&mut dyn FnMut(protocol::Seed<'_>) -> Result<(), ()>) -> Option<T> + Send + Sync;
 
 impl<T> Erased<T> {

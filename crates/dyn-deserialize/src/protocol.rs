@@ -55,9 +55,11 @@ pub(crate) enum Input<'a> {
     None,
     Some(Source<'a>),
     Newtype(Source<'a>),
-    /// Does not call the seed at the end of the sequence.
+    /// A sequence. The callback reads the next element into the seed, and does not call the seed once the sequence has
+    /// ended.
     Seq(&'a mut dyn FnMut(Seed<'_>) -> Done),
-    /// Does not call the seed of a key at the end of the map.
+    /// A map. The callback reads the next key or value into the seed, and does not call a key's seed once the map has
+    /// ended.
     Map(&'a mut dyn FnMut(MapPart, Seed<'_>) -> Done),
     Enum(&'a mut dyn FnMut(EnumPart<'_>) -> Done),
 }
@@ -67,7 +69,7 @@ pub(crate) enum MapPart {
     Value,
 }
 
-/// The name of a variant is read first, and then one kind of content.
+/// The part of an enum to read next: first the variant's name, then its content.
 pub(crate) enum EnumPart<'a> {
     Name(Seed<'a>),
     Unit,
@@ -81,7 +83,8 @@ pub(crate) trait Visit {
     fn visit(&mut self, input: Input<'_>) -> Done;
 }
 
-/// Takes a value that serde's traits consume, and therefore use only once.
+/// Moves a value out of `slot`. It panics on a second call, which cannot happen because serde uses each such value
+/// once.
 pub(crate) fn take<T>(slot: &mut Option<T>) -> T {
     slot.take().expect("serde consumes it")
 }

@@ -26,9 +26,10 @@ const LATE_MAX_S: f64 = 600.0;
 pub struct Alerting {
     /// What the simulated Prometheus and Alertmanager recorded.
     pub seen: Alerts,
-    /// `None` if nothing fired, the scenario has no faults, or the run was interrupted.
+    /// The same replication run without faults. `None` if no alert fired, the scenario has no faults, or the run was
+    /// interrupted.
     pub control: Option<Control>,
-    /// When a rate has its first value: after two scrapes.
+    /// The earliest time at which a PromQL rate has a value, which is after two scrapes.
     first_rates: Time,
     /// The longest time until a rule sees a change: a scrape, its delay and an evaluation.
     pub reaction: SimDuration,
@@ -43,7 +44,7 @@ pub struct Alerting {
 pub struct Control {
     fired: Firings,
     incidents: Vec<DegradedPeriod>,
-    /// The alerts that belong to none of these incidents.
+    /// The alerts of the fault-free run that belong to none of its incidents.
     pub false_alarms: Vec<Alert>,
 }
 
@@ -73,12 +74,12 @@ impl Alerting {
         self.seen.all.iter().filter(|alert| alert.firing_since.is_some())
     }
 
-    /// The time until which a control must run. `None` if no alert fired.
+    /// The time until which the fault-free control run must be simulated. `None` if no alert fired.
     pub fn control_end(&self) -> Option<Time> {
         Some(self.end.min(self.fired().filter_map(|alert| alert.firing_since).max()? + COINCIDENCE))
     }
 
-    /// This replication as the control of another.
+    /// Converts the alerts and `incidents` of a fault-free run into the control with which the faulty run is compared.
     pub fn into_control(self, incidents: Vec<DegradedPeriod>) -> Control {
         let is_false = |alert: &&Alert| !incidents.iter().any(|incident| self.detects(alert, incident));
         let false_alarms = self.fired().filter(is_false).cloned().collect();
@@ -101,7 +102,8 @@ impl Alerting {
         self.detects_given(alert, incident, || self.fires_in_control(alert), || self.is_in_control(incident))
     }
 
-    /// As [`detects`](Self::detects), for a caller that keeps what it has looked up in the control.
+    /// Whether `alert` belongs to `incident`, like [`detects`](Self::detects). The caller supplies the look-ups in the
+    /// fault-free control run, so that it can cache them.
     pub fn detects_given(
         &self,
         alert: &Alert,
@@ -114,7 +116,8 @@ impl Alerting {
         if to <= start || from >= incident.to_s.unwrap_or(f64::INFINITY) + LATE_MAX_S {
             return false;
         }
-        // Only a rule that needs no series is evaluated at time zero.
+        // An alert pending at time zero precedes every incident: only a rule that needs no series is evaluated that
+        // early.
         let precedes = alert.pending_since == Time::ZERO || alert.pending_since.as_secs_f64() < start;
         let is_unrelated = precedes && self.holds_from_start(alert);
         match &self.control {
@@ -124,12 +127,12 @@ impl Alerting {
         }
     }
 
-    /// Whether the control has this alert too.
+    /// Whether this alert also fires in the fault-free control run.
     pub fn fires_in_control(&self, alert: &Alert) -> bool {
         self.control.as_ref().is_some_and(|control| control.fired.has(alert))
     }
 
-    /// Whether the control has this incident too.
+    /// Whether this incident also occurs in the fault-free control run.
     pub fn is_in_control(&self, incident: &DegradedPeriod) -> bool {
         self.control.iter().flat_map(|control| &control.incidents).any(|other| is_same(incident, other))
     }
@@ -146,8 +149,8 @@ fn is_same(incident: &DegradedPeriod, other: &DegradedPeriod) -> bool {
     incident.kind == other.kind && incident.subject == other.subject && apart <= COINCIDENCE.as_secs_f64()
 }
 
-/// The scenario of the control run. `None` if `scenario` has no faults or releases, and only alerts trigger its
-/// actions.
+/// Returns `scenario` with its faults, actions and releases disabled, for the control run. `None` if it has no faults
+/// or releases, and only alerts trigger its actions.
 ///
 /// Nothing is deleted, so names, indices and random streams stay as they are.
 pub fn undisturbed(scenario: &Scenario) -> Option<Scenario> {
@@ -167,8 +170,8 @@ pub fn undisturbed(scenario: &Scenario) -> Option<Scenario> {
     Some(control)
 }
 
-/// The alerts that start or end an operator action. One that also starts a fault is part of the experiment's design,
-/// not a detection, and is left out.
+/// The names of the alerts that start or end an operator action. An alert that also starts a fault is omitted, because
+/// it is part of the experiment rather than a detection.
 pub fn prompts(scenario: &Scenario) -> Vec<&str> {
     let of_actions = scenario.actions.iter().flat_map(|action| [action.when.trigger(), action.until.as_ref()]);
     let starts_fault = |name: &str| scenario.faults.iter().any(|fault| awaited(fault.when.trigger()) == Some(name));

@@ -24,7 +24,8 @@ pub type MonitoredSim<O> = Sim<World, (Measure, Option<Box<Monitor>>, O)>;
 
 /// An additional observer for which this crate has an event loop.
 ///
-/// A generic function would be compiled in the calling crate, which is not optimised.
+/// Each implementation is compiled in this optimised crate. A generic function would be compiled in the unoptimised
+/// calling crate.
 pub trait EventLoop: Observer<World> + Sized {
     /// Runs until `end`, and calls `report` periodically. Returns false if `stop` or a size limit ended the run early.
     fn run(sim: &mut MonitoredSim<Self>, end: Time, stop: &AtomicBool, report: &dyn Fn(&MonitoredSim<Self>)) -> bool;
@@ -53,7 +54,7 @@ pub fn measured_from(scenario: &Scenario) -> Time {
     Time::from_nanos(scenario.warm_up.as_nanos().next_multiple_of(scenario.step().as_nanos()))
 }
 
-/// Runs the first replication with `observer` alone. Returns whether it reached its end.
+/// Runs the first replication with `observer` as its only observer. Returns whether the run completed.
 pub fn observe(scenario: &Scenario, inputs: &Inputs, observer: &mut dyn Observer<World>, stop: &AtomicBool) -> bool {
     let mut sim = Sim::new(assemble(scenario, inputs, Seed::new(scenario.seed).replication(0)), observer);
     sim.prime(World::start);

@@ -28,11 +28,11 @@ pub struct LiveMetrics {
     /// When the current interval ends.
     until: Time,
     intervals: [IntervalCounts; 2],
-    /// The number of steps that had ended when the thresholds were last considered.
+    /// The number of completed sampling steps at the last call to `update_thresholds`.
     steps: usize,
     /// The latency threshold of each workload.
     pub workloads: Vec<SimDuration>,
-    /// The threshold of each call site. Calls that no client waits for have none.
+    /// The latency threshold of each call site, or `None` if no client waits for its calls.
     sites: Vec<Option<SimDuration>>,
 }
 
@@ -69,8 +69,9 @@ impl LiveMetrics {
         metrics
     }
 
-    /// Follows the thresholds of incident detection, which rise for a system that is slow by design. They settle
-    /// quickly and are costly to compute, so they are updated whenever the number of steps has doubled.
+    /// Updates the latency thresholds to match incident detection, which raises them for a system that is slow by
+    /// design. They settle quickly and are costly to compute, so this happens only when the number of steps has
+    /// doubled.
     pub fn update_thresholds(&mut self, scenario: &Scenario, measure: &Measure) {
         let steps = measure.run.steps.len();
         if std::mem::replace(&mut self.steps, steps) != steps && steps.is_power_of_two() {
@@ -111,7 +112,8 @@ impl LiveMetrics {
         (all, (now + self.length * 2).since(metrics.until).min(now.since(Time::ZERO)))
     }
 
-    /// The interval in which a call passed its threshold, `overdue` before `now`, if that is still in the window.
+    /// The counts of the interval that contains the time `overdue` before `now`. `None` if that interval has left the
+    /// sliding window.
     fn interval_before(&mut self, now: Time, overdue: SimDuration) -> Option<&mut IntervalCounts> {
         let age = ((self.until.since(now) + overdue).as_nanos() - 1) / self.length.as_nanos();
         self.intervals.iter_mut().rev().nth(age as usize)

@@ -52,7 +52,7 @@ impl Spans<'_> {
         Spans { layout: Layout::of(scenario), every, open, forks, ended, last: None, traces: Vec::new() }
     }
 
-    /// The requests that were kept, in the order in which they ended.
+    /// Returns the sampled traces, in the order in which their requests ended.
     pub fn finish(self) -> Vec<Trace> {
         self.traces
     }

@@ -138,7 +138,7 @@ impl Observer<World> for Telemetry {
     }
 }
 
-/// The most recent call in each slot.
+/// The telemetry state of calls, indexed by the slot of their `CallId`. A newer call overwrites the slot.
 #[derive(Clone, Default)]
 struct Calls(Vec<Option<Call>>);
 
@@ -195,7 +195,7 @@ struct Traces {
 /// The tracing state of a request.
 #[derive(Clone, Default)]
 struct Request {
-    /// Whether it is a client request that started after the warm-up.
+    /// Whether this is a client request that started after the warm-up.
     is_counted: bool,
     has_failed: bool,
     is_late: bool,

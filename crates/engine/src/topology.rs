@@ -1,6 +1,6 @@
 //! Which services call each other and use which components, indexed in both directions.
 //!
-//! The same questions can be put to a `Scenario`, but each of them then walks the steps of all services.
+//! A `Scenario` supports the same queries, but walks the steps of all services for each one.
 
 use std::collections::{BTreeMap, BTreeSet};
 

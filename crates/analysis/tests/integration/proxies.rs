@@ -30,7 +30,8 @@ fn requests_queue_in_the_proxy_when_all_servers_are_at_maxconn() {
     for balancer in ["RoundRobin", "LeastConnections(ties: HaProxy)"] {
         let results = run(&format!(r#"balancer: {balancer}, proxy: (maxconn: 1, queue_timeout: "1s")"#));
         let of = |name: &str| value(&results, "workload", "crowd", name);
-        // Recorded: 246 to 260 ms, 1,045 to 1,046 ms, 1,082 to 1,084 ms, and 3.3 to 3.8 % of the requests.
+        // Real HAProxy gave a mean of 246 to 260 ms, a p95 of 1,045 to 1,046 ms, a p99 of 1,082 to 1,084 ms, and 3.3 to
+        // 3.8% failures.
         near(of("latency.mean"), 253.0, 0.1);
         near(of("latency.p95"), 1_045.0, 0.03);
         near(of("latency.p99"), 1_083.0, 0.03);
@@ -51,8 +52,8 @@ fn requests_to_a_dead_server_fail_until_detected_unless_redispatched() {
     };
     let retry =
         |more: &str| format!(r#"Retry(attempts: 4, first: "1s", factor: 1, jitter: None, on: [Refused], {more})"#);
-    // Recorded: 57 and 59 without retries, 63 to 66 with three on the same server, none with redispatch. A dead server
-    // is detected after four to six seconds, and gets 12 req/s until then.
+    // Real HAProxy failed 57 and 59 requests without retries, 63 to 66 with three retries on the same server, and none
+    // with redispatch. A dead server is detected after four to six seconds, and gets 12 req/s until then.
     for policies in [String::new(), retry("same_server: 3")] {
         let failed = failed(&policies, "()");
         assert!((44.0..76.0).contains(&failed), "{failed} with {policies}");

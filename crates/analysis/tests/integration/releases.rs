@@ -29,7 +29,8 @@ fn run_all(rollout: &str, releases: &str, policies: &str, more: &str) -> Results
 
 /// Releases a healthy version after 30 s, with graceful shutdown and with `lag` before balancers see endpoint changes.
 fn healthy(replicas: u32, rollout: &str, lag: &str, probes: &str) -> Results {
-    // With a single pod, balancers see its removal before its replacement in about every second run.
+    // Use more replications for fewer pods: with a single pod, balancers see its removal before its replacement in only
+    // about half of the runs.
     let runs = 8 / replicas;
     let text = format!(
         r#"Scenario(

@@ -23,7 +23,7 @@ fn run(duration: &str, store: &str, workload: &str, more: &str) -> Results {
 }
 
 #[test]
-fn hedges_cut_the_tail_for_a_few_more_attempts() {
+fn hedging_lowers_tail_latency_at_the_cost_of_a_few_more_attempts() {
     let run = |policies: &str| {
         let workload = format!(r#"to: "store/read", rate: "1000/s", policies: [{policies}]"#);
         let results = run("10min", "replicas: 20", &workload, "");
@@ -35,7 +35,7 @@ fn hedges_cut_the_tail_for_a_few_more_attempts() {
     let (plain, once) = run("");
     near(plain, 69.1, 0.02);
     assert_eq!(once, 1.0);
-    // After the 95th percentile, 30 ms, two attempts are in flight: (30 + 69.1) / 2.
+    // The hedge starts at the p95 of 30 ms and halves the remaining tail, so p99.9 is (30 + 69.1) / 2.
     let (hedged, attempts) = run("Hedge()");
     near(hedged, 49.5, 0.02);
     near(attempts, 1.05, 0.01);

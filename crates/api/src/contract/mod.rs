@@ -5,7 +5,7 @@
 //! rule. The strategy runs in a small system under changing load, crashes, errors and a drain. For every kind:
 //!
 //! - The simulation keeps its invariants, and every request ends.
-//! - A second run has the same events, also if it is cloned half-way or does without the fast path.
+//! - A second run has the same events, even if it is cloned half-way or the fast path is disabled.
 //! - The settings are the same after they have been written and read again.
 
 use std::path::Path;
@@ -22,7 +22,7 @@ use sim_core::{Seed, Sim, Time, metric};
 const SYSTEM: &str = include_str!("system.ron");
 /// The number of times that the invariants are checked during a run.
 const CHECKPOINTS: u64 = 600;
-/// The service that has the strategy.
+/// The service on which the strategy under test is installed.
 const API: ServiceId = ServiceId(1);
 
 /// Tests a load balancer. It must return an available replica that the call has not tried, whenever there is one, and

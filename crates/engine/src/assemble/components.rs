@@ -59,7 +59,8 @@ impl Assembly<'_> {
         self.topology.users_of(component).iter().copied().find(|user| self.keeps(*user, component))
     }
 
-    /// The components whose data a service keeps. Validation allows each of them only one such service.
+    /// The components whose data is stored on a service's replicas. Validation allows only one such service per
+    /// component.
     fn kept_by(&self, id: ServiceId) -> impl Iterator<Item = (ComponentId, Division<'_>)> {
         self.topology.used_by(id).filter(move |component| self.keeps(id, *component)).filter_map(move |component| {
             let regions = self.regions_of(self.service(id)).len() as u16;

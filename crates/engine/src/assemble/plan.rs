@@ -131,7 +131,8 @@ impl Assembly<'_> {
                 caught: caught.fraction(),
                 false_alarms: false_alarms.fraction(),
             }),
-            // A cascade that rejects no response takes the first success, and does not count it as degraded.
+            // Compile `Balance` as a cascade that rejects no response: it takes the first success and does not mark it
+            // as degraded.
             Step::Balance(_) => self.calls(plan, step, |_| Wanted::Cascade { caught: 0.0, false_alarms: 0.0 }),
             Step::Predict { accuracy, correlation } => {
                 Compiled::Predict(Skill::new(accuracy.fraction(), correlation.fraction()))
@@ -200,7 +201,8 @@ impl Assembly<'_> {
         calls.iter().zip(&weights).flat_map(|(call, weight)| std::iter::repeat_n(vote(*weight), times(call))).collect()
     }
 
-    /// Repetitions of a call share its policies' state.
+    /// Adds a call site for each of `calls`. Repetitions of a call use the same site, so they share its policies'
+    /// state.
     fn sites(&self, plan: &mut Plan, calls: &[Call]) -> Vec<SiteId> {
         let mut sites = Vec::new();
         for call in calls {

@@ -23,7 +23,7 @@ pub struct StepCauses {
     /// What was holding resources at the end of the step. `queues` has the queues at that time.
     pub holders: Vec<(Holder, u64)>,
     pub queues: Vec<(ServiceId, QueuedReplicas)>,
-    /// The services that have replicas in an abnormal state at its end.
+    /// The services that have replicas in an abnormal state at the end of the step.
     pub states: Vec<(ServiceId, ReplicaStates)>,
     /// The replicas that lagged too much to become the primary.
     pub declined: Vec<DeclinedFailover>,

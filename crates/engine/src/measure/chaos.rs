@@ -90,7 +90,8 @@ impl InjectionRecord {
         self.ended.is_none_or(|ended| now.since(ended) <= AROUND)
     }
 
-    /// Whether the injection can have had an effect. One that lasts may hit targets later, or affect client messages.
+    /// Whether the injection can have had an effect. A lasting fault counts even without victims, because it may hit
+    /// targets later or affect client messages.
     fn hits_anything(&self) -> bool {
         self.victims > 0 || self.ended != Some(self.begun)
     }
@@ -141,7 +142,7 @@ impl ChaosMeter {
 
     fn count(&mut self, now: Time, good: bool) {
         let second = second(now);
-        // The bucket is usually the last one.
+        // Check the last bucket before searching, because it is usually the right one.
         let at = match self.seconds.last() {
             Some((last, ..)) if *last == second => self.seconds.len() - 1,
             Some((last, ..)) if *last > second => self.seconds.partition_point(|(bucket, ..)| *bucket < second),

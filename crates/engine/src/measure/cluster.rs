@@ -67,7 +67,7 @@ pub struct ClusterMeter {
     pub unready: Vec<(ReplicaSetId, Unready)>,
     /// The periods in which pods of StatefulSets could not run.
     pub stalls: Vec<Stall>,
-    /// The pushes that corrected an earlier one.
+    /// The pipeline pushes that fixed an earlier push.
     pub reworked: Vec<Reworked>,
     /// The changes that GitOps controllers reverted.
     pub reverted: Vec<Reverted>,

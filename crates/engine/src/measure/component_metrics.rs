@@ -15,7 +15,7 @@ pub struct ReadingMeter {
     pub all: Sum,
     /// The durations reported during the measured period.
     pub spans: Histogram,
-    /// The longest span that had not ended when the run did, in nanoseconds.
+    /// The longest duration of an operation that was still in progress when the run ended, in nanoseconds.
     pub longest_open: u64,
     /// The current value of a gauge, and when it was set.
     level: (u64, Time),
@@ -30,7 +30,7 @@ pub struct ReadingMeter {
 pub struct Sum {
     pub sum: u128,
     pub weight: u128,
-    /// The longest span in nanoseconds. It is only kept for single steps.
+    /// The longest reported duration, in nanoseconds. It is tracked per step, but not for the whole run.
     pub longest: u64,
 }
 

@@ -7,7 +7,7 @@ use sim_core::Time;
 
 use super::Measure;
 
-/// The statistics of each sampling interval with its end, by service.
+/// For each service, the end time and the connection statistics of each sampling interval.
 pub(super) type ConnectionHistory = Vec<Vec<(Time, ConnectionStats)>>;
 
 pub(super) fn by_service(world: &World) -> ConnectionHistory {

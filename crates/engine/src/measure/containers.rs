@@ -9,7 +9,7 @@ use sim_core::Time;
 
 use super::Measure;
 
-/// The statistics of each sampling interval with its end, by service and container.
+/// For each service and container, the end time and the statistics of each sampling interval.
 pub(super) type ContainerHistory = BTreeMap<(ServiceId, u8), Vec<(Time, ContainerStats)>>;
 
 pub(super) fn by_container(world: &World, now: Time) -> ContainerHistory {

@@ -17,7 +17,7 @@ impl Measure {
         (step as usize).min(self.run.steps.len())
     }
 
-    /// Describes a request of `log` that has waited for `latency`, which is more than its threshold.
+    /// Builds the `log` entry for a request whose `latency` exceeds the log's threshold.
     fn slow(&self, log: &SlowLog, now: Time, latency: SimDuration, ending: Ending) -> Slow {
         let passed = Time::from_nanos(now.as_nanos() - (latency - log.objective.threshold).as_nanos());
         let ended = self.run.steps.len();
@@ -112,7 +112,7 @@ impl Measure {
         }
     }
 
-    /// Moves slow requests, and their causes, to the steps in which they passed their thresholds.
+    /// Moves slow requests and their causes to the steps in which the requests exceeded their latency thresholds.
     pub(super) fn finish_outcomes(&mut self) {
         for service in &mut self.services {
             service.calls.resolve(&service.slow);

@@ -6,8 +6,8 @@
 //! Simulation, III.5). Latencies cover successful requests. Failures are counted by reason.
 //!
 //! A request is measured if it started after the warm-up, so successful, failed and unfinished requests add up to the
-//! total. Time series count a request in the step in which it ends. Incidents and their causes count a slow one in the
-//! step in which it passes its threshold (`slow`).
+//! total. Time series count a request in the step in which it ends. Incident detection counts a slow request in the
+//! step in which it exceeds its latency threshold (see `slow`).
 
 #[doc(hidden)]
 pub mod causes;
@@ -62,7 +62,7 @@ use self::release::ReleasesMeter;
 use self::slow::{Ending, Outcomes, SlowLog};
 use self::windows::{Request, Stream, Windows};
 
-/// The number of sections into which a replication is divided.
+/// The number of sections (batches for the confidence interval) into which a replication is divided.
 const SECTIONS: u64 = 20;
 
 /// Number of [`Outcome`]s.
@@ -74,7 +74,7 @@ pub struct Measure {
     warm_up: Time,
     /// By workload: the latency threshold of `good_share`.
     limits: Vec<SimDuration>,
-    /// By workload: its objective, and the requests that passed that objective's threshold.
+    /// For each workload, its objective and the requests that exceeded its latency threshold.
     #[doc(hidden)]
     pub slow: Vec<SlowLog>,
     step: SimDuration,
@@ -161,7 +161,7 @@ pub struct Tally {
     pub latency: Histogram,
     /// Successful client requests that took longer than their workload's latency threshold.
     pub(crate) late: u64,
-    /// In a window: successful requests that were hanging when the window ended.
+    /// The successful requests that were still hanging when a check's time window ended. Used only for such windows.
     hung: u64,
     /// How long the requests that are in flight at the end of the run have waited.
     pub(crate) waiting: Histogram,
@@ -321,7 +321,7 @@ impl Tally {
         total
     }
 
-    /// Like [`Tally::total`], but a single part is not copied.
+    /// Sums `parts`. If there is only one, it is borrowed rather than copied.
     fn sum<'a>(parts: &mut dyn Iterator<Item = &'a Tally>) -> Cow<'a, Tally> {
         let mut sum = parts.next().map(Cow::Borrowed).unwrap_or_default();
         parts.for_each(|part| sum.to_mut().merge(part));
@@ -585,7 +585,7 @@ impl Measure {
     }
 
     fn read(&mut self, now: Time, service: ServiceId, gauge: Gauge, integral: u64) {
-        // The gauges of the first service come first: a new step begins.
+        // Close the previous step at the first gauge of the first service, which starts each round of samples.
         if (service, gauge) == (ServiceId(0), GAUGES[0]) && (now > self.stepped || now == Time::ZERO) {
             self.end_step(now);
         }
@@ -692,7 +692,7 @@ impl Observer<World> for Measure {
                     nanos => meter.waits.record(nanos),
                 }
             }
-            // With a constant outcome, the checks for failures are left out.
+            // Handle success separately, so that the compiler can omit the failure checks on this hot path.
             Fact::Returned { site, service, customer: client, outcome: Outcome::Ok, latency, .. } => {
                 self.returned(now, (site, service), client, (Outcome::Ok, latency));
             }

@@ -43,7 +43,8 @@ pub enum SlowBudget {
 impl Objective {
     /// The objective of each workload.
     pub(crate) fn of_workloads(scenario: &Scenario) -> Vec<Objective> {
-        // The indices of the checks that may be about each name. Those about the whole run have no name.
+        // Index the checks by each workload or service name that they may refer to. The key `None` holds checks on the
+        // whole run.
         let mut by_name: BTreeMap<Option<&str>, Vec<usize>> = BTreeMap::new();
         for (index, expect) in scenario.expect.iter().enumerate() {
             let text = expect.metric.as_deref().unwrap_or_default();
@@ -64,7 +65,8 @@ impl Objective {
         scenario.workloads.iter().map(of_workload).collect()
     }
 
-    /// `entry` is the service that receives all of the workload's requests, and `checks` are those that may concern it.
+    /// Derives the objective of the workload `name` from the `checks` that may concern it. `entry` is the service that
+    /// receives all of its requests, if there is one.
     fn of_workload(scenario: &Scenario, name: &str, entry: Option<&str>, checks: &[&Expect]) -> Objective {
         let slos = checks.iter().filter(|expect| expect.slo.as_deref() == Some(name));
         let steady = scenario.steady_state.values().filter(|check| check.workload.as_deref() == Some(name));
@@ -77,7 +79,7 @@ impl Objective {
             let budgets = slos.iter().filter(|(_, within)| *within == Some(limit)).map(|(budget, _)| *budget);
             (limit, SlowBudget::Slo(budgets.fold(1.0, f64::min)))
         } else {
-            // A check can only make the default stricter.
+            // Use the lowest threshold, including the default, so that a latency check can only tighten it.
             let thresholds = checks().filter_map(|(metric, expect)| latency_threshold(metric, expect));
             let thresholds = thresholds.filter(|(threshold, _)| *threshold > SimDuration::ZERO);
             let thresholds = thresholds.chain([(LIMIT_DEFAULT, SlowBudget::Unstated)]);
@@ -111,7 +113,8 @@ impl Objective {
         inherited.into_iter().map(|objective| objective.unwrap_or(default)).collect()
     }
 
-    /// An objective for a stream that mixes requests of both.
+    /// Combines two objectives by taking the looser threshold and budgets, for traffic that mixes both kinds of
+    /// request.
     pub fn loosest(self, other: Objective) -> Objective {
         let slow_budget = match (self.slow_budget, other.slow_budget) {
             (SlowBudget::Slo(a), SlowBudget::Slo(b)) => SlowBudget::Slo(a.max(b)),
@@ -125,8 +128,8 @@ impl Objective {
     }
 }
 
-/// The metric of a check without its subject, if that is the workload, the whole run, or the service that receives
-/// all of the workload's requests. The name of any other subject's metric is returned whole, and matches nothing.
+/// Strips the subject from a check's metric name if the subject is `workload`, the whole run, or the `entry` service
+/// that receives all of the workload's requests. Any other name is returned whole, and so matches no known metric.
 fn metric_of<'a>(workload: &str, entry: Option<&str>, expect: &'a Expect) -> Option<&'a str> {
     let text = expect.metric.as_deref()?;
     let below = |text: &'a str, name: &str| text.strip_prefix(name)?.strip_prefix('.');

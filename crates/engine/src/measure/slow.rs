@@ -28,12 +28,13 @@ const QUIET_STEPS_MIN: usize = 3;
 const GROWTH_MIN: f64 = 1.3;
 /// A stable queue fluctuates by about the square root of its arrivals. Growth must be this many times as large.
 const SIGNIFICANT: f64 = 4.0;
-/// From this fraction of failed requests, a queue may be steady only because it is full.
+/// If at least this fraction of requests fails, queueing is not treated as normal: the queue may be steady only because
+/// it is full.
 const OVERFLOWING: f64 = 0.05;
-/// A smaller backlog, in requests, shows no trend.
+/// A backlog must reach this many requests to count as growing.
 const BACKLOG_MIN: u64 = 20;
 
-/// The size of the cache of recently used groups.
+/// The number of slots in the cache of recently used groups of slow requests.
 const RECENT: usize = 32;
 
 /// The requests whose outcome was decided in one step.
@@ -47,7 +48,8 @@ pub struct Outcomes {
     pub late: u64,
     /// The late requests that took many times the threshold, or hang.
     pub severe: u64,
-    /// Requests of this or an earlier step that were past the threshold and still in flight at its end.
+    /// The requests that were over the latency threshold and still in flight at the end of this step, including those
+    /// from earlier steps.
     pub overdue: u64,
 }
 
@@ -62,20 +64,20 @@ impl Outcomes {
 pub(super) enum Ending {
     Succeeded,
     Failed,
-    /// It was in flight at the end of the run.
+    /// The request was in flight at the end of the run.
     Unfinished,
-    /// It was in flight at the end of the run, and had waited longer than any successful request took.
+    /// The request was in flight at the end of the run, and had waited longer than any successful request took.
     Hanging,
 }
 
 /// The key by which slow requests are grouped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Slow {
-    /// The step in which they ended; one past the last step if they did not.
+    /// The step in which the requests ended, or one past the last step if they never did.
     pub(super) ended: usize,
-    /// The step in which they passed the objective's threshold.
+    /// The step in which the requests exceeded the objective's latency threshold.
     pub(super) passed: usize,
-    /// How often that threshold can be doubled before they meet it, minus one.
+    /// How many times the latency threshold can be doubled with the requests still exceeding it.
     pub(super) doublings: u32,
     pub(super) ending: Ending,
     /// For client requests, their origin and first cause.
@@ -94,12 +96,12 @@ impl Slow {
 pub(super) struct Placed {
     pub(super) slow: Slow,
     pub(super) count: u64,
-    /// The step in which they passed the threshold, or `None` if they ended within it.
+    /// The step in which the requests exceeded the effective latency threshold, or `None` if they ended within it.
     pub(super) step: Option<usize>,
     is_severe: bool,
 }
 
-/// The requests of a workload, or the calls to a service, that passed the threshold of its objective.
+/// The requests of a workload, or the calls to a service, that exceeded its latency threshold.
 #[derive(Clone, Debug)]
 pub struct SlowLog {
     pub objective: Objective,
@@ -115,7 +117,7 @@ impl SlowLog {
         SlowLog { objective, groups: BTreeMap::new(), counts: Vec::new(), recent: Vec::new() }
     }
 
-    /// The [doublings](Slow::doublings) of a request that passed the threshold.
+    /// How many times the latency threshold can be doubled with `latency` still exceeding it.
     pub(super) fn doublings(&self, latency: SimDuration) -> u32 {
         ((latency.as_nanos() - 1) / self.objective.threshold.as_nanos()).ilog2()
     }
@@ -138,7 +140,8 @@ impl SlowLog {
         index
     }
 
-    /// All groups but those that ended in the last instant of the run, after its last step.
+    /// The groups of slow requests and their sizes, omitting requests that ended in the run's final instant, after its
+    /// last step.
     fn counted(&self, steps: &[StepMetrics]) -> impl DoubleEndedIterator<Item = (&Slow, &u64)> {
         let steps = steps.len();
         let is_open = |slow: &Slow| matches!(slow.ending, Ending::Unfinished | Ending::Hanging);
@@ -146,7 +149,8 @@ impl SlowLog {
         counted.map(|(slow, index)| (slow, &self.counts[*index]))
     }
 
-    /// The threshold that applies to the stream, judging by these steps.
+    /// The effective latency threshold. A default threshold is raised if `steps` show that the system is slow by
+    /// design.
     pub(crate) fn threshold(&self, steps: &[StepMetrics]) -> SimDuration {
         let base = self.objective.threshold;
         let is_stated = self.objective.slow_budget != SlowBudget::Unstated;
@@ -196,7 +200,8 @@ impl SlowLog {
             counts[slow.ended] -= count;
             counts[step_of(slow)] += if slow.ending == Ending::Failed || is_usual(slow) { *count } else { 0 };
         }
-        // The few requests that succeed during an outage say nothing about the design.
+        // Ignore steps in which most requests fail, because the few successes during an outage do not show normal
+        // latency.
         all.iter_mut().zip(failed).filter(|(all, failed)| *failed > **all).for_each(|(all, _)| *all = 0);
         let slower = |doublings: u32| {
             let mut counts = vec![0; steps.len()];
@@ -208,7 +213,7 @@ impl SlowLog {
             counts
         };
         let doublings = (0..u64::BITS).find(|doublings| is_usually_met(&slower(*doublings), &all)).unwrap_or(0);
-        // Where slow requests are the rule, one more doubling leaves room for their normal variation.
+        // If most requests exceed the default threshold, double it once more to allow for their normal variation.
         let is_rule = doublings > 0 && 2 * slower(0).iter().sum::<u64>() > all.iter().sum();
         doublings + u32::from(is_rule)
     }
@@ -238,7 +243,8 @@ fn backlog_grows(steps: &[StepMetrics], threshold: SimDuration) -> bool {
         let sum = |of: &dyn Fn(&StepMetrics) -> u64| steps[..until].iter().map(of).sum::<u64>();
         sum(&|step| step.begun).saturating_sub(sum(&|step| step.ok + step.failed))
     };
-    // Little's law, so that a backlog that only follows rising traffic does not count.
+    // Convert the backlog to a delay by Little's law, so that a backlog that grows only in proportion to traffic does
+    // not count.
     let delay = |until: usize| {
         let recent = &steps[until / 2..until];
         let seconds: f64 = recent.iter().map(|step| step.length.as_secs_f64()).sum();
@@ -254,7 +260,8 @@ fn backlog_grows(steps: &[StepMetrics], threshold: SimDuration) -> bool {
         && (grows_by(GROWTH_MIN) || (grows_by(1.0) && is_significant))
 }
 
-/// The outcomes of each step of a stream whose slow requests are `placed`.
+/// Counts the request outcomes of each step, moving the slow requests in `placed` to the step in which they exceeded
+/// the threshold.
 pub(super) fn outcomes(steps: &[StepMetrics], placed: &mut dyn Iterator<Item = &Placed>) -> Vec<Outcomes> {
     let ended = |step: &StepMetrics| Outcomes { good: step.ok, failed: step.failed, ..Outcomes::default() };
     let mut outcomes: Vec<Outcomes> = steps.iter().map(ended).collect();

@@ -4,7 +4,8 @@ use language::schema::{Expect, Scenario};
 
 use super::{Measure, Meter};
 
-/// How the names of the run's request metrics begin, if they contain a dot. A subject can have such a name too.
+/// The prefixes of run-wide request metrics whose names contain a dot. A service or workload can have the same name as
+/// a prefix.
 const RUN_PREFIXES: [&str; 4] = ["run.", "latency.", "latency_all.", "failed."];
 
 /// The subject of a metric, by its index in the scenario. Variants are in the order in which metrics are listed.
@@ -24,7 +25,7 @@ impl Subject {
         [Subject::Run].into_iter().chain(workloads).chain(regions).chain(services).collect()
     }
 
-    /// The subject of a metric of this `kind`.
+    /// Looks up a subject by its `kind`, such as "service", and its `name`.
     pub fn find(scenario: &Scenario, kind: &str, name: &str) -> Option<Subject> {
         match kind {
             "run" => Some(Subject::Run),
@@ -35,7 +36,7 @@ impl Subject {
         }
     }
 
-    /// Every subject that a check could mean.
+    /// The workloads, regions and services, or the whole run, that a check's metric or SLO could refer to.
     pub(super) fn named_by(scenario: &Scenario, check: &Expect) -> Vec<Subject> {
         let names = check.metric.iter().flat_map(|metric| possible_names(metric)).chain(check.slo.as_deref());
         let of_name = |name| ["workload", "region", "service"].map(|kind| Subject::find(scenario, kind, name));

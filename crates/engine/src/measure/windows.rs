@@ -42,12 +42,13 @@ pub struct Windows {
     saw_fault: bool,
 }
 
-/// The extent of a window.
+/// The sampling steps and the length of time that a check's window covers.
 #[derive(Clone, Debug, Default)]
 pub struct Covered {
-    /// The ends of the steps that lie in it, in order. A fault window without a whole step has those that overlap it.
+    /// The end times of the steps within the window, in order. A fault window that contains no whole step lists the
+    /// steps that overlap it.
     pub ends: Vec<Time>,
-    /// Its exact length.
+    /// The exact duration of the window.
     pub span: SimDuration,
 }
 
@@ -89,7 +90,7 @@ pub(super) struct Request {
 #[derive(Clone, Copy, Debug)]
 struct Span {
     from: Time,
-    /// Exclusive; [`Time::MAX`] until it is known.
+    /// The exclusive end of the span, or [`Time::MAX`] until it is known.
     to: Time,
     /// The length of the window before this span.
     offset: SimDuration,
@@ -104,8 +105,8 @@ struct Window {
     subjects: Vec<Subject>,
     /// The requests of each subject, parallel to `subjects`.
     requests: Vec<WindowRequests>,
-    /// The longest latency of a successful request that did not outlast a span: by subject, which only services use,
-    /// and then by workload and region.
+    /// The longest latency of a successful request that did not outlast a span of the window. There is one entry per
+    /// subject, used only for services, followed by one per pair of workload and region.
     slowest: Vec<SimDuration>,
     covered: Covered,
 }
@@ -152,7 +153,7 @@ impl Windows {
         self.windows.iter().find(|window| window.during == during)
     }
 
-    /// The extent of the window `during`. `None` for the whole run.
+    /// The steps and the duration that the window `during` covers. `None` for the whole run.
     pub fn covered(&self, during: During) -> Option<&Covered> {
         self.find(during).map(|window| &window.covered)
     }
@@ -162,7 +163,7 @@ impl Windows {
         self.find(during).map(|window| &window.subjects[..])
     }
 
-    /// The requests of a subject in the window `during`, if that measures it.
+    /// The requests of `subject` in the window `during`, or `None` if the window does not measure that subject.
     pub fn requests(&self, during: During, subject: Subject) -> Option<&WindowRequests> {
         let window = self.find(during)?;
         Some(&window.requests[window.position(subject)?])
@@ -171,7 +172,7 @@ impl Windows {
     /// Moves the bounds of the windows when a fault is injected or ends.
     pub(super) fn fact(&mut self, now: Time, fact: &Fact) {
         let (Fact::Injected { fault, .. } | Fact::Reverted { fault, .. }) = *fact else { return };
-        // Operator actions are numbered after the faults.
+        // Ignore operator actions, whose IDs come after those of the faults.
         let Some(active) = self.active.get_mut(usize::from(fault.0)) else { return };
         match *fact {
             Fact::Injected { at_once: true, .. } => self.active_until = now + self.step,
@@ -228,7 +229,7 @@ impl Windows {
         self.each(stream, |window, subject, slowest| window.end(subject, slowest, request));
     }
 
-    /// Determines the extent of each window, when the run has ended after these steps.
+    /// Computes the steps and the duration that each window covers, once the run has ended.
     pub(super) fn finish(&mut self, steps: &[StepMetrics]) {
         let end = steps.last().map_or(Time::ZERO, |step| step.end);
         for window in &mut self.windows {
@@ -243,7 +244,8 @@ impl Windows {
             let ends = if whole.is_empty() && window.during.follows_faults() { ends(&|_, _, _| true) } else { whole };
             let span: SimDuration = window.spans.iter().map(|span| span.to.min(end).since(span.from.min(end))).sum();
             window.covered = Covered { ends, span };
-            // The batches of a subject must not depend on which others had requests.
+            // Set the batch length from the window's duration, so that one subject's batches do not depend on the
+            // traffic of others.
             while span > window.batch_length * BATCHES_MAX as u64 {
                 window.join();
             }
@@ -252,7 +254,8 @@ impl Windows {
 }
 
 impl Window {
-    /// `client_streams` is the number of workloads times that of regions.
+    /// Creates an empty window that measures `subjects`. `client_streams` is the number of workloads times the number
+    /// of regions.
     fn new(
         during: During,
         (start, step): (Time, SimDuration),
@@ -389,7 +392,7 @@ mod tests {
     }
 
     #[test]
-    fn windows_follow_injections_exactly() {
+    fn fault_windows_start_and_end_at_the_exact_injection_times() {
         let fault = FaultId(0);
         let injection = InjectionId(0);
         let injected = Fact::Injected { fault, injection, victims: 1, at_once: false };

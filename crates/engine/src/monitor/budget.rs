@@ -14,7 +14,7 @@ pub struct Budget {
     slo: Slo,
     bad: u64,
     all: u64,
-    /// The remaining fraction at each scrape.
+    /// The fraction of the error budget that remains at each scrape.
     pub left: Vec<(Time, f64)>,
 }
 
@@ -23,7 +23,7 @@ impl Budget {
         Budget { name: name.to_owned(), slo: slo.clone(), bad: 0, all: 0, left: Vec::new() }
     }
 
-    /// Counts a call of its service, if the SLO covers it.
+    /// Counts a call to the SLO's service, if the SLO covers that call.
     pub(super) fn count(&mut self, outcome: Outcome, latency: SimDuration) {
         let (is_covered, is_bad) = match self.slo.within {
             Some(within) => (outcome.is_served(), latency > within),

@@ -24,7 +24,7 @@ use crate::measure::Measure;
 #[derive(Clone, Debug, PartialEq)]
 #[non_exhaustive]
 pub struct ScrapedSeries {
-    /// The name of its metric.
+    /// The metric name of the series.
     pub metric: String,
     /// The label names and values.
     pub labels: Vec<(String, String)>,
@@ -32,7 +32,7 @@ pub struct ScrapedSeries {
     pub samples: Vec<(f64, f64)>,
 }
 
-/// Runs the first replication with its `monitor`, or else with one without rules, and returns what was scraped.
+/// Runs the first replication and returns the scraped series. If `monitor` is `None`, a monitor without rules is used.
 pub fn record_series(
     scenario: &Scenario,
     inputs: &Inputs,

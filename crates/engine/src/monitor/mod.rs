@@ -54,7 +54,8 @@ use crate::telemetry::{Telemetry, TelemetryStats};
 #[derive(Clone)]
 pub struct Monitor {
     exporters: Exporters,
-    /// `None` only while the simulation runs, when another thread may be evaluating the rules.
+    /// The scrape state and the rule evaluator. `None` only while the simulation runs, when another thread may be using
+    /// them.
     server: Option<Box<Server>>,
     /// Whether a fault or an operator action waits for an alert.
     is_awaited: bool,
@@ -141,7 +142,8 @@ impl Monitor {
         self.server.as_mut().expect("the simulation is paused")
     }
 
-    /// Scrapes, if that is due. If alerts are awaited, evaluates the rules and returns the alerts that start firing.
+    /// Scrapes the targets if a scrape is due. If a fault or action waits for an alert, also evaluates the rules and
+    /// returns the alerts that start firing.
     fn poll(&mut self, now: Time, world: &World) -> Vec<AlertId> {
         let server = self.server.as_mut().expect("the simulation is paused");
         if self.scrape_next <= now {

@@ -16,10 +16,10 @@ pub(super) type NodeKey = (Option<u16>, u32);
 /// A node during one scrape.
 pub(super) struct Node<'a> {
     object: NodeObject,
-    /// The name of its pool.
+    /// The name of the node's pool.
     pool: Option<&'a str>,
     name: OnceCell<String>,
-    /// Whether its kubelet responds to the scrape.
+    /// Whether the node's kubelet responds to the scrape.
     pub(super) responds: bool,
 }
 

@@ -20,23 +20,24 @@ use super::nodes::{Node, NodeKey};
 use super::scrape::{Key, STATUSES, Scrape, Subject, flag, status};
 
 const CFS_PERIOD_MICROS: f64 = 100_000.0;
-/// An evicted pod disappears here, so a rule that looks only for `Failed` or `Unknown` pods must not be evaluable.
+/// The exported pod phases. `Failed` and `Unknown` are omitted because evicted pods simply disappear in the model, so a
+/// rule that selects only those phases must not count as evaluable.
 const PHASES: &[&str] = &["Pending", "Running", "Succeeded"];
 
 /// A pod during one scrape.
 pub(super) struct Pod<'a> {
     pub(super) object: PodObject,
-    /// The index of its service.
+    /// The index of the pod's service.
     pub(super) service: usize,
-    /// Whether its process responds to the scrape.
+    /// Whether the pod's process responds to the scrape.
     pub(super) is_up: bool,
     names: &'a ServiceNames,
-    /// Its `instance` label and its name.
+    /// The pod's `instance` label and its name.
     own_names: OnceCell<(String, String)>,
     node: Option<&'a Node<'a>>,
 }
 
-/// The replica set, serial and node of a pod, which determine its fields.
+/// The replica set, serial number and node of a pod, which together determine its label values.
 pub(super) type PodKey = (u16, u32, Option<NodeKey>);
 
 impl Pod<'_> {
@@ -50,7 +51,7 @@ impl Pod<'_> {
         self.own_names.get_or_init(|| (self.names.target(set, serial), self.names.pod(set, serial)))
     }
 
-    /// The fields that identify it as a scrape target.
+    /// The label values that identify this pod as a scrape target.
     pub(super) fn target_fields(&self) -> [(&str, &str); 3] {
         let (target, name) = self.own_names();
         [("target", target), ("pod", name), ("node", self.node.map_or("", Node::name))]

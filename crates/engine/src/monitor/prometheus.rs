@@ -1,8 +1,8 @@
 //! Stores scraped samples after the ingestion delay, and evaluates the rules on them.
 //!
-//! By default, a proxy counts under the application's job the requests that no process responded to. An application
-//! that measures itself has no such series. From the first such request, the rules are therefore also evaluated without
-//! them, to find the alerts that depend on the proxy.
+//! By default, requests that got no response are counted by an assumed proxy, under the application's job. An
+//! application that instruments itself would not count them. Once such a request occurs, the rules are also evaluated
+//! without these counts, to find the alerts that depend on the proxy.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -33,16 +33,16 @@ pub(super) struct Prometheus {
 /// The time in seconds and the value of each sample of a series.
 type Recorded = Vec<(f64, f64)>;
 
-/// Rules with their own store.
+/// A set of rules with the time series store on which they are evaluated.
 #[derive(Clone)]
 struct Evaluator {
     watch: Watch,
-    /// The groups in the store, by their numbers in the registry.
+    /// The store's handle for each group of series, indexed by the group's number in the registry.
     groups: Vec<Option<SeriesGroup>>,
 }
 
 impl Evaluator {
-    /// Appends `values` to a group, or ends it.
+    /// Appends `values` to a group of series, or marks the series as ended if `values` is `None`.
     fn append(&mut self, at: Time, number: usize, registry: &Registry, values: Option<&[f64]>) {
         if self.groups.len() <= number {
             self.groups.resize(registry.len(), None);
@@ -69,7 +69,7 @@ impl Prometheus {
         &self.rules.watch
     }
 
-    /// Accepts a scrape.
+    /// Queues the samples of a scrape. Rules see them after the ingestion delay.
     pub(super) fn ingest(&mut self, now: Time, samples: Samples) {
         if let Some(recording) = &mut self.recording {
             for Sample { group, values, .. } in samples.iter() {
@@ -87,7 +87,7 @@ impl Prometheus {
         self.pending.back().filter(|_| self.scraped.is_some()).map_or(0, |(_, samples)| samples.len())
     }
 
-    /// Makes all evaluations before `end`. Returns the names of the alerts that start firing.
+    /// Runs all rule evaluations that are due before `end`. Returns the names of the alerts that start firing.
     pub(super) fn evaluate_before(&mut self, end: Time, registry: &Registry) -> Vec<String> {
         let mut begun = Vec::new();
         while let Some(at) = self.watch().next().into_iter().chain(self.scraped).min().filter(|at| *at < end) {

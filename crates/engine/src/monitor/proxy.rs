@@ -19,7 +19,7 @@ use sim_core::SimDuration;
 pub(super) struct Proxy {
     /// The calls that the current process of each replica has responded to, in the order of their keys.
     answered: Vec<Vec<(MeterKey, LatencyCounts)>>,
-    /// All other calls. Its bounds also apply to `answered`.
+    /// The calls that no process responded to. This meter's histogram bounds also apply to `answered`.
     pub(super) unanswered: RequestMeter,
     /// The calls that have been sent to a pod, by slot, with the replica that has started them.
     calls: Vec<Option<(CallId, Option<ReplicaId>)>>,
@@ -86,7 +86,7 @@ impl Proxy {
                 self.calls[call.index()] = Some((call, None));
             }
             Fact::Started { call, replica, .. } => {
-                // Its call may have ended, and another call may have its slot.
+                // Compare the call IDs, because this call may have ended and another call may have reused its slot.
                 if let Some(Some((of, by))) = self.calls.get_mut(call.index())
                     && *of == call
                 {
@@ -97,9 +97,10 @@ impl Proxy {
                 let sent = self.calls.get_mut(call.index()).and_then(std::mem::take);
                 let (running, pods) = &self.services[usize::from(service.0)];
                 let is_seen = match outcome {
-                    // With running pods, it was the lookup of the service's name that failed.
+                    // If pods are running, `NoBackend` means a DNS failure, so the call never reached the proxy.
                     Outcome::NoBackend => *running == 0,
-                    // If no pod refuses connections, the client has rejected the certificate.
+                    // If all pods are running, the refusal means that the client rejected the certificate, so the proxy
+                    // saw no request.
                     Outcome::Refused if customer.is_some() && self.expired > 0 => {
                         *running < pods.values().map(|count| u64::from(*count)).sum()
                     }

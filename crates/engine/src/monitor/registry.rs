@@ -16,7 +16,7 @@ use super::scrape::Subject;
 #[derive(Clone, PartialEq, Eq, Hash)]
 struct PackedNames {
     text: String,
-    /// Where each word ends.
+    /// The offset in `text` at which the metric name, and each label name and value, ends.
     ends: Vec<u32>,
 }
 
@@ -33,7 +33,7 @@ impl PackedNames {
     }
 }
 
-/// The names of a group of series.
+/// The metric name and labels of a group of series.
 pub(super) struct Names<'a> {
     pub(super) metric: &'a str,
     pub(super) labels: Vec<(&'a str, &'a str)>,
@@ -41,13 +41,13 @@ pub(super) struct Names<'a> {
     pub(super) bounds: Vec<&'a str>,
 }
 
-/// A group to which a sample contributes.
+/// A group of series to which an exported sample contributes.
 #[derive(Clone)]
 pub(super) struct Target {
     pub(super) group: usize,
-    /// The index of the output in the demand.
+    /// The index of the exported metric in `Demand::outputs`.
     pub(super) output: usize,
-    /// For each series of the group, the index of its bucket in the output, or 0.
+    /// The histogram bucket index of each series in the group, or 0 for a series that is not a bucket.
     pub(super) buckets: Box<[usize]>,
 }
 
@@ -56,10 +56,12 @@ pub(super) struct Registry {
     pub(super) demand: Arc<Demand>,
     /// The labeller for each output and service.
     labellers: IndexMap<(usize, Option<usize>), Option<Labeller>, Mixed>,
-    /// The groups by number. One with several bounds has the index of its first target.
+    /// All groups of series, indexed by group number. For a group of histogram buckets, the value is the index of its
+    /// first entry in `targets`.
     groups: IndexMap<PackedNames, Option<usize>, Mixed>,
     pub(super) targets: Vec<Target>,
-    /// For each output, whether its buckets form one group. They do not if mappings give another family its name.
+    /// For each exported metric, whether its histogram buckets form one group. They do not if a mapping gives another
+    /// metric family the same name.
     is_grouped: Vec<bool>,
 }
 
@@ -90,8 +92,8 @@ impl Registry {
         Names { metric: &text[..ends[0] as usize], labels, bounds }
     }
 
-    /// Adds the targets of the samples of `subject`: those of one family, or without `family` those of all families of
-    /// its source. Returns their indexes.
+    /// Registers the series to which the samples of `subject` contribute, and returns their range in `targets`. It
+    /// covers one metric `family` or, if that is `None`, all families of the subject's exporter.
     #[inline(never)]
     pub(super) fn resolve(&mut self, subject: Subject<'_>, family: Option<&str>) -> Range<usize> {
         let Registry { demand, labellers, groups, targets, is_grouped } = self;

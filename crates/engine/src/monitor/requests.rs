@@ -16,9 +16,9 @@ use super::pods::Pod;
 use super::proxy::Proxy;
 use super::scrape::{Key, Observations, Scrape, Subject, Targets};
 
-/// The sources that need a meter in the world.
+/// The metric sources that require the simulated world to count requests with a `RequestMeter`.
 const METERED: [Source; 5] = [Source::Server, Source::Client, Source::Spans, Source::Mesh, Source::Edge];
-/// The workload, application and namespace through which workloads enter a mesh.
+/// The workload, application and namespace labels of the ingress gateway through which client traffic enters a mesh.
 const GATEWAY: (&str, &str, &str) = ("istio-ingressgateway", "istio-ingressgateway", "istio-system");
 
 /// An empty meter with the bounds of all histograms that rules ask for.
@@ -30,7 +30,7 @@ pub(super) fn meter(demand: &Demand) -> RequestMeter {
     RequestMeter::new(bounds)
 }
 
-/// Gives the world a meter, if rules ask for series that need one.
+/// Enables request counting in the world, if any rule selects a series that needs it.
 pub(super) fn instrument(world: &mut World, demand: &Demand, settings: &Monitoring) {
     let in_process = (settings.http_metrics != HttpMetrics::Proxy).then_some(Source::Http);
     if METERED.into_iter().chain(in_process).any(|source| demand.wants(source)) {
@@ -41,7 +41,7 @@ pub(super) fn instrument(world: &mut World, demand: &Demand, settings: &Monitori
 /// The endpoints and call sites of a scenario.
 #[derive(Clone)]
 pub(super) struct Requests {
-    /// By `EndpointId`: its service, and its number there.
+    /// For each `EndpointId`, the index of its service and its index within that service.
     endpoints: Vec<(usize, usize)>,
     /// The caller of each call site, indexed by `SiteId`.
     callers: Vec<Caller>,
@@ -115,7 +115,8 @@ impl RequestScrape<'_> {
         for (key, counts) in proxy.unanswered.counts() {
             if (self.responds)(&self.names[self.callee(key).0].name) {
                 let targets = self.response(scrape, source, None, key);
-                // An overloaded process counts the requests that it rejects.
+                // Rejections do not count as proxy-only, because an overloaded process counts the requests that it
+                // rejects.
                 cuts.observe(scrape, targets, counts, source == Source::Http && !key.outcome.is_refusal());
             }
         }
@@ -156,7 +157,7 @@ impl RequestScrape<'_> {
         }
     }
 
-    /// The series of a counter of responses, under the service that was called.
+    /// Finds the series for a response counter, labelled with the called service.
     #[inline]
     fn response(&self, scrape: &mut Scrape, source: Source, pod: Option<&Pod<'_>>, key: &MeterKey) -> Targets {
         scrape.known(&scrape_key(source, pod, key)).unwrap_or_else(|| self.new_response(scrape, source, pod, key))
@@ -186,7 +187,7 @@ impl RequestScrape<'_> {
         scrape.resolve(scrape_key(source, pod, key), Subject::new(source, Some(service), &fields))
     }
 
-    /// The series of a counter of outgoing calls, under the service that made them.
+    /// Finds the series for a counter of outgoing calls, labelled with the calling service.
     fn client(&self, scrape: &mut Scrape, pod: &Pod<'_>, key: &MeterKey) -> Targets {
         let own = scrape_key(Source::Client, Some(pod), key);
         if let Some(targets) = scrape.known(&own) {
@@ -261,7 +262,7 @@ fn scrape_key(source: Source, pod: Option<&Pod<'_>>, key: &MeterKey) -> Key {
     own
 }
 
-/// For each bound of each output, the number of a meter's buckets that lie within it.
+/// For each bucket bound of each exported histogram, the number of the request meter's buckets at or below that bound.
 struct Cuts(Vec<Vec<usize>>);
 
 impl Cuts {
@@ -275,7 +276,7 @@ impl Cuts {
 
     /// Exports a counter of the meter.
     fn observe(&self, scrape: &mut Scrape, targets: Targets, counts: &LatencyCounts, is_proxy: bool) {
-        // The bounds of an output ascend, so each sum continues the one before.
+        // Keep a running sum: a histogram's bounds ascend, so each cumulative count extends the previous one.
         let mut summed = 0;
         let mut sum = 0;
         let within = |output: usize, bucket: usize| {

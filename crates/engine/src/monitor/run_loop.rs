@@ -13,7 +13,8 @@ use sim_core::{SimDuration, Time};
 use super::{Monitor, Server};
 use crate::event_loop::{MonitoredSim, run_until};
 
-/// A scrape with fewer values is evaluated faster than another thread wakes up.
+/// Rules are evaluated on another thread only if the scrape has at least this many values. Below that, waking a thread
+/// costs more than it saves.
 const PARALLEL_VALUES_MIN: usize = 2_000;
 
 /// Runs until `end`, calling `report` now and then. Returns false if `stop` or the world itself ended the run before.

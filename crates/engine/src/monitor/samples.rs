@@ -5,9 +5,9 @@ use std::ops::Range;
 /// The samples collected by one scrape.
 #[derive(Clone, Default)]
 pub(super) struct Samples {
-    /// The groups of the previous scrape that this one lacks.
+    /// The groups of series that were in the previous scrape but are missing from this one.
     pub(super) ended: Vec<usize>,
-    /// In the order of their groups, once the scrape is finished.
+    /// One entry per group of series. They are sorted by group when the scrape finishes.
     entries: Vec<Entry>,
     values: Vec<f64>,
 }
@@ -17,7 +17,8 @@ struct Entry {
     group: usize,
     /// The range of the group's values in `Samples::values`.
     values: Range<usize>,
-    /// Where its values begin without the requests that only a proxy has counted. `None` if nothing else is left.
+    /// The offset in `Samples::values` of the group's values excluding proxy-only requests. `None` if all its requests
+    /// are proxy-only.
     without_proxy: Option<usize>,
 }
 
@@ -25,7 +26,7 @@ struct Entry {
 pub(super) struct Sample<'a> {
     pub(super) group: usize,
     pub(super) values: &'a [f64],
-    /// The values without the requests that only a proxy has counted. `None` if nothing else is left.
+    /// The values excluding requests that only a proxy counted. `None` if there are no other requests.
     pub(super) without_proxy: Option<&'a [f64]>,
 }
 
@@ -63,7 +64,7 @@ impl Collector {
         }
         let Samples { entries, values: all, .. } = &mut self.samples;
         let start = all.len();
-        // A sum starts at zero, which makes -0 positive.
+        // Add 0.0 to turn -0 into +0, as a sum that starts at zero would.
         all.extend(values.map(|value| 0.0 + value));
         match self.places[group] {
             Some(place) => merge(&mut entries[place as usize], all, start, is_proxy),
@@ -91,7 +92,7 @@ impl Collector {
     }
 }
 
-/// Adds the last of `all` values, from `start` on, to those of `entry`.
+/// Removes the new values at `all[start..]` and adds them to the existing values of `entry`.
 #[inline(never)]
 fn merge(entry: &mut Entry, all: &mut Vec<f64>, start: usize, is_proxy: bool) {
     let new = all.split_off(start);
@@ -116,7 +117,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn samples_of_a_group_are_added_with_and_without_the_proxy() {
+    fn the_collector_sums_each_group_both_with_and_without_proxy_only_samples() {
         let mut collector = Collector::default();
         let offers =
             [(2, false, 1.0), (0, true, 2.0), (2, true, 4.0), (1, true, 8.0), (0, false, 16.0), (2, false, 32.0)];

@@ -1,8 +1,8 @@
 //! Collects the samples of one scrape.
 //!
-//! Exporters offer everything that they know, as a family of the catalogue with fields. Only what a rule asks for
-//! becomes a series. An offer is resolved to its series once, and recognised at later scrapes by its fields or, where
-//! there is one for each pod, by a [`Key`] that is cheaper to build.
+//! Exporters report every sample that they have, as a metric family from the catalogue plus fields that supply the
+//! label values. Only samples that a rule selects become series. A sample's series are looked up once and then cached
+//! by its fields or, for per-pod samples, by a [`Key`] that is cheaper to build.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -18,11 +18,11 @@ use super::samples::{Collector, Samples};
 /// Named values from which the catalogue takes the labels of a sample.
 pub(super) type Fields<'a> = [(&'a str, &'a str)];
 
-/// What a set of samples describes.
+/// The object, such as a pod or a node, that a set of samples describes.
 #[derive(Clone, Copy)]
 pub(super) struct Subject<'a> {
     pub(super) source: Source,
-    /// The index of its service.
+    /// The index of the service that the object belongs to, if any.
     pub(super) service: Option<usize>,
     pub(super) fields: &'a Fields<'a>,
 }
@@ -60,7 +60,8 @@ pub(super) struct Observations<F> {
     pub(super) within: F,
     pub(super) count: u64,
     pub(super) sum_s: f64,
-    /// Whether they are requests that a proxy counts under the application's job, and the process would not.
+    /// Whether only the assumed proxy counted these requests, under the application's job. The process itself would not
+    /// count them.
     pub(super) is_proxy: bool,
 }
 
@@ -84,7 +85,7 @@ impl Scrape {
         Scrape { registry: Registry::new(demand), families, by_key, by_fields, text, collector }
     }
 
-    /// All series so far.
+    /// The registry of all series that have been scraped so far.
     pub(super) fn registry(&self) -> &Registry {
         &self.registry
     }
@@ -94,18 +95,19 @@ impl Scrape {
         self.collector.finish()
     }
 
-    /// The targets of `key`, if they have been [resolved](Scrape::resolve).
+    /// The cached series for `key`, if they have been [resolved](Scrape::resolve).
     #[inline]
     pub(super) fn known(&mut self, key: &Key) -> Option<Targets> {
         self.by_key.get(key).cloned()
     }
 
-    /// Finds the targets of all families of a subject's source, and remembers them under `key`.
+    /// Finds the series for `subject` in all metric families of its exporter, and caches them under `key`.
     pub(super) fn resolve(&mut self, key: Key, subject: Subject<'_>) -> Targets {
         self.by_key.get_or(key, || Targets(self.registry.resolve(subject, None))).clone()
     }
 
-    /// The targets of one family, if rules ask for it. `more` are fields in addition to those of the subject.
+    /// Finds the series for `subject` in one metric family. `None` if no rule selects the family. `more` supplies
+    /// additional label values.
     #[inline(never)]
     pub(super) fn targets(&mut self, subject: Subject<'_>, family: &str, more: &Fields<'_>) -> Option<Targets> {
         let number = self.family(family, subject.source)?;
@@ -130,7 +132,8 @@ impl Scrape {
         families.get_index_of(&(family, source as u8))
     }
 
-    /// Offers the value of a gauge or counter. `fields` are in addition to those of the subject.
+    /// Records the value of a gauge or counter if a rule selects it. `fields` supplies label values in addition to the
+    /// subject's.
     #[inline(never)]
     pub(super) fn sample(&mut self, subject: Subject<'_>, family: &str, fields: &Fields<'_>, value: f64) {
         if let Some(targets) = self.targets(subject, family, fields) {
@@ -138,14 +141,14 @@ impl Scrape {
         }
     }
 
-    /// Offers the value of a gauge or counter.
+    /// Adds the value of a gauge or counter to the series in `targets`.
     pub(super) fn add(&mut self, targets: Targets, value: f64) {
         for target in &self.registry.targets[targets.0] {
             self.collector.add(target.group, false, target.buckets.iter().map(|_| value));
         }
     }
 
-    /// Offers one series for each of the `values` of the field `name`: 1 for `current`, and 0 for the others.
+    /// Records one series for each of the `values` of the field `name`: 1 for `current`, and 0 for the others.
     #[inline(never)]
     pub(super) fn one_of(
         &mut self,
@@ -162,7 +165,7 @@ impl Scrape {
         }
     }
 
-    /// Offers the observations of histograms and counters.
+    /// Adds histogram observations to the bucket, sum and count series in `targets`.
     pub(super) fn observe(&mut self, targets: Targets, mut seen: Observations<impl FnMut(usize, usize) -> u64>) {
         for target in &self.registry.targets[targets.0] {
             let Output { part, per_second, .. } = self.registry.demand.outputs()[target.output];
@@ -176,7 +179,7 @@ impl Scrape {
     }
 }
 
-/// A condition as the value of a gauge.
+/// Converts a boolean to a gauge value of 1 or 0.
 pub(super) fn flag(is_set: bool) -> f64 {
     f64::from(u8::from(is_set))
 }

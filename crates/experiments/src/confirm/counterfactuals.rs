@@ -21,7 +21,8 @@ use crate::study::Progress;
 pub(super) struct Counterfactual {
     /// The indices of the removed events, in ascending order.
     removed: Vec<usize>,
-    /// What is added to the number of the replication. With 0, the run has the original's random numbers.
+    /// An offset to the replication index, which selects another seed. With 0, the run uses the original's random
+    /// numbers.
     pub(super) offset: u32,
 }
 
@@ -41,7 +42,7 @@ pub(super) struct Counterfactuals<'a> {
     timings: Timings,
     incidents: &'a [DegradedPeriod],
     original: Vec<Extent>,
-    /// The extent of each incident in each run, or `None` if the run did not complete.
+    /// The size of each incident in each counterfactual run, or `None` if the run did not complete.
     done: BTreeMap<Counterfactual, Option<Vec<Extent>>>,
     progress: &'a dyn Progress,
     stop: &'a AtomicBool,
@@ -66,7 +67,7 @@ impl<'a> Counterfactuals<'a> {
     pub(super) fn run(&mut self, wanted: &[Counterfactual]) {
         let mut new: Vec<&Counterfactual> = Vec::new();
         for trial in wanted {
-            // The replay of the original is the first run.
+            // Add 1 because the replay of the original run also counts towards the budget.
             if 1 + self.done.len() + new.len() < RUNS_MAX && !self.done.contains_key(trial) && !new.contains(&trial) {
                 new.push(trial);
             }
@@ -86,7 +87,7 @@ impl<'a> Counterfactuals<'a> {
         let scenario = events::remove(self.scenario, &self.timings, &removed);
         let index = self.replication.wrapping_add(trial.offset);
         let replication = replay(&scenario, self.inputs, index, self.progress, self.stop)?;
-        // In another replication, random faults have their incidents at other times anyway.
+        // Count time-shifted incidents only in the original replication: other seeds shift random faults too.
         Some(extent::for_incidents(&Layout::of(&scenario), &replication, self.incidents, trial.offset == 0))
     }
 
@@ -94,7 +95,7 @@ impl<'a> Counterfactuals<'a> {
         Some(&self.done.get(trial)?.as_ref()?[incident])
     }
 
-    /// The fraction of an incident, from 0 to 1, that remains in `trial`. `None` if that has not run to its end.
+    /// The fraction of an incident, from 0 to 1, that remains in `trial`. `None` if the trial has not completed.
     pub(super) fn remaining(&self, trial: &Counterfactual, incident: usize) -> Option<f64> {
         Some(self.extent(trial, incident)?.relative_to(&self.original[incident]))
     }

@@ -50,7 +50,7 @@ impl Removable {
 /// The index of `event` in `events`. A measured traffic increase is matched to the last surge that began by then.
 pub(super) fn position(events: &[Removable], event: &Event) -> Option<usize> {
     let same = || events.iter().enumerate().filter(|(_, known)| known.event.path == event.path);
-    // Times in the table of triggers are rounded to milliseconds.
+    // Allow 1 ms of slack, because times in the table of triggers are rounded to milliseconds.
     let begun = same().filter(|(_, known)| known.event.at_s <= event.at_s + 1e-3);
     let latest = begun.max_by(|a, b| a.1.event.at_s.total_cmp(&b.1.event.at_s));
     latest.or_else(|| same().next()).map(|(index, _)| index)
@@ -70,7 +70,8 @@ pub(super) fn occurred(layout: &Layout<'_>, replication: &Replication) -> Vec<Re
     let measure = &replication.measure;
     let mut events = Vec::new();
     let mut add = |event, removal| events.push(Removable { event, removal });
-    // The log of injections is bounded. A fault that is missing from a full log may have begun after its last entry.
+    // If the injection log was truncated, keep unlogged faults as candidates, because they may have begun after its
+    // last entry.
     let log = &measure.chaos.injections;
     let unlogged = log.last().filter(|_| measure.chaos.injection_count > log.len() as u64).map(|last| last.begun);
     for (index, (spec, times)) in scenario.injections().zip(timings(scenario, replication)).enumerate() {
@@ -139,8 +140,8 @@ fn remove_defects(version: &mut Version) {
     };
 }
 
-/// Gives the faults that start or end on a removed event the times that they had in the original run. Otherwise a
-/// harmless event would be blamed for the fault that is scheduled after it.
+/// Pins faults that are triggered or ended by a removed event to their times in the original run. Otherwise removing a
+/// harmless event would also remove the fault that follows it, and the event would be blamed.
 ///
 /// An operator action that starts on a removed event is a response to it, and disappears with it.
 fn keep_timing(scenario: &mut Scenario, original: &Scenario, timings: &Timings, removed: &[&Removable]) {

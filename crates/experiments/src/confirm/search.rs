@@ -12,7 +12,8 @@ use super::events;
 
 /// An incident has disappeared if at most this fraction of it remains.
 const GONE: f64 = 0.1;
-/// An event contributes if at most this fraction remains without it. Smaller effects are often noise.
+/// An event contributes to an incident if removing it leaves at most this fraction of the incident. Smaller effects are
+/// often noise.
 const SHRUNK: f64 = 0.75;
 /// The number of events that are removed one at a time before bisection takes over.
 const SINGLES_MAX: usize = 12;
@@ -42,7 +43,7 @@ struct Search<'a, 'b> {
     candidates: Vec<usize>,
     /// The events without which the incident disappears in this replication, but occurs in another.
     by_chance: Vec<usize>,
-    /// The events without which it disappears, but for which no runs were left to rule out chance.
+    /// The events whose removal prevents the incident, but for which the run budget did not allow ruling out chance.
     unverified: Vec<usize>,
 }
 
@@ -82,8 +83,8 @@ impl Search<'_, '_> {
         }
     }
 
-    /// The fraction of the incident that remains without `removed`, if that run has been done. A run without any of
-    /// the affected traffic proves nothing.
+    /// The fraction of the incident that remains without the events `removed`. `None` if that run is missing, or if it
+    /// had none of the affected traffic and so proves nothing.
     fn remaining(&self, removed: &[usize]) -> Option<f64> {
         let trial = Counterfactual::without(removed);
         self.trials.remaining(&trial, self.incident).filter(|_| !self.trials.is_idle(&trial, self.incident))
@@ -127,7 +128,8 @@ impl Search<'_, '_> {
 
     /// A minimal set of events without which at most `target` of the incident remains. `None` if the budget runs out.
     ///
-    /// Each round finds the shortest prefix of the candidates that completes the set. Its last event is a member.
+    /// Each round bisects for the shortest prefix of the candidates that suffices together with the set so far, and
+    /// adds that prefix's last event to the set.
     fn minimal_set(&mut self, target: f64) -> Option<Vec<usize>> {
         let mut set = Vec::new();
         let mut rest = self.candidates.clone();
@@ -164,7 +166,7 @@ impl Search<'_, '_> {
         let suspected = suspect.and_then(|suspect| events::position(all, suspect));
         let describe = |index: &usize| {
             let is_suspect = suspected == Some(*index);
-            // The suspect keeps its description, which has the measured rates of a traffic increase.
+            // Keep the inferred trigger's description, because it has the measured rates of a traffic increase.
             let mut event = all[*index].event.clone();
             event.description = suspect.filter(|_| is_suspect).unwrap_or(&event).description.clone();
             let remaining = self.remaining(&[*index]);

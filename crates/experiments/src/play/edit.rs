@@ -46,7 +46,8 @@ impl Change {
 
 /// Returns the scenario text of a branch with an added fault, action or release at time `at`.
 pub(super) fn act(branch: &Branch, list: List, name: &str, fields: &str, at: Time) -> Result<Source, Diagnostic> {
-    // Random streams are keyed by name, so reusing another entry's name would change that entry's past results.
+    // Make the name unique: random streams are keyed by name, so reusing a name would change the other entry's past
+    // results.
     let taken = Layout::of(&branch.loaded.scenario).faults;
     let mut names = std::iter::once(name.to_owned()).chain((2..).map(|count: u32| format!("{name} ({count})")));
     let name = format!("name: {:?}, ", names.find(|name| !taken.contains(name)).unwrap_or_default());

@@ -64,7 +64,8 @@ fn describe(layout: &Layout<'_>, incident: &DegradedPeriod) -> Value {
     })
 }
 
-/// The path of the part called `name` in the first of `maps` that has one. A release stands for its service.
+/// The scenario path of `name` in the first of the sections `maps`, such as "services", that contains it. A release
+/// name gives the path of its service.
 fn path(layout: &Layout<'_>, maps: &[&str], name: &str) -> Option<String> {
     let scenario = layout.scenario;
     let has = |map: &&&str| match **map {

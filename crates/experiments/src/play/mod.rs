@@ -97,7 +97,7 @@ impl Session {
     ///
     /// # Errors
     ///
-    /// As [`load`](gameday_analysis::load).
+    /// Returns the syntax and validation errors of [`load`](gameday_analysis::load).
     pub fn open(path: &str, overrides: &[String]) -> Result<Session, Diagnostics> {
         let source = gameday_analysis::built_in::read(path)?.set_all(overrides)?;
         let folder = gameday_analysis::folder_of(path).to_owned();

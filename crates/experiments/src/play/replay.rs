@@ -22,12 +22,14 @@ use super::Branch;
 
 /// The minimum and maximum number of checkpoints per run, in addition to the one at time zero.
 const CHECKPOINTS: (usize, usize) = (4, 16);
-/// The budget of services across all checkpoints, unless it allows too few checkpoints. Each takes about 100 kB.
+/// Limits the number of checkpoints times the number of services, unless that allows too few checkpoints. Each cloned
+/// service takes about 100 kB.
 const CLONED_SERVICES: usize = 4_000;
 /// A world with more calls or events than this is not checkpointed: 16 copies of an overload would exhaust memory.
 const CLONED_MAX: usize = 100_000;
 
-/// A step of the charts, with rates per second. A request that passes its threshold is `late`, however it ends.
+/// One data point of the charts, with rates per second. A request that exceeds its latency threshold is `late`, even if
+/// it then fails.
 #[derive(Clone, Copy, Serialize)]
 pub(super) struct Sample {
     time: f64,

@@ -204,7 +204,7 @@ fn pods(layout: &Layout<'_>, world: &World) -> Value {
     rows.into_iter().map(row).collect()
 }
 
-/// The requests in flight that have passed their threshold, by cause.
+/// Counts the requests in flight that have exceeded their latency threshold, by cause.
 fn overdue(layout: &Layout<'_>, thresholds: &[SimDuration], world: &World, now: Time) -> Value {
     let mut counts = BTreeMap::<_, u64>::new();
     for ((workload, _, began), cause) in world.open_requests().zip(world.open_request_causes(now)) {

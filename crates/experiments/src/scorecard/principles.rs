@@ -14,12 +14,13 @@ use super::trial::{OVERLOAD_FACTOR, TrialFault, Trials, pods};
 
 /// An impact on less than this percentage of requests is negligible.
 const FEW: f64 = 1.0;
-/// The percentage that counts as most requests.
+/// The scorecard treats this percentage of requests as "most requests".
 const MOST: f64 = 50.0;
 /// Response time limits in seconds: users keep their flow of thought up to the first, and give up after the second
 /// (Nielsen, Usability Engineering, 1993).
 const WAIT_LIMITS: [f64; 2] = [1.0, 10.0];
-/// The fraction of the expected goodput that counts as all of it. Under high load, some requests are always slower.
+/// Goodput counts as fully maintained at this fraction of the expected value, because some requests are always slow
+/// under high load.
 const ALL_SERVED: f64 = 0.95;
 /// Limits on load amplification relative to the baseline: what a 20% retry budget allows, and one retry per request.
 const AMPLIFIED: [f64; 2] = [1.25, 2.0];

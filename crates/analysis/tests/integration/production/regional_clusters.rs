@@ -5,7 +5,7 @@ use crate::support;
 const EUROPE_WITHOUT_QUORUM: &str =
     r#"faults=[(what: LoseMembers, target: (region: "europe", count: 2), when: At("10s"), lasts: "1min")]"#;
 
-/// When an action that is decided at 20 s takes effect.
+/// Returns the time in seconds at which a pod deletion on `target`, requested at 20 s, takes effect.
 fn done_at(target: &str) -> f64 {
     let action = format!(r#"actions=[(do: DeletePods, target: ({target}), when: At("20s"))]"#);
     let overrides = ["duration=2min", "workloads.users.rate=10/s", "expect=[]", EUROPE_WITHOUT_QUORUM, &action];
@@ -13,7 +13,7 @@ fn done_at(target: &str) -> f64 {
 }
 
 #[test]
-fn an_action_waits_for_the_clusters_that_it_changes() {
+fn an_action_waits_only_for_the_control_planes_of_the_regions_that_it_changes() {
     assert!(done_at(r#"region: "america""#) < 21.0);
     assert!((70.0..75.0).contains(&done_at(r#"region: "europe""#)));
     assert!((70.0..75.0).contains(&done_at(r#"service: "shop""#)));
@@ -28,7 +28,7 @@ fn replicas_must_belong_to_one_cluster() {
 }
 
 #[test]
-fn without_a_leader_a_lost_pod_keeps_its_traffic() {
+fn a_lost_pod_keeps_receiving_traffic_while_its_control_plane_has_no_leader() {
     let failed_later = |members: u32| {
         let faults = format!(
             r#"faults=[
@@ -40,6 +40,6 @@ fn without_a_leader_a_lost_pod_keeps_its_traffic() {
         let overrides = ["duration=3min", "services.shop.balancer=Anycast(inner: RoundRobin)", &faults, check];
         support::run("cluster-per-region", &overrides).checks[0].value.unwrap()
     };
-    // The pod has a twelfth of the requests.
+    // Without a quorum, the lost pod keeps receiving its twelfth of the requests, and they fail.
     assert!(failed_later(1) < 0.1 && (7.5..9.0).contains(&failed_later(2)), "{}", failed_later(2));
 }

@@ -15,7 +15,7 @@ use crate::support::incidents::{causes, load, path, run};
 const SCENARIO: &str = "stateful-set";
 const PARALLEL: &str = "services.db.stateful.pod_management=Parallel";
 
-/// A pod in one second of a run.
+/// The state of a pod at one second of a run.
 #[derive(Clone, Copy, Debug, PartialEq)]
 struct Pod {
     ordinal: u32,
@@ -25,7 +25,7 @@ struct Pod {
     state: PodState,
 }
 
-/// The pods in each second of a run, in which all invariants hold.
+/// The state of all pods at each second of a run. The world's invariants are checked at each second too.
 struct Timeline(Vec<Vec<Pod>>);
 
 impl Timeline {
@@ -111,7 +111,7 @@ fn impossible_and_ineffective_settings_are_rejected() {
 }
 
 #[test]
-fn the_usual_fixes_are_offered_and_valid() {
+fn advice_suggests_valid_node_fencing_pod_management_volume_and_spread_changes() {
     let base = [
         r#"faults=[(what: LoseZone, when: At("2min"))]"#,
         r#"releases=[(service: "db", when: At("1min"), version: (name: "v2"))]"#,
@@ -147,7 +147,7 @@ fn a_release_that_cannot_reach_all_pods_gets_a_warning() {
 }
 
 #[test]
-fn the_library_scenario_shows_what_its_comment_claims() {
+fn the_stuck_stateful_set_scenario_has_the_documented_causes_and_recovery_times() {
     let taint = "cluster.node_lifecycle.out_of_service_after=30s";
     let cases: [(&[&str], Option<f64>, &str); 4] = [
         (&[], None, "is not replaced while its node is unreachable"),

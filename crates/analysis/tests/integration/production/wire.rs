@@ -1,4 +1,4 @@
-//! Error detail for policies, and the diagnosis of connection problems.
+//! Tests how policies react to error statuses, and how connection problems are diagnosed.
 
 mod causes;
 mod recorded;

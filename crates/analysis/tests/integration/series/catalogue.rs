@@ -16,7 +16,7 @@ fn selector(metric: &str, labels: &[(&str, &str)]) -> Selector {
 }
 
 #[test]
-fn every_metric_is_exported_and_every_series_is_covered() {
+fn the_metric_catalogue_matches_the_series_that_a_run_exports() {
     let overrides = [
         "duration=2min",
         "monitoring.scrape_interval=10s",
@@ -40,7 +40,7 @@ fn every_metric_is_exported_and_every_series_is_covered() {
     let exported: BTreeSet<&str> = all.iter().map(|series| &*series.metric).collect();
     let listed: BTreeSet<&str> = all_metrics().map(|(name, ..)| name).collect();
     assert_eq!(exported.symmetric_difference(&listed).collect::<Vec<_>>(), [&""; 0]);
-    // The other buckets differ only in `le`.
+    // Check only the +Inf bucket of each histogram, because the other buckets differ only in `le`.
     for series in all.iter().filter(|series| series.labels.iter().all(|(name, value)| name != "le" || value == "+Inf"))
     {
         let labels: Vec<(&str, &str)> = series.labels.iter().map(|(name, value)| (&**name, &**value)).collect();
@@ -49,7 +49,7 @@ fn every_metric_is_exported_and_every_series_is_covered() {
 }
 
 #[test]
-fn a_selector_that_cannot_match_has_a_reason() {
+fn the_catalogue_explains_why_a_selector_cannot_match() {
     let exports = Exports::of(&parse(OUTAGE, &[], Path::new(".")).unwrap().scenario);
     let covers = |metric, labels: &[(&str, &str)]| exports.covers(&selector(metric, labels));
     let value = |label: &str| Err(NoSeries::Value(label.to_owned()));

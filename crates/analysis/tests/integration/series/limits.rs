@@ -24,7 +24,7 @@ fn too_many_subquery_steps_are_refused_with_file_rule_and_limit() {
         "x.yaml:1: Deep: its subqueries exceed the limit of 100,000 steps per evaluation",
     );
     assert_has(&errors_for("max_over_time(up[1d:1s]) > 1"), "exceed the limit of 100,000,000 steps per run");
-    // A rule that is never evaluated costs nothing.
+    // A rule on an unsimulated metric is never evaluated, so the step limit does not apply to it.
     assert_eq!(errors_for(&nested("not_simulated")), "");
     let detector =
         |query: &str| errors("detector", &format!("anomalies: {{ \"Odd\": (query: {query:?}) }}"), "", "10h");

@@ -21,7 +21,7 @@ fn mappings_rename_metrics_labels_and_values() {
         ("Original", r#"http_request_duration_seconds_count{code="500", handler="buy"}"#),
         ("Removed", r#"up{node=""}"#),
     ];
-    // The generated rules still find their series.
+    // Add an SLO to check that its generated rules still match the renamed series.
     let slo = r#"monitoring.slos={ "shop": (objective: "99.9%") }"#;
     let expected = ["Copy", "CopyBucket", "Cpu", "ErrorBudgetBurn", "Original", "Removed"];
     assert_fired("mappings", OUTAGE, &alerts, &[mappings, slo], &expected);
@@ -44,7 +44,7 @@ fn a_mapping_that_would_do_nothing_is_rejected() {
 }
 
 #[test]
-fn metadata_names_the_workload_and_its_labels() {
+fn service_metadata_sets_the_workload_name_and_labels_in_series() {
     let metadata = r#"services.shop.metadata=(namespace: "prod", name: "web", service: "www", kind: DaemonSet,
         labels: { "app.kubernetes.io/part-of": "store" })"#;
     let alerts = [

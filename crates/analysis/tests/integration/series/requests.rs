@@ -4,7 +4,8 @@ use super::{OUTAGE, assert_fired, fired, load, rules, scraped, total};
 use crate::support::fixtures::series::FROZEN;
 use crate::support::simulate;
 
-/// The name, the counter, and the matcher of its errors.
+/// The request counters of common libraries and proxies, as (alert name, metric name, label matchers that select
+/// errors).
 const SPELLINGS: [(&str, &str, &str); 13] = [
     ("Grpc", "grpc_server_handled_total", r#"grpc_code!="OK""#),
     ("HistogramCount", "http_request_duration_seconds_count", r#"job="shop", code=~"5..""#),
@@ -28,7 +29,7 @@ fn error_ratios() -> String {
 }
 
 #[test]
-fn every_spelling_of_an_error_ratio_fires_and_only_on_errors() {
+fn error_ratio_alerts_fire_under_every_metric_naming_scheme_and_only_on_errors() {
     let namespace = r#"services.shop.metadata=(namespace: "prod")"#;
     let results = simulate(&load("spellings", OUTAGE, &error_ratios(), &[namespace]));
     assert_eq!(fired(&results), SPELLINGS.map(|(name, ..)| name));
@@ -63,7 +64,8 @@ fn servers_count_the_attempts_that_retries_hide() {
     let istio = |reporter| total(&all, "istio_requests_total", &[("reporter", reporter), ("response_code", "502")]);
     assert_eq!(istio("source"), failed);
     assert_eq!(total(&all, "nginx_ingress_controller_requests", &[("status", "502")]), failed);
-    // Of 8 requests, 4 fail once, 2 twice and 1 three times.
+    // Of 8 requests, 4 fail the first attempt, 2 the second and 1 the third: about 7 failed attempts per failed
+    // request.
     assert!((5.0..9.0).contains(&(istio("destination") / failed)), "{} of {failed}", istio("destination"));
     assert_eq!(total(&all, "http_server_requests_seconds_count", &[("status", "502")]), istio("destination"));
 }
@@ -83,7 +85,7 @@ fn counting_requests_does_not_change_the_run() {
 }
 
 #[test]
-fn histograms_have_the_bounds_that_rules_name_in_their_spelling() {
+fn histograms_export_the_bucket_bounds_that_rules_select_as_the_rules_write_them() {
     let slow = |bucket: &str| {
         let metric = bucket.split("_bucket").next().unwrap();
         format!("sum(rate({bucket}[1m])) / sum(rate({metric}_count[1m])) < 0.5")
@@ -109,7 +111,7 @@ fn histograms_have_the_bounds_that_rules_name_in_their_spelling() {
 }
 
 #[test]
-fn a_named_bound_replaces_the_default_spelling_in_quantiles() {
+fn a_bucket_bound_as_written_in_a_rule_replaces_the_default_le_label() {
     let metric = "http_request_duration_seconds_bucket";
     let quantile = format!("histogram_quantile(0.9, rate({metric}[1m])) > 9");
     let named = format!(r#"{metric}{{le="1"}} < 0"#);

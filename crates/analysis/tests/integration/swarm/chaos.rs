@@ -92,7 +92,8 @@ impl Cluster {
             (5 | 6, _) if !self.changes.is_empty() => {
                 let change = self.below(self.changes.len());
                 let change = &self.changes[change];
-                // There is one autoscaler for all servers.
+                // Stage only policy changes. An autoscaler change cannot be staged, because one autoscaler covers all
+                // servers.
                 let stages = if change.contains("policies") { ", stages: [\"30%\"], every: \"20s\"" } else { "" };
                 (format!("Set(values: [\"{change}\"]{stages})"), true)
             }
@@ -125,7 +126,7 @@ impl Cluster {
         self.generator.database.as_ref().is_some_and(|data| data.has_backups)
     }
 
-    /// A fault that drops the database's tables. It stays empty unless an operator restores it.
+    /// Generates a fault that drops the database's tables. The database stays empty unless an operator restores it.
     fn dropped_tables(&mut self) -> String {
         if self.guarantee != Guarantee::None || !self.has_backups() {
             return String::new();
@@ -223,7 +224,7 @@ impl Cluster {
         let amount = if monkey { "" } else { self.pick(&["", "count: 1, ", "count: 3, ", "percent: \"50%\", "]) };
         let target = self.target(scope, amount, workloads);
         let from = match scope {
-            // No service calls itself.
+            // Omit `from` if the target is s0, because no service calls itself.
             FaultScope::Messages | FaultScope::Calls if target.contains("service: \"s0\"") => "",
             FaultScope::Messages | FaultScope::Calls => {
                 self.pick(&["", "from: (workload: \"w0\"), ", "from: (service: \"s0\"), "])
@@ -252,7 +253,7 @@ impl Cluster {
             0 => format!("Times([\"{at}s\", \"{}s\"])", at + 60),
             1 => format!("Every(interval: \"90s\", from: \"{at}s\", until: \"8min\")"),
             2 => "Random(mean: \"2min\", until: \"8min\")".to_owned(),
-            // This schedule never ends, so the system could not recover.
+            // Skip this schedule if the system must recover, because it never stops injecting faults.
             3 if self.guarantee != Guarantee::Recovers => {
                 "BusinessHours(mean: \"3min\", day: Friday, hour: 14)".to_owned()
             }
@@ -271,7 +272,7 @@ impl Cluster {
         (when, false)
     }
 
-    /// One of the releases, by its name.
+    /// Picks the name of a random release.
     fn pick_release(&mut self) -> String {
         let index = self.below(self.released.len());
         self.released[index].clone()

@@ -51,7 +51,8 @@ impl Cluster {
             Guarantee::Recovers,
         ];
         let guarantee = guarantee[generator.rng.below(6)];
-        // A pod that waits for a lock can fail its probes and restart indefinitely.
+        // Use components only if the scenario has no extra guarantee: a pod that waits for a lock can fail its probes
+        // and restart indefinitely.
         generator.components &= guarantee == Guarantee::None;
         generator.maybe_add_database();
         let mut has = |chance| generator.rng.chance(chance) && guarantee == Guarantee::None;
@@ -210,7 +211,7 @@ impl Cluster {
         };
         let pod = self.pod(workers == "None" && !discipline.starts_with("Sharing"));
         let probes = self.probes();
-        // A disruption budget could block a drain indefinitely.
+        // Omit the disruption budget if the system must recover, because it could block a drain indefinitely.
         let lax = self.guarantee == Guarantee::Recovers;
         let budget = self.pick(if lax {
             &["None"]
@@ -313,7 +314,8 @@ impl Cluster {
             "(grace_period: \"0s\")",
             "(on_term: Exit)",
         ]);
-        // A pod that depends on its own service, or stays down, would break the guarantee.
+        // Use these settings only if the scenario has no extra guarantee, which a pod that depends on its own service
+        // or stays down would break.
         let needs = match self.guarantee {
             Guarantee::None => {
                 self.pick(&["", "stays_down: true, ", "needs: [\"s0\"], ", "needs: [\"s0\"], waits: true, "])
@@ -378,7 +380,7 @@ impl Cluster {
             "users: (count: 5, think: Exponential(mean: \"2s\"))",
             "users: (count: 2, think: \"0s\")",
         ]);
-        // Without think time or backoff, immediate failures would cause an endless loop.
+        // Give users without think time a retry backoff, because immediate failures would otherwise loop endlessly.
         let policies = if arrivals.contains("\"0s\")") && arrivals.starts_with("users") {
             "Retry(attempts: 1000, first: \"500ms\", max: \"1s\")".to_owned()
         } else {
@@ -397,7 +399,8 @@ impl Cluster {
 
     /// Generates releases, which may overlap, of services without replica groups.
     fn releases(&mut self) -> String {
-        // A release ignores disruption budgets, and a bad version does not recover.
+        // Generate no releases if the scenario has an extra guarantee: a release ignores disruption budgets, and a bad
+        // version does not recover.
         if self.guarantee != Guarantee::None || self.uniform.is_empty() || !self.generator.rng.chance(0.6) {
             return String::new();
         }

@@ -60,7 +60,7 @@ pub(super) fn extend(seed: u64, text: &str) -> String {
         overrides.push(format!("workloads.{name}.connection=(clients: {}, {})", 1 + rng.below(4), client(&mut rng)));
     }
     for name in scenario.services.keys() {
-        // Each choice that is valid replaces the previous one.
+        // Try two random sets of server settings. The last valid set is kept.
         for _ in 0..2 {
             let fields: Vec<&str> = SERVER_SETTINGS.iter().copied().filter(|_| rng.chance(0.4)).collect();
             overrides.push(format!("services.{name}.server=({})", fields.join(", ")));

@@ -37,7 +37,7 @@ const FAULTS: &[&str] = &[
     r#"Latency(delay: Exponential(mean: "300ms"))"#,
 ];
 
-/// The scenario with a random choice of those additions that are valid in it.
+/// Adds random CPU, routing and remote component settings to a scenario, keeping only those that validate.
 pub(super) fn extend(seed: u64, text: &str) -> String {
     let mut rng = RequestRng::new(seed);
     let load = |source: &Source| gameday_analysis::parse(&Source::new("swarm", source.text()), Path::new(".")).ok();

@@ -311,7 +311,8 @@ impl Generator {
             "Anycast(convergence: \"3s\")",
             "Tiers([(split: Copies(2)), (split: Zone, balancer: Random), (balancer: PeakEwma)])",
         ];
-        // `Tiers` cannot route to the server that has the data.
+        // Exclude `Tiers`, the last entry, for the database service, because it cannot route to the server that has the
+        // data.
         self.pick(&ALL[..ALL.len() - usize::from(self.hosts_database(index))])
     }
 

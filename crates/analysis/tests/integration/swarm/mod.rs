@@ -128,7 +128,7 @@ fn run_checked(loaded: &Loaded, guarantee: Guarantee) -> (u64, u64) {
     found
 }
 
-/// Like `run_checked`, but without the checks and with the fast path disabled.
+/// Runs a scenario without invariant checks and with the fast path disabled. Returns its digest and event count.
 fn run(loaded: &Loaded) -> (u64, u64) {
     let mut sim = start(loaded);
     sim.prime(|world, _| world.disable_fast_path());
@@ -136,7 +136,7 @@ fn run(loaded: &Loaded) -> (u64, u64) {
     (sim.digest(), sim.events())
 }
 
-/// The seeds that were asked for, or else a sample of the first ones.
+/// The seeds in `GAMEDAY_SEEDS`, or else a sample of the seeds below `first`.
 fn seeds(first: u64) -> Vec<u64> {
     let chosen = std::env::var("GAMEDAY_SEEDS").ok();
     match chosen.as_deref().and_then(|text| text.split_once("..")) {

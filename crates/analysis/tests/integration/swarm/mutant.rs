@@ -222,7 +222,7 @@ fn extremes(token: &str) -> Option<&'static [&'static str]> {
     }
 }
 
-/// The mutant of this number: one of the files, changed in one to five places.
+/// Picks one of `files` and applies one to five mutations, using `number` as the random seed.
 pub(crate) fn mutant(number: u64, files: &[Tokens]) -> String {
     let mut rng = Seed::new(number).stream("fuzz");
     let mut mutant = files[rng.below(files.len())].clone();

@@ -21,7 +21,7 @@ const STATEFUL_SET_SETTINGS: &[&str] = &[
 const NODE_LIFECYCLE_SETTINGS: &[&str] = &["out_of_service_after=10s", "delete_after=30s", "toleration=5s"];
 const ACTIONS: &[&str] = &["OutOfService", "DeleteNodes", "ForceDeletePods"];
 
-/// The scenario with a random choice of those additions that are valid in it.
+/// Adds random StatefulSet and node lifecycle settings to a scenario, keeping only those that validate.
 pub(super) fn extend(seed: u64, text: &str) -> String {
     let mut rng = RequestRng::new(seed).branch(1);
     let load = |source: &Source| gameday_analysis::parse(&Source::new("swarm", source.text()), Path::new(".")).ok();

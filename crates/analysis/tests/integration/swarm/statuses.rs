@@ -22,7 +22,7 @@ const SERVICE_SETTINGS: &[&str] = &[
     r#"error_rate="10%""#,
 ];
 
-/// The scenario with a random choice of those additions that are valid in it.
+/// Adds random error statuses and status-based policies to a scenario, keeping only those that validate.
 pub(super) fn extend(seed: u64, text: &str) -> String {
     let mut rng = RequestRng::new(seed);
     let load = |text: &str| gameday_analysis::parse(&Source::new("swarm", text), Path::new(".")).ok();

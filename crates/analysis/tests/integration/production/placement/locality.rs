@@ -31,7 +31,7 @@ fn prefer_same_zone_is_another_name_for_prefer_close() {
 }
 
 #[test]
-fn every_balancer_stays_in_the_zone() {
+fn prefer_close_keeps_calls_in_the_callers_zone_with_every_balancer() {
     for balancer in [
         "Random()",
         "RoundRobin()",
@@ -63,7 +63,7 @@ fn every_balancer_stays_in_the_zone() {
 }
 
 #[test]
-fn a_zone_without_replicas_uses_all_of_them() {
+fn a_caller_in_a_zone_without_replicas_uses_the_replicas_of_all_zones() {
     let results = light(&["services.front.replicas=3", "services.api.replicas=2"]);
     let taken = taken(&results, 2);
     assert_eq!(failed(&results), 0.0);
@@ -103,13 +103,13 @@ fn a_queue_moves_to_other_zones_when_its_zone_loses_its_last_replica() {
     ]);
     // The first zone serves under 20 of the 30 req/s, so it has a queue when its replica is deregistered.
     assert!(metric(&results, "workload", "users", "latency.p99") > 1_000.0);
-    // Only the requests in progress are left at the end, not that queue of about 50.
+    // The queue of about 50 requests has drained, so only requests in progress are unfinished at the end.
     assert!(results.metric("workload", "users", "unfinished").is_none_or(|unfinished| unfinished.value < 10.0));
     assert_eq!(failed(&results), 0.0);
 }
 
 #[test]
-fn failover_spills_as_replicas_are_ejected() {
+fn locality_failover_sends_traffic_to_other_zones_as_local_replicas_are_ejected() {
     // Of the two replicas in the caller's zone, one fails and is ejected: the zone keeps 50% × 1.4 of the traffic.
     let share = |locality: &str| {
         let results = light(&[

@@ -44,7 +44,8 @@ fn weights_follow_envoys_formula() {
 
 #[test]
 fn a_new_pod_ramps_up_with_every_supported_balancer() {
-    // Over the window, the mean of w / (1 + w) is 0.31, against 0.5 without slow start.
+    // With ramping weight w, the new pod's traffic share w / (1 + w) averages 0.31 over the window, against 0.5 without
+    // slow start.
     for balancer in [
         "RoundRobin()",
         "Random()",
@@ -62,7 +63,7 @@ fn a_new_pod_ramps_up_with_every_supported_balancer() {
 }
 
 #[test]
-fn pods_that_run_from_the_start_are_warm() {
+fn slow_start_does_not_apply_to_the_initial_pods() {
     let groups = r#"services.api.groups=[(replicas: 1), (replicas: 1, error_rate: "100%")]"#;
     let without = run("slow-start", &[groups, "services.api.routing.slow_start=None"]);
     assert_eq!(failed(&run("slow-start", &[groups])), failed(&without));
@@ -82,7 +83,7 @@ fn unsupported_balancers_and_values_are_rejected() {
 }
 
 #[test]
-fn advise_is_offered_slow_start_for_pods_that_warm_up() {
+fn advice_suggests_slow_start_for_pods_that_warm_up() {
     let warm_up = r#"services.api.pod.warm_up=(slowdown: 4, duration: "2min")"#;
     assert!(is_offered("prefer-close", &[warm_up], "services.api.routing.slow_start"));
     assert!(!is_offered(

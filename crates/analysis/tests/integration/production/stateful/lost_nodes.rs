@@ -1,4 +1,5 @@
-//! A pod on a lost node, and what frees it. A new pod is ready 28 s after it has a node and its volume is free.
+//! When a StatefulSet pod on a lost node is replaced. A new pod is ready 28 s after it has a node and its volume is
+//! detached.
 
 use super::{PARALLEL, SCENARIO, Timeline, assert_at, assert_cause, causes};
 use crate::support::incidents::run;
@@ -43,9 +44,9 @@ fn a_forced_deletion_leaves_the_volume_attached_for_six_minutes() {
 }
 
 #[test]
-fn the_out_of_service_taint_frees_pod_and_volume_at_the_next_collection() {
+fn the_out_of_service_taint_frees_pod_and_volume_at_the_next_pod_garbage_collection() {
     assert_at(recovery(&[LOST, &action("OutOfService", 310)]), 320 + 28);
-    // The collector waits until the node is marked unreachable.
+    // The pod garbage collector acts only after the node is marked unreachable.
     assert_at(recovery(&[LOST, &action("OutOfService", 125)]), 180 + 28);
     assert_at(recovery(&[LOST, "cluster.node_lifecycle.out_of_service_after=1min"]), 240 + 28);
     let both = r#"actions=[(do: ForceDeletePods, when: At("200s")), (do: OutOfService, when: At("300s"))]"#;
@@ -59,7 +60,7 @@ fn a_deleted_node_is_quarantined_and_keeps_its_volume_for_six_minutes() {
 }
 
 #[test]
-fn remedies_leave_healthy_pods_alone_and_also_help_deployments() {
+fn lost_node_remedies_do_not_affect_healthy_pods_and_also_work_for_deployments() {
     let calm = Timeline::new(&["duration=3min"]);
     for what in ["OutOfService", "DeleteNodes", "ForceDeletePods"] {
         assert_eq!(Timeline::new(&["duration=3min", &action(what, 60)]).0, calm.0, "{what}");
@@ -85,13 +86,13 @@ fn a_stuck_pod_blocks_drains_and_rollouts() {
 }
 
 #[test]
-fn a_node_that_fails_during_the_attachment_starts_it_again() {
+fn volume_attachment_restarts_if_the_node_fails_during_it() {
     let overrides = [
         r#"actions=[(do: DeletePods, target: (service: "db", pod: 1), when: At("115s"))]"#,
         r#"faults=[(what: LoseNodes, target: (service: "db", pod: 1), when: At("2min"), lasts: "30s")]"#,
     ];
     assert_at(recovery(&overrides), 150 + 28);
-    // The volume was never mounted there, so nothing delays its detachment.
+    // The volume was never mounted on the lost node, so it detaches without delay.
     let force = r#"actions=[
         (do: DeletePods, target: (service: "db", pod: 1), when: At("115s")),
         (do: ForceDeletePods, when: At("200s")),

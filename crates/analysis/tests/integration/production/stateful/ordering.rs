@@ -46,7 +46,7 @@ fn scale_in_starts_at_the_highest_ordinal() {
 }
 
 #[test]
-fn a_stuck_pod_stops_an_ordered_autoscaler() {
+fn a_stuck_pod_blocks_autoscaling_under_ordered_pod_management() {
     let overrides = [
         r#"faults=[(what: LoseNodes, target: (service: "db", pod: 0), when: At("10s"))]"#,
         r#"services.db.autoscaler=Hpa(min: 3, max: 4, cpu: "10%")"#,
@@ -114,7 +114,7 @@ fn an_ordered_rollback_waits_until_the_broken_pod_is_deleted() {
 }
 
 #[test]
-fn a_release_can_be_scaled_and_superseded() {
+fn all_pods_reach_the_latest_version_despite_a_scale_out_and_a_superseding_release() {
     let releases = r#"releases=[
         (service: "db", when: At("50s"), version: (name: "v2")),
         (service: "db", when: At("90s"), version: (name: "v3")),

@@ -33,7 +33,7 @@ fn the_cluster_autoscaler_adds_one_node_in_the_zone_of_the_volume() {
         let overrides = ["duration=6min", THREE_NODES, "nodes.main.scale=(min: 3, max: 4)", &drain(ordinal)];
         let timeline = Timeline::new(&overrides);
         assert_eq!(timeline.last(ordinal), timeline.pod(0, ordinal));
-        // A scan within 10 s, and 60 s of provisioning.
+        // Recovery includes up to 10 s until the autoscaler's next scan, and 60 s to provision the node.
         assert!(timeline.ready(121, ordinal).is_some_and(|second| (208..=222).contains(&second)));
     }
 }
@@ -48,7 +48,7 @@ fn the_cluster_autoscaler_keeps_the_last_node_in_the_zone_of_a_volume() {
 }
 
 #[test]
-fn a_claim_keeps_its_zone_while_it_is_scaled_in() {
+fn pods_return_to_the_zones_of_their_volumes_after_scaling_to_zero_and_back() {
     let scales = r#"actions=[
         (do: Scale(service: "db", to: 0), when: At("1min")),
         (do: Scale(service: "db", to: 3), when: At("2min")),
@@ -61,7 +61,7 @@ fn a_claim_keeps_its_zone_while_it_is_scaled_in() {
 }
 
 #[test]
-fn only_a_regional_volume_survives_the_loss_of_its_zone_and_none_that_of_its_region() {
+fn a_regional_volume_survives_a_zone_loss_but_no_volume_survives_a_region_loss() {
     let fenced = ["cluster.node_lifecycle.out_of_service_after=0s", "services.db.pod.spread=[]", PARALLEL];
     let two_regions = r#"regions={"eu": (city: "london", zones: 3), "us": (city: "new-york", zones: 3)}"#;
     for nodes in ["nodes.main.count=24", "nodes={}"] {
@@ -84,7 +84,7 @@ fn a_local_volume_ties_its_pod_to_one_node() {
 }
 
 #[test]
-fn an_overload_after_the_loss_of_a_zone_names_the_volume() {
+fn diagnosis_blames_an_overload_after_a_zone_loss_on_the_volume_location() {
     let overrides = [
         "duration=10min",
         r#"faults=[(what: LoseZone, when: At("2min"))]"#,

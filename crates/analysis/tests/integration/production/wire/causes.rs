@@ -27,33 +27,33 @@ fn assert_diagnosed(overrides: &[&str], cause: &str, setting: &str) {
 }
 
 #[test]
-fn a_stream_limit_is_named() {
+fn diagnosis_blames_the_http2_stream_limit() {
     let limit = "services.api.server=(max_streams: 3)";
     assert_diagnosed(&[limit], "stream limit at api", "max_streams");
     assert_diagnosed(&[limit], "stream limit at api", "min_connections");
 }
 
 #[test]
-fn the_connection_limit_of_a_client_is_named() {
+fn diagnosis_blames_the_connection_limit_of_a_client() {
     let limit = "services.front.upstreams.api=(max_connections: 4)";
     assert_diagnosed(&[limit], "client connection limit at api", "max_connections");
 }
 
 #[test]
-fn worker_connections_are_named_at_the_proxy() {
+fn diagnosis_blames_the_worker_connections_limit_of_a_proxy() {
     let overrides = ["services.front.upstreams.api=(balancing: L7)", "services.front.server=(worker_connections: 7)"];
     assert_diagnosed(&overrides, "worker connections at front", "worker_connections");
 }
 
 #[test]
-fn addresses_of_deleted_pods_are_named() {
+fn diagnosis_blames_stale_addresses_of_deleted_pods() {
     let client = r#"services.front.upstreams.api=(balancing: L7, resolve: AtStart, connect_timeout: "1s")"#;
     let delete = r#"faults=[(what: DeletePods(), target: (service: "api", count: 1), when: At("20s"))]"#;
     assert_diagnosed(&[client, delete], "stale addresses at api", "resolve");
 }
 
 #[test]
-fn new_replicas_that_a_client_has_not_resolved_are_named() {
+fn diagnosis_blames_uneven_load_on_a_client_that_has_not_resolved_new_replicas() {
     let overrides = [
         "services.front.upstreams.api=(protocol: Grpc, balancing: L7, resolve: OnReconnect)",
         "services.api.workers=4",
@@ -64,7 +64,7 @@ fn new_replicas_that_a_client_has_not_resolved_are_named() {
 }
 
 #[test]
-fn a_replica_with_more_connections_than_the_others_is_named() {
+fn diagnosis_blames_uneven_load_on_unevenly_pinned_connections() {
     // Three connections put two thirds of the load on one of two replicas, and none is idle.
     let overrides = [
         "services.front.upstreams.api=(protocol: Grpc, min_connections: 3)",
@@ -75,13 +75,13 @@ fn a_replica_with_more_connections_than_the_others_is_named() {
 }
 
 #[test]
-fn a_short_grace_period_at_the_maximum_age_is_named() {
+fn diagnosis_blames_a_short_grace_period_at_the_maximum_connection_age() {
     let server = r#"services.api.server=(max_age: "1s", max_age_grace: "10ms")"#;
     assert_diagnosed(&[server], "connection age at api", "max_age_grace");
 }
 
 #[test]
-fn connections_to_a_lost_node_are_named() {
+fn diagnosis_traces_dead_connections_and_connect_timeouts_to_a_lost_node() {
     let lose = r#"faults=[(what: LoseNodes, target: (service: "api", pod: 0), when: At("20s"), lasts: "1h")]"#;
     let dead = run("connection-causes", &[lose]);
     assert_eq!(chain(&dead), "dead connection at api < lost node at api");
@@ -125,14 +125,14 @@ fn a_crash_is_not_mistaken_for_the_keep_alive_race() {
 }
 
 #[test]
-fn a_pool_that_stays_on_the_old_replicas_is_named() {
+fn diagnosis_reports_that_pooled_connections_do_not_reach_new_replicas() {
     let results = run("grpc-by-pool", &["components.channel.max=100", "duration=5min"]);
     let root = results.troubles[0].why.chain.last().expect("there is a root cause");
     assert_eq!(root.claim, "load does not reach the new replicas of ingest");
 }
 
 #[test]
-fn same_zone_routing_is_named_when_it_saturates_a_zone() {
+fn diagnosis_blames_same_zone_routing_that_saturates_one_zone() {
     assert_eq!(chain(&run("prefer-close", &[])), "overload at api < uneven load at api < same-zone routing at api");
     // With a caller in each zone, the service is saturated as a whole.
     let even = run("prefer-close", &["services.front.replicas=3", "workloads.users.rate=300/s", "duration=10s"]);
@@ -140,7 +140,7 @@ fn same_zone_routing_is_named_when_it_saturates_a_zone() {
 }
 
 #[test]
-fn the_lag_limit_is_named_when_it_prevents_a_failover() {
+fn diagnosis_blames_the_lag_limit_that_blocks_failover() {
     let lagging = ["workloads.writers.rate=10/s", "components.rows.record_size=20KiB"];
     assert_eq!(chain(&run("patroni-lag", &lagging)), "no primary at db < failover lag limit at db");
     let raised = [&lagging[..], &["components.rows.replication.maximum_lag_on_failover=30MiB"]].concat();

@@ -1,4 +1,5 @@
-//! The connection model against what HAProxy 2.6.12, grpcio 1.86.1 and nginx 1.22.1 did in `tests/reality/`.
+//! Compares the connection model with measurements of HAProxy 2.6.12, grpcio 1.86.1 and nginx 1.22.1 from
+//! `tests/reality/`.
 
 use std::path::Path;
 
@@ -44,7 +45,7 @@ fn grpc_shares(server: &str) -> [[f64; 4]; 2] {
 }
 
 #[test]
-fn grpc_load_is_shared_as_behind_haproxy() {
+fn grpc_load_per_server_matches_measurements_behind_haproxy() {
     for (server, real) in [
         ("", [[60.0, 40.0, 0.0, 0.0], [60.0, 40.0, 0.0, 0.0]]),
         (r#"max_age: "1s""#, [[50.0, 50.0, 0.0, 0.0], [25.0, 24.9, 24.9, 25.2]]),
@@ -56,9 +57,10 @@ fn grpc_load_is_shared_as_behind_haproxy() {
 }
 
 #[test]
-fn the_keep_alive_race_occurs_as_behind_nginx() {
+fn the_number_of_keep_alive_races_matches_measurements_behind_nginx() {
     let resend = r#"Retry(attempts: 10, first: "0s", retry_on: [ConnectionError])"#;
-    // The fewest and the most races in two real runs. Requests near the edge of the window fall on either side of it.
+    // `fewest` and `most` are the race counts of two real runs, which differ because requests near the edge of the race
+    // window can fall on either side.
     // The last column is the simulated count in docs/validation.md, which is exact because the arrivals are replayed.
     for (proxy, server, policies, fewest, most, documented) in [
         ("60s", "300ms", "", 39.0, 42.0, 37.0),

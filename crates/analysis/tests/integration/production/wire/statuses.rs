@@ -123,7 +123,7 @@ fn a_full_queue_responds_with_the_status_for_overload() {
 }
 
 #[test]
-fn the_status_survives_hedging_and_a_budget() {
+fn retrying_by_status_works_with_hedging_and_a_retry_budget() {
     let api = r#"replicas: 2, workers: None, endpoints: { "get": [Sleep("10ms"), Fail(503)] }"#;
     let call = r#"Retry(attempts: 2, first: "0s", retry_on: [Status(503)],
         budget: Tokens(per_call: "100%", size: 1000)), Hedge(after: "1ms")"#;
@@ -179,7 +179,7 @@ fn invalid_statuses_are_reported() {
 }
 
 #[test]
-fn statuses_that_nothing_selects_on_get_a_warning() {
+fn statuses_that_no_policy_matches_on_get_a_warning() {
     let warnings = |users: &str| {
         let system = System { users, gateway: "statuses: (dependency: Nginx)", api: HEALTHY, ..System::default() };
         language::validate::unused_statuses(&system.load().unwrap().scenario).len()
