@@ -63,7 +63,8 @@ pub(crate) enum Due {
     Resume(TaskId, Admission),
     /// Notifies the components of a change in a replica's process.
     NotifyComponents(ReplicaId, ProcessEvent),
-    /// Tells a component how many models, including itself, time-share a replica's GPUs; 0 if it has left the replica.
+    /// Tells a model component how many models, including itself, time-share a replica's GPUs. 0 means that the model
+    /// was unloaded from that replica.
     ShareGpus(ComponentId, ReplicaId, u32),
     /// Sends a mirrored request to the version under test.
     Mirror(CallId),
@@ -73,7 +74,7 @@ pub(crate) enum Due {
     SyncStatefulSet(ReplicaSetId),
     /// Picks another replica for a queued attempt whose replica is gone.
     Reassign(CallId, u32),
-    /// A replica may have capacity for the attempts that are queued in front of it.
+    /// Checks whether a replica can now take attempts from its proxy's pending queue.
     ServeQueue(ReplicaId),
     /// Applies a command that was issued at the given time.
     Apply(Command, Time),
@@ -101,7 +102,7 @@ pub struct World {
     pub(crate) chaos: Chaos,
     pub(crate) pipelines: Pipelines,
     pub(crate) agenda: VecDeque<Due>,
-    /// The number of queued tasks whose start is in progress on the call stack.
+    /// The current recursion depth of finishing tasks that start the next queued task.
     pub(crate) nested_starts: u16,
     /// How messages travel, indexed by route.
     pub(crate) transits: Vec<Transit>,
@@ -198,7 +199,7 @@ impl World {
         self.servers.exchange_balancer(Time::ZERO, service, balancer);
     }
 
-    /// Sends every request through the general path. The results must be the same, which tests verify with this.
+    /// Disables the request fast path. Tests use this to verify that the fast path does not change the results.
     pub fn disable_fast_path(&mut self) {
         self.fast_path = false;
     }
@@ -223,7 +224,8 @@ impl World {
         self.start_unless(cx, &|| false);
     }
 
-    /// Like [`World::start`], but returns early if `stopped` returns true. Placing a million pods takes minutes.
+    /// Starts the world like [`World::start`], but can be interrupted by `stopped`, because placing a million pods
+    /// takes minutes.
     pub fn start_unless(&mut self, cx: &mut Cx<'_, World>, stopped: &dyn Fn() -> bool) {
         let transit = |route| match self.network.fixed(route) {
             Some(SimDuration::ZERO) => Transit::Instant,
@@ -265,7 +267,8 @@ impl World {
         cx.halt();
     }
 
-    /// Processes one agenda item. The caller handles the two most frequent kinds itself, to avoid this large function.
+    /// Processes one agenda item. For speed, `drain_agenda` handles the two most frequent kinds without calling this
+    /// large function.
     #[inline(never)]
     fn process_agenda_item(&mut self, cx: &mut Cx<'_, World>, due: Due) {
         match due {
@@ -375,7 +378,7 @@ impl sim::World for World {
     type Event = Event;
     type Fact = Fact;
 
-    // The event loop calls this from a single place.
+    // Inlining this large function duplicates no code, because the event loop is its only caller.
     #[inline(always)]
     fn handle(&mut self, cx: &mut Cx<'_, World>, event: Event) {
         match event {

@@ -15,7 +15,7 @@ struct Line<'a> {
     request_time: String,
 }
 
-/// The access log, one line per request.
+/// Formats the access log, with one JSON line per request.
 pub fn text(log: &AccessLog) -> String {
     let requests: Vec<String> = log.targets.iter().map(|target| format!("GET /{target} HTTP/1.1")).collect();
     let mut bytes = Vec::new();

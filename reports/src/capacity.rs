@@ -6,7 +6,7 @@ use crate::plot::{self, Plot};
 #[derive(Clone, Debug, Default, PartialEq)]
 #[non_exhaustive]
 pub struct Curve {
-    /// In ascending order of load.
+    /// The measured points, in ascending order of load.
     pub points: Vec<LoadPoint>,
     /// The current load.
     pub today: f64,
@@ -30,7 +30,7 @@ pub struct LoadPoint {
 }
 
 impl LoadPoint {
-    /// The offered `rate`, the percentage of good requests, and the median and 99th percentile of the latency.
+    /// Creates a point from the offered `rate`, the percentage of good requests, and the p50 and p99 latencies.
     pub fn new(rate: f64, good_share: Option<f64>, (p50_ms, p99_ms): (Option<f64>, Option<f64>)) -> LoadPoint {
         LoadPoint { rate, good_share, p50_ms, p99_ms }
     }

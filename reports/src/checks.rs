@@ -7,9 +7,10 @@ use crate::{format, placeholder};
 /// The value of [`Check::during`] for a check that covers the whole run.
 const WHOLE_RUN: &str = "whole run";
 
-/// The observed value, with its margin if `margin` is set: "212.0 ± 6.4 ms".
+/// Formats a check's observed value, with its margin of error if `margin` is set: "212.0 ± 6.4 ms".
 ///
-/// Prefer [`observed`], which also detects a placeholder in only some of the replications.
+/// Prefer [`observed`], which also shows "n/a" when only some replications recorded the sentinel for an unmeasurable
+/// value.
 pub(crate) fn format_value(check: &Check, margin: bool) -> String {
     let Some(value) = check.value else { return format::MISSING.to_owned() };
     match placeholder::text(&check.figure).filter(|_| placeholder::is_placeholder(&check.figure, value)) {
@@ -19,7 +20,7 @@ pub(crate) fn format_value(check: &Check, margin: bool) -> String {
     }
 }
 
-/// The observed value of one of the checks in `results`, with its margin if `margin` is set.
+/// Formats the observed value of a check in `results`, with its margin of error if `margin` is set.
 pub(crate) fn observed(results: &Results, check: &Check, margin: bool) -> String {
     let is_in = |value| placeholder::is_in_mean(&check.figure, value, check.high, results.replications);
     let text = placeholder::text(&check.figure).filter(|_| check.value.is_some_and(is_in));
@@ -61,12 +62,12 @@ pub(crate) fn describe(results: &Results, check: &Check, margin: bool) -> String
     format!("{result} (target: {})", check.demand)
 }
 
-/// One warning for each fault or action that hit nothing.
+/// Returns a warning for each fault or action that matched no target.
 pub(crate) fn misses(results: &Results) -> Vec<String> {
     results.missed().iter().map(|missed| format!("Warning: {}.", missed.describe())).collect()
 }
 
-/// "1 fault hit nothing", if any fault or action did.
+/// Counts the faults and actions that matched no target, as in "1 fault hit nothing". Returns `None` if there are none.
 pub(crate) fn miss_count(results: &Results) -> Option<String> {
     let missed = results.missed();
     let count = |kind| {
@@ -123,7 +124,7 @@ mod tests {
     use crate::sample;
 
     #[test]
-    fn a_placeholder_is_not_an_observed_value() {
+    fn sentinel_latency_of_failed_requests_is_shown_as_not_available() {
         let results = sample::checked();
         let check = |value: f64, high: f64| Check {
             figure: "crowd.latency_all.p99".to_owned(),
@@ -132,7 +133,7 @@ mod tests {
             ..results.checks[0].clone()
         };
         assert_eq!(format_value(&check(3_600_000.0, 3_600_000.0), true), "n/a (over 1% failed)");
-        // One of the five replications had the placeholder.
+        // This mean results if one of the five replications recorded the one-hour sentinel latency of failed requests.
         let results = Results { checks: vec![Check { verdict: Verdict::Fail, ..check(720_100.0, 2.7e6) }], ..results };
         let junit = crate::junit::text(&results, true);
         let markdown = crate::markdown::summary(&results, "");

@@ -82,9 +82,9 @@ pub(crate) struct HealingOutcomes {
     pub(crate) action: String,
     pub(crate) succeeded: f64,
     pub(crate) failed: f64,
-    /// The number that were still in progress at the end of the run.
+    /// The number of actions that were still in progress at the end of the run.
     pub(crate) unfinished: f64,
-    /// The mean duration of a success, in seconds; NaN if there was none.
+    /// The mean duration of the successful actions, in seconds; NaN if none succeeded.
     pub(crate) took_s: f64,
 }
 
@@ -93,7 +93,8 @@ impl HealingOutcomes {
         self.succeeded + self.failed + self.unfinished
     }
 
-    /// ", 10 in progress" if any were unfinished at the end of the run; otherwise empty.
+    /// Returns a suffix such as ", 10 in progress" if any actions were unfinished at the end of the run, or else an
+    /// empty string.
     pub(crate) fn in_progress_suffix(&self) -> String {
         match self.unfinished {
             some if some > 0.0 => format!(", {} in progress", format::count(some)),
@@ -102,7 +103,7 @@ impl HealingOutcomes {
     }
 }
 
-/// Self-healing by cause and action, the most frequent first.
+/// Groups the self-healing metrics by cause and action, the most frequent first.
 pub(crate) fn healing_outcomes(results: &Results) -> Vec<HealingOutcomes> {
     let mut all: Vec<HealingOutcomes> = Vec::new();
     for measured in results.of_kind("cluster") {
@@ -155,7 +156,7 @@ pub(crate) fn facts(results: &Results) -> Vec<(&'static str, String)> {
     facts.into_iter().filter_map(|(name, fact)| Some((name, fact?))).collect()
 }
 
-/// A value with its margin, unless that is zero. Only `%` and `$` are shown as units.
+/// Formats a value with its margin of error, omitting a zero margin. Only `%` and `$` are shown as units.
 pub(crate) fn count(measured: &MetricValue) -> String {
     let unit = if matches!(measured.metric.unit.as_str(), "%" | "$") { measured.metric.unit.as_str() } else { "" };
     format::with_margin(measured.value, metrics::interval(measured).filter(|(low, high)| high > low), unit)
@@ -166,7 +167,7 @@ pub(crate) fn log<'a>(results: &'a Results, name: &str) -> Option<&'a Table> {
     results.tables.iter().find(|table| table.name == name && !table.rows.is_empty())
 }
 
-/// An enumerated value with spaces in place of underscores.
+/// Formats a `snake_case` label for display, by replacing underscores with spaces.
 pub(crate) fn spaced(label: &str) -> String {
     label.replace('_', " ")
 }

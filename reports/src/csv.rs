@@ -15,7 +15,7 @@ use sim_core::metric_value::Metric;
 use sim_core::results::{Results, Series};
 pub use study::study;
 
-/// All metrics, one per row: `kind,subject,metric,value,low,high,unit`.
+/// Formats all metrics as CSV, one per row: `kind,subject,metric,value,low,high,unit`.
 pub fn summary(results: &Results) -> String {
     let mut table = Table::new(["kind", "subject", "metric", "value", "low", "high", "unit"]);
     for metric in &results.figures {
@@ -27,9 +27,10 @@ pub fn summary(results: &Results) -> String {
     table.text()
 }
 
-/// One time series, with a row per interval, grouped by subject: `t_s,<kind>,<columns>`.
+/// Formats one time series as CSV, with one row per interval for each service, workload or other subject:
+/// `t_s,<kind>,<columns>`.
 ///
-/// The run itself has no name, so a series of kind "run" has no column for it.
+/// A series about the whole run (kind "run") omits the `<kind>` column.
 pub fn series(series: &Series) -> String {
     let named = series.kind != "run";
     let mut header = vec!["t_s"];
@@ -57,8 +58,8 @@ pub fn series(series: &Series) -> String {
     text
 }
 
-/// Every series as (file name, text). The file is named after the series. If two series share a name, those that are
-/// not about the whole run add their kind: `traffic.csv`, `traffic-by-workload.csv`.
+/// Formats every time series as CSV, and returns (file name, text) pairs. Files are named after their series. If names
+/// collide, each series that is not about the whole run appends its kind: `traffic.csv`, `traffic-by-workload.csv`.
 pub fn all_series(results: &Results) -> Vec<(String, String)> {
     results.series.iter().map(|entry| (format!("{}.csv", file_stem(results, entry)), series(entry))).collect()
 }
@@ -69,7 +70,7 @@ pub(crate) fn file_stem(results: &Results, series: &Series) -> String {
     if series.kind != "run" && is_shared { format!("{}-by-{}", series.name, series.kind) } else { series.name.clone() }
 }
 
-/// Every table that has entries as (file name, text).
+/// Formats every non-empty table as CSV, and returns (file name, text) pairs.
 pub fn all_tables(results: &Results) -> Vec<(String, String)> {
     let tables = results.tables.iter().filter(|table| !table.rows.is_empty());
     let text = |table: &sim_core::results::Table| {
@@ -80,14 +81,16 @@ pub fn all_tables(results: &Results) -> Vec<(String, String)> {
     tables.map(|table| (format!("{}.csv", table.name), text(table))).collect()
 }
 
-/// The shortest decimal that reads back as `value`; empty for not-a-number; no negative zero.
+/// Formats `value` as the shortest decimal that parses back to it. NaN becomes an empty string, and negative zero
+/// becomes `0`.
 fn number(value: f64) -> String {
     let mut text = String::new();
     push_number(&mut text, value);
     text
 }
 
-/// Appends [`number`]. Most values are whole, and integers are formatted several times as fast.
+/// Appends `value` in the format of [`number`]. Whole values, which are the majority, are formatted as integers because
+/// that is several times faster.
 fn push_number(text: &mut String, value: f64) {
     // Writing to a String cannot fail.
     let _ = match value as i32 {
@@ -98,7 +101,7 @@ fn push_number(text: &mut String, value: f64) {
     };
 }
 
-/// `cell`, prefixed with an apostrophe if a spreadsheet would treat it as a formula.
+/// Prefixes `cell` with an apostrophe if a spreadsheet would treat it as a formula.
 fn escape_formula(cell: &str) -> Cow<'_, str> {
     let like_formula = cell.starts_with(['=', '+', '-', '@', '\t', '\r', '\n', '＝', '＋', '－', '＠']);
     match like_formula && cell.parse::<f64>().is_err() {
@@ -160,7 +163,7 @@ mod tests {
     }
 
     #[test]
-    fn a_series_quotes_its_names_and_follows_the_times_of_each_group() {
+    fn series_csv_quotes_names_and_uses_each_groups_own_timestamps() {
         let group = |subject: &str, t_s: &[f64], values: &[f64]| sim_core::results::Group {
             subject: subject.to_owned(),
             t_s: t_s.to_vec(),
@@ -186,7 +189,7 @@ mod tests {
     }
 
     #[test]
-    fn names_are_quoted_and_every_row_reads_back() {
+    fn summary_csv_with_special_characters_in_names_round_trips() {
         let mut results = sample::outage();
         results.figures[0].metric.subject = "a,\"b\"\nc".to_owned();
         let text = summary(&results);

@@ -1,10 +1,11 @@
-//! Describes the worst incident of a run briefly, for commands whose main result is something else.
+//! Summarises a run's worst incident in a few sentences, for commands that do not print the full run summary.
 
 use sim_core::results::Results;
 
 use crate::summary::incident::incidents;
 
-/// Sentences on the period, impact, trigger and root cause of the worst incident. Empty if there was no incident.
+/// Returns sentences that describe the worst incident's period, impact, trigger and root cause. Empty if there was no
+/// incident.
 pub fn describe_worst_incident(results: &Results) -> Vec<String> {
     let Some((incident, worst)) = incidents(results).into_iter().zip(&results.troubles).next() else {
         return Vec::new();

@@ -7,7 +7,8 @@ use sim_core::results::Results;
 use crate::format;
 use crate::summary::summarise;
 
-/// The most reactions of the system that a timeline lists. journal.csv has all of them.
+/// The maximum number of system reactions, such as leader elections, that a timeline lists. journal.csv has all of
+/// them.
 const REACTIONS_MAX: usize = 12;
 
 /// The sentences that open the run's report, the most serious finding first.
@@ -16,7 +17,7 @@ pub fn why(results: &Results) -> Vec<String> {
     [summary.headline].into_iter().chain(summary.details).collect()
 }
 
-/// A value with its unit. An infinite latency means that no request succeeded.
+/// Formats a value with its unit. An infinite latency is shown as "n/a", because it means that no request succeeded.
 pub fn quantity(value: f64, unit: &str) -> String {
     let is_count = Harm::ALL.iter().any(|harm| harm.unit() == unit);
     match unit.strip_suffix('s').filter(|_| is_count && value == 1.0) {
@@ -65,7 +66,8 @@ pub fn timeline(results: &Results) -> Vec<(String, String)> {
     lines.into_iter().map(|(at, line)| (format::clock(at), line)).collect()
 }
 
-/// The displayed name of a value in the journal's `what` column. The event's subject follows it.
+/// Translates an event type from the journal's `what` column into display text, to be followed by the name of what the
+/// event concerns.
 fn event(what: &str) -> &str {
     match what {
         "action" => "operator action:",

@@ -9,7 +9,7 @@ use sim_core::metric;
 /// A latency whose margin exceeds this multiple of its value is shown as unstable, without the interval.
 const UNSTEADY: f64 = 3.0;
 
-/// The names that metrics have in sentences. Tables use the metric names themselves.
+/// The readable name of each metric, for use in sentences. Tables show the metric's identifier instead.
 const PROSE_NAMES: [(&str, &str); 14] = [
     (metric::LATENCY_MEAN, "mean latency"),
     (metric::LATENCY_P50, "median latency"),
@@ -46,7 +46,7 @@ const CAUSES: [(&str, &str); 12] = [
 /// The symbol shown where nothing was measured.
 pub(crate) const MISSING: &str = "–";
 
-/// `value` with `decimals` decimals and a comma between thousands.
+/// Formats `value` with `decimals` decimal places and commas as thousands separators.
 pub(crate) fn grouped(value: f64, decimals: usize) -> String {
     if !value.is_finite() {
         return if value.is_nan() {
@@ -72,17 +72,17 @@ pub(crate) fn grouped(value: f64, decimals: usize) -> String {
     shown
 }
 
-/// A count: all digits if it is an integer, otherwise three significant digits.
+/// Formats a count, with all its digits if it is an integer, and otherwise with three significant digits.
 pub(crate) fn count(value: f64) -> String {
     if value == value.floor() { grouped(value, 0) } else { significant(value) }
 }
 
-/// `value` with three significant digits, or all its integer digits if it has more.
+/// Formats `value` with three significant digits, or with all its integer digits if it has more.
 pub(crate) fn significant(value: f64) -> String {
     grouped(value, decimals(value))
 }
 
-/// How many decimals show three significant digits of `value`.
+/// Returns the number of decimal places needed to show three significant digits of `value`.
 fn decimals(value: f64) -> usize {
     let size = value.abs();
     if size == 0.0 || size >= 99.95 || !size.is_finite() {
@@ -97,7 +97,7 @@ fn decimals(value: f64) -> usize {
     decimals
 }
 
-/// A duration given in milliseconds, in the unit that suits its size.
+/// Formats a duration given in milliseconds, choosing a unit that suits its size.
 pub(crate) fn milliseconds(value: f64) -> String {
     let (factor, unit) = scale(value);
     if value.is_nan() { MISSING.to_owned() } else { format!("{} {unit}", significant(value * factor)) }
@@ -122,8 +122,8 @@ pub(crate) fn is_uneven(value: f64, (low, high): (f64, f64)) -> bool {
     below.min(above) < 0.99 * below.max(above)
 }
 
-/// `value` with its unit and the half-width of its interval: `212.3 ± 3.9 ms`. An asymmetric interval is shown by its
-/// ends: `121 (0 to 340) ms`.
+/// Formats `value` with its unit and the half-width of its confidence interval: `212.3 ± 3.9 ms`. For an asymmetric
+/// interval, shows the bounds instead: `121 (0 to 340) ms`.
 pub(crate) fn with_margin(value: f64, interval: Option<(f64, f64)>, unit: &str) -> String {
     let Some((low, high)) = interval.filter(|_| value.is_finite()) else { return quantity(value, unit) };
     let margin = (high - value).max(value - low);
@@ -132,7 +132,7 @@ pub(crate) fn with_margin(value: f64, interval: Option<(f64, f64)>, unit: &str) 
         _ => (1.0, unit_name(unit)),
     };
     let uneven = is_uneven(value, (low, high));
-    // An interval this wide means that the latency changed during the run.
+    // Show "unstable" instead of a very wide interval, which means that the latency changed during the run.
     if uneven && unit == "ms" && margin > UNSTEADY * value.abs() {
         return format!("{}, unstable", milliseconds(value));
     }
@@ -156,7 +156,7 @@ pub(crate) fn with_margin(value: f64, interval: Option<(f64, f64)>, unit: &str) 
     }
 }
 
-/// `value` with its unit. Durations are scaled to a suitable unit.
+/// Formats `value` with its unit. Durations are scaled to a suitable unit.
 pub(crate) fn quantity(value: f64, unit: &str) -> String {
     match unit {
         "ms" => milliseconds(value),
@@ -174,7 +174,7 @@ fn unit_name(unit: &str) -> &str {
     if unit == "answers" { "responses" } else { unit }
 }
 
-/// A percentage with its sign: `3.70%`.
+/// Formats a percentage with the `%` symbol: `3.70%`.
 pub(crate) fn percent(value: f64) -> String {
     if value.is_nan() { MISSING.to_owned() } else { format!("{}%", percentage(value)) }
 }
@@ -190,7 +190,7 @@ pub(crate) fn capitalised(text: &str) -> String {
     letters.next().into_iter().flat_map(char::to_uppercase).chain(letters).collect()
 }
 
-/// At most `most` of `items` as a list: "a and b", "a, b, c and 2 more".
+/// Joins up to `most` items into an English list, and counts the rest: "a and b", "a, b, c and 2 more".
 pub(crate) fn list(items: &[String], most: usize) -> String {
     match items {
         _ if items.len() > most => format!("{} and {} more", items[..most].join(", "), items.len() - most),
@@ -199,9 +199,10 @@ pub(crate) fn list(items: &[String], most: usize) -> String {
     }
 }
 
-/// A percentage without its sign. Values close to 100 or 0 are never rounded to them: 99.9996, 0.0000021.
+/// Formats a percentage without the `%` symbol. Values close to 100 or 0 are never rounded to 100 or 0: 99.9996,
+/// 0.0000021.
 pub(crate) fn percentage(value: f64) -> String {
-    // Closer to 100 than this, the difference is a rounding error.
+    // Treat values within 1e-11 of 100 as exactly 100, because such a difference is floating-point error.
     if value > 90.0 && value < 100.0 - 1e-11 {
         let shown = (2..=8).map(|decimals| grouped(value, decimals)).find(|shown| !shown.starts_with("100"));
         return shown.unwrap_or_else(|| "> 99.99999999".to_owned());
@@ -212,8 +213,8 @@ pub(crate) fn percentage(value: f64) -> String {
     significant(value)
 }
 
-/// The good request rate during a fault, in percent. The rate before it is added only if it was higher, because an
-/// improvement is not an effect of the fault.
+/// Formats the percentage of good requests during a fault. Appends the percentage before the fault only if that was
+/// higher, because an improvement is not an effect of the fault.
 pub(crate) fn good_rate(before: f64, during: f64) -> String {
     if before > during { format!("{} ({} before)", percent(during), percent(before)) } else { percent(during) }
 }
@@ -250,12 +251,13 @@ pub(crate) fn duration(seconds: f64) -> String {
     shown.join(" ")
 }
 
-/// A measured duration: like [`duration`] from one minute on, with three significant digits below that.
+/// Formats a measured duration, with three significant digits below one minute, and like [`duration`] from one minute
+/// on.
 pub(crate) fn measured_duration(seconds: f64) -> String {
     if seconds.is_nan() || seconds < 59.95 { milliseconds(seconds * 1e3) } else { duration(seconds.round()) }
 }
 
-/// At most `decimals` decimals, without trailing zeros.
+/// Formats `value` with at most `decimals` decimal places, without trailing zeros.
 pub(crate) fn trimmed(value: f64, decimals: usize) -> String {
     let shown = grouped(value, decimals);
     match shown.contains('.') {
@@ -264,12 +266,12 @@ pub(crate) fn trimmed(value: f64, decimals: usize) -> String {
     }
 }
 
-/// A round number with all its digits: `0.002`, `50`, `1,000`.
+/// Formats a round number, such as an axis tick, with all its digits: `0.002`, `50`, `1,000`.
 pub(crate) fn plain(value: f64) -> String {
     trimmed(value, 9)
 }
 
-/// "1 request", "2 requests".
+/// Formats a count with a singular or plural noun: "1 request", "2 requests".
 pub(crate) fn plural(n: f64, noun: &str) -> String {
     format!("{} {noun}{}", count(n), if n == 1.0 { "" } else { "s" })
 }
@@ -288,7 +290,8 @@ pub(crate) fn prose_name(metric: &str) -> String {
     prose.unwrap_or_else(|| metric.to_owned())
 }
 
-/// `name` as a file name: lower case, about 100 bytes at most, with hyphens in place of other characters.
+/// Converts `name` to a lower-case file name of at most about 100 bytes, replacing non-alphanumeric characters with
+/// hyphens.
 pub(crate) fn slug(name: &str) -> String {
     const BYTES: usize = 100;
     let mut slug = String::new();
@@ -324,7 +327,7 @@ mod tests {
     }
 
     #[test]
-    fn negative_and_non_finite_values_are_formatted() {
+    fn negative_and_non_finite_values_use_minus_dash_and_infinity_symbols() {
         assert_eq!([-1234.0, -0.0001, 999_999.6].map(|v| grouped(v, 0)).join(" "), "−1,234 0 1,000,000");
         assert_eq!([f64::NAN, f64::INFINITY].map(significant).join(" "), "– ∞");
     }
@@ -364,7 +367,7 @@ mod tests {
     }
 
     #[test]
-    fn times_and_durations_are_formatted() {
+    fn times_format_as_clock_readings_and_durations_with_units() {
         assert_eq!(
             [0.0, 5.0, 65.5, 5110.0, 90_000.0].map(clock).join(" "),
             "0:00:00 0:00:05 0:01:05.5 1:25:10 25:00:00"
@@ -392,7 +395,7 @@ mod tests {
     }
 
     #[test]
-    fn slugs_are_file_names() {
+    fn slug_replaces_unsafe_characters_and_truncates_long_names() {
         assert_eq!(slug("../Shop / EU-west (1)"), "shop-eu-west-1");
         assert_eq!(slug(&"é".repeat(300)).len(), 100);
     }

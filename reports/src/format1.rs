@@ -1,11 +1,12 @@
-//! The metrics of the release that wrote format 1.
+//! Lists the metrics known to the gameday release that wrote version 1 of the results format.
 //!
-//! Its files omit metrics that were zero or not observed. This list distinguishes them from metrics added later.
+//! Files in that format omit metrics that were zero or not observed. This list distinguishes such omitted metrics from
+//! metrics that were added in later releases.
 
 const REQUESTS: &str = "requests ok failed rate ok_share latency.* failed.error failed.queue_full failed.deadline_exceeded \
     failed.timeout failed.refused failed.reset failed.lost failed.no_backend failed.dependency failed.cancelled";
 
-/// Metric names by kind of subject. A trailing `*` matches any suffix.
+/// The metric names for each kind of subject, such as a service or workload. A trailing `*` matches any suffix.
 const METRICS: [(&str, &str); 10] = [
     ("run", REQUESTS),
     ("workload", REQUESTS),
@@ -27,7 +28,7 @@ const METRICS: [(&str, &str); 10] = [
     ("check", "breaks broken"),
 ];
 
-/// Whether that release measured the metric `name` for subjects of `kind`.
+/// Whether the gameday release that wrote results format 1 measured the metric `name` for `kind`, such as "service".
 pub fn has_metric(kind: &str, name: &str) -> bool {
     let mut patterns = METRICS.iter().filter(|(known, _)| *known == kind).flat_map(|(_, names)| names.split(' '));
     patterns.any(|pattern| pattern.strip_suffix('*').map_or(pattern == name, |prefix| name.starts_with(prefix)))

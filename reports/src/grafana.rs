@@ -8,8 +8,8 @@ use sim_core::results::Results;
 
 use crate::openmetrics::EPOCH;
 
-/// A chart with its unit, the time series of the results that it needs, and each query with its legend. `WINDOW` stands
-/// for the range of a rate.
+/// A dashboard panel. `needs` names the time series that the results must contain, and `queries` pairs each PromQL
+/// query with its legend. `WINDOW` in a query is replaced by the range for `rate()`.
 struct Panel {
     title: &'static str,
     unit: &'static str,
@@ -92,7 +92,8 @@ const PANELS: [Panel; 10] = [
 /// The width and the height of a panel, in a grid of 24 columns.
 const SIZE: (usize, usize) = (12, 8);
 
-/// The dashboard of a run whose samples are `step_s` seconds apart. It opens at the time of the run.
+/// Returns the dashboard JSON for a run whose samples are `step_s` seconds apart. The default time range covers the
+/// run.
 pub fn dashboard(results: &Results, step_s: f64) -> String {
     let source = json!({ "type": "prometheus", "uid": "${datasource}" });
     let window = format!("{}s", (4.0 * step_s).ceil());

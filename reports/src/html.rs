@@ -39,7 +39,7 @@ pub const CHARTS: (&str, &str) = (include_str!("html/chart.js"), include_str!("h
 pub const FONTS: [&[u8]; 2] = [crate::plot::style::REGULAR, crate::plot::style::SEMI_BOLD];
 use table::{Column, table};
 
-/// A scenario longer than this many characters is cut; the results folder has all of it.
+/// The scenario text in the report is truncated to this many characters. The results folder has the full text.
 const SCENARIO_MAX: usize = 60_000;
 /// The maximum number of rows in the table of all metrics. summary.csv has all of them.
 const METRICS_MAX: usize = 400;
@@ -58,7 +58,7 @@ pub fn report(results: &Results, written: &str, resolved: &str, command: &str) -
     report_with(results, &RunCharts::of(results), written, resolved, command)
 }
 
-/// As [`report`], with the `charts` of these results that have already been drawn.
+/// Renders a run's report like [`report`], reusing `charts` that were already drawn for these results.
 pub fn report_with(results: &Results, charts: &RunCharts, written: &str, resolved: &str, command: &str) -> String {
     let mut page = String::new();
     frame::begin(&mut page, &results.scenario);
@@ -94,7 +94,7 @@ pub fn report_with(results: &Results, charts: &RunCharts, written: &str, resolve
     page
 }
 
-/// `text` with numbers and their units kept on one line.
+/// Inserts non-breaking spaces, so that numbers stay on the same line as their units.
 fn unbroken(text: &str) -> String {
     let mut text = text.replace(" ± ", "\u{a0}±\u{a0}");
     for unit in ["req/s", "ns", "µs", "ms", "s", "min", "h"] {
@@ -105,7 +105,8 @@ fn unbroken(text: &str) -> String {
     text
 }
 
-/// Writes one table per kind of subject, starting with the whole run.
+/// Writes the Key metrics section: a table for the whole run, then one per kind of subject, such as services or
+/// workloads.
 fn key_metrics(page: &mut String, results: &Results) {
     page.push_str("<section aria-labelledby=\"figures\">\n<h2 id=\"figures\">Key metrics</h2>\n");
     let ranking = Ranking::new(results);
@@ -115,7 +116,7 @@ fn key_metrics(page: &mut String, results: &Results) {
     }
     for kind in metrics::kinds(results) {
         let mut rows = metrics::rows(results, kind);
-        // A single workload or region would repeat the row of the whole run.
+        // Skip the table for a single workload or region, because it would repeat the whole run's row.
         if !run.is_empty() && rows.len() == 1 && ["workload", "region"].contains(&kind) {
             continue;
         }
@@ -152,30 +153,32 @@ fn key_metrics(page: &mut String, results: &Results) {
     page.push_str("</section>\n");
 }
 
-/// ": 40 of 200" if a table has no room for `all` its rows; otherwise empty.
+/// Returns a caption suffix such as ": 40 of 200" if a table of `all` rows is truncated, or else an empty string.
 fn shown_of(all: usize) -> String {
     if all > SUBJECTS_MAX { format!(": {SUBJECTS_MAX} of {}", format::count(all as f64)) } else { String::new() }
 }
 
-/// The column of names and, if any of them is in an incident, the column of their roles.
+/// Builds a table's name column, plus a role column (such as "root cause") if any row is involved in an incident.
 fn name_columns(kind: &str, names: &[&str], ranking: &Ranking<'_>) -> Vec<Column> {
     let roles = role_column(names.iter().map(|name| ranking.role((kind, name))).collect());
     std::iter::once(Column::names(kind, names.iter().map(|name| (*name).to_owned()).collect())).chain(roles).collect()
 }
 
-/// The column that marks root causes and the other subjects of incidents, if there are any.
+/// Builds the column that shows each row's role in incidents, such as "root cause". Returns `None` if no row has a
+/// role.
 fn role_column(roles: Vec<Option<Role>>) -> Option<Column> {
     let is_needed = roles.iter().any(Option::is_some);
     let cells = roles.into_iter().map(|role| role.map_or("", Role::label).to_owned());
     is_needed.then(|| Column::verdicts("role", cells.collect()))
 }
 
-/// The percentage of a subject's completed requests that failed; 0 if none completed.
+/// Returns the percentage of a row's completed requests that failed, or 0 if none completed.
 fn error_rate(row: &Row<'_>) -> f64 {
     row.ok.filter(|ok| ok.is_finite()).map_or(0.0, |ok| 100.0 - ok)
 }
 
-/// Writes a table with one row per subject. Columns that are empty in every row are omitted.
+/// Writes a table of request metrics, with one row per service, workload or other subject. Entirely empty columns are
+/// omitted.
 fn subjects(page: &mut String, caption: &str, kind: &str, rows: &[Row<'_>], ranking: &Ranking<'_>) {
     let metric = |metric: Option<&MetricValue>| metric.map_or(format::MISSING.to_owned(), shown);
     let column =
@@ -185,7 +188,7 @@ fn subjects(page: &mut String, caption: &str, kind: &str, rows: &[Row<'_>], rank
     columns.push(column("degraded", &|row| metric(row.degraded)));
     columns.push(column("accuracy", &|row| metric(row.accuracy)));
     columns.push(column("invalid", &|row| format_count(row.invalid)));
-    // Showing every percentile would make the table wider than the page. "All metrics" has the others.
+    // Show only every second percentile, so that the table fits the page. The "All metrics" section has the others.
     for (at, (_, heading)) in PERCENTILES.iter().enumerate().step_by(2) {
         columns.push(column(heading, &|row| metric(row.percentiles[at])));
     }
@@ -269,14 +272,15 @@ fn all_metrics(page: &mut String, results: &Results) {
     page.push_str("</details>\n</section>\n");
 }
 
-/// A metric's value and the bounds of its confidence interval. None of them shows a [placeholder].
+/// Formats a metric's value and confidence bounds, hiding any that are distorted by the one-hour [placeholder] latency
+/// of failed requests.
 fn value_and_bounds(metric: &MetricValue, replications: u32) -> [String; 3] {
     let name = &metric.metric.name;
     let unit = &metric.metric.unit;
     let includes_placeholder = placeholder::is_in_mean(name, metric.value, metric.high, replications);
     let replacement = placeholder::text(name).filter(|_| includes_placeholder);
-    // A single run's interval comes from batches, and one batch can hold the placeholder when the whole run does not.
-    // One placeholder among n batches makes the half-width at least 1/n of the placeholder.
+    // Hide the bounds if a single batch may have inflated them. A single run's interval comes from batch means, and one
+    // of n batches with the one-hour placeholder latency makes the half-width at least 1/n of an hour.
     let is_inflated =
         metric.high.is_some_and(|high| placeholder::is_placeholder(name, (high - metric.value) * BATCHES_MAX));
     let bound = |bound: Option<f64>| match bound.filter(|_| !includes_placeholder && !is_inflated) {
@@ -415,7 +419,7 @@ mod tests {
     }
 
     #[test]
-    fn a_placeholder_is_shown_neither_as_a_value_nor_as_a_bound() {
+    fn sentinel_latency_of_failed_requests_is_hidden_in_values_and_bounds() {
         let shown = |value, high| {
             let metric = MetricValue::new("run", "", metric::LATENCY_ALL_P99, "ms", value);
             value_and_bounds(&MetricValue { low: Some(100.0), high: Some(high), ..metric }, 1).join(" | ")

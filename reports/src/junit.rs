@@ -1,9 +1,9 @@
 //! Writes checks as JUnit XML for CI systems: one suite per scenario and one test case per check.
 //!
-//! The format is that of Jenkins (junit-10.xsd). An inconclusive check is a skipped case, because it neither failed
-//! nor passed, unless [`strict_text`] is used. A fault that hit nothing is a skipped case too, and the worst incident is described
-//! in the suite's output. Durations are left out: simulated time is not test time, and the file must be the same on
-//! every run.
+//! The format is that of Jenkins (junit-10.xsd). An inconclusive check is a skipped case, because it neither failed nor
+//! passed, unless [`strict_text`] is used. A fault that matched no target is also a skipped case. The suite's output
+//! describes the worst incident. Durations are left out: simulated time is not test time, and the file must be the same
+//! on every run.
 
 use std::fmt::Write as _;
 
@@ -12,13 +12,13 @@ use sim_core::results::{Check, Results, Verdict};
 use crate::summary::{UNRELIABLE, contradicts_recording, summarise};
 use crate::{checks, format};
 
-/// The checks of `results` as an XML document. The first test case reports an error unless `whole` is set, which means
-/// that the run was not interrupted.
+/// Formats the checks of `results` as JUnit XML. If `whole` is false, the run was interrupted, and the first test case
+/// reports an error.
 pub fn text(results: &Results, whole: bool) -> String {
     document(results, whole, false)
 }
 
-/// As [`text`], but an inconclusive check is a failure.
+/// Formats the checks as JUnit XML like [`text`], but reports an inconclusive check as a failure.
 pub fn strict_text(results: &Results, whole: bool) -> String {
     document(results, whole, true)
 }
@@ -66,7 +66,8 @@ fn document(results: &Results, whole: bool, is_strict: bool) -> String {
         let skipped = format!("      <skipped message=\"{}\"/>\n", attribute(&missed.describe()));
         case(&mut xml, &suite, &name, Some(skipped));
     }
-    // Without a failure, a CI system would show nothing of an incident.
+    // If there was an incident but no check failed, put the headline in `system-out`. CI would otherwise show no sign
+    // of the incident.
     if failed == 0 && !results.troubles.is_empty() {
         let _ = writeln!(xml, "    <system-out>{}</system-out>", attribute(&summarise(results).headline));
     }
@@ -83,7 +84,7 @@ fn case(xml: &mut String, suite: &str, name: &str, within: Option<String>) {
     };
 }
 
-/// The child element of a check that did not pass.
+/// Returns the `<failure>` or `<skipped>` element for a check, or `None` if the check passed.
 fn outcome(results: &Results, check: &Check, is_strict: bool) -> Option<String> {
     let because = if check.reason.is_empty() { String::new() } else { format!("; {}", check.reason) };
     let message = attribute(&(checks::describe(results, check, true) + &because));

@@ -10,7 +10,7 @@ use crate::metrics::{self, PERCENTILES, Row};
 use crate::summary::{margins, summarise};
 use crate::{checks, format};
 
-/// The most subjects of one kind that a table shows.
+/// The maximum number of rows in each table of services, workloads and so on.
 const SUBJECTS_MAX: usize = 20;
 
 /// The summary of a run: its findings, checks and scorecard, and a collapsed section of metrics. `command` is the
@@ -44,7 +44,7 @@ pub fn summary(results: &Results, command: &str) -> String {
         for (name, values) in subjects.into_iter().take(SUBJECTS_MAX) {
             let _ = writeln!(text, "| {} | {} |", plain(name), plain(&values.join(" · ")));
         }
-        // Only a blank line ends a table.
+        // Add a blank line, which Markdown requires to end a table.
         text.push('\n');
     }
     if let Some(margins) = margins(results) {
@@ -87,7 +87,8 @@ fn scored(score: &Score) -> String {
     format!("| {sign} {} | {} |\n", checks::mark(score.mark), cells.join(" | "))
 }
 
-/// The requests, error rate and latency of each subject, failing ones first. Empty if no subject has requests.
+/// Formats a table of request counts, error rates and latencies, with failing rows first. Returns an empty string if no
+/// row has requests.
 fn table(kind: &str, rows: &[Row<'_>]) -> String {
     let mut rows: Vec<&Row<'_>> = rows.iter().filter(|row| row.requests.is_some()).collect();
     rows.order_by_key(|row| !row.is_failing());

@@ -1,4 +1,5 @@
-//! Groups the flat list of metrics in [`Results`] into one row for each subject.
+//! Groups the flat list of metrics in [`Results`] into one row per subject: a service, workload or other measured
+//! entity.
 //!
 //! Tables, sentences and the choice of the busiest subjects need the same few metrics, which are looked up here.
 
@@ -22,11 +23,11 @@ pub(crate) const PERCENTILES: [(&str, &str); 4] = [
     (metric::LATENCY_P999, "p99.9"),
 ];
 
-/// The measures of a service's load, with their headings. They differ because a worker that waits for a response is
-/// busy but uses no CPU. Pods request CPU and are scaled by it.
+/// The two metrics of a service's load, with their column headings. They differ because a worker that waits for a
+/// response is busy but uses no CPU. Resource requests and autoscaling are based on CPU.
 pub(crate) const LOADS: [(&str, &str); 2] = [(metric::CPU, "CPU"), (metric::UTILISATION, "workers busy")];
 
-/// The request metrics of one subject.
+/// The request metrics of one service, workload or other measured entity (its `subject`).
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Row<'a> {
     pub(crate) subject: &'a str,
@@ -45,7 +46,7 @@ pub(crate) struct Row<'a> {
     pub(crate) failed: Vec<(&'a str, f64)>,
     /// The latencies, in the order of [`PERCENTILES`].
     pub(crate) percentiles: [Option<&'a MetricValue>; 4],
-    /// The loads, in the order of [`LOADS`].
+    /// The CPU and worker utilisation, in the order of [`LOADS`].
     pub(crate) loads: [Option<&'a MetricValue>; 2],
 }
 
@@ -61,7 +62,8 @@ impl Row<'_> {
     }
 }
 
-/// The kinds of subjects that have metrics, except the run itself, in the order of the results.
+/// Returns the kinds of entity that have metrics, such as "service" and "workload", in order of appearance. Excludes
+/// "run".
 pub(crate) fn kinds(results: &Results) -> Vec<&str> {
     let mut kinds: Vec<&str> = Vec::new();
     for metric in &results.figures {
@@ -72,7 +74,7 @@ pub(crate) fn kinds(results: &Results) -> Vec<&str> {
     kinds
 }
 
-/// One row for each subject of `kind`, in the order of the results.
+/// Collects the request metrics into one row per entity of `kind`, such as "service", in order of appearance.
 pub(crate) fn rows<'a>(results: &'a Results, kind: &str) -> Vec<Row<'a>> {
     let mut rows: Vec<(Row<'a>, [Option<f64>; 2])> = Vec::new();
     let mut places = BTreeMap::new();
@@ -118,7 +120,8 @@ fn finished<'a>(mut row: Row<'a>, [ok, failed]: [Option<f64>; 2]) -> Row<'a> {
     row
 }
 
-/// The row of the whole run, or that of its only workload if the run has none.
+/// Returns the request metrics of the whole run. If the results have no run totals and only one workload, returns that
+/// workload's metrics.
 pub(crate) fn run(results: &Results) -> Option<Row<'_>> {
     let total = rows(results, "run").into_iter().next();
     total.filter(|row| row.requests.is_some() || row.ok.is_some()).or_else(|| {
@@ -127,10 +130,10 @@ pub(crate) fn run(results: &Results) -> Option<Row<'_>> {
     })
 }
 
-/// The kinds of subjects whose metrics differ too much to share table columns.
+/// The kinds of entity whose metrics are listed as text, because they vary too much to share table columns.
 pub(crate) const FREE_FORM_KINDS: [&str; 4] = ["component", "shard", "policy", "telemetry"];
 
-/// Each subject of `kind` with its metrics as text: "hit ratio 82.3 ± 0.7%".
+/// Returns the name of each entity of `kind`, with its metrics formatted as text such as "hit ratio 82.3 ± 0.7%".
 pub(crate) fn describe_subjects<'a>(results: &'a Results, kind: &'a str) -> Vec<(&'a str, Vec<String>)> {
     let mut subjects: Vec<(&str, Vec<String>)> = Vec::new();
     for metric in results.of_kind(kind) {

@@ -25,17 +25,18 @@ pub fn over_time(results: &Results, counters: &[Counters]) -> String {
 /// A series that simulated monitoring has scraped: its metric, its labels, and the time and value of each sample.
 pub type Scraped<'a> = (&'a str, &'a [(String, String)], &'a [(f64, f64)]);
 
-/// As [`over_time`], followed by `scraped`, in which the series of one metric must be adjacent.
+/// Writes all samples like [`over_time`], and appends the `scraped` series. Series of the same metric must be adjacent
+/// in `scraped`.
 ///
-/// They have no type, because rules may ask for only some series of a histogram.
+/// Scraped metrics get the type `unknown`, because rules may have scraped only some series of a histogram.
 pub fn over_time_with(results: &Results, counters: &[Counters], scraped: &[Scraped<'_>]) -> String {
     let Page { mut text, families, .. } = Page::new(results, counters, true);
     let own = text.len();
-    // All series are scraped at the same few times.
+    // Cache the formatted timestamps, because all series share the same few scrape times.
     let mut timestamps = BTreeMap::new();
     for family in scraped.chunk_by(|series, other| series.0 == other.0) {
         let metric = family[0].0;
-        // The series of releases are already there.
+        // Skip a scraped metric that the export already contains, such as the release metrics.
         if families.iter().any(|known| metric.starts_with(known)) && text[..own].contains(&format!("\n{metric}{{")) {
             continue;
         }
@@ -56,7 +57,8 @@ pub fn at_end(results: &Results, counters: &[Counters]) -> String {
     Page::new(results, counters, false).text
 }
 
-/// The request streams: the kind of subject, the metric's noun, and the HELP texts of its counter and histogram.
+/// The two exported request metrics. Each has the kind of entity measured, the noun in the metric's name, and the HELP
+/// texts of its counter and histogram.
 const STREAMS: [(&str, &str, &str, &str); 2] = [
     ("workload", "requests", "Completed client requests, by outcome.", "Latency of successful client requests."),
     ("service", "calls", "Completed calls to services, by outcome.", "Latency of successful calls to services."),
@@ -67,7 +69,7 @@ struct Deployment<'a> {
     service: &'a str,
     release: &'a str,
     from_s: f64,
-    /// When it finished, in seconds, and the reason if it was rolled back. `None` if it never finished.
+    /// When the release finished, in seconds, and the reason if it was rolled back. `None` if it never finished.
     finished: Option<(f64, Option<&'a str>)>,
 }
 
@@ -123,7 +125,7 @@ impl Page {
         if let Some(counters) = counters.first() {
             page.deployments(&deployments(results), &counters.t_s);
         }
-        // A monitoring system sees one replication.
+        // Skip the series that compare replications, because the export represents a single replication.
         for series in results.series.iter().filter(|series| series.kind != "replication") {
             for column in 0..series.columns.len() {
                 page.gauge(series, column);
@@ -167,8 +169,8 @@ impl Page {
         }
     }
 
-    /// The duration, promotions and rollbacks of the releases that have finished at each sample. The names are those of
-    /// the simulated monitoring, so the same rules work on both.
+    /// Writes the duration, promotion and rollback metrics of the releases finished by each sample time. The metric
+    /// names match those of simulated monitoring, so the same rules work on both.
     fn deployments(&mut self, all: &[Deployment<'_>], t_s: &[f64]) {
         let services: BTreeSet<&str> = all.iter().map(|deployment| deployment.service).collect();
         if services.is_empty() {

@@ -14,12 +14,13 @@ use sim_core::rng::hash_words;
 
 use crate::trace::trace_id;
 
-/// A line ends after the trace that brings it to this many calls. Receivers accept 4 MB by default.
+/// Each output line (one export request) ends after the trace that brings it to this many calls, to stay within the 4
+/// MB that receivers accept by default.
 const BATCH: usize = 1_000;
 const SERVER: u8 = 2;
 const CLIENT: u8 = 3;
 const STATUS_ERROR: u8 = 2;
-/// The number and the text of two severities.
+/// The OTLP `severityNumber` and `severityText` of the log levels used.
 const INFO: (u8, &str) = (9, "INFO");
 const ERROR: (u8, &str) = (17, "ERROR");
 /// The outcomes that are not errors.
@@ -38,17 +39,18 @@ pub struct Export<'a> {
 }
 
 impl<'a> Export<'a> {
-    /// The `traces` of a run with this `seed`, which starts at the Unix time `start_ns`.
+    /// Creates an export of the `traces` of a run with this `seed`. Simulated time zero maps to the Unix time
+    /// `start_ns`.
     pub fn new(traces: &'a [Trace], seed: u64, start_ns: u64) -> Export<'a> {
         Export { traces, seed, start_ns }
     }
 
-    /// The lines for `/v1/traces`.
+    /// Returns the traces as JSON lines, each a request body for OTLP's `/v1/traces`.
     pub fn traces(&self) -> String {
         self.lines(["resourceSpans", "scopeSpans", "spans"], &|trace, call| self.spans(trace, call))
     }
 
-    /// The lines for `/v1/logs`.
+    /// Returns the logs as JSON lines, each a request body for OTLP's `/v1/logs`.
     pub fn logs(&self) -> String {
         self.lines(["resourceLogs", "scopeLogs", "logRecords"], &|trace, call| vec![self.log(trace, call)])
     }
@@ -75,7 +77,7 @@ impl<'a> Export<'a> {
         text
     }
 
-    /// A 64-bit integer is a string in this encoding.
+    /// Converts a simulated time to Unix nanoseconds, as a string because OTLP JSON encodes 64-bit integers that way.
     fn time(&self, ns: u64) -> String {
         self.start_ns.saturating_add(ns).to_string()
     }
@@ -98,7 +100,8 @@ impl<'a> Export<'a> {
             })
         };
         let parent = call.parent.map(|index| &trace.calls[index]);
-        // An earlier attempt of the parent has no server span.
+        // Only the parent's last attempt has a server span, so attach calls from earlier attempts to the parent's
+        // client span.
         let is_in_last = parent.and_then(served).is_some_and(|(from, _)| from <= call.from_ns);
         let caller = parent.map_or((trace.workload.as_str(), None), |parent| {
             (target(parent).0, replica(parent).filter(|_| is_in_last))

@@ -33,7 +33,7 @@ pub fn files(results: &Results) -> Result<Vec<(String, Vec<u8>)>, ParquetError> 
     Ok(files)
 }
 
-/// All metrics, one per row: kind, subject, metric, value, low, high, unit.
+/// Writes all metrics as a Parquet file, one per row: kind, subject, metric, value, low, high, unit.
 fn metrics(results: &Results) -> Result<Vec<u8>, ParquetError> {
     let text = |select: fn(&MetricValue) -> &String| {
         Column::Text(results.figures.iter().map(|metric| select(metric).clone()).collect())
@@ -52,7 +52,8 @@ fn metrics(results: &Results) -> Result<Vec<u8>, ParquetError> {
     ])
 }
 
-/// One series: t_s, the subject unless it is the run, the columns.
+/// Writes one time series as a Parquet file. Its columns are `t_s`, the subject's name (omitted for the whole run) and
+/// the series' values.
 fn series(series: &Series) -> Result<Vec<u8>, ParquetError> {
     let all = |select: &dyn Fn(usize) -> Vec<f64>| Column::Numbers((0..series.groups.len()).flat_map(select).collect());
     let mut columns = vec![("t_s", all(&|group| series.groups[group].t_s.clone()))];

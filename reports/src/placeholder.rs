@@ -1,4 +1,5 @@
-//! Detects latency values that are placeholders, so that no report prints one as a measurement.
+//! Detects the one-hour placeholder latency that stands in for failed requests, so that no report prints it as a
+//! measurement.
 //!
 //! The `latency_all.*` metrics rank every request and count a failed one as one hour. When more than 1% of requests
 //! fail, `latency_all.p99` is therefore one hour. That orders configurations correctly, but it is not a latency, and
@@ -9,23 +10,25 @@
 use sim_core::metric::{self, FAILURE_MS};
 use sim_core::study::{Comparison, StudyResults};
 
-/// The metrics that can hold the placeholder, each with the text that replaces it.
+/// The metrics that count a failed request as a one-hour placeholder latency, each with the text to show instead of
+/// that value.
 const METRICS: [(&str, &str); 2] =
     [(metric::LATENCY_ALL_P50, "n/a (over 50% failed)"), (metric::LATENCY_ALL_P99, "n/a (over 1% failed)")];
 
-/// The text to show in place of a placeholder value of the metric `name`, which may start with a subject
-/// (`crowd.latency_all.p99`). `None` if the metric never holds a placeholder.
+/// Returns the text to show when the metric `name` has the one-hour placeholder latency of failed requests, or `None`
+/// if that metric never has it. `name` may have a subject prefix, as in `crowd.latency_all.p99`.
 pub(crate) fn text(name: &str) -> Option<&'static str> {
     let is_named = |known: &str| name.strip_suffix(known).is_some_and(|rest| rest.is_empty() || rest.ends_with('.'));
     METRICS.into_iter().find(|(known, _)| is_named(known)).map(|(_, text)| text)
 }
 
-/// Whether `value`, the metric `name` of one replication, is the placeholder.
+/// Whether one replication's `value` of the metric `name` is the one-hour placeholder latency of failed requests.
 pub(crate) fn is_placeholder(name: &str, value: f64) -> bool {
     value >= FAILURE_MS && text(name).is_some()
 }
 
-/// Whether the `mean` of several replications includes the placeholder, when their own values are not available.
+/// Infers from a `mean` over replications whether any of them had the one-hour placeholder latency of failed requests.
+/// Used when the individual values are unavailable.
 ///
 /// One placeholder among n values raises the mean to at least 1/n of an hour, and the standard error to at least 1/n
 /// of its distance from the mean. `high` is the upper end of the mean's confidence interval, if known.
@@ -35,7 +38,8 @@ pub(crate) fn is_in_mean(name: &str, mean: f64, high: Option<f64>, replications:
     is_placeholder(name, mean) || (is_placeholder(name, mean * n) && is_wide)
 }
 
-/// Whether the estimate of a metric at a point of a study includes the placeholder. Both arguments are indices.
+/// Whether a study's estimate includes the one-hour placeholder latency of failed requests. `point` and `metric` are
+/// the indices of the configuration and the metric.
 pub(crate) fn is_in_estimate(results: &StudyResults, point: usize, metric: usize) -> bool {
     let name = &results.metrics[metric].name;
     let point = &results.points[point];
@@ -47,7 +51,8 @@ pub(crate) fn is_in_estimate(results: &StudyResults, point: usize, metric: usize
     estimate.samples.iter().any(|value| is_placeholder(name, *value))
 }
 
-/// Whether either side of a comparison includes the placeholder, which makes its difference and ratio meaningless.
+/// Whether either side of a comparison includes the one-hour placeholder latency of failed requests, which makes the
+/// difference and ratio meaningless.
 pub(crate) fn is_in_comparison(results: &StudyResults, comparison: &Comparison) -> bool {
     [comparison.baseline, comparison.other].into_iter().any(|point| is_in_estimate(results, point, comparison.metric))
 }
@@ -57,7 +62,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_metrics_that_count_failures_hold_a_placeholder() {
+    fn only_latency_all_metrics_use_the_sentinel_latency_for_failures() {
         assert_eq!(text("crowd.latency_all.p99"), Some("n/a (over 1% failed)"));
         assert_eq!(text("latency_all.p50"), Some("n/a (over 50% failed)"));
         assert!(is_placeholder("latency_all.p99", FAILURE_MS));
@@ -66,13 +71,13 @@ mod tests {
     }
 
     #[test]
-    fn one_placeholder_among_many_replications_is_detected() {
+    fn sentinel_latency_in_one_of_many_replications_is_detected_from_the_mean() {
         let name = metric::LATENCY_ALL_P99;
-        // 99 replications of 100 ms and one placeholder.
+        // This is the mean of 99 replications at 100 ms and one at the one-hour placeholder latency.
         assert!(is_in_mean(name, 36_099.0, Some(107_500.0), 100));
-        // 100 replications that are all slow.
+        // A high mean with a narrow interval means that all 100 replications were really slow.
         assert!(!is_in_mean(name, 40_000.0, Some(41_000.0), 100));
-        // In a single replication only the interval can reach the placeholder.
+        // With a single replication, an upper bound of one hour does not invalidate the value itself.
         assert!(!is_in_mean(name, 120.0, Some(FAILURE_MS), 1));
     }
 }

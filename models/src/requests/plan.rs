@@ -60,7 +60,8 @@ pub enum Step {
 /// The condition under which a call step succeeds.
 #[derive(Clone, Debug)]
 pub enum Wanted {
-    /// This many successes among parallel calls, at most their number. With 0, the step does not wait for them.
+    /// The step needs this many of its parallel calls to succeed, which must not exceed the number of calls. With 0, it
+    /// does not wait for any call.
     Successes(u16),
     /// A weighted majority vote among parallel calls, taken once `enough` have succeeded or all have ended.
     Majority {

@@ -24,8 +24,8 @@ pub(super) const MIN_THINK_TIME: SimDuration = SimDuration::from_millis(1);
 /// Separates the random stream that decides whether a session continues from the request's other streams.
 const VISIT: u64 = 1 << 34;
 
-/// The random stream that drops or multiplies an arrival under a load factor, and the time over which extra arrivals
-/// are spread.
+/// The branch of a request's random stream that decides whether a load factor drops or multiplies the arrival. Extra
+/// arrivals are spread over `EXTRA_ARRIVAL_SPREAD`.
 const LOAD: u64 = (1 << 34) + 1;
 const EXTRA_ARRIVAL_SPREAD: SimDuration = SimDuration::from_secs(1);
 
@@ -37,7 +37,7 @@ pub(crate) struct RequestClient {
     pub(crate) priority: u8,
 }
 
-/// The number of a closed workload's user or of a recorded request, packed in one word.
+/// Either a user's index in a closed workload or a request's index in a recording. The top bit says which.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct ClientNumber(u32);
 
@@ -83,7 +83,7 @@ pub struct Workload {
     priority: u8,
     /// The number of requests started.
     started: u64,
-    /// The recorded service times and token counts of its requests, if any.
+    /// The recorded service times and token counts of the workload's requests, if any.
     works: Works,
     /// The prompt and output lengths of requests without recorded ones.
     lengths: Lengths,
@@ -149,7 +149,7 @@ impl ArrivalStream {
 pub struct Shares<T>(Vec<(f64, T)>);
 
 impl<T: Copy> Shares<T> {
-    /// Shares by weight; `None` unless some weight is above zero.
+    /// Creates a weighted choice from `(weight, value)` pairs. Returns `None` if no weight is positive.
     pub fn new(weighted: &[(f64, T)]) -> Option<Shares<T>> {
         let total: f64 = weighted.iter().map(|(weight, _)| weight).sum();
         let mut sum = 0.0;
@@ -160,7 +160,7 @@ impl<T: Copy> Shares<T> {
         (total > 0.0).then(|| Shares(cumulative.collect()))
     }
 
-    /// Picks a value at random. A single value uses no random number.
+    /// Picks a value at random, by weight. If there is only one value, no random number is consumed.
     #[inline(always)]
     pub(crate) fn pick(&self, rng: &mut RequestRng) -> T {
         let (last, others) = self.0.split_last().expect("shares are never empty");
@@ -214,7 +214,7 @@ impl Workload {
         Workload { lengths, ..self }
     }
 
-    /// Gives its requests a priority; higher goes first, 0 is the lowest.
+    /// Sets the priority of the workload's requests. Higher priorities are served first, and 0 is the lowest.
     pub fn with_priority(self, priority: u8) -> Workload {
         Workload { priority, ..self }
     }
@@ -229,13 +229,13 @@ impl Workload {
         self.started
     }
 
-    /// Its clients, if they stay connected.
+    /// Returns the workload's persistent clients, or `None` for an open or closed workload.
     #[inline]
     pub(crate) fn clients(&self) -> Option<&Clients> {
         if let Source::Connected(clients) = &self.source { Some(clients) } else { None }
     }
 
-    /// Whether a fixed number of users sends its requests.
+    /// Whether this is a closed-loop workload, which has a fixed number of users.
     pub(super) fn is_closed(&self) -> bool {
         matches!(self.source, Source::Closed { .. })
     }
@@ -269,13 +269,13 @@ impl Workload {
             Some(keys) => keys.draw(&mut rng, new_keys),
             None => rng.next_u64(),
         };
-        // Clients share no zone or node with any replica.
+        // Give the client dummy zone and node ids, so that it is never local to any replica.
         let from = Place { region, zone: ZoneId(u16::MAX), node: NodeId(u32::MAX) };
         let client = RequestClient { workload: id, number, priority: self.priority };
         CallRecord { client, key, rng, ..CallRecord::new(Origin::Workload(id), site, from, seed, now) }
     }
 
-    /// The number of an open workload's next request in its recording, if it has one.
+    /// Returns the index of an open workload's next request in its recording, or the default if there is no recording.
     #[inline]
     fn next_client(&self) -> ClientNumber {
         self.works
@@ -285,7 +285,7 @@ impl Workload {
 }
 
 impl World {
-    /// An open workload's next request arrives.
+    /// Handles the arrival of an open workload's request, and schedules the next arrival.
     #[inline(always)]
     pub(crate) fn arrive(&mut self, cx: &mut Cx<'_, World>, id: WorkloadId) {
         let workload = &mut self.requests.workloads[id];
@@ -329,7 +329,7 @@ impl World {
         workload.started += 1;
         self.requests.begun += 1;
         if !(self.fast_path && self.request_fast_path(cx, id, &call)) {
-            // A copy, so that the fast path does not have to keep the record in memory.
+            // Pass a copy, so that the compiler need not store the record in memory on the fast path.
             self.start_request_general(cx, id, CallRecord { ..call });
         }
     }
@@ -348,7 +348,7 @@ impl World {
 }
 
 impl Requests {
-    /// Adds the next workload.
+    /// Adds a workload and returns its id.
     pub(crate) fn add_workload(&mut self, workload: Workload) -> WorkloadId {
         assert!(workload.works.len() < ClientNumber::RECORDED as usize, "more than 2^31 recorded requests");
         if workload.clients().is_some() {
@@ -381,8 +381,8 @@ impl Requests {
         work.expect("the request has a recorded service time")
     }
 
-    /// The prompt and output token counts of a client's request. A call without a client, such as a probe, has one of
-    /// each.
+    /// Returns the prompt and output token counts of a client's request. For a call without a client, such as a probe,
+    /// both counts are 1.
     pub(crate) fn tokens(&self, client: RequestClient, request: RequestRng) -> (u32, u32) {
         if client.workload == RequestClient::NONE.workload {
             return (1, 1);

@@ -15,7 +15,7 @@ use crate::chaos::{ClockSkew, Script};
 use crate::cluster::MAIN;
 use crate::world::{Due, Event, World};
 
-/// What an injection does to a replica.
+/// The effect of an injected fault on a replica.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Effect {
     /// Multiplies the duration of work by this factor.
@@ -36,7 +36,7 @@ pub enum Effect {
     Clock(ClockSkew, Time),
 }
 
-/// What injections do to a replica.
+/// The combined effects of all active faults on one replica.
 #[derive(Clone, Debug)]
 pub(crate) struct Condition {
     /// The replica's settings without any faults.
@@ -50,7 +50,7 @@ pub(crate) struct Condition {
     held: Vec<(TaskId, SimDuration)>,
     /// The extra time that work in progress needs because of an earlier pause.
     owed: Vec<(TaskId, SimDuration)>,
-    /// The events for its tasks that are deferred until the pause ends.
+    /// The events for the replica's tasks that are deferred until the pause ends.
     deferred: Vec<Due>,
 }
 
@@ -70,7 +70,7 @@ impl Condition {
         &self.effects
     }
 
-    /// Whether no effects or delays from a pause remain.
+    /// Whether all fault effects have ended, and no task is still delayed by an earlier pause.
     pub(crate) fn is_over(&self) -> bool {
         self.effects.is_empty() && self.owed.is_empty()
     }
@@ -84,7 +84,7 @@ impl Condition {
         self.effects.iter().filter_map(|(_, effect)| factor(effect)).product()
     }
 
-    /// The share of the cores that is left.
+    /// Returns the fraction of the replica's CPU that CPU stress faults leave available.
     fn cpu_left(&self) -> f64 {
         self.product(|effect| if let Effect::Cpu(share) = effect { Some(1.0 - share) } else { None })
     }
@@ -129,7 +129,7 @@ impl Replica {
         self.condition.as_ref().is_some_and(|condition| condition.stopped.is_some())
     }
 
-    /// If the process is paused, sets the cores that it uses once it continues, and returns true.
+    /// If the process is paused, stores `cores` as its number of busy cores for when it resumes, and returns true.
     pub(super) fn defer_busy_cores(&mut self, cores: u64) -> bool {
         let stopped = self.condition.as_mut().and_then(|condition| condition.stopped.as_mut());
         stopped.map(|(_, busy)| *busy = cores).is_some()
@@ -167,7 +167,8 @@ impl Replica {
         }
     }
 
-    /// Recomputes the settings from the base and all effects. Returns false if the replica now holds too many requests.
+    /// Recomputes the replica's settings from its fault-free settings and all active fault effects. Returns false if
+    /// the replica now holds more requests than its limit.
     fn assess(&mut self, common: &ServiceSettings) -> bool {
         let Some(condition) = &mut self.condition else { return true };
         let base = condition.base;
@@ -288,7 +289,7 @@ impl World {
 }
 
 impl Servers {
-    /// Ends the pause of a replica whose process has exited, and discards what was paused in it.
+    /// Ends the pause of a replica whose process has exited, and discards the suspended work and deferred events.
     pub(crate) fn forget_pause(&mut self, cx: &mut Cx<'_, World>, id: ReplicaId) {
         let replica = &mut self.replicas[id];
         let Some(condition) = &mut replica.condition else { return };
@@ -323,7 +324,8 @@ impl Servers {
         }
     }
 
-    /// Postpones a step if its replica is or has been paused. Returns whether it did.
+    /// Postpones the end of a task's step if its replica is paused, or was paused during the step. Returns whether the
+    /// step was postponed.
     #[cold]
     pub(crate) fn postpone_if_paused(
         &mut self,

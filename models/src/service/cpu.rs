@@ -13,10 +13,10 @@ use crate::world::World;
 /// The maximum number of threads that run a process's start-up.
 const STARTUP_THREADS_MAX: u32 = 1_024;
 
-/// What a pod's place and template contribute to its control group.
+/// The cgroup parameters that come from a pod's node and pod template.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct PodCpu {
-    /// The node that the pod shares with others, and its cores.
+    /// The pod's node and that node's CPU capacity, if the pod shares a node with other pods.
     pub(crate) node: Option<(NodeId, Cores)>,
     pub(crate) request: Cores,
     /// A CPU limit as a fraction of the replica's cores.
@@ -26,7 +26,7 @@ pub(crate) struct PodCpu {
 }
 
 impl Service {
-    /// The cores that the requests of each replica share. `None` if each worker has its own.
+    /// Returns the number of cores that a replica's requests share, or `None` if each worker has a dedicated core.
     pub(crate) fn shared_cores(&self) -> Option<u32> {
         match self.settings.discipline {
             Discipline::Sharing { cores } => Some(cores),
@@ -43,8 +43,8 @@ impl Replica {
 
     /// Changes the CPU usage of the replica and of its service.
     ///
-    /// The gauges count whole cores. A fraction of a core is added when it ends, as one core for that fraction of the
-    /// time.
+    /// The gauges count only whole cores. Fractional usage is added to them when it next changes, as one core used for
+    /// that fraction of the time.
     #[inline(always)]
     fn set_usage(&mut self, now: Time, total: &mut TimeWeighted, (cores, fraction): Usage) {
         if self.part_core.1 | fraction > 0 {
@@ -77,7 +77,7 @@ impl Replica {
 }
 
 impl Servers {
-    /// Gives a replica the control group of a new pod, if it needs one.
+    /// Creates the cgroup for a replica's new pod, unless nothing can limit the pod's CPU.
     pub(crate) fn attach_cpu(&mut self, now: Time, id: ReplicaId, pod: PodCpu) {
         self.detach_cpu(id);
         let replica = &mut self.replicas[id];
@@ -98,14 +98,15 @@ impl Servers {
         self.replicas[id].cgroup.take().into_iter().for_each(|cgroup| self.cpus.remove(cgroup));
     }
 
-    /// Starts a thread in a control group. The caller must then record the delayed tasks.
+    /// Starts a thread in a cgroup. The caller must then collect the tasks that this slows down, with `pop_delayed`.
     #[inline(always)]
     pub(crate) fn start_job(&mut self, cx: &mut Cx<'_, World>, cgroup: CgroupId, job: Job, work: SimDuration) {
         self.cpus.start(cx.now, cgroup, job, work);
         self.reschedule(cx, cgroup);
     }
 
-    /// Runs a start-up that takes `duration` on each whole core that the pod requests and can use, or else on one.
+    /// Starts the CPU work of a process's start-up: one thread of length `duration` per whole core that the pod
+    /// requests and can use, and at least one thread.
     pub(crate) fn start_up(&mut self, cx: &mut Cx<'_, World>, id: ReplicaId, cgroup: CgroupId, duration: SimDuration) {
         let usable = self.replicas[id].cores().unwrap_or(u32::MAX).min(STARTUP_THREADS_MAX);
         let threads = (self.cpus.spec(cgroup).request.as_milli() / 1_000).clamp(1, usable.into());
@@ -115,8 +116,8 @@ impl Servers {
         self.reschedule_and_wake(cx, cgroup);
     }
 
-    /// Handles the CPU timer of a replica's node, and returns the job of that replica that has ended, if one has. The
-    /// caller must then record the delayed tasks.
+    /// Handles the CPU timer of a replica's node, and returns the replica's job that has finished, if any. The caller
+    /// must then collect the slowed tasks with `pop_delayed`.
     #[inline(always)]
     pub(crate) fn finish_job(&mut self, cx: &mut Cx<'_, World>, id: ReplicaId) -> Option<Job> {
         let cgroup = self.replicas[id].cgroup.expect("only a control group with threads sets a CPU timer");
@@ -142,7 +143,7 @@ impl Servers {
         }
     }
 
-    /// Leaves a replica's control group, if it has one, the fraction `left` of its CPU. 0 pauses it.
+    /// Restricts a replica's cgroup, if it has one, to the fraction `left` of its CPU. 0 pauses the cgroup.
     pub(super) fn restrict_cpu(&mut self, cx: &mut Cx<'_, World>, id: ReplicaId, left: f64) {
         if let Some(cgroup) = self.replicas[id].cgroup
             && self.cpus.restrict(cx.now, cgroup, left)
@@ -151,7 +152,8 @@ impl Servers {
         }
     }
 
-    /// Reschedules a node, and leaves the tasks that this delays to its timer.
+    /// Reallocates a node's CPU. If that slows any tasks down, fires the node's timer at once so that its handler
+    /// records them.
     #[inline(never)]
     pub(crate) fn reschedule_and_wake(&mut self, cx: &mut Cx<'_, World>, cgroup: CgroupId) {
         self.reschedule(cx, cgroup);

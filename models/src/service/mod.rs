@@ -94,7 +94,7 @@ impl Memory {
     }
 }
 
-/// What all replicas of a service have in common.
+/// The settings shared by all replicas of a service.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct ServiceSettings {
     /// A stable ID, such as a hash of the name, that seeds random streams and hashing balancers.
@@ -103,7 +103,7 @@ pub struct ServiceSettings {
     pub workers: Option<u32>,
     /// Requests that may wait for a worker of a replica; more are refused.
     pub queue: u32,
-    /// The order of service.
+    /// The order in which queued requests are served.
     pub discipline: Discipline,
     /// Added to the work of a request for each request already in service on the replica.
     pub contention: SimDuration,
@@ -144,9 +144,9 @@ pub struct ReplicaSettings {
     pub gpu_speed: f64,
     /// The fraction of responses that are errors.
     pub error_rate: f64,
-    /// Whether it refuses connections.
+    /// Whether the replica refuses connections.
     pub down: bool,
-    /// The defects of the version that it runs, if any.
+    /// The defects of the version that the replica runs, if any.
     pub defects: Option<DefectsId>,
 }
 
@@ -157,26 +157,27 @@ pub(crate) struct Service {
     pub(crate) cpu: CpuSettings,
     /// The backend pools, ordered by shard and then by version subset. An undivided service has one.
     pub(crate) upstreams: Vec<Upstream>,
-    /// The component whose data the replicas store, if any. It divides them into shards.
+    /// The component, such as a database, whose data the replicas store, if any. That component divides the replicas
+    /// into shards.
     pub(crate) data: Option<ComponentId>,
     /// The region of each shard, if the data is sharded by region.
     pub(crate) regions: Vec<RegionId>,
-    /// The traffic split and metrics of its versions, if the service has releases.
+    /// The traffic split and per-version metrics, if the service has releases.
     pub(crate) versions: Option<Box<Versions>>,
     /// The replicas without a pod, which new pods at the same location reuse.
     pub(crate) vacant: VecDeque<ReplicaId>,
-    /// The number of replica identities assigned so far.
+    /// The number of stable replica ids, as used by hashing balancers, that have been assigned so far.
     pub(crate) identities: u64,
-    /// How many replica sets run it.
+    /// The number of replica sets that run this service.
     pub(crate) replica_sets: u32,
-    /// Attempts to call it, and those of them that found no backend.
+    /// The number of attempts to call this service. `unserved` counts the attempts that found no backend.
     pub(crate) attempts: u64,
     pub(crate) unserved: u64,
     pub(crate) levels: Levels,
 }
 
 impl Service {
-    /// A service without replicas.
+    /// Creates a service with no replicas.
     pub(crate) fn new(settings: ServiceSettings, pool: Pool) -> Service {
         Service {
             settings,
@@ -196,7 +197,7 @@ impl Service {
 
     /// Splits each backend pool into `parts` identical ones.
     ///
-    /// Panics if it has replicas.
+    /// Panics if the service already has replicas.
     pub(crate) fn divide(&mut self, parts: u16) {
         assert!(self.all_replicas().next().is_none(), "a service is divided before it has replicas");
         let parts = usize::from(parts);
@@ -222,12 +223,13 @@ impl Service {
         self.versions.is_some() || self.settings.proxy.is_some()
     }
 
-    /// How many subsets of versions it has.
+    /// Returns the number of backend pools per shard: 2 (stable and canary) if the service has releases, and otherwise
+    /// 1.
     pub(crate) fn subsets(&self) -> u16 {
         if self.versions.is_some() { 2 } else { 1 }
     }
 
-    /// The replica behind a backend of that pool.
+    /// Returns the replica that corresponds to `backend` in the pool with index `upstream`.
     #[inline]
     pub(crate) fn replica(&self, upstream: u16, backend: BackendId) -> ReplicaId {
         self.upstreams[usize::from(upstream)].replicas[backend.index()]
@@ -246,12 +248,13 @@ impl Service {
             None => pool.pick(now, choice),
             Some(backend) => pool.take(now, backend),
         }?;
-        // Release the pick immediately. The connection is counted once it is established.
+        // Do not leave the pick counted as an in-flight request. The balancer counts the connection once it is
+        // established.
         pool.settle(now, picked, Settled { outcome: Outcome::Ok, latency: SimDuration::ZERO, from: choice.region });
         Some(self.replica(upstream, picked.backend))
     }
 
-    /// All its replicas.
+    /// Returns the service's replicas across all shards and versions.
     pub(crate) fn all_replicas(&self) -> impl Iterator<Item = ReplicaId> + '_ {
         self.upstreams.iter().flat_map(|upstream| &upstream.replicas).copied()
     }
@@ -280,11 +283,11 @@ impl Upstream {
 pub(crate) struct Levels {
     /// Requests in service.
     pub(crate) busy: TimeWeighted,
-    /// Cores (or workers) at work.
+    /// Busy cores, or busy workers if each worker has its own core.
     pub(crate) working: TimeWeighted,
     /// Requests waiting for a worker.
     pub(crate) waiting: TimeWeighted,
-    /// Replicas that run.
+    /// Replicas whose process is running.
     pub(crate) running: TimeWeighted,
 }
 
@@ -293,51 +296,52 @@ pub(crate) struct Levels {
 pub(crate) struct Replica {
     pub(crate) service: ServiceId,
     pub(crate) backend: BackendId,
-    /// Which of its service's upstreams it is in.
+    /// The index of the upstream (backend pool) that contains this replica.
     pub(crate) upstream: u16,
-    /// The version that it runs.
+    /// The version of the service that this replica runs.
     pub(crate) version: u8,
     pub(crate) settings: ReplicaSettings,
     /// The maximum number of requests served at once. `u32::MAX` means no limit.
     pub(crate) workers: u32,
-    /// Requests that may wait for a worker.
+    /// The maximum number of requests that may wait for a worker.
     pub(crate) queue: u32,
     pub(crate) reachability: Reachability,
-    /// Whether the balancer considers it ready.
+    /// Whether the load balancer considers this replica ready.
     pub(crate) is_ready_endpoint: bool,
-    /// The pending event at which the proxy's health checks detect a change in its state.
+    /// The pending event at which the proxy's health checks detect that this replica has gone up or down.
     pub(crate) detection_timer: Option<EventHandle>,
     /// The effects of active faults, if any.
     pub(crate) condition: Option<Box<Condition>>,
-    /// The pod that runs it, if a replica set does.
+    /// The pod that runs this replica, if a replica set manages it.
     pub(crate) pod: Option<PodId>,
-    /// The maximum number of requests that it can hold within its memory and connection limits.
+    /// The maximum number of running and queued requests that fit within this replica's memory and connection limits.
     pub(crate) held_max: u32,
-    /// The number of open connections that occupy a slot.
+    /// The number of open connections that count towards this replica's connection limit.
     pub(crate) connected: u32,
-    /// The bytes that its process has leaked.
+    /// The bytes of memory that this replica's process has leaked.
     pub(crate) leaked: u64,
     pub(crate) busy: u32,
     pub(crate) wait_queue: WaitQueue,
     /// The load shedding state of each priority's queue.
     shedders: BTreeMap<u8, Shedder>,
-    /// Its control group. Without one, each worker has its own core.
+    /// This replica's cgroup. Without a cgroup, each worker has a dedicated core.
     pub(crate) cgroup: Option<CgroupId>,
-    /// Whether its requests pass through a proxy sidecar first.
+    /// Whether inbound requests pass through a proxy sidecar before they reach the process.
     pub(crate) is_proxied: bool,
-    /// The cores that its requests share, whatever the number of workers.
+    /// The number of cores that this replica's requests share, regardless of the number of workers.
     shared_cores: Option<u32>,
-    /// When its process began to listen, until it is found to have warmed up.
+    /// When the process started listening. Reset to `None` by the first request after the warm-up period.
     pub(crate) warming_since: Option<Time>,
     /// The whole cores in use.
     pub(crate) working: TimeWeighted,
-    /// The time since which a fractional core has not been counted in `working`, and that fraction in millionths.
+    /// The usage of a partial core that has not been added to `working` yet: its start time, and the fraction in
+    /// millionths.
     part_core: (Time, u32),
     pub(crate) taken: u64,
-    /// Attempts that reached its present pod.
+    /// The number of attempts that have reached this replica's current pod.
     pub(crate) reached: u64,
     pub(crate) scraped: u128,
-    /// Cores at work on average between the last two scrapes.
+    /// The mean number of busy cores between the last two metric scrapes.
     pub(crate) cores_used: f64,
 }
 
@@ -408,7 +412,7 @@ impl Replica {
         self.busy < self.workers
     }
 
-    /// The queue capacity. While the process is paused, it includes the idle workers, which cannot start requests.
+    /// Returns how many requests may be queued. While the process is paused, one more may queue for each idle worker.
     pub(crate) fn room(&self) -> usize {
         match self.is_paused() && self.workers == u32::MAX {
             true => usize::MAX,
@@ -423,7 +427,8 @@ impl Replica {
         self.held_max = common.requests_max(taken, self.connected);
     }
 
-    /// Whether its requests can take the fast path: it is healthy, warm and of normal speed.
+    /// Whether this replica's requests can take the fast path, which requires it to be healthy, warmed up and running
+    /// at normal speed.
     #[inline(always)]
     pub(crate) fn allows_fast_path(&self) -> bool {
         self.reachability == Reachability::Listening
@@ -448,12 +453,13 @@ impl Replica {
         self.reachability == Reachability::Listening && self.held() < self.held_max
     }
 
-    /// Requests in service and waiting.
+    /// Returns the number of requests that are running or queued on this replica.
     pub(crate) fn held(&self) -> u32 {
         self.busy + self.wait_queue.len() as u32
     }
 
-    /// The mean fraction of its cores, or of its CPU limit if that is less, in use since the previous call.
+    /// Returns the replica's mean CPU utilisation since the previous call, as a fraction of its cores or its CPU limit,
+    /// whichever is lower.
     pub(crate) fn scrape_cpu(&mut self, now: Time, every: SimDuration, limit: Option<Cores>) -> f64 {
         let integral = self.working.integral(now);
         let used = (integral - self.scraped) as f64 / every.as_nanos() as f64;
@@ -463,7 +469,7 @@ impl Replica {
         usable.reduce(f64::min).map_or(0.0, |cores| used / cores)
     }
 
-    /// The share of its memory in use; 0 where it is not known.
+    /// Returns the fraction of the replica's memory limit that is in use, or 0 if the service has no memory settings.
     pub(crate) fn scrape_memory(&self, common: &ServiceSettings) -> f64 {
         common.memory.map_or(0.0, |memory| memory.share(u64::from(self.held()), self.memory_taken()))
     }

@@ -85,7 +85,7 @@ impl WaitQueue {
     }
 }
 
-// These are not inlined, so that the other disciplines stay short.
+// The priority helpers below are not inlined, to keep the code for FIFO and LIFO queues small.
 
 #[inline(never)]
 fn push_by_priority(queues: &mut ByPriority, task: TaskId, priority: u8) {

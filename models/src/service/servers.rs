@@ -52,7 +52,7 @@ impl Servers {
         (replica, &mut self.services[service])
     }
 
-    /// Adds a replica to an upstream of a service, in service at once.
+    /// Adds a replica to one of a service's backend pools. The replica can receive traffic immediately.
     pub(crate) fn push_replica(
         &mut self,
         service: ServiceId,
@@ -82,7 +82,8 @@ impl Servers {
         service.upstreams[usize::from(replica.upstream)].pool.hold(replica.backend);
     }
 
-    /// Records a closed connection. `has_slot` is false if a request currently occupies its slot.
+    /// Records that a connection to a replica has closed. `has_slot` is false if a request on the connection currently
+    /// counts towards the connection limit in its place.
     pub(crate) fn disconnect(&mut self, from: ReplicaId, has_slot: bool) {
         if has_slot {
             self.count_connection(from, false);
@@ -91,7 +92,7 @@ impl Servers {
         service.upstreams[usize::from(replica.upstream)].pool.release(replica.backend, 1);
     }
 
-    /// Adds or removes one connection in the count of a replica's occupied slots.
+    /// Increments or decrements the number of connections that count towards a replica's connection limit.
     pub(crate) fn count_connection(&mut self, at: ReplicaId, is_added: bool) {
         let (replica, service) = self.with_service(at);
         replica.connected = if is_added { replica.connected + 1 } else { replica.connected - 1 };

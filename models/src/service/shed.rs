@@ -52,7 +52,7 @@ impl Shedding {
     forward_check!(pub fn check(&self));
 }
 
-/// The shedding of one replica.
+/// The load-shedding state of one replica's queue.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Shedder {
     settings: Shedding,
@@ -71,7 +71,7 @@ pub(crate) struct Shedder {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Before {
     Served,
-    /// It was the first drop of a dropping state.
+    /// The previous request was the first to be dropped after CoDel entered its dropping state.
     First,
     Dropped,
 }
@@ -161,7 +161,7 @@ mod tests {
         assert!(longest(Some(Shedding::Waited(SimDuration::from_millis(50)))) <= SimDuration::from_millis(50));
     }
 
-    /// The rule of RFC 8289 as it is written there, with its two loops.
+    /// A reference implementation of CoDel that follows the pseudocode in RFC 8289.
     #[derive(Default)]
     struct Rfc {
         first_above: u64,

@@ -12,16 +12,17 @@ use sim_core::{Draw, RequestRng, SimDuration};
 
 /// The branch of a request's random stream that selects its version.
 const SPLIT: u64 = u64::MAX;
-/// The salt for hashing keys into an A/B test, which makes that independent of other uses of the keys.
+/// The salt of the hash that assigns request keys to an A/B test, so that it is independent of other hashes of the key.
 const USERS: u64 = 0x75_73_65_72;
 
 /// The traffic split and per-version metrics of a service with releases.
 #[derive(Clone)]
 pub(crate) struct Versions {
-    /// The subset that the stable version is in.
+    /// The index (0 or 1) of the backend subset that runs the stable version.
     pub(crate) stable: u8,
     pub(crate) traffic: Traffic,
-    /// Whether failures are reported for the release, and the latency above which a response counts as harmful.
+    /// Whether failures are currently reported as harm caused by the release. Responses slower than `slow` count as
+    /// harm too.
     pub(crate) watched: bool,
     pub(crate) slow: Option<SimDuration>,
     /// The request metrics of each version.
@@ -62,7 +63,8 @@ impl Versions {
         }
     }
 
-    /// Selects the subset for a call. With `is_again`, the call was routed before and is not counted again.
+    /// Routes a call to the stable or the canary subset, and returns the subset's index. With `is_again`, the call was
+    /// routed before, so the split statistics are not updated.
     pub(crate) fn choose(&mut self, key: u64, seed: RequestRng, is_again: bool) -> u8 {
         let Traffic { canary, users, .. } = self.traffic;
         let takes_part = |share: u32| hash_words(&[key, USERS]) % 1_000_000 < u64::from(share);

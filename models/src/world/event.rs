@@ -27,7 +27,7 @@ pub enum Event {
     Reach(TaskId),
     /// A task's work or sleep has ended.
     Step(TaskId),
-    /// On this replica's node, a job may have ended, or a CPU quota is spent or renewed.
+    /// The CPU timer of this replica's node fires: a job may have finished, or a CPU quota has run out or been renewed.
     Share(ReplicaId),
     /// A response reaches its caller.
     Reply { call: CallId, attempt: u32, outcome: Outcome },
@@ -65,7 +65,7 @@ pub enum Event {
     Reclaim(NodeId),
     /// Kubelets check for memory pressure.
     CheckMemory,
-    /// The metrics pipeline reads the pods.
+    /// The metrics pipeline scrapes the pods.
     Scrape,
     /// A replica set's autoscaler runs.
     Autoscale(ReplicaSetId),

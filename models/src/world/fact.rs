@@ -74,7 +74,7 @@ pub enum Fact {
     /// The control plane has applied a command.
     Applied {
         command: Command,
-        /// Whether it changed anything.
+        /// Whether the command changed the cluster's state.
         effective: bool,
         /// The time since the command was issued.
         after: SimDuration,
@@ -152,7 +152,7 @@ pub enum Fact {
     Injected {
         fault: FaultId,
         injection: InjectionId,
-        /// How many pods or nodes it hit.
+        /// The number of pods or nodes that the fault affected.
         victims: u32,
         /// Whether the fault is instantaneous, with nothing to revert.
         at_once: bool,

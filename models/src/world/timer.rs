@@ -35,7 +35,7 @@ impl Subsystem {
         Subsystem::ControlPlane,
     ];
 
-    /// The event that hands `token` back to this subsystem.
+    /// Creates a timer event that delivers `token` to this subsystem when it fires.
     pub(crate) fn timer(self, token: u64) -> Event {
         Event::Component(ComponentId(u16::MAX - self as u16), token)
     }

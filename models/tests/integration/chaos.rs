@@ -135,7 +135,7 @@ fn on_one(disruption: Disruption, begin: u64, lasts: u64) -> Fault {
     Fault { target: Target { pod: Some(0), ..Target::default() }, lasts: Some(SECOND * lasts), ..fault }
 }
 
-/// Like `on_one`, but targets every pod.
+/// Creates a fault on every pod, which starts at `begin` seconds and lasts for `lasts` seconds.
 fn on_all(disruption: Disruption, begin: u64, lasts: u64) -> Fault {
     Fault { target: Target::default(), ..on_one(disruption, begin, lasts) }
 }
@@ -399,7 +399,7 @@ fn lost_nodes_are_not_replaced_until_capacity_loss_ends() {
     let loss = |disruption| Fault { target: target.clone(), ..on_all(disruption, 10, 990) };
     let (_, log) = run(pods.world(), vec![loss(Disruption::CapacityLoss(Default::default()))], 1_020);
     let ready = |at: f64| log.ready.iter().rfind(|(time, _)| *time <= at).expect("readiness was recorded").1;
-    // The other zone has room for all pods.
+    // The lost pods are rescheduled before the fault ends, because the other zone has room for all of them.
     assert_eq!([5.0, 60.0, 500.0, 1_019.0].map(ready), [8, 6, 8, 8]);
     let everywhere = Target { share: Some(0.5), ..Target::default() };
     let pods = Fixture { pods: 8, ..Fixture::default() };

@@ -153,7 +153,8 @@ fn commands_are_delayed_until_quorum_returns() {
     let both = |fault: Fault| vec![fault, lose_members(1)];
     for (members, faults) in [(1, vec![zone_loss.clone()]), (3, vec![lose_members(2)]), (3, both(zone_loss.clone()))] {
         let log = run(sim(members, faults));
-        // Commands that the leader received just before the fault may still be applied.
+        // Start checking 1 s after the fault, because commands that the leader received just before it may still be
+        // applied.
         let meanwhile = seconds(11, 30);
         assert!(!log.applied.iter().any(|(at, ..)| meanwhile.contains(at)), "{members} members");
         let wait = longest_wait(&log);

@@ -172,9 +172,10 @@ fn reclaiming_an_unreachable_node_removes_its_pods() {
     assert_eq!(sim.world().incidents().count(), 0);
 }
 
-/// A probe fails at the same instant as other requests complete, and kills the process that was about to continue them.
+/// A liveness probe fails and kills the process at the same instant as other requests finish their work in that
+/// process.
 #[test]
-fn liveness_failure_can_coincide_with_request_completions() {
+fn liveness_kill_at_the_instant_requests_complete_restarts_the_pod_cleanly() {
     for discipline in [Discipline::Sharing { cores: 4 }, Discipline::Fifo] {
         let (mut world, site) = world(discipline, SimDuration::ZERO);
         let settings = ProbeSettings { failure_threshold: 1, ..ProbeSettings::default() };

@@ -181,7 +181,7 @@ fn nested_retries_multiply() {
 }
 
 #[test]
-fn a_retry_waits_and_an_outer_timeout_ends_it() {
+fn outer_timeout_ends_a_call_that_keeps_retrying() {
     let policies =
         vec![CallPolicy::Timeout(Timeout(SimDuration::from_millis(250))), retry(9, SimDuration::from_millis(20))];
     let world = single(policies, 1.0, (settings(1, 1), replica(1.0, false)));
@@ -199,7 +199,7 @@ fn a_retry_waits_and_an_outer_timeout_ends_it() {
 }
 
 #[test]
-fn a_timeout_inside_a_retry_leaves_the_server_working() {
+fn server_keeps_working_on_an_attempt_that_timed_out_and_was_retried() {
     let policies = vec![retry(2, SimDuration::ZERO), CallPolicy::Timeout(Timeout(SimDuration::from_millis(60)))];
     let world = single(policies, 1.0, (settings(1, 9), replica(0.0, false)));
     insta::assert_snapshot!(transcript(world, SimDuration::from_millis(1_300)), @r#"
@@ -266,7 +266,7 @@ fn deadline_inside_a_retry_applies_per_attempt() {
 }
 
 #[test]
-fn a_refused_connection_costs_no_time() {
+fn refused_connection_fails_the_attempt_immediately() {
     let world = single(vec![retry(2, SimDuration::ZERO)], 1.0, (settings(1, 1), replica(0.0, true)));
     insta::assert_snapshot!(transcript(world, SimDuration::from_millis(1_000)), @r#"
     1s arrived
@@ -313,7 +313,7 @@ fn parallel_calls_wait_for_the_required_number_of_successes() {
     assert_eq!(got, want.map(|line| Some(line.to_owned())));
 }
 
-/// The numbers of open, admitted and cancelled calls at one layer.
+/// The numbers of in-progress, admitted and cancelled calls at one policy layer.
 #[derive(Default)]
 struct Ledger {
     open: i64,
@@ -321,7 +321,8 @@ struct Ledger {
     cancelled: u64,
 }
 
-/// A policy that sits between two layers and checks that every settle follows an admit.
+/// A pass-through policy, placed between the policies under test, that checks that every `settle` call follows an
+/// `admit` call.
 #[derive(Clone)]
 struct Auditor(Rc<RefCell<Ledger>>);
 
@@ -409,12 +410,13 @@ fn every_admitted_call_is_settled_exactly_once() {
             let ledgers: Vec<_> = ledgers.iter().map(|ledger| ledger.borrow()).collect();
             let pair = (outer.name(), inner.name());
             assert_eq!(ledgers[0].open, in_flight, "{pair:?}: the outermost layer holds what is in flight");
-            // In the inner layers, a call in backoff is not open, and a hedged call may be open three times.
+            // Only bound the inner layers' counts: they hold no attempt of a call during its backoff, and up to three
+            // attempts of a hedged call.
             let most =
                 [outer, inner].into_iter().fold(in_flight, |most, policy| most * if hedges(policy) { 3 } else { 1 });
             assert!(ledgers.iter().all(|ledger| (0..=most).contains(&ledger.open)), "{pair:?}");
             assert!(ledgers[0].admitted >= 12 * 59 && ledgers[0].cancelled == 0, "{pair:?}");
-            // A bulkhead admits so few calls that possibly none of them times out.
+            // Do not require cancellations behind a bulkhead, which may admit so few calls that none times out.
             let may_cancel = cancels(outer) || cancels(inner);
             let has_bulkhead = matches!(outer, CallPolicy::Bulkhead(_));
             assert!(may_cancel || ledgers[2].cancelled == 0, "{pair:?}");
@@ -450,7 +452,7 @@ impl Observer<World> for Count {
 }
 
 #[test]
-fn requests_are_conserved() {
+fn every_arrived_request_is_either_completed_or_in_flight() {
     let policies =
         vec![CallPolicy::Timeout(Timeout(SimDuration::from_millis(250))), retry(3, SimDuration::from_millis(5))];
     let mut sim = Sim::new(single(policies, 37.0, (settings(2, 4), replica(0.3, false))), Count::default());

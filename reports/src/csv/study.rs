@@ -4,7 +4,7 @@ use sim_core::study::{Comparison, StudyResults};
 
 use super::{Table, number};
 
-/// Every file of a study as (file name, text); files that would be empty are left out.
+/// Formats a sweep or comparison as CSV files, and returns (file name, text) pairs. Empty files are omitted.
 pub fn study(results: &StudyResults) -> Vec<(String, String)> {
     let mut files = vec![("sweep.csv", sweep(results)), ("replications.csv", replications(results))];
     if !results.comparisons.is_empty() {
@@ -16,13 +16,14 @@ pub fn study(results: &StudyResults) -> Vec<(String, String)> {
     files.into_iter().map(|(name, text)| (name.to_owned(), text)).collect()
 }
 
-/// `point,<factors or label>,metric,unit,mean,half_width,n,median,median_low,median_high`, per point and metric.
+/// Writes `sweep.csv`, with one row per configuration (point) and metric: `point,<factors or
+/// label>,metric,unit,mean,half_width,n,median,median_low,median_high`.
 fn sweep(results: &StudyResults) -> String {
     let mut table = header(results, "point", "metric,unit,mean,half_width,n,median,median_low,median_high");
     for (index, point) in results.points.iter().enumerate() {
         for (metric, estimate) in results.metrics.iter().zip(&point.estimates) {
             let n = match &estimate.samples[..] {
-                // Only the mean was recorded.
+                // If only the mean was stored, without samples, use the replication count as the sample size.
                 [] if !estimate.mean.is_nan() => point.replications as usize,
                 samples => samples.iter().filter(|value| !value.is_nan()).count(),
             };
@@ -36,7 +37,8 @@ fn sweep(results: &StudyResults) -> String {
     table.text()
 }
 
-/// `point,<factors or label>,replication,metric,unit,value`, one row per replication and metric.
+/// Writes `replications.csv`, with one row per replication and metric: `point,<factors or
+/// label>,replication,metric,unit,value`.
 fn replications(results: &StudyResults) -> String {
     let mut table = header(results, "point", "replication,metric,unit,value");
     for (index, point) in results.points.iter().enumerate() {
@@ -54,7 +56,8 @@ fn replications(results: &StudyResults) -> String {
 const DIFFERENCE: &str =
     "metric,unit,difference,low,high,relative,relative_low,relative_high,p_holm,pairs,gain,verdict";
 
-/// `baseline,point,<factors or label of the point>,` and the difference, one row per comparison.
+/// Writes `differences.csv`, with one row per comparison: `baseline,point,<factors or label of the point>` and then the
+/// `DIFFERENCE` columns.
 fn differences(results: &StudyResults) -> String {
     let mut table = header(results, "baseline,point", DIFFERENCE);
     for comparison in &results.comparisons {
@@ -67,7 +70,8 @@ fn differences(results: &StudyResults) -> String {
     table.text()
 }
 
-/// `winner,rival,<factors or label of the rival>,` and the difference, one row per other point.
+/// Writes `winners.csv`, with one row for each configuration (rival) that a winner is compared with:
+/// `winner,winner_label,rival,<factors or label of the rival>` and then the `DIFFERENCE` columns.
 fn winners(results: &StudyResults) -> String {
     let mut table = header(results, "winner,winner_label,rival", DIFFERENCE);
     for winner in &results.winners {
@@ -80,7 +84,8 @@ fn winners(results: &StudyResults) -> String {
     table.text()
 }
 
-/// The settings of the point that is compared, and how it differs.
+/// Returns the CSV cells of a comparison: the compared configuration's parameter values, then its difference from the
+/// baseline.
 fn difference(results: &StudyResults, comparison: &Comparison) -> Vec<String> {
     let metric = &results.metrics[comparison.metric];
     let (low, high) = comparison.interval.unwrap_or((f64::NAN, f64::NAN));
@@ -97,14 +102,15 @@ fn difference(results: &StudyResults, comparison: &Comparison) -> Vec<String> {
     cells
 }
 
-/// A table with the columns `before`, one per factor (or the label), and `after`.
+/// Creates a table whose columns are those in `before`, one per swept parameter (or `label` if there are none), and
+/// those in `after`.
 fn header(results: &StudyResults, before: &str, after: &str) -> Table {
     let factors = results.factors.iter().map(|factor| factor.name.as_str());
     let label = results.factors.is_empty().then_some("label");
     Table::new(before.split(',').chain(factors).chain(label).chain(after.split(',')))
 }
 
-/// The settings of a point, or its label if the study has no factors.
+/// Returns a configuration's parameter values, or its label if the study sweeps no parameters.
 fn settings(results: &StudyResults, point: usize) -> Vec<String> {
     let point = &results.points[point];
     if results.factors.is_empty() {

@@ -89,12 +89,13 @@ enum Kind {
 ///
 /// # Errors
 ///
-/// The first line that it would reject.
+/// Returns the number of the first invalid line, and the reason.
 pub fn check(text: &str) -> Result<(), ParseError> {
     let mut families: BTreeMap<String, Family> = BTreeMap::new();
     for (index, line) in text.split_inclusive('\n').enumerate() {
         let error = |reason: LineError| ParseError { line: index + 1, reason: reason.to_string() };
-        // A value that a line break cuts short is reported on its own line.
+        // Parse the line before checking its terminator, so that a truncated value is reported on the line where it
+        // starts.
         let (line, ended) = line.strip_suffix('\n').map_or((line, false), |line| (line, true));
         statement(line, &mut families).map_err(error)?;
         if !ended {
@@ -203,7 +204,8 @@ enum Part {
     Count,
 }
 
-/// The family of the sample `name`, which has a suffix if it belongs to a histogram or summary.
+/// Returns the metric family of the sample `name` and the sample's role in it, stripping a histogram or summary suffix
+/// such as `_count`.
 fn family_of(name: &str, families: &BTreeMap<String, Family>) -> (String, Part) {
     let endings = [("_count", Part::Count), ("_bucket", Part::Count), ("_sum", Part::Value)];
     for (ending, part) in endings {

@@ -29,7 +29,7 @@ pub fn number(value: f64) -> String {
     format!("{mantissa}e{sign}{:02}", exponent.unsigned_abs())
 }
 
-/// The text of a HELP line, without line breaks.
+/// Escapes backslashes and line breaks for a HELP line.
 pub fn help(text: &str) -> String {
     text.replace('\\', "\\\\").replace('\n', "\\n")
 }
@@ -64,7 +64,7 @@ pub fn sample(text: &mut String, name: &str, labels: Labels<'_>, value: f64, tim
     text.push('\n');
 }
 
-/// A histogram's samples: cumulative buckets by upper bound, `+Inf` added if it is missing, sum and count.
+/// Appends a histogram's samples: the cumulative buckets (adding `+Inf` if it is missing), the sum and the count.
 pub fn histogram(
     text: &mut String,
     name: &str,
@@ -83,7 +83,7 @@ pub fn histogram(
     sample(text, &format!("{name}_count"), labels, count as f64, timestamp);
 }
 
-/// `text` with underscores in place of characters that a metric name must not contain.
+/// Converts `text` to a metric name by replacing invalid characters with underscores.
 pub fn name(text: &str) -> String {
     let fits = |letter: char| letter.is_ascii_alphanumeric() || letter == '_' || letter == ':';
     text.chars().map(|letter| if fits(letter) { letter } else { '_' }).collect()

@@ -8,7 +8,8 @@ use crate::capacity::{Curve, LoadPoint};
 use crate::format;
 use crate::plot::capacity_for_page;
 
-/// Renders the capacity of the scenario `name` as an HTML document. `command` reproduces it. All text is escaped.
+/// Renders the capacity report of the scenario `name` as HTML. `command` is the shell command that reproduces the
+/// results. All text is escaped.
 pub fn capacity(name: &str, headline: (&str, Verdict), details: &[String], curve: &Curve, command: &str) -> String {
     let mut page = String::new();
     frame::begin(&mut page, name);

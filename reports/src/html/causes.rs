@@ -8,19 +8,19 @@ use super::table::{Column, table};
 use crate::format;
 use crate::metrics::ranking::Ranking;
 
-/// The most causes on the page; causes.csv has all of them.
+/// The maximum number of rows in the Causes table. causes.csv has all causes.
 const CAUSES_MAX: usize = 12;
 
-/// Writes the table, if any request failed or was slow.
+/// Writes the Causes section, if any request failed or was slow.
 pub(super) fn section(page: &mut String, results: &Results) {
     let mut all = results.entries("causes", ["cause", "at", "caller", "workload", "failed", "late", "from_s", "to_s"]);
     if all.is_empty() {
         return;
     }
     let ranking = Ranking::new(results);
-    // In reverse, so that the most important of several subjects with one name remains.
+    // Insert in reverse, so that the higher-ranked entry wins if, say, a service and a component share a name.
     let involved: BTreeMap<_, _> = ranking.involved().iter().rev().map(|(subject, _)| (subject.1, *subject)).collect();
-    // The table is already ordered by frequency, which ties keep.
+    // Move causes located in an incident to the top. The sort is stable, so ties stay ordered by frequency.
     ranking.sort(&mut all, |row| (involved.get(row[1]).copied().unwrap_or_default(), 0.0));
     let text = |at: usize| all.iter().take(CAUSES_MAX).map(|row| row[at].to_owned()).collect::<Vec<_>>();
     let number = |at: usize, shown: fn(f64) -> String| {

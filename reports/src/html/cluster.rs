@@ -18,7 +18,7 @@ pub(super) const LOG_MAX: usize = 50;
 /// A log with more entries than this is collapsed.
 const LOG_OPEN: usize = 12;
 
-/// Writes the section, if the results include a cluster.
+/// Writes the Cluster section, if the results include a cluster.
 pub(super) fn section(page: &mut String, results: &Results) {
     let facts = cluster::facts(results);
     let mut fleets = cluster::fleets(results);
@@ -101,7 +101,7 @@ struct Log {
     columns: &'static [(&'static str, &'static str, Cell)],
 }
 
-/// How a cell of a log is shown.
+/// How a column of an event log table is formatted.
 #[derive(Clone, Copy)]
 enum Cell {
     /// Seconds since the start.

@@ -14,8 +14,8 @@ use crate::plot::style::{DARK, REGULAR, SEMI_BOLD, hex};
 /// The only script and style sheet that the content security policy allows.
 pub(super) const SCRIPT: &str = concat!(include_str!("chart.js"), include_str!("explore.js"));
 const STYLE: &str = concat!(include_str!("report.css"), include_str!("explore.css"));
-/// Charts are added until the page has this many bytes. With its table of contents it then stays below 2 MB, which is
-/// small enough to email.
+/// Charts are added until the page reaches this many bytes. This leaves room for the table of contents within 2 MB,
+/// which is small enough to email.
 const PAGE_MAX: usize = 1_995_000;
 /// The number of charts that are not collapsed, besides the one on the first screen.
 const CHARTS_SHOWN: usize = 7;
@@ -175,7 +175,7 @@ pub(super) fn text(page: &mut String, label: &str, text: &str, max_chars: usize,
     );
 }
 
-/// Embeds the font in which the charts were measured. With another font, titles could be clipped.
+/// Returns CSS that embeds the font used to lay out the charts. With another font, titles could be clipped.
 fn fonts() -> String {
     let face = |(weight, bytes): (u32, &[u8])| {
         let data = BASE64_STANDARD.encode(bytes);
@@ -184,7 +184,7 @@ fn fonts() -> String {
     [(400, REGULAR), (600, SEMI_BOLD)].map(face).concat()
 }
 
-/// Style rules that give each colour of the charts its counterpart on a dark page.
+/// Returns CSS rules that replace each chart colour with its dark-mode equivalent.
 fn dark_charts() -> String {
     let mut rules = String::from("@media screen and (prefers-color-scheme: dark) {\n");
     for (color, dark) in DARK {

@@ -1,4 +1,5 @@
-//! The Service health section: each period in which a subject was degraded or down, with the evidence.
+//! The Service health section: each period in which a service or other part of the system was degraded or down, with
+//! the evidence.
 
 use sim_core::results::Results;
 
@@ -7,10 +8,10 @@ use crate::format;
 use crate::metrics::ranking::{HealthPeriod, Ranking};
 use crate::plot::display;
 
-/// The most periods on the page; health.csv has all of them.
+/// The maximum number of rows in the Service health table. health.csv has all periods.
 const PERIODS_MAX: usize = 50;
 
-/// Writes the table, if something was degraded or down.
+/// Writes the Service health section, if anything was degraded or down.
 pub(super) fn section(page: &mut String, results: &Results) {
     let ranking = Ranking::new(results);
     let mut periods = ranking.health().concat();

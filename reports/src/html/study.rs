@@ -16,22 +16,23 @@ use crate::study::{
 
 /// The maximum number of rows in a table. The CSV files have all of them.
 const ROWS_MAX: usize = 300;
-/// The most tied configurations that one table cell names.
+/// The maximum number of tied configurations listed in one table cell.
 const TIES_MAX: usize = 12;
 /// The maximum number of sentences about winners on the first screen.
 const SENTENCES_MAX: usize = 12;
-/// A study file longer than this many characters is cut.
+/// The study file shown in the report is truncated to this many characters.
 const FILE_MAX: usize = 60_000;
 
 /// Renders the report of a study as an HTML document of less than 2 MB.
 ///
-/// `variants` holds the time series of its points, `file` is the text of the study file (empty if there is none), and
-/// `command` is the shell command that reproduces the study. All text is escaped.
+/// `variants` holds the time series of the study's configurations, `file` is the text of the study file (empty if there
+/// is none), and `command` is the shell command that reproduces the study. All text is escaped.
 pub fn study(results: &StudyResults, variants: Option<&Series>, file: &str, command: &str) -> String {
     study_with_findings(results, variants, (file, command), None, &[])
 }
 
-/// As [`study`], with further `findings` on the first screen. `verdict` replaces the headline, which then follows it.
+/// Renders a study's report like [`study`], with extra `findings` on the first screen. If `verdict` is given, it
+/// becomes the headline, and the usual headline is shown below it.
 pub fn study_with_findings(
     results: &StudyResults,
     variants: Option<&Series>,
@@ -79,7 +80,8 @@ fn section(page: &mut String, id: &str, title: &str, tables: &[&OptionalTable]) 
     page.push_str("</section>\n");
 }
 
-/// One row per group of points: the best configuration or those that are tied, and the lead over the next one.
+/// Builds the table of winners. For each group of configurations, it shows the best (or those tied for best) and the
+/// lead over the runner-up.
 fn winners(results: &StudyResults) -> OptionalTable {
     let all = &results.winners[..results.winners.len().min(ROWS_MAX)];
     let metric = &results.metrics[all.first()?.metric];
@@ -114,14 +116,14 @@ fn winners(results: &StudyResults) -> OptionalTable {
     Some((format!("Ranked by {}. {ties}.", format::prose_name(&metric.label())), columns))
 }
 
-/// The comparison with the closest point that is not tied with the best.
+/// Returns the winner's comparison with the runner-up: the closest configuration that is not tied with it.
 fn runner_up<'a>(results: &StudyResults, winner: &'a Winner) -> Option<&'a Comparison> {
     let leaders = leaders(results, winner);
     let others = winner.comparisons.iter().filter(|comparison| !leaders.contains(&comparison.other));
     others.min_by(|a, b| a.difference.abs().total_cmp(&b.difference.abs()))
 }
 
-/// One row per comparison.
+/// Builds the table of differences, with one row per comparison between two configurations.
 fn differences(results: &StudyResults) -> OptionalTable {
     let of_winners = || results.winners.iter().flat_map(|winner| &winner.comparisons).collect::<Vec<_>>();
     let all: Vec<&Comparison> = results.comparisons.iter().collect();
@@ -155,7 +157,7 @@ fn differences(results: &StudyResults) -> OptionalTable {
     Some((cut(caption, all.len(), "differences.csv"), columns))
 }
 
-/// One row per point on the Pareto frontier.
+/// Builds the table of the configurations on the Pareto frontier.
 fn frontier(results: &StudyResults) -> OptionalTable {
     if results.frontier.is_empty() || results.points.len() < 3 {
         return None;
@@ -169,7 +171,7 @@ fn frontier(results: &StudyResults) -> OptionalTable {
     Some((caption, metric_columns(results, shown, &results.frontier_metrics)))
 }
 
-/// One row per point.
+/// Builds the table of all metrics, with one row per configuration.
 fn points(results: &StudyResults) -> OptionalTable {
     let shown: Vec<usize> = (0..results.points.len().min(ROWS_MAX)).collect();
     let metrics: Vec<usize> = (0..results.metrics.len()).collect();
@@ -284,7 +286,7 @@ mod tests {
     }
 
     #[test]
-    fn a_placeholder_is_not_shown_as_a_measurement() {
+    fn study_tables_show_sentinel_latency_of_failed_requests_as_not_available() {
         let mut results = balancers();
         results.metrics[0].name = sim_core::metric::LATENCY_ALL_P99.to_owned();
         let failing = &mut results.points[2].estimates[0];

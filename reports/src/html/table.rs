@@ -61,7 +61,7 @@ impl Column {
     }
 }
 
-/// Writes a table under `caption`, which also names the region that scrolls.
+/// Writes a table with `caption`, which is also the accessible name of the table's scroll region.
 pub(super) fn table(page: &mut String, caption: &str, columns: &[Column]) {
     region(page, caption, &format!("<caption>{}</caption>\n", escape(caption)), columns);
 }

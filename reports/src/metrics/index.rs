@@ -1,4 +1,4 @@
-//! Finds the metrics of a subject without searching all of them, as [`Results::figure`] does.
+//! An index of metrics by service, workload or other subject, which avoids the linear search of [`Results::figure`].
 
 use std::collections::BTreeMap;
 
@@ -8,7 +8,8 @@ use sim_core::results::Results;
 
 use super::ranking::Subject;
 
-/// The metrics of a run by subject. Build one before a loop over subjects.
+/// A run's metrics, indexed by the kind and name of the entity that they measure. Build it once before looping over
+/// entities.
 #[derive(Clone, Debug)]
 pub(crate) struct Index<'a>(BTreeMap<Subject<'a>, Vec<&'a [MetricValue]>>);
 
@@ -16,7 +17,7 @@ impl<'a> Index<'a> {
     pub(crate) fn new(results: &'a Results) -> Index<'a> {
         let subject = |metric: &'a MetricValue| (metric.metric.kind.as_str(), metric.metric.subject.as_str());
         let mut subjects: BTreeMap<_, Vec<_>> = BTreeMap::new();
-        // Most subjects have all their metrics in one place.
+        // Index slices instead of single metrics, because the metrics of one subject are usually contiguous.
         let is_same =
             |a: &MetricValue, b: &MetricValue| a.metric.subject == b.metric.subject && a.metric.kind == b.metric.kind;
         for metrics in results.figures.chunk_by(is_same) {
@@ -36,7 +37,8 @@ impl<'a> Index<'a> {
         subjects.get(&subject)?.iter().copied().flatten().find(|metric| metric.metric.name == name)
     }
 
-    /// The number of requests or calls of a subject; zero if they were not counted.
+    /// Returns the number of requests or calls of a workload, service or other subject, or zero if they were not
+    /// counted.
     pub(crate) fn traffic(&self, subject: Subject<'_>) -> f64 {
         let counted = [metric::REQUESTS, "calls"].into_iter().find_map(|name| self.metric(subject, name));
         counted.map_or(0.0, |metric| metric.value).max(0.0)
@@ -51,7 +53,7 @@ mod tests {
     #[test]
     fn index_agrees_with_linear_search() {
         let mut results = sample::cluster();
-        // A subject whose metrics are in two places, one of them repeated.
+        // Append a duplicate and a new metric for the first subject, so that its metrics are not contiguous.
         let first = results.figures[0].metric.clone();
         for name in [first.name.as_str(), "later"] {
             results.figures.push(MetricValue::new(&first.kind, &first.subject, name, "", -1.0));

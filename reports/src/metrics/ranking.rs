@@ -1,8 +1,8 @@
-//! The order in which every table and chart lists its subjects, so that a failure is never among those that are cut.
+//! Ranks the services, components and other subjects in tables and charts, so that truncation never hides a failure.
 //!
-//! Root causes come first, then the other links of their causal chains and the nearest callers that passed the failure
-//! on, then the subjects of incidents. Within each of these, the worst incident comes first. All other subjects follow
-//! by the metric that the view shows.
+//! Root causes come first, then the rest of their causal chains and the nearest callers that propagated the failure,
+//! then the subjects affected by incidents. Within each tier, the worst incident comes first. All other subjects
+//! follow, ordered by the metric that the table or chart shows.
 
 use std::collections::BTreeMap;
 
@@ -13,23 +13,24 @@ use sim_core::results::{Group, Results};
 use super::index::Index;
 use crate::format;
 
-/// The kinds of subjects that a cause can name. If several have the name, the first kind is meant.
+/// The kinds of entity at which a cause can be located, in order of precedence when several entities share a name.
 const CAUSE_KINDS: [&str; 5] = ["service", "component", "workload", "pool", "region"];
-/// Like [`CAUSE_KINDS`], for the subjects of incidents other than failed or slow requests.
+/// The order of precedence for resolving an incident's subject by name, for incidents other than failed or slow
+/// requests.
 const INCIDENT_KINDS: [&str; 5] = ["component", "service", "workload", "pool", "region"];
-/// The most callers that extend a causal chain. More would leave a chart no room for other subjects.
+/// The maximum number of upstream callers added to a causal chain. More would crowd everything else out of a chart.
 const CALLERS_MAX: usize = 3;
-/// How much more a second of downtime counts than a second of degradation.
+/// When ranking by health, a second of downtime counts as this many seconds of degradation.
 const DOWN_WEIGHT: f64 = 10.0;
 
-/// The part that a subject plays in the incidents of a run.
+/// The role of a service or other entity in a run's incidents.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Role {
     RootCause,
     LikelyRootCause,
-    /// A link between a root cause and its incident.
+    /// An intermediate step in the causal chain from a root cause to an incident.
     Chain,
-    /// The subject of an incident.
+    /// The entity that an incident affected.
     Affected,
 }
 
@@ -48,13 +49,13 @@ impl Role {
     }
 }
 
-/// The kind and name of a subject.
+/// The kind and name of a measured entity, such as `("service", "checkout")`.
 pub(crate) type Subject<'a> = (&'a str, &'a str);
 
 /// A row of the health table: kind, subject, state, start, end and evidence.
 pub(crate) type HealthPeriod<'a> = [&'a str; 6];
 
-/// The subjects that are involved in the incidents of a run, most important first.
+/// The services and other entities involved in a run's incidents, most important first.
 #[derive(Clone, Debug)]
 pub(crate) struct Ranking<'a> {
     results: &'a Results,
@@ -69,7 +70,7 @@ pub(crate) struct Ranking<'a> {
 impl<'a> Ranking<'a> {
     pub(crate) fn new(results: &'a Results) -> Ranking<'a> {
         let releases = results.entries("releases", ["release", "service"]).into_iter();
-        // In reverse, so that the first of several releases with one name remains.
+        // Insert in reverse, so that the first release wins if several have the same name.
         let released = releases.rev().map(|[release, service]| (release, service)).collect();
         let metrics = Index::new(results);
         let involved = Vec::new();
@@ -98,12 +99,14 @@ impl<'a> Ranking<'a> {
         ranking
     }
 
-    /// Appends the subject called `name`, unless it is already listed. A release stands for its service.
+    /// Appends the entity called `name` to the ranking, unless it is already listed. The name of a release resolves to
+    /// its service.
     fn add(&mut self, kinds: &[&'a str], name: &'a str, role: Role) {
         let exists = |kind: &&str| self.metrics.has((kind, name));
         let released = || self.released.get(name).map(|service| ("service", *service));
         let subject = kinds.iter().copied().find(exists).map(|kind| (kind, name)).or_else(released);
-        // A component that has measured nothing has no metrics, but can be in the call graph and the health table.
+        // Assume that an unknown name is a component: a component can lack metrics and still appear in the call graph
+        // and health table.
         let subject = subject.unwrap_or(("component", name));
         if self.role(subject).is_none() {
             self.positions.insert(subject, self.involved.len());
@@ -115,7 +118,7 @@ impl<'a> Ranking<'a> {
         &self.involved
     }
 
-    /// The position of `subject` among those involved, or their number if it is not involved.
+    /// Returns the rank of `subject`. All subjects that are not involved in an incident share the last rank.
     pub(crate) fn position(&self, subject: Subject<'_>) -> usize {
         self.positions.get(&subject).copied().unwrap_or(self.involved.len())
     }
@@ -129,14 +132,14 @@ impl<'a> Ranking<'a> {
         self.role(subject).filter(|role| role.is_root())
     }
 
-    /// Sorts `items` by their subject's position, then by descending value. Ties keep their order, and NaN is last.
+    /// Sorts `items` by incident rank, then by descending value. The sort is stable, and NaN comes last.
     pub(crate) fn sort<'s, T>(&self, items: &mut Vec<T>, key: impl Fn(&T) -> (Subject<'s>, f64)) {
         let order = self.order(&items.iter().map(key).collect::<Vec<_>>());
         let mut slots: Vec<Option<T>> = items.drain(..).map(Some).collect();
         items.extend(order.into_iter().filter_map(|at| slots[at].take()));
     }
 
-    /// Sorts the groups of a series: those in incidents first, then the busiest.
+    /// Sorts a time series' per-entity groups: entities involved in incidents first, then by descending traffic.
     pub(crate) fn sort_by_traffic(&self, kind: &str, groups: &mut Vec<&Group>) {
         self.sort(groups, |&group| ((kind, &group.subject), self.metrics.traffic((kind, &group.subject))));
     }
@@ -149,7 +152,8 @@ impl<'a> Ranking<'a> {
         order
     }
 
-    /// The periods of each subject of the health table. The metric is the time for which it was degraded or down.
+    /// Groups the health table's periods by entity. Entities are ordered by incident rank, then by how long they were
+    /// degraded or down.
     pub(crate) fn health(&self) -> Vec<Vec<HealthPeriod<'a>>> {
         let periods = self.results.entries("health", ["kind", "subject", "state", "from_s", "to_s", "evidence"]);
         let mut subjects: Vec<_> = periods.chunk_by(|a, b| a[..2] == b[..2]).map(<[_]>::to_vec).collect();
@@ -166,7 +170,8 @@ impl<'a> Ranking<'a> {
         subjects
     }
 
-    /// Each subject of `kind` with its metrics as text. They have no common metric, so the least healthy come first.
+    /// Returns each entity of `kind` with its metrics as text. They have no common metric to sort by, so they are
+    /// ordered by incident rank and then least healthy first.
     pub(crate) fn own_metrics(&self, kind: &'a str) -> Vec<(&'a str, Vec<String>)> {
         let health = self.health();
         let of_kind = health.iter().enumerate().rev().filter(|(_, periods)| periods[0][0] == kind);
@@ -177,7 +182,8 @@ impl<'a> Ranking<'a> {
         subjects
     }
 
-    /// Describes a view that has room for `shown` of `all` subjects of `kind`; empty if it shows them all.
+    /// Returns a note saying that a table or chart shows only `shown` of `all` entities, and how they were chosen.
+    /// Empty if all are shown.
     pub(crate) fn cut_note(&self, kind: &str, (shown, all): (usize, usize), order: &str) -> String {
         if shown >= all {
             return String::new();
@@ -188,7 +194,8 @@ impl<'a> Ranking<'a> {
     }
 }
 
-/// For each service with failed calls, the service that made the most of them, and a measure of their number.
+/// Maps each service with failed calls to the calling service with the most failures, and that caller's call rate times
+/// its failure percentage.
 fn failing_callers(results: &Results) -> BTreeMap<&str, (&str, f64)> {
     let calls = results.entries("call_graph", ["caller_kind", "caller", "callee", "calls_per_s", "failed_pct"]);
     let number = |text: &str| text.parse::<f64>().unwrap_or(0.0);
@@ -202,7 +209,7 @@ fn failing_callers(results: &Results) -> BTreeMap<&str, (&str, f64)> {
     worst
 }
 
-/// "36 services", "2 policies".
+/// Formats a count with a singular or plural noun: "36 services", "2 policies".
 pub(crate) fn counted(count: usize, kind: &str) -> String {
     match kind.strip_suffix("policy").filter(|_| count != 1) {
         Some(prefix) => format!("{} {prefix}policies", format::count(count as f64)),

@@ -85,7 +85,7 @@ impl Axis {
         if max > min * WIDE_SPAN { Axis::logarithmic(min, max, count, label) } else { Axis::linear(max, count) }
     }
 
-    /// Time since the start, `from` to `to` in seconds, with at most `count` ticks.
+    /// Creates an axis of elapsed time between `from` and `to` seconds, with at most `count` ticks.
     pub(crate) fn time(from: f64, to: f64, count: usize) -> Axis {
         let to = if to > from { to } else { from + 1.0 };
         let step = clock_step((to - from) / count as f64);
@@ -107,7 +107,7 @@ impl Axis {
         Axis { from: 1.0, to, logarithmic: true, ticks }
     }
 
-    /// Where `value` lies: 0 at the start of the axis, 1 at its end, and never beyond.
+    /// Returns the position of `value` as a fraction of the axis length, clamped to the range 0 to 1.
     pub(crate) fn place(&self, value: f64) -> f64 {
         let share = if !self.logarithmic {
             (value - self.from) / (self.to - self.from)
@@ -144,7 +144,7 @@ fn round_step(least: f64) -> f64 {
     steps.into_iter().find(|step| *step >= least * (1.0 - 1e-9)).unwrap_or(steps[3])
 }
 
-/// The shortest round duration of at least `least` seconds.
+/// Returns the smallest round tick interval for a time axis that is at least `least` seconds.
 fn clock_step(least: f64) -> f64 {
     const DAY: f64 = 86_400.0;
     // Seconds, minutes, hours, then one, two and seven days.
@@ -159,7 +159,8 @@ fn clock_step(least: f64) -> f64 {
     fits.unwrap_or_else(|| DAY * round_step(least / DAY))
 }
 
-/// A tick of a time axis: `1:30` is hours and minutes, `1:30:00` has seconds too; days count from 0.
+/// Formats a tick label on a time axis. Depending on the tick interval `step`, it shows seconds, `h:mm:ss`, `h:mm` or
+/// elapsed days.
 fn clock_label(at: f64, step: f64) -> String {
     let total = at.round() as u64;
     if step < 1.0 {
@@ -192,7 +193,7 @@ fn is_whole(value: f64) -> bool {
     (value - value.round()).abs() < 1e-6
 }
 
-/// Exact for the powers that charts need.
+/// Returns 10 to the given power. The result is exact for the powers that charts need.
 fn power_of_ten(power: i32) -> f64 {
     libm::exp10(f64::from(power))
 }
@@ -208,7 +209,7 @@ mod tests {
     }
 
     #[test]
-    fn ticks_are_round() {
+    fn axis_ticks_fall_on_round_values() {
         insta::assert_snapshot!(labels(&Axis::linear(14_000.0, 5)), @"0 5,000 10,000 15,000");
         insta::assert_snapshot!(labels(&Axis::linear(0.37, 5)), @"0.0 0.1 0.2 0.3 0.4");
         insta::assert_snapshot!(labels(&Axis::logarithmic(0.8, 900.0, 5, format::plain)), @"0.5 1 2 5 10 20 50 100 200 500 1,000");

@@ -1,4 +1,4 @@
-//! Draws horizontal bar charts: one bar per subject, with confidence intervals.
+//! Draws horizontal bar charts with confidence intervals, such as one bar per service.
 
 use super::axis::Axis;
 use super::chart::{Bar, BarChart};
@@ -11,7 +11,7 @@ use crate::format;
 const ROW: f64 = 27.0;
 const BAR: f64 = 15.0;
 
-/// `chart` as an SVG.
+/// Renders a bar chart as SVG.
 pub(crate) fn svg(chart: &BarChart, canvas: &Canvas) -> String {
     let header = Header::new(&chart.caption, canvas);
     let face = Font { color: INK, ..small(canvas) };

@@ -25,7 +25,8 @@ pub(crate) struct Caption {
 }
 
 impl Caption {
-    /// A caption whose key is its name. A chart that is named after a subject or metric also needs [`Chart::keyed`].
+    /// Creates a caption that uses `name` as its key. If the name contains a service's or metric's name, it may not be
+    /// unique, so also call [`Chart::keyed`].
     pub(crate) fn new(name: String, title: String, subtitle: String) -> Caption {
         Caption { key: name.clone(), name, title, subtitle }
     }
@@ -60,7 +61,7 @@ pub(crate) struct LineChart {
 pub(crate) enum XAxis {
     /// A time range, in seconds since the start of the run.
     Time(f64, f64),
-    /// Percentiles that this many observations can show.
+    /// A percentile axis. The value is the number of observations, which limits the highest percentile shown.
     Percentiles(u64),
     /// Any other quantity, with its axis and the axis title.
     Measured(Axis, String),
@@ -81,7 +82,7 @@ pub(crate) struct Panel {
 /// A labelled line. A point whose y value is NaN is a gap.
 #[derive(Clone, Debug)]
 pub(crate) struct Line {
-    /// The kind and name of the line's subject, which the page's filters use.
+    /// The kind and name of the entity that the line shows, such as a service. The HTML report filters lines by it.
     pub(crate) subject: Option<(String, String)>,
     pub(crate) label: String,
     pub(crate) color: RGBColor,
@@ -113,7 +114,7 @@ pub(crate) enum LineStyle {
     Dotted,
 }
 
-/// Horizontal bars, one per subject, with confidence intervals where they are known.
+/// A horizontal bar chart, with confidence intervals where they are known.
 #[derive(Clone, Debug)]
 pub(crate) struct BarChart {
     pub(crate) caption: Caption,
@@ -140,7 +141,7 @@ pub(crate) struct DotChart {
     pub(crate) groups: Vec<DotGroup>,
 }
 
-/// Rows under a heading, which may be empty.
+/// A group of forest plot rows under a common heading. The heading may be empty.
 #[derive(Clone, Debug)]
 pub(crate) struct DotGroup {
     pub(crate) name: String,
@@ -178,7 +179,7 @@ pub(crate) struct HeatChart {
     pub(crate) framed: Vec<Cell>,
     /// The cells that miss a constraint. Their values are shown in parentheses.
     pub(crate) infeasible: Vec<Cell>,
-    /// The cells that show "n/a" because their value would include a placeholder.
+    /// The cells that show "n/a", because their value includes the one-hour placeholder latency of failed requests.
     pub(crate) unavailable: Vec<Cell>,
     /// Whether the colour scale is logarithmic.
     pub(crate) logarithmic: bool,
@@ -192,11 +193,12 @@ pub(crate) type Cell = (usize, usize);
 pub(crate) enum HeatColumns {
     /// The values of a parameter, and its name. Cells show their values.
     Settings(Vec<String>, String),
-    /// The ends of equal intervals in seconds, and the kind and name of each row's subject. Cells show no values.
+    /// One column per time interval. Holds the intervals' end times in seconds, and the kind and name of the entity in
+    /// each row. Cells show only a colour.
     Time(Vec<f64>, Vec<(String, String)>),
 }
 
-/// A health timeline with one row per subject.
+/// A health timeline, with one row per service or other entity.
 #[derive(Clone, Debug)]
 pub(crate) struct HealthChart {
     pub(crate) caption: Caption,
@@ -205,16 +207,16 @@ pub(crate) struct HealthChart {
     pub(crate) to_s: f64,
 }
 
-/// The health of one subject over time.
+/// The health of one service or other entity over time.
 #[derive(Clone, Debug)]
 pub(crate) struct HealthRow {
-    /// The subject's kind and name.
+    /// The kind and name of the entity, such as `("service", "checkout")`.
     pub(crate) key: (String, String),
     pub(crate) name: String,
     pub(crate) periods: Vec<Period>,
 }
 
-/// A period in which a subject's health did not change, and the evidence for that state.
+/// A period with a constant health state, and the evidence for that state.
 #[derive(Clone, Debug)]
 pub(crate) struct Period {
     pub(crate) health: Health,
@@ -223,7 +225,7 @@ pub(crate) struct Period {
     pub(crate) evidence: String,
 }
 
-/// The health state of a subject.
+/// The health state of a service or other entity.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Health {
     Up,
@@ -304,10 +306,10 @@ pub(crate) struct GraphChart {
 pub(crate) struct GraphNode {
     pub(crate) name: String,
     pub(crate) style: NodeStyle,
-    /// The lines of text below its name.
+    /// The lines of text shown below the node's name.
     pub(crate) lines: Vec<String>,
     pub(crate) is_degraded: bool,
-    /// Its traffic. The busiest box of a layer starts on the left.
+    /// The node's traffic. The initial layout puts the busiest node of each layer on the left.
     pub(crate) weight: f64,
 }
 
@@ -331,7 +333,7 @@ pub(crate) struct GraphEdge {
     pub(crate) rate: Option<f64>,
     /// The percentage of calls that failed, if known.
     pub(crate) failed: Option<f64>,
-    /// Whether it is on the path from an entry point to a root cause.
+    /// Whether this edge is on the path from an entry point to a root cause.
     pub(crate) is_marked: bool,
 }
 
@@ -401,7 +403,8 @@ impl LineChart {
                 let shown = line.points.iter().filter(|point| point.1.is_finite());
                 let Some(peak) = shown.clone().max_by(|a, b| a.1.total_cmp(&b.1)) else { continue };
                 let value = format::quantity(peak.1, &panel.unit);
-                // The panel's label distinguishes lines that have the same name.
+                // With several panels, prefix each sentence with the panel's label, because lines in different panels
+                // can share a name.
                 let panels = self.panels.len() > 1;
                 let sentence = match &self.x_axis {
                     XAxis::Time(..) => format!("{}: peak {value} at {}.", line.label, format::clock(peak.0)),

@@ -1,8 +1,8 @@
 //! Selects the charts for a run and builds their data.
 //!
-//! Each known series has a recipe with a title. Any other series gets one chart per column. If there are too many
-//! subjects for one chart, [`subjects`] selects them and the subtitle counts the others. Charts with no non-zero data
-//! are omitted.
+//! Each known time series has a `Recipe` that defines its chart and title. Any other series gets one chart per column.
+//! If there are too many services or other subjects for one chart, [`subjects`] selects which to show, and the subtitle
+//! counts the rest. Charts with no non-zero data are omitted.
 
 mod cluster;
 mod component_impact;
@@ -33,7 +33,8 @@ use crate::{format, metrics};
 
 /// The approximate number of ticks on a vertical axis.
 const TICKS: usize = 5;
-/// The maximum number of subjects with their own chart. It is enough to compare a handful of variants in full.
+/// The maximum number of services or other entities that each get a separate chart. It is enough to compare a handful
+/// of variants in full.
 const OWN_CHARTS: usize = 6;
 /// The maximum number of panels in a chart.
 const PANELS: usize = 8;
@@ -47,13 +48,15 @@ const PERCENTILE_POINTS: u32 = 160;
 /// The note on a chart that shows only the first of several replications.
 const FIRST_REPLICATION: &str = "first replication";
 
-/// A chart of one column of a series, with one line per subject.
+/// The definition of a chart that plots one column of a time series, with one line per service, workload or other
+/// entity.
 struct Recipe {
     series: &'static str,
     kind: &'static str,
     column: &'static str,
     title: &'static str,
-    /// The minimum number of subjects. With fewer, another chart shows the same data.
+    /// The chart is drawn only if the series has at least this many entities. With fewer, another chart shows the same
+    /// data.
     subjects_min: usize,
 }
 
@@ -111,7 +114,7 @@ pub(super) fn charts(results: &Results) -> Chosen {
     Chosen { charts, shown: counts.0, cut: counts.1 }
 }
 
-/// The charts of a run, by whether the report shows them.
+/// A run's charts, split into those that the report shows and those that it omits.
 struct Selection {
     shown: Vec<Chart>,
     /// Charts that only repeat the curves of other charts.
@@ -180,7 +183,8 @@ impl<'a> Chooser<'a> {
                 _ => cut.push(chart),
             }
         }
-        // A backlog or lost data is visible only in the charts of its component, so those follow the call graph.
+        // Put the charts of components involved in incidents right after the call graph, because only they show a
+        // backlog or lost data.
         let after = shown.iter().rposition(|chart| matches!(chart, Chart::Health(_) | Chart::Graph(_)));
         let rest = shown.split_off(after.map_or(shown.len().min(1), |at| at + 1));
         shown.extend(promoted.into_iter().chain(rest));
@@ -193,7 +197,8 @@ impl<'a> Chooser<'a> {
         subjects.any(|(kind, name)| kind == "component" && self.ranking.role((kind, name)).is_some())
     }
 
-    /// The run overview: traffic, p99 latency, harm to a component and ready replicas on one time axis.
+    /// Builds the overview chart: traffic, p99 latency, a component's incident metric (such as a backlog) and ready
+    /// replicas on one time axis.
     fn overview(&self) -> Option<Chart> {
         let mut panels = vec![self.traffic_panel()?];
         let mut notes = Vec::new();
@@ -265,7 +270,7 @@ impl<'a> Chooser<'a> {
         self.by_subject(series, recipe.column, recipe.title)
     }
 
-    /// A chart of one column, with one line per subject.
+    /// Builds a chart of one column of a time series, with one line per service, workload or other entity.
     fn by_subject(&self, series: &Series, column: &str, title: &str) -> Option<Chart> {
         let (shown, notes) = self.lines_of(series, column);
         let label = |group: &Group| match group.subject.as_str() {
@@ -287,7 +292,7 @@ impl<'a> Chooser<'a> {
         self.over_time(&name, title, vec![panel], &notes)
     }
 
-    /// One chart per column of every series that has no recipe.
+    /// Builds a default chart for each column of every time series that has no purpose-built chart.
     fn generic_charts(&self) -> Vec<Chart> {
         let has_recipe = |name: &str| {
             cluster::SERIES.contains(&name)
@@ -310,7 +315,7 @@ impl<'a> Chooser<'a> {
         charts
     }
 
-    /// Latency by percentile, with one line per subject of `kind`.
+    /// Builds a chart of latency by percentile, with one line per entity of `kind`, such as "service".
     fn distributions(&self, kind: &'a str) -> Option<Chart> {
         let (shown, notes) = self.latencies(kind, 1);
         let n = shown.iter().map(|distribution| distribution.histogram.count()).max()?;
@@ -318,7 +323,8 @@ impl<'a> Chooser<'a> {
             percentiles(distribution, self.label((kind, &distribution.subject)), color)
         };
         let lines: Vec<Line> = shown.iter().zip(LINES).map(line).collect();
-        // The fastest 1% can be arbitrarily fast, which must not add a decade to the axis.
+        // Ignore the fastest 1% of requests when scaling the axis. They can be arbitrarily fast, which would stretch a
+        // logarithmic axis.
         let measured =
             |line: &Line| line.points.iter().filter(|(x, _)| *x > 1.01).map(|point| point.1).collect::<Vec<_>>();
         let axis = Axis::fitting(lines.iter().flat_map(measured), TICKS, format::plain);
@@ -336,7 +342,7 @@ impl<'a> Chooser<'a> {
         }))
     }
 
-    /// Bars that compare the subjects of each kind.
+    /// Builds bar charts that compare p99 latency and utilisation across services, across workloads, and so on.
     fn comparisons(&self) -> Vec<Chart> {
         let compared = [
             (metric::LATENCY_P99, "p99 latency"),
@@ -399,7 +405,7 @@ impl<'a> Chooser<'a> {
             "calls" => "calls",
             "connections" => "errors",
             "traffic" | "regions" | "causes" => "requests",
-            // Components and policies also count messages, records and tokens.
+            // Use a generic noun for other series, which may count messages, records or tokens.
             _ => "count",
         };
         Some(Panel { label: axis_label(unit, noun, &axis), unit: unit.to_owned(), axis, lines })
@@ -410,7 +416,7 @@ impl<'a> Chooser<'a> {
         self.over_time_of(self.total_sample_size(), name, title, panels, notes)
     }
 
-    /// Like `over_time`, but the subtitle gives `n` as the sample size.
+    /// Builds a time series chart of the first replication, with `n` as the sample size in its subtitle.
     fn over_time_of(&self, n: String, name: &str, title: &str, panels: Vec<Panel>, notes: &str) -> Option<Chart> {
         let first = if self.results.replications > 1 { FIRST_REPLICATION } else { "" };
         self.timed(n, name, title, panels, [first, notes])
@@ -463,10 +469,11 @@ impl<'a> Chooser<'a> {
         format::plural(self.results.requests as f64, "request")
     }
 
-    /// The sample size of one subject across all replications, as text. `noun` is "request" or "call".
+    /// Formats the number of requests or calls of one workload or service, summed over all replications. `noun` is
+    /// "request" or "call".
     fn sample_size(&self, kind: &str, subject: &str, noun: &str) -> String {
         match self.ranking.metrics.traffic((kind, subject)) {
-            // The subject has no count of its own.
+            // Fall back to the run's total if this entity's requests were not counted.
             0.0 => self.total_sample_size(),
             each => format::plural((each * f64::from(self.results.replications.max(1))).round(), noun),
         }
@@ -511,7 +518,8 @@ impl Scale {
     }
 }
 
-/// One column of one subject; `None` if the series lacks the column.
+/// Builds a chart line from one column of a time series, for the entity in `group`. Returns `None` if the column does
+/// not exist.
 fn line(series: &Series, group: &Group, column: &str, label: &str, color: RGBColor, style: LineStyle) -> Option<Line> {
     let at = series.columns.iter().position(|known| known.name == column)?;
     let values = group.values.get(at)?;

@@ -42,7 +42,7 @@ fn lines(chart: &LineChart) -> Option<Value> {
     Some(json!({ "from": from, "to": to, "times": samples.times, "panels": panels, "marks": marks(chart, to - from) }))
 }
 
-/// How many values a line has at each instant.
+/// Returns the number of values that a line stores per timestamp: its own value, plus two bounds per band.
 fn columns(line: &Line) -> usize {
     1 + 2 * line.bands.len()
 }
@@ -96,7 +96,7 @@ struct Samples {
 }
 
 impl Samples {
-    /// Divides the point budget among `columns` columns of values.
+    /// Creates a serialiser that divides the chart's `POINTS_MAX` evenly among `columns` value arrays.
     fn new(columns: usize) -> Samples {
         Samples { times: Vec::new(), points_max: POINTS_MAX / columns.max(1) }
     }
@@ -127,8 +127,9 @@ impl Samples {
     }
 }
 
-/// The indices of the points to keep. If there are more than `most`, only the minimum, maximum, last point and first
-/// gap of each chunk are kept. Such a series needs its own timestamps, so it gets half of `most` points.
+/// Returns the indices of the points to keep when downsampling. With more than `most` points, keeps only the minimum,
+/// maximum, last point and first gap of each chunk. The result is limited to half of `most`, because a downsampled
+/// series must also store its own timestamps.
 fn kept(points: &[(f64, f64)], most: usize) -> Vec<usize> {
     let all: Vec<usize> = (0..points.len()).collect();
     if all.len() <= most {

@@ -5,10 +5,10 @@
 
 use crate::format;
 
-/// The label of the health row for the whole run, whose subject is empty.
+/// The label of the whole run's row in health views. The run has no name in the results.
 pub(crate) const ALL_REQUESTS: &str = "all requests";
 
-/// The label of a subject of the `causes` series, which has the form `CAUSE at NAME`.
+/// Converts a `CAUSE at NAME` key of the `causes` series to a label, by replacing the cause with its display name.
 pub(super) fn located_cause(subject: &str) -> String {
     subject
         .split_once(" at ")
@@ -36,7 +36,8 @@ pub(crate) fn event(event: &str) -> &str {
     }
 }
 
-/// The `how` column of journal.csv for an entry of kind `event`. The end of a fault refers to its injection by number.
+/// Converts the `how` column of a journal.csv entry to display text. For the end of a fault, "strike 3" becomes
+/// "injection 3".
 pub(crate) fn event_details(event: &str, details: &str) -> String {
     match details.strip_prefix("strike ").filter(|_| event == "mended") {
         Some(number) => format!("injection {number}"),
@@ -94,7 +95,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_the_enumerated_part_is_translated() {
+    fn display_labels_replace_known_values_but_not_user_supplied_names() {
         assert_eq!(located_cause("wait for a worker at slow server"), "queueing for a worker at slow server");
         assert_eq!(located_cause("network at shop at home"), "network at shop at home");
         assert_eq!(event_details("mended", "strike 3"), "injection 3");
@@ -102,7 +103,7 @@ mod tests {
     }
 
     #[test]
-    fn series_keep_their_names_unless_listed() {
+    fn series_title_is_overridden_only_for_listed_series() {
         assert_eq!([series_title("handled_again"), series_title("hit_ratio")], [Some("Records reprocessed"), None]);
     }
 }

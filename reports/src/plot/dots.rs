@@ -18,7 +18,7 @@ const STACKED: f64 = 600.0;
 const NAMES: f64 = 0.26;
 const NOTES: f64 = 0.3;
 
-/// `chart` as an SVG.
+/// Renders a forest plot as SVG.
 pub(crate) fn svg(chart: &DotChart, canvas: &Canvas) -> String {
     let layout = Layout::new(chart, canvas);
     layout.header.render(canvas, layout.area.bottom + 6.0 + 2.7 * layout.face.size, |sheet| {
@@ -77,7 +77,7 @@ impl<'a> Layout<'a> {
         Layout { canvas, header, face, area: Area { left, right, top, bottom }, row, names, notes }
     }
 
-    /// Paints the grid behind the dot of the row at `top` only, so that no line crosses text.
+    /// Paints the grid lines for the row at `top`, leaving out the area of its label so that no line crosses text.
     fn paint_grid(&self, sheet: &Sheet<'_>, chart: &DotChart, top: f64) {
         let bottom = top + self.row;
         let top = if self.row > ROW { top + 0.85 * ROW } else { top };
@@ -120,7 +120,7 @@ impl<'a> Layout<'a> {
         let stacked = self.row > ROW;
         let middle = if stacked { top + 1.15 * ROW } else { top + 0.5 * ROW };
         let baseline = if stacked { top + 0.6 * ROW } else { middle + 0.36 * face.size };
-        // When the label and the note share a line, the note has priority.
+        // When the label and the note share a line, fit the note first and give the label the remaining width.
         let note = face.fitted(&dot.note, if stacked { self.notes * 1.3 } else { self.notes });
         let room = if stacked { self.names + self.notes - face.width(&note) } else { self.names };
         let label = face.fitted_label(&dot.label, room);

@@ -14,18 +14,18 @@ pub(crate) fn strokes(points: &[(f64, f64)], budget: usize) -> Vec<Vec<(f64, f64
     strokes.map(|stroke| downsampler.downsample(stroke)).collect()
 }
 
-/// Like [`strokes`], for a step line that holds each value until the next. Interpolating would make a drop appear
-/// before the fault that caused it.
+/// Splits and downsamples a step line, which holds each value until the next. Interpolating, as [`strokes`] does, would
+/// make a drop appear before the fault that caused it.
 ///
 /// Repeated values use none of the budget. Corners are added after downsampling, so that steps stay vertical.
 pub(crate) fn steps(points: &[(f64, f64)], budget: usize) -> Vec<Vec<(f64, f64)>> {
-    // A step is two points: where it begins and where it ends.
+    // Halve the budget, because each step takes two points: its start and its end.
     let downsampler = Downsampler::new(points, changes(points), budget / 2);
     let mut strokes = Vec::new();
     for (from, to) in runs(points) {
         let run = &points[from..to];
         let level = run.chunk_by(|a, b| a.1 == b.1).map(|level| level[0]).collect::<Vec<_>>();
-        // The last value holds up to the gap after it.
+        // Extend the segment's last value to the start of the following gap.
         let until = points.get(to).unwrap_or(&points[to - 1]).0;
         strokes.push(with_corners(&downsampler.downsample(&level), until));
     }
@@ -64,7 +64,7 @@ fn runs(points: &[(f64, f64)]) -> Vec<(usize, usize)> {
     runs
 }
 
-/// How many levels a stepped line has.
+/// Counts the runs of equal consecutive values in a step line.
 fn changes(points: &[(f64, f64)]) -> usize {
     points.chunk_by(|a, b| a.1 == b.1).count()
 }
@@ -154,7 +154,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn no_peak_is_lost(values in prop::collection::vec(0.0..1e3_f64, 1..3000), columns in 1_usize..60) {
+        fn downsampling_keeps_the_minimum_maximum_and_end_points(values in prop::collection::vec(0.0..1e3_f64, 1..3000), columns in 1_usize..60) {
             let points: Vec<(f64, f64)> = values.iter().enumerate().map(|(at, y)| (at as f64, *y)).collect();
             let kept: Vec<(f64, f64)> = strokes(&points, 4 * columns).concat();
             prop_assert!(kept.len() <= 4 * (columns.max(COLUMNS_MIN) + 1));

@@ -21,7 +21,7 @@ const BACKDROP: f64 = 5.0;
 const HAIRLINE: f64 = 1.0;
 /// The radius of a dot in pixels.
 const DOT: f64 = 4.0;
-/// The opacity of a band.
+/// The opacity of the confidence or range band around a line.
 const BAND: f64 = 0.16;
 /// Widths in pixels of the gap between the plot and a legend swatch, of the swatch, and of the gap after it.
 const LEADER: f64 = 10.0;
@@ -53,13 +53,14 @@ fn lines(chart: &LineChart, canvas: &Canvas) -> String {
         for (lane, row) in &layout.lanes {
             layout.paint_lane(sheet, lane, *row);
         }
-        // Paint the names after all lanes, because a name may extend into the next lane.
+        // Paint the labels after all shaded periods (lanes), because a label may extend into the next period.
         for (lane, row) in &layout.lanes {
             layout.paint_lane_name(sheet, lane, *row);
         }
         for (panel, area) in chart.panels.iter().zip(&layout.panels) {
             layout.paint_axis(sheet, panel, *area);
-            // A gap in a chart of a study is a placeholder or a point that was not run.
+            // Label gaps as "no successes" only on a time axis. In a study's chart, a gap is a configuration that was
+            // not run or has no measurable latency.
             if matches!(chart.x_axis, XAxis::Time(..)) {
                 layout.paint_gap_labels(sheet, panel, *area);
             }
@@ -80,9 +81,9 @@ struct Layout<'a> {
     x_label: String,
     /// Where each panel's lines are drawn.
     panels: Vec<Area>,
-    /// Lanes with the row that their name is in, if there is room for it.
+    /// The shaded periods, each with the row of its label above the plot, or `None` if the label does not fit.
     lanes: Vec<(Lane, Option<usize>)>,
-    /// The y coordinate of the first row of lane names.
+    /// The y coordinate of the first row of labels for the shaded periods.
     lanes_top: f64,
     bottom: f64,
 }
@@ -115,8 +116,8 @@ impl<'a> Layout<'a> {
         Layout { canvas, header, x_axis, named, x_label, panels, lanes, lanes_top, bottom }
     }
 
-    /// Paints a lane in every panel, and up to its name above the first. The space between panels stays clear for their
-    /// titles.
+    /// Shades a period in every panel, extending up to its label above the first panel. The space between panels stays
+    /// clear for their titles.
     fn paint_lane(&self, sheet: &Sheet<'_>, lane: &Lane, row: Option<usize>) {
         let named_from = |row: usize| self.lanes_top + row as f64 * 1.35 * small(self.canvas).size;
         for (index, panel) in self.panels.iter().enumerate() {
@@ -140,7 +141,7 @@ impl<'a> Layout<'a> {
         }
     }
 
-    /// Paints a lane's name, on an opaque background if the edge of a lane would cross it.
+    /// Paints the label of a shaded period, on an opaque background if the edge of a period would cross it.
     fn paint_lane_name(&self, sheet: &Sheet<'_>, lane: &Lane, row: Option<usize>) {
         if let (Some(row), Some(area)) = (row, self.panels.first()) {
             let face = Font { color: INK, ..small(self.canvas) };
@@ -180,11 +181,12 @@ impl<'a> Layout<'a> {
 
     fn paint_lines(&self, sheet: &Sheet<'_>, panel: &Panel, area: Area) {
         let plane = sheet.plane(area, &self.x_axis, &panel.axis);
-        // A chart with more than three panels may exceed the point budget, or its lines would be too coarse.
+        // Divide the point budget by at most three. With more panels the chart exceeds the budget, because its lines
+        // would otherwise be too coarse.
         let points = self.canvas.points / self.panels.len().min(3);
         let stepped = |line: &Line| matches!(line.style, LineStyle::Steps | LineStyle::FilledSteps);
         let needs: Vec<usize> = panel.lines.iter().map(|line| need(&line.points, stepped(line))).collect();
-        // The most important line comes first and is drawn last, on top.
+        // Draw in reverse order, so that the first and most important line ends up on top.
         for (line, points) in panel.lines.iter().zip(allotted(&needs, points)).rev() {
             let shown = if stepped(line) { steps(&line.points, points) } else { strokes(&line.points, points) };
             for band in &line.bands {
@@ -235,7 +237,8 @@ impl<'a> Layout<'a> {
         let Some(area) = self.panels.last() else { return };
         let face = small(self.canvas);
         let mut free_until = self.canvas.width - self.canvas.margin;
-        // Every category needs its label, so these are truncated rather than omitted.
+        // On a categorical axis, truncate the labels to fit instead of omitting some, because every category needs a
+        // label.
         let slot = self.named.then(|| (area.right - area.left) / self.x_axis.ticks.len().max(1) as f64 - 6.0);
         for Tick { at, label } in self.x_axis.ticks.iter().rev() {
             let label = slot.map_or_else(|| label.clone(), |slot| face.fitted(label, slot));
@@ -257,7 +260,7 @@ impl<'a> Layout<'a> {
 /// The periods in which no line of a latency panel has a value.
 fn latency_gaps(panel: &Panel) -> Vec<(f64, f64)> {
     let Some(first) = panel.lines.first().filter(|_| panel.unit == "ms") else { return Vec::new() };
-    // All lines of a panel are sampled at the same times.
+    // Match points across lines by index, which works because all lines of a panel share the same sample times.
     let known = |at: usize| panel.lines.iter().any(|line| line.points.get(at).is_some_and(|point| point.1.is_finite()));
     let instants: Vec<(f64, bool)> = first.points.iter().enumerate().map(|(at, point)| (point.0, known(at))).collect();
     let periods = instants.chunk_by(|a, b| a.1 == b.1).filter(|period| !period[0].1);
@@ -286,7 +289,7 @@ fn x_axis(x_axis: &XAxis, canvas: &Canvas) -> (Axis, String) {
     }
 }
 
-/// A lone point would be invisible: it becomes a short dash.
+/// Extends a single isolated point into a short dash, because it would otherwise be invisible.
 fn dot_as_dash(mut stroke: Vec<(f64, f64)>, x_axis: &Axis) -> Vec<(f64, f64)> {
     if let [(x, y)] = stroke[..] {
         stroke.push((x + (x_axis.to - x_axis.from) * 0.002, y));

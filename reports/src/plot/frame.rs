@@ -69,8 +69,8 @@ pub(crate) fn paint_y_grid(sheet: &Sheet<'_>, axis: &Axis, area: Area, canvas: &
     }
 }
 
-/// The marks and labels of a horizontal axis below `area`. A label that would touch the one before, or leave the
-/// sheet, is left out.
+/// Paints the ticks and labels of a horizontal axis below `area`. Omits any label that would touch the previous label
+/// or extend past the chart's edge.
 pub(crate) fn paint_x_ticks(sheet: &Sheet<'_>, axis: &Axis, area: Area, canvas: &Canvas) {
     let face = small(canvas);
     let mut free_from = f64::NEG_INFINITY;

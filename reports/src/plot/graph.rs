@@ -15,21 +15,21 @@ use super::paint::{Area, Sheet, svg as sheet};
 use super::style::{AXIS, Anchor, BLUE, Canvas, Font, INK, PAPER, QUIET_LANE, VERMILION};
 use crate::format;
 
-/// The error rate, in percent, from which an edge or a box is red.
+/// An edge or box is drawn in red if its error rate is at least this percentage.
 pub(super) const FAILING: f64 = 1.0;
-/// The widest box in pixels, and the space between two.
+/// The maximum width of a box, and the gap between boxes, in pixels.
 const BOX_MAX: f64 = 210.0;
 const GAP: f64 = 14.0;
 /// The width reserved for an edge that passes through a layer, as a fraction of a box's width.
 const PASSING: f64 = 0.3;
 /// Half the width of the band behind the path to a root cause, in pixels.
 const HIGHLIGHT: f64 = 7.0;
-/// How often the order within layers is improved.
+/// The number of passes that reorder the boxes within each layer to reduce edge crossings.
 const SWEEPS: usize = 4;
 /// The maximum number of boxes per row, on wide and narrow charts. A larger layer wraps to the next row.
 const ABREAST: (usize, usize) = (6, 3);
 
-/// `chart` as an SVG.
+/// Renders a call graph as SVG.
 pub(crate) fn svg(chart: &GraphChart, canvas: &Canvas) -> String {
     let header = Header::new(&chart.caption, canvas);
     let face = small(canvas);
@@ -87,7 +87,7 @@ pub(crate) fn svg(chart: &GraphChart, canvas: &Canvas) -> String {
 struct Plan {
     /// The layer of each box, followed by that of each dummy node where an edge passes through a layer.
     depth: Vec<usize>,
-    /// For each edge: its upper box, the places where it passes a layer, and its lower box.
+    /// For each edge, the indices of its upper box, its dummy node in each intermediate layer, and its lower box.
     paths: Vec<Vec<usize>>,
 }
 
@@ -96,7 +96,7 @@ impl Plan {
     fn new(chart: &GraphChart) -> Plan {
         let mut depth = vec![0_usize; chart.nodes.len()];
         let ends = downward(chart);
-        // Without cycles, this settles after as many rounds as there are layers.
+        // One round per node is enough: the edges are acyclic, so the depths converge within one round per layer.
         for _ in 0..chart.nodes.len() {
             for &(upper, lower) in &ends {
                 depth[lower] = depth[lower].max(depth[upper] + 1).min(chart.nodes.len());
@@ -140,7 +140,8 @@ impl Plan {
         layers.retain(|layer| !layer.is_empty());
         let mut rows = Vec::new();
         for layer in layers {
-            // Passing edges take little room, so only boxes count. The rows of a layer are filled evenly.
+            // Wrap the layer into evenly filled rows. Count only boxes, because edges that pass through take little
+            // room.
             let boxes = layer.iter().filter(|node| **node < chart.nodes.len()).count().max(1);
             let each = boxes.div_ceil(boxes.div_ceil(abreast));
             let mut row = Vec::new();
@@ -171,8 +172,8 @@ impl Plan {
     }
 }
 
-/// The upper and lower box of each edge. Edges are taken in breadth-first order from the entry points, and one that
-/// would close a cycle is reversed.
+/// Orients each edge as a pair of its upper and lower box. Edges are visited breadth-first from the entry points, and
+/// an edge that would close a cycle is reversed.
 fn downward(chart: &GraphChart) -> Vec<(usize, usize)> {
     let mut ends: Vec<Option<(usize, usize)>> = vec![None; chart.edges.len()];
     let is_entry = |node: &usize| !chart.edges.iter().any(|edge| edge.to == *node);
@@ -334,7 +335,7 @@ fn paint_labels(sheet: &Sheet<'_>, edges: &[GraphEdge], routes: &[Vec<(f64, f64)
 }
 
 impl GraphEdge {
-    /// "1,200/s, 2.30% errors"; `None` if the call rate is unknown.
+    /// Returns the edge's label, such as "1,200/s, 2.30% errors", or `None` if the call rate is unknown.
     pub(crate) fn label(&self) -> Option<String> {
         let rate = format!("{}/s", format::significant(self.rate?));
         Some(match self.failed {

@@ -1,4 +1,4 @@
-//! Draws the health timeline: one row per subject, showing when it was up, degraded or down.
+//! Draws the health timeline: one row per service or other entity, showing when it was up, degraded or down.
 //!
 //! Worse states have taller bars, so that they can be distinguished in greyscale and by colour-blind readers.
 
@@ -18,7 +18,7 @@ const NAMES: f64 = 0.26;
 /// The width of a swatch of the legend.
 const SWATCH: f64 = 14.0;
 
-/// `chart` as an SVG.
+/// Renders a health timeline as SVG.
 pub(crate) fn svg(chart: &HealthChart, canvas: &Canvas) -> String {
     let header = Header::new(&chart.caption, canvas);
     let face = Font { color: INK, ..small(canvas) };

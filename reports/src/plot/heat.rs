@@ -22,7 +22,7 @@ const LEAST_SIZE: f64 = 9.0;
 /// The maximum width of row names, as a fraction of the chart's width.
 const NAMES: f64 = 0.26;
 
-/// `chart` as an SVG.
+/// Renders a heat map as SVG.
 pub(crate) fn svg(chart: &HeatChart, canvas: &Canvas) -> String {
     let header = Header::new(&chart.caption, canvas);
     let face = Font { color: INK, ..small(canvas) };
@@ -64,7 +64,8 @@ pub(crate) fn svg(chart: &HeatChart, canvas: &Canvas) -> String {
     })
 }
 
-/// The colour scale, from the minimum value to the maximum. Values that all display the same get one colour.
+/// Returns the colour scale, from the minimum to the maximum value. If both are formatted identically, all cells get
+/// one colour.
 pub(super) fn scale(chart: &HeatChart) -> Axis {
     let values = chart.values.iter().flatten().copied().filter(|value| value.is_finite());
     let (from, to) = values.fold((f64::INFINITY, f64::NEG_INFINITY), |(a, b), value| (a.min(value), b.max(value)));
@@ -73,7 +74,7 @@ pub(super) fn scale(chart: &HeatChart) -> Axis {
     Axis { from, to, logarithmic: chart.logarithmic && from > 0.0, ticks: Vec::new() }
 }
 
-/// The step of [`HEAT`] that a value has.
+/// Returns the index of a value's colour in [`HEAT`].
 fn step(scale: &Axis, value: f64) -> usize {
     let share = if scale.to > scale.from { scale.place(value) } else { 0.0 };
     ((share * HEAT.len() as f64) as usize).min(HEAT.len() - 1)
@@ -96,7 +97,7 @@ fn paint_cells(sheet: &Sheet<'_>, chart: &HeatChart, scale: &Axis, area: Area, f
     let texts: Vec<String> = cells.map(|(row, column)| text(row, column)).collect();
     let face = shrunk(face, texts.iter().map(String::as_str), width - 5.0);
     let write = |text: &str, face: Font, place: Area| {
-        // A truncated number would read as a different number.
+        // Omit a value that does not fit its cell, because a truncated number would be misread.
         if face.width(text) <= width - 4.0 {
             let baseline = place.top + height / 2.0 + 0.36 * face.size - 1.0;
             sheet.text(text, face, Anchor::Middle, place.left + width / 2.0 - 1.0, baseline);

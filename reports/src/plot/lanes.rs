@@ -12,17 +12,17 @@ use super::chart::{LineChart, XAxis};
 use super::style::Font;
 use super::windows::Window;
 
-/// An event that occurs at least this many times is drawn as ticks, not as lanes.
+/// A fault or other event that occurs at least this many times is drawn as tick marks instead of shaded periods.
 const TICKS_MIN: usize = 6;
-/// The maximum number of lanes. With more, all periods are drawn as ticks.
+/// The maximum number of shaded periods in a chart. With more, all are drawn as tick marks.
 const OWN_LANES: usize = 20;
-/// A lane narrower than this many pixels is drawn as a line.
+/// A shaded period narrower than this many pixels is drawn as a line.
 pub(crate) const LANE_MIN: f64 = 3.0;
-/// Ticks within this many pixels are merged. The distance doubles until few enough remain.
+/// Tick marks within this many pixels of each other are merged. The distance doubles until at most `JOINED_MAX` remain.
 const CLOSE: f64 = 3.0;
 /// The maximum number of ticks after merging.
 const JOINED_MAX: usize = 60;
-/// The number of rows for lane names above the plot. A lane that finds no free row has no label.
+/// The number of label rows above the plot. A shaded period whose label fits in no row is left unlabelled.
 const LANE_ROWS: usize = 4;
 
 /// A shaded range of the horizontal axis, in pixels.
@@ -34,7 +34,7 @@ pub(crate) struct Lane {
     pub(crate) style: LaneStyle,
 }
 
-/// How a lane is painted.
+/// How a period on the time axis is painted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum LaneStyle {
     /// Tinted, for a fault or a release.
@@ -45,7 +45,7 @@ pub(crate) enum LaneStyle {
     Pale,
 }
 
-/// Splits `windows` into those drawn as ticks and those drawn as lanes.
+/// Splits `windows` into the periods drawn as tick marks and the periods drawn as shaded bands.
 pub(crate) fn split(windows: &[Window]) -> (Vec<&Window>, Vec<&Window>) {
     let mut times: BTreeMap<&String, usize> = BTreeMap::new();
     windows.iter().for_each(|window| *times.entry(&window.name).or_default() += 1);
@@ -53,7 +53,8 @@ pub(crate) fn split(windows: &[Window]) -> (Vec<&Window>, Vec<&Window>) {
     if lanes.len() > OWN_LANES { (windows.iter().collect(), Vec::new()) } else { (ticks, lanes) }
 }
 
-/// The lanes of a chart with the rows of their names: the warm-up and all windows that the axis shows.
+/// Lays out the warm-up and every fault or release period within the axis range. Returns each with the row of its
+/// label, if it has one.
 pub(crate) fn lanes(chart: &LineChart, x_axis: &Axis, plot: (f64, f64), face: Font) -> Vec<(Lane, Option<usize>)> {
     if !matches!(chart.x_axis, XAxis::Time(..)) {
         return Vec::new();
@@ -93,7 +94,7 @@ fn joined(mut ticks: Vec<Lane>) -> Vec<Lane> {
     }
 }
 
-/// Assigns each lane's name to the first row that has room for it.
+/// Assigns each shaded period's label to the first row that has room for it.
 fn named(lanes: impl Iterator<Item = Lane>, plot: (f64, f64), face: Font) -> Vec<(Lane, Option<usize>)> {
     let mut free_from = [f64::NEG_INFINITY; LANE_ROWS];
     let mut placed = Vec::new();
@@ -112,7 +113,8 @@ fn named(lanes: impl Iterator<Item = Lane>, plot: (f64, f64), face: Font) -> Vec
     placed
 }
 
-/// The x coordinate of a lane's name: inside the lane if it fits, otherwise to its right, but always within the plot.
+/// Returns the x coordinate of a shaded period's label: inside the period if it fits, otherwise to its right, but
+/// always within the plot.
 pub(crate) fn name_start(lane: &Lane, plot_right: f64, face: Font) -> f64 {
     let width = face.width(&lane.name);
     let inside = width + 8.0 <= lane.right - lane.left;

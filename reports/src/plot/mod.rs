@@ -69,7 +69,7 @@ pub(crate) struct PagePlot {
 /// The charts of a run, selected and drawn once for both its files and its [page](crate::html::report_with).
 pub struct RunCharts {
     chosen: choose::Chosen,
-    /// One for each of the chosen charts.
+    /// The rendered version of each chart in `chosen`, in the same order.
     plots: Vec<Plot>,
 }
 
@@ -85,10 +85,10 @@ impl RunCharts {
         &self.plots
     }
 
-    /// The charts for the page, and the number of others for which it has no room.
+    /// Returns the charts to embed in the HTML report, and the number of charts omitted for lack of room.
     pub(crate) fn for_page(&self) -> (Vec<PagePlot>, usize) {
         let shown = &self.chosen.charts[..self.chosen.shown];
-        // A name on the page has to differ only from the others there.
+        // Recompute the names, because in the HTML report they need to be unique only among the charts shown.
         let wide = |(plot, chart): (&Plot, &Chart)| Plot { name: file_name(shown, chart.caption()), ..plot.clone() };
         (for_page(shown, self.plots.iter().zip(shown).map(wide).collect()), self.chosen.cut)
     }
@@ -105,12 +105,12 @@ pub fn remedy(bad: &Results, mitigated: &Results, change: &str) -> Option<Plot> 
         .pop()
 }
 
-/// Draws the charts of a study, most important first. `variants` holds the time series of its points.
+/// Draws the charts of a study, most important first. `variants` holds the time series of each configuration.
 pub fn study_plots(results: &StudyResults, variants: Option<&Series>) -> Vec<Plot> {
     drawn(&study::charts(results, variants), &WIDE)
 }
 
-/// The charts of a study, for its page.
+/// Draws the charts of a study in the versions that its HTML report embeds.
 pub(crate) fn study_plots_for_page(results: &StudyResults, variants: Option<&Series>) -> Vec<PagePlot> {
     let charts = study::charts(results, variants);
     for_page(&charts, drawn(&charts, &WIDE))
@@ -138,8 +138,8 @@ fn drawn(charts: &[Chart], canvas: &Canvas) -> Vec<Plot> {
     charts.iter().map(plot).collect()
 }
 
-/// The name of a chart's file. Subjects named "shop 1" and "shop-1" would share one, so each gets a suffix that does
-/// not depend on the order of the charts.
+/// Returns a chart's file name. If names collide, as for services called "shop 1" and "shop-1", each gets a hash suffix
+/// that does not depend on the order of the charts.
 fn file_name(charts: &[Chart], caption: &Caption) -> String {
     let shared = charts.iter().filter(|other| other.caption().name == caption.name).count() > 1;
     let mark = if shared { format!("-{:08x}", hash_name(&caption.key) >> 32) } else { String::new() };

@@ -79,13 +79,13 @@ impl<'a> Sheet<'a> {
         }
     }
 
-    /// A disc around `(x, y)`.
+    /// Draws a filled circle centred on `(x, y)`.
     pub(crate) fn disc(&self, x: f64, y: f64, radius: f64, color: RGBColor) {
         let disc = Circle::new((scaled(x), scaled(y)), scaled(radius), color.filled());
         self.area.draw(&disc).expect("writing to a String cannot fail");
     }
 
-    /// A rectangle's outline.
+    /// Draws a rectangle's outline.
     pub(crate) fn frame(&self, area: Area, color: RGBColor, width: f64) {
         let Area { left, top, right, bottom } = area;
         self.line(&[(left, top), (right, top), (right, bottom), (left, bottom), (left, top)], color, width);
@@ -99,7 +99,7 @@ impl<'a> Sheet<'a> {
 
     /// Writes `text` with its baseline at `y`.
     pub(crate) fn text(&self, text: &str, face: Font, anchor: Anchor, x: f64, y: f64) {
-        // What plotters calls the top of a text is 0.76 em above its baseline.
+        // Convert the baseline to the top position that plotters expects, which is 0.76 em higher.
         let top = y - 0.76 * face.size;
         let position = (scaled(x), scaled(top));
         self.area
@@ -111,7 +111,7 @@ impl<'a> Sheet<'a> {
 /// A part of the sheet that is addressed in data coordinates instead of pixels.
 pub(crate) struct Plane<'a> {
     area: DrawingArea<SVGBackend<'a>, Cartesian2d<Axis, Axis>>,
-    /// Where the vertical axis begins.
+    /// The lowest value of the vertical axis.
     floor: f64,
 }
 
@@ -131,7 +131,7 @@ impl Plane<'_> {
         }
     }
 
-    /// Tints the space between a curve and the floor.
+    /// Shades the area between a curve and the bottom of the plot.
     pub(crate) fn tint(&self, points: &[(f64, f64)], color: RGBColor, opacity: f64) {
         let (Some(first), Some(last)) = (points.first(), points.last()) else { return };
         let mut outline = vec![(first.0, self.floor)];

@@ -10,11 +10,11 @@ use super::style::{REGULAR, SEMI_BOLD};
 /// PNG pixels per SVG pixel. Doubling keeps charts sharp on high-density screens and in print.
 const ZOOM: f32 = 2.0;
 
-/// `plot` as a PNG file.
+/// Renders `plot` as a PNG file.
 ///
 /// # Panics
 ///
-/// If the SVG of `plot` is not one that [`plots`](super::plots) made and cannot be read.
+/// If the SVG in `plot` cannot be parsed. This never happens for a plot made by [`plots`](super::plots).
 pub fn png(plot: &Plot) -> Vec<u8> {
     let tree = tree(&plot.svg);
     let width = (tree.size().width() * ZOOM).round() as u32;
@@ -26,7 +26,8 @@ pub fn png(plot: &Plot) -> Vec<u8> {
     // A chart is opaque, so its premultiplied pixels need no conversion.
     encoder.set_color(ColorType::Rgba);
     encoder.set_compression(Compression::Fast);
-    // Most rows of a chart repeat the one above. Trying every filter on each row would double the time.
+    // Always use the `Up` filter, because most pixel rows repeat the row above. Trying every filter on each row would
+    // double the encoding time.
     encoder.set_filter(Filter::Up);
     let written = encoder.write_header().and_then(|mut writer| writer.write_image_data(pixmap.data()));
     written.expect("writing to memory cannot fail");

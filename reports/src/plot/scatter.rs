@@ -12,7 +12,7 @@ use super::style::{AXIS, Anchor, BLUE, Canvas, Font, GRID, INK, PAPER, SKY};
 const DOT: f64 = 5.0;
 const SMALL_DOT: f64 = 3.5;
 
-/// `chart` as an SVG.
+/// Renders a scatter plot as SVG.
 pub(crate) fn svg(chart: &ScatterChart, canvas: &Canvas) -> String {
     let header = Header::new(&chart.caption, canvas);
     let face = small(canvas);

@@ -1,10 +1,11 @@
 //! Selects the charts for a study and builds their data.
 //!
-//! The metric that ranks the points comes first: its response to each swept parameter, a heat map, the differences
-//! between points, the Pareto frontier and the main effects. The other metrics follow. A chart is omitted if its metric
-//! is constant or has no values.
+//! The metric that ranks the configurations comes first: its response to each swept parameter, a heat map, the
+//! differences between configurations, the Pareto frontier and the main effects. The other metrics follow. A chart is
+//! omitted if its metric is constant or has no values.
 //!
-//! A value that includes a [placeholder] is never plotted and never affects an axis. It is shown as "n/a" or as a gap.
+//! A value that includes the one-hour [placeholder] latency of failed requests is never plotted and never affects an
+//! axis. It is shown as "n/a" or as a gap.
 
 mod differences;
 mod effects;
@@ -56,7 +57,7 @@ pub(crate) fn charts(results: &StudyResults, variants: Option<&Series>) -> Vec<C
     charts
 }
 
-/// Whether the point with this index misses a constraint of the study.
+/// Whether the configuration with index `point` violates a constraint of the study.
 pub(crate) fn misses_constraint(results: &StudyResults, point: usize) -> bool {
     let levels = &results.points[point].levels;
     let is_in_group = |winner: &&Winner| {
@@ -65,7 +66,8 @@ pub(crate) fn misses_constraint(results: &StudyResults, point: usize) -> bool {
     match results.winners.iter().find(is_in_group) {
         Some(winner) => winner.excluded.contains(&point),
         None if results.winners.is_empty() => !results.unmet.is_empty(),
-        // A group has no winner if none of its points is feasible, or if none has a value.
+        // This configuration's group has no winner, so its members are all infeasible or have no value. If it has a
+        // value, it must be infeasible.
         None => results.points[point].estimates[results.winners[0].metric].mean.is_finite(),
     }
 }
@@ -89,7 +91,7 @@ impl Chooser<'_> {
         metrics
     }
 
-    /// Throughput, failures and latency over time, with one line per point.
+    /// Builds a chart of throughput, failures and latency over time, with one line per configuration.
     fn overlay(&self, series: &Series) -> Option<Chart> {
         let mut series = series.clone();
         for group in &mut series.groups {
@@ -121,18 +123,21 @@ impl Chooser<'_> {
         Caption::new(format::slug(name), title, parts.join(" · "))
     }
 
-    /// The text that replaces a metric's mean over `points`, if the mean would include a [placeholder].
+    /// Returns the "n/a" text to show if a metric's mean over the configurations in `points` includes the one-hour
+    /// [placeholder] latency of failed requests.
     fn placeholder(&self, metric: usize, points: &[usize]) -> Option<&'static str> {
         let is_included = || points.iter().any(|point| placeholder::is_in_estimate(self.results, *point, metric));
         placeholder::text(&self.results.metrics[metric].name).filter(|_| is_included())
     }
 
-    /// Like [`study::mean_over`], but `None` if the mean would include a placeholder.
+    /// Returns a metric's mean and margin over `points` from [`study::mean_over`], or `None` if the mean includes the
+    /// one-hour placeholder latency of failed requests.
     fn measured(&self, metric: usize, points: &[usize]) -> Option<(f64, Option<f64>)> {
         study::mean_over(self.results, metric, points).filter(|_| self.placeholder(metric, points).is_none())
     }
 
-    /// A subtitle note on the points that a chart of `metrics` omits because of a placeholder. Empty if there are none.
+    /// Returns a subtitle note that counts the configurations omitted because too many requests failed for a latency in
+    /// `metrics` to be measured. Empty if there are none.
     fn omitted(&self, metrics: &[usize]) -> String {
         let text = |point: usize| metrics.iter().find_map(|metric| self.placeholder(*metric, &[point]));
         let texts: Vec<&str> = (0..self.results.points.len()).filter_map(text).collect();
@@ -150,14 +155,15 @@ impl Chooser<'_> {
             && (alone || self.results.factors.iter().all(few))
     }
 
-    /// Whether each point differs from the first in one factor at most.
+    /// Whether each configuration differs from the first in at most one parameter.
     fn is_one_at_a_time(&self) -> bool {
         let points = &self.results.points;
         let differ = |levels: &[usize]| points[0].levels.iter().zip(levels).filter(|(a, b)| a != b).count();
         self.results.factors.len() > 1 && points.len() > 2 && points.iter().all(|point| differ(&point.levels) <= 1)
     }
 
-    /// The indices of the points that match all `settings`, given as pairs of factor and level indices.
+    /// Returns the indices of the configurations that match all `settings`, given as (parameter index, value index)
+    /// pairs.
     fn points_at(&self, settings: &[(usize, usize)]) -> Vec<usize> {
         let has = |levels: &[usize]| settings.iter().all(|&(factor, level)| levels[factor] == level);
         let points = self.results.points.iter().enumerate();
@@ -165,13 +171,13 @@ impl Chooser<'_> {
     }
 }
 
-/// Whether all levels of a factor are numeric.
+/// Whether all values of a swept parameter are numeric.
 fn is_numeric(factor: &Factor) -> bool {
     factor.levels.iter().all(|level| level.magnitude.is_some())
 }
 
-/// An axis for points rather than bars. It is logarithmic if the values span a wide range, starts near them if they are
-/// close together, and otherwise starts at zero.
+/// Chooses an axis for a dot or line chart. It is logarithmic if the values span a wide range, starts near the minimum
+/// if they are close together, and otherwise starts at zero.
 fn fitting(values: impl Iterator<Item = f64>, count: usize) -> Option<Axis> {
     let known = values.filter(|value| value.is_finite());
     let (min, max) = known.fold((f64::INFINITY, f64::NEG_INFINITY), |(a, b), value| (a.min(value), b.max(value)));
@@ -194,7 +200,7 @@ fn parameter_axis(from: f64, to: f64) -> Axis {
     }
 }
 
-/// An axis without ticks, for a chart in which every value is a placeholder.
+/// Returns an axis without ticks, for a chart in which every value is "n/a".
 fn blank() -> Axis {
     Axis { from: 0.0, to: 1.0, logarithmic: false, ticks: Vec::new() }
 }
@@ -204,7 +210,8 @@ fn setting(factor: &Factor, level: usize) -> String {
     format!("{}={}", factor.name, factor.levels[level].label)
 }
 
-/// A metric's name at the start of a title. A name that has no prose form keeps its case, as the user typed it.
+/// Formats a metric's name for the start of a title. A raw metric identifier is not capitalised, so that it reads as
+/// the user typed it.
 fn titled(metric: &Metric) -> String {
     let name = format::prose_name(&metric.label());
     let is_percentile = name.strip_prefix('p').is_some_and(|rest| rest.starts_with(|c: char| c.is_ascii_digit()));

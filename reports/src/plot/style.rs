@@ -55,7 +55,7 @@ pub(crate) const FRAME: RGBColor = RGBColor(0xD4, 0x5D, 0x01);
 /// The line colours, starting with that of the most important line.
 pub(crate) const LINES: [RGBColor; 8] = [BLUE, VERMILION, GREEN, PURPLE, SKY, ORANGE, INK, AXIS];
 
-/// Every colour that a chart may use with its counterpart on a dark page.
+/// Pairs each chart colour with its dark-mode equivalent.
 pub(crate) const DARK: [(RGBColor, &str); 14] = [
     (PAPER, "#12171D"),
     (INK, "#E6EBF0"),
@@ -85,9 +85,10 @@ pub(crate) const SEMI_BOLD: &[u8] = include_bytes!("../../fonts/Inter-SemiBold.t
 
 /// plotters divides font sizes by this before it writes them.
 const PLOTTERS_EM: f64 = 1.24;
-/// Ascender plus descender of Inter in em: what the font counts as its size when plotters measures.
+/// The ascender plus descender of the Inter font, in em. plotters treats this height as the font size when it measures
+/// text.
 const INTER_HEIGHT: f64 = 1.21;
-/// How much wider than Inter a browser's substitute may be.
+/// Text widths are multiplied by this factor, in case the browser substitutes a wider font for Inter.
 const SUBSTITUTE: f64 = 1.12;
 
 /// The dimensions of a chart, in display pixels.
@@ -143,7 +144,7 @@ pub(crate) enum Anchor {
 }
 
 impl Font {
-    /// The room that `text` needs in pixels, even in a browser that lacks the font.
+    /// Returns the width of `text` in pixels, with a margin for browsers that substitute another font.
     pub(crate) fn width(self, text: &str) -> f64 {
         let font = self.font(Anchor::Start).font;
         let box_ = font.layout_box(text).expect("the embedded font can measure any text");
@@ -163,7 +164,7 @@ impl Font {
         TextStyle { font, color: self.color.to_backend_color(), pos: Pos::new(horizontal, VPos::Top) }
     }
 
-    /// `text`, cut with an ellipsis if it is wider than `width`.
+    /// Truncates `text` with an ellipsis if it is wider than `width`.
     pub(crate) fn fitted(self, text: &str, width: f64) -> String {
         if self.width(text) <= width {
             return text.to_owned();
@@ -178,8 +179,8 @@ impl Font {
         String::new()
     }
 
-    /// Like [`Font::fitted`], for a label that may contain `name=value` pairs. The values distinguish such labels, so
-    /// the names are shortened first, and then dropped.
+    /// Shortens a label that may contain `name=value` pairs to fit `width`. Unlike [`Font::fitted`], it first shortens
+    /// and then drops the names, because the values are what distinguish such labels.
     pub(crate) fn fitted_label(self, label: &str, width: f64) -> String {
         let shortened = |most: usize| {
             let pair = |word: &str| match word.split_once('=') {
@@ -195,7 +196,7 @@ impl Font {
         fitting.unwrap_or_else(|| self.fitted(&shortened(0), width))
     }
 
-    /// `text` in lines no wider than `width`, broken at spaces; a longer word is cut.
+    /// Wraps `text` at spaces into lines no wider than `width`. A word that is too wide is truncated.
     pub(crate) fn wrapped(self, text: &str, width: f64) -> Vec<String> {
         let mut lines: Vec<String> = Vec::new();
         for word in text.split_whitespace() {

@@ -52,7 +52,7 @@ fn crowded() -> Results {
 }
 
 #[test]
-fn the_same_results_give_the_same_bytes() {
+fn svg_and_png_output_is_deterministic() {
     let results = faulty(sample::outage());
     let first = plots(&results);
     let second = plots(&results);
@@ -64,7 +64,7 @@ fn the_same_results_give_the_same_bytes() {
 }
 
 #[test]
-fn no_two_charts_share_a_file() {
+fn charts_of_similarly_named_workloads_get_distinct_file_names() {
     let named = |names: [&str; 2]| {
         let mut results = sample::outage();
         for series in results.series.iter_mut().filter(|series| series.kind == "workload") {
@@ -86,7 +86,7 @@ fn no_two_charts_share_a_file() {
 }
 
 #[test]
-fn charts_are_chosen_by_what_the_results_hold() {
+fn run_charts_are_selected_by_the_data_available() {
     let names = |results: &Results| {
         let choose::Chosen { charts, shown, .. } = choose::charts(results);
         charts[..shown].iter().map(|chart| chart.caption().name.clone()).collect::<Vec<_>>().join("\n")
@@ -177,7 +177,7 @@ fn spread_call_graph_and_tail_charts_are_drawn() {
 }
 
 #[test]
-fn charts_of_studies_are_chosen_by_their_design() {
+fn study_charts_depend_on_the_sweep_design() {
     let names =
         |results: &StudyResults| study_plots(results, None).into_iter().map(|plot| plot.name).collect::<Vec<_>>();
     let listed = studies().map(|results| names(&results).join(" "));
@@ -238,7 +238,7 @@ fn fault_edges(svg: &str) -> Vec<(f64, f64, f64)> {
 }
 
 #[test]
-fn no_fault_runs_through_the_title_of_a_panel() {
+fn fault_marker_lines_do_not_cross_panel_titles() {
     let mut results = sample::cluster();
     // Panel titles are on the left, so early faults could cross them.
     results.tables = vec![sample::faults(&[("Crash 1 of shop", "20", "20"), ("Drain", "70", "70")])];
@@ -256,7 +256,7 @@ fn no_fault_runs_through_the_title_of_a_panel() {
 }
 
 #[test]
-fn nothing_is_drawn_where_a_line_that_ended_early_has_no_data() {
+fn line_that_ends_early_is_not_extended_to_its_label() {
     let mut results = sample::quiet();
     for group in results.series.iter_mut().flat_map(|series| &mut series.groups) {
         let half = group.t_s.len() / 2;
@@ -279,7 +279,7 @@ fn nothing_is_drawn_where_a_line_that_ended_early_has_no_data() {
 }
 
 #[test]
-fn every_colour_has_its_counterpart_on_a_dark_page() {
+fn every_chart_colour_has_a_dark_mode_equivalent() {
     let written = |color: RGBColor| format!("#{:02X}{:02X}{:02X}", color.0, color.1, color.2);
     let mut dark: Vec<String> = style::DARK.map(|(color, _)| written(color)).to_vec();
     // These colours are the same in light and dark mode.
@@ -295,7 +295,7 @@ fn every_colour_has_its_counterpart_on_a_dark_page() {
 }
 
 #[test]
-fn names_are_escaped_and_described() {
+fn workload_names_are_escaped_in_svg_and_plain_in_alt_text() {
     let results = sample::outage();
     let plots = plots(&results);
     let latency = plots.iter().find(|plot| plot.name == "latency").expect("a latency");
@@ -304,7 +304,7 @@ fn names_are_escaped_and_described() {
 }
 
 #[test]
-fn gaps_extremes_and_lone_values_are_drawn() {
+fn charts_render_with_gaps_extreme_values_and_isolated_points() {
     let mut results = sample::quiet();
     for series in &mut results.series {
         for column in series.groups.iter_mut().flat_map(|group| &mut group.values) {
@@ -345,7 +345,7 @@ fn releasing(versions: usize) -> Results {
 }
 
 #[test]
-fn every_version_has_its_line() {
+fn versions_are_split_across_charts_so_each_gets_a_line() {
     for (versions, charts) in [(1, 1), (8, 1), (9, 2), (24, 3)] {
         let plots = plots(&releasing(versions));
         let shown: Vec<&Plot> = plots.iter().filter(|plot| plot.name.starts_with("versions")).collect();

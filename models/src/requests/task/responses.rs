@@ -103,13 +103,15 @@ impl TaskRecord {
         JoinResult::Satisfied
     }
 
-    /// Judges the outcome of one call in a cascade. A response is rejected with probability `doubted`.
+    /// Decides whether to accept the outcome of one call in a model cascade. A successful response is rejected with
+    /// probability `doubted`.
     fn judge(&mut self, call: u32, is_last: bool, doubted: f64, outcome: Outcome) -> JoinResult {
         if outcome.is_ok() {
             self.join.lead = if outcome == Outcome::Wrong { -1 } else { 1 };
         }
         let is_doubted = !outcome.is_ok() || self.judging_rng(call).chance(doubted);
-        // If the last call fails, an earlier rejected response is better than none.
+        // After the last call, fail only if no call has responded at all: an earlier rejected response is better than
+        // none.
         if is_doubted && !is_last || self.join.lead == 0 {
             return JoinResult::Failed;
         }
@@ -121,7 +123,7 @@ impl TaskRecord {
         JoinResult::Satisfied
     }
 
-    /// The random stream that judges the response to the endpoint's call with this number.
+    /// Returns the random stream for evaluating the response to the endpoint's call number `call`.
     fn judging_rng(&self, call: u32) -> RequestRng {
         self.seed.branch(JUDGING | u64::from(call))
     }

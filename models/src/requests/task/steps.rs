@@ -11,8 +11,9 @@ use crate::requests::plan::{By, Op, Wanted};
 use crate::world::{Event, World};
 
 impl World {
-    /// Runs a task's steps until one takes time.
-    // Each step is a separate function. Inlined into one loop, every step would pay for the set-up of all of them.
+    /// Runs a task's steps until it reaches a step that takes simulated time.
+    // Each kind of step has its own function for speed. If all were inlined here, every step would pay their combined
+    // set-up cost.
     #[inline(never)]
     pub(crate) fn run(&mut self, cx: &mut Cx<'_, World>, id: TaskId) {
         self.requests.note_running(cx.now, id);
@@ -53,7 +54,7 @@ impl World {
     /// Continues a task whose own work or sleep has ended.
     #[inline(always)]
     pub(crate) fn step(&mut self, cx: &mut Cx<'_, World>, id: TaskId) {
-        // The task may have ended when its replica exited.
+        // Ignore the event if the task has already ended because its replica exited.
         let Some(task) = self.requests.tasks.get(id) else { return };
         if !(task.working && self.fast_path && self.finish_fast_path(cx, id, true)) {
             self.step_general(cx, id);
@@ -137,12 +138,13 @@ impl World {
         self.requests.tasks[id].at = ways[way].1;
     }
 
-    /// Ends a task that has run all its steps. It can still fail by its replica's error rate or a fault.
+    /// Ends a task that has run all its steps. The response can still be an error, because of the replica's error rate
+    /// or a fault.
     #[inline(never)]
     fn respond(&mut self, cx: &mut Cx<'_, World>, id: TaskId) {
         let task = &mut self.requests.tasks[id];
         let replica = &mut self.servers[task.replica];
-        // Probes do not use up a script of failures.
+        // Exempt probes from scripted failures, so that they do not consume entries of the script.
         let is_probe = |call: Option<&CallRecord>| matches!(call, Some(CallRecord { origin: Origin::Probe(..), .. }));
         let fails =
             replica.condition.is_some() && !is_probe(self.requests.calls.get(task.call)) && replica.fails_by_script();

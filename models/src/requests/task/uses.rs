@@ -19,7 +19,7 @@ use crate::world::{Due, World};
 /// Separates the random streams of a task's component uses from those of its calls.
 const USES: u64 = 1 << 32;
 
-/// The placeholder call ID of a background task, which responds to no call.
+/// The dummy call id of a background task, which has no caller to respond to.
 const NO_CALL: u64 = 0;
 
 impl TaskRecord {
@@ -32,7 +32,8 @@ impl TaskRecord {
             replica: self.replica,
             key: self.key,
             is_errand: self.use_start == enter,
-            // Positions increase as steps run, so a later position is inside this use.
+            // Positions increase as steps run, so a wrong response after `enter` came from the steps nested in this
+            // use.
             is_wrong: self.wrong_at > enter,
             seed,
             request: self.request,
@@ -58,7 +59,7 @@ impl TaskRecord {
             wrong_at: 0,
             use_start: user.enter,
             client: user.client,
-            // The task's requests belong to the region of its replica.
+            // Use the replica's region as the home region of the task's calls.
             home: at,
             key: user.key,
             deadline: Time::MAX,
@@ -80,7 +81,7 @@ impl Requests {
         if let Origin::Task(caller, _) = call.origin { Some(caller) } else { None }
     }
 
-    /// Where a task runs, if it has not ended.
+    /// Returns the replica on which a task runs, or `None` if the task has ended.
     pub(crate) fn replica(&self, id: TaskId) -> Option<ReplicaId> {
         self.tasks.get(id).map(|task| task.replica)
     }
@@ -104,12 +105,13 @@ impl Requests {
         }
     }
 
-    /// The start of the innermost component use that the task has entered.
+    /// Returns the position of the `Enter` operation of the innermost component that the task is using.
     #[inline]
     fn innermost(&self, id: TaskId) -> Option<Position> {
         let task = &self.tasks[id];
         let enter = self.plan.entered(task.at)?;
-        // A background task never entered the uses that enclose its own.
+        // For a background task, ignore the component uses that enclose its starting point, because it never entered
+        // them.
         (task.use_start == ENDPOINT || enter >= task.use_start).then_some(enter)
     }
 
@@ -120,12 +122,12 @@ impl Requests {
         component
     }
 
-    /// The component that a task waits for, if it does.
+    /// Returns the component that a task is waiting to be admitted to, if any.
     pub(in crate::requests) fn awaited_component(&self, id: TaskId) -> Option<ComponentId> {
         self.innermost(id).filter(|enter| self.tasks[id].at == enter + 1).map(|enter| self.component_at(enter))
     }
 
-    /// The components that have let a task in.
+    /// Returns the components that have admitted a task and that it has not yet left, innermost first.
     pub(in crate::requests) fn inside_of(&self, id: TaskId) -> impl Iterator<Item = ComponentId> {
         let task = &self.tasks[id];
         let around = |enter: &Position| self.plan.entered(*enter).filter(|_| task.use_start != *enter);
@@ -240,7 +242,7 @@ impl World {
         }
     }
 
-    /// Tells the components that an ending task is still in that it will not leave normally, innermost first.
+    /// Notifies each component that a task is still using, innermost first, that the task has ended early.
     #[inline]
     pub(super) fn abandon_components(&mut self, cx: &mut Cx<'_, World>, id: TaskId) {
         if let Some(enter) = self.requests.innermost(id) {

@@ -15,7 +15,7 @@ use crate::plot::chart::Chart;
 use crate::plot::style::{LINES, ORANGE, PURPLE};
 use crate::plot::windows::Window;
 
-/// The series that these charts show.
+/// The names of the time series that the cluster charts plot.
 pub(super) const SERIES: [&str; 3] = ["replicas", "cluster", "api"];
 
 /// The approximate number of ticks on a panel's vertical axis.
@@ -39,7 +39,7 @@ impl Chooser<'_> {
         let notes = self.ranking.cut_note("service", (OWN_CHARTS, changed.len()), "busiest");
         let scaling_chart = |group: &&Group| {
             let service = group.subject.as_str();
-            // Releases of other services are not marked.
+            // Shade only faults and this service's own releases, not the releases of other services.
             let concerns = |window: &&Window| window.service.as_ref().is_none_or(|released| released == service);
             let windows = self.windows.iter().filter(concerns).cloned().collect();
             Chooser { results: self.results, windows, ranking: self.ranking.clone() }.scaling_chart(service, &notes)
@@ -47,7 +47,8 @@ impl Chooser<'_> {
         changed.iter().take(OWN_CHARTS).filter_map(scaling_chart).collect()
     }
 
-    /// The ready replicas of services whose replica count changed, and a note on the marked and the omitted ones.
+    /// Builds a panel of ready replicas for the services whose replica count changed. Also returns a subtitle note that
+    /// explains the root-cause marker and counts omitted services.
     pub(super) fn sizes(&self) -> Option<(Panel, String)> {
         let series = self.series("replicas", "service")?;
         let ready = series.columns.iter().position(|column| column.name == "ready")?;
@@ -111,7 +112,7 @@ impl Chooser<'_> {
             named("failures", panel("failed calls per second", "1/s", failed, Scale::Linear)),
         ];
         let (names, panels): (Vec<&str>, Vec<Panel>) = panels.into_iter().flatten().unzip();
-        // The panel names are part of the key, and so of file names.
+        // The key is hashed into the chart's file name, so renaming a panel can change that file name.
         let key = format!("{service}: {}", listed(&names));
         let title = format!("Scaling of {service}: {}", listed(&names));
         let released = self.windows.iter().any(|window| window.service.is_some());

@@ -1,4 +1,5 @@
-//! The panel of the run overview that shows harm to a component, which requests and latency do not show.
+//! Builds the overview panel for a component's incident, such as a backlog or lost writes, which the traffic and
+//! latency panels do not show.
 
 use sim_core::harm::Harm;
 use sim_core::metric;
@@ -8,7 +9,7 @@ use super::{Chooser, Scale, line};
 use crate::plot::chart::{LineStyle, Panel};
 use crate::plot::style::VERMILION;
 
-/// The series of the built-in components that can show a kind of harm.
+/// Returns the names of the built-in components' time series that measure this kind of harm.
 fn series_of(harm: Harm) -> &'static [&'static str] {
     match harm {
         Harm::Backlog => &["lag", "waiting", "unacknowledged"],
@@ -26,7 +27,8 @@ fn peak(group: &Group) -> f64 {
 }
 
 impl Chooser<'_> {
-    /// The highest series that shows the worst incident of a component.
+    /// Builds a panel for the worst component incident, plotting whichever of its related time series has the highest
+    /// peak.
     pub(super) fn harm_panel(&self) -> Option<Panel> {
         let shown = |incident: &DegradedPeriod| -> Option<(&Series, &Group)> {
             let all = series_of(incident.harm()).iter().filter_map(|name| self.series(name, "component"));

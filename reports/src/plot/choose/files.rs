@@ -10,9 +10,10 @@ use crate::format;
 use crate::plot::chart::Chart;
 
 impl Chooser<'_> {
-    /// The charts that have a file but are not in the report. `omitted` are the candidates that it left out.
+    /// Returns the charts that are written as files but not shown in the HTML report. `omitted` holds the charts that
+    /// the report left out.
     pub(super) fn only_as_files(&self, mut omitted: Vec<Chart>) -> Vec<Chart> {
-        // Components, shards and policies have dozens of series. Only those in the report get a file.
+        // Write no files for omitted charts of components, shards and policies, because there are dozens of them.
         let is_detail = |chart: &Chart| {
             ["-by-component", "-by-shard", "-by-policy"].iter().any(|end| chart.caption().name.ends_with(end))
         };
@@ -26,7 +27,8 @@ impl Chooser<'_> {
         self.over_time("traffic", "Offered, successful and failed requests", vec![self.traffic_panel()?], "")
     }
 
-    /// One chart for each of the first few workloads. A single workload already has the chart `latency`.
+    /// Builds a latency chart for each of the first few workloads. Builds none for a single workload, which the
+    /// `latency` chart already covers.
     fn latency_per_workload(&self) -> Vec<Chart> {
         let Some(series) = self.series("latency", "workload").filter(|series| series.groups.len() > 1) else {
             return Vec::new();

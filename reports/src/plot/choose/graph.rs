@@ -1,4 +1,4 @@
-//! Builds the call graph chart from the tables `call_graph` and `component_uses`, and from the subjects' metrics.
+//! Builds the call graph chart from the `call_graph` and `component_uses` tables and each node's metrics.
 //!
 //! A component is drawn if it calls a service or is in an incident. [`collapse`] reduces a large graph.
 
@@ -114,7 +114,7 @@ impl<'a> Chooser<'a> {
         GraphNode { name, style, lines, is_degraded, weight }
     }
 
-    /// The role and the metrics of a node, one line each.
+    /// Returns the lines of text in a node's box: whether it is a root cause, and its metrics.
     fn node_lines(&self, node: &Node<'_>) -> Vec<String> {
         let metric = |name: &str| self.metric(node.subject, name);
         let rate = metric(metric::RATE).map(|rate| {
@@ -131,7 +131,8 @@ impl<'a> Chooser<'a> {
         [role, kind, rate, Some(load)].into_iter().flatten().filter(|line| !line.is_empty()).collect()
     }
 
-    /// The name of a group, such as "12 healthy services", and lines that count its other members.
+    /// Returns the title of a box that groups several nodes, such as "12 healthy services", and extra lines that count
+    /// its other kinds of node.
     fn group_text(&self, content: Content, members: &[&Node<'_>]) -> (String, Vec<String>) {
         let adjective = match content {
             Content::Healthy => "healthy ",

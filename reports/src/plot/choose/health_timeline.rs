@@ -1,4 +1,4 @@
-//! Builds the health timeline, which shows when each subject was up, degraded or down.
+//! Builds the health timeline, which shows when each service or other entity was up, degraded or down.
 
 use super::{Chooser, FIRST_REPLICATION};
 use crate::metrics::ranking::{HealthPeriod, Subject, counted};
@@ -9,7 +9,8 @@ use crate::plot::display;
 const ROWS_MAX: usize = 24;
 
 impl Chooser<'_> {
-    /// The timeline, if any subject was ever degraded or down. If there are too many, healthy ones are only counted.
+    /// Builds the health timeline, or returns `None` if everything was always up. If there are too many rows, the
+    /// healthy rows are replaced by a count.
     pub(super) fn health_timeline(&self) -> Option<Chart> {
         let subjects = self.ranking.health();
         let mut rows = subjects.iter().map(|periods| self.health_row(periods)).collect::<Option<Vec<HealthRow>>>()?;

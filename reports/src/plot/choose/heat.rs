@@ -1,6 +1,6 @@
 //! Builds heat maps of latency, utilisation and error rate over time, with one row per service or region.
 //!
-//! A heat map stays readable with more subjects than a line chart can show.
+//! A heat map stays readable with more services or regions than a line chart can show.
 
 use sim_core::results::{Group, Series};
 
@@ -21,10 +21,11 @@ struct HeatMapSpec {
     series: &'static str,
     kind: &'static str,
     column: &'static str,
-    /// If set, `column` is shown as a percentage of its sum with this column.
+    /// If set, the heat map shows `100 * column / (column + complement)`, such as failed requests as a percentage of
+    /// all.
     complement: Option<&'static str>,
     title: &'static str,
-    /// The minimum number of subjects. With fewer, a line chart is clearer.
+    /// The heat map is drawn only if it has at least this many rows. With fewer, a line chart is clearer.
     subjects_min: usize,
 }
 
@@ -77,7 +78,7 @@ const HEAT_MAPS: [HeatMapSpec; 5] = [
 ];
 
 impl Chooser<'_> {
-    /// The heat maps whose values vary.
+    /// Builds the heat maps, omitting any whose values are all the same.
     pub(super) fn heat_maps(&self) -> Vec<Chart> {
         HEAT_MAPS.iter().filter_map(|spec| self.heat_map(spec)).collect()
     }
@@ -97,7 +98,8 @@ impl Chooser<'_> {
         rows.truncate(ROWS_MAX);
         let known = || rows.iter().flat_map(|(_, values)| values).copied().filter(|value| value.is_finite());
         let (least, most) = known().fold((f64::INFINITY, 0.0_f64), |(a, b), value| (a.min(value), b.max(value)));
-        // A constant error rate is still worth showing if only some subjects have it.
+        // Skip a uniform heat map only if no all-zero rows were dropped: a constant error rate on only some services is
+        // still worth showing.
         if all < heat_map.subjects_min || drawable == 0 || (most <= least && drawable == all) {
             return None;
         }
@@ -136,7 +138,7 @@ impl Chooser<'_> {
     }
 }
 
-/// The values of one row.
+/// Returns the values over time of one heat map row.
 fn values(series: &Series, group: &Group, spec: &HeatMapSpec) -> Option<Vec<f64>> {
     let column = |name: &str| {
         let at = series.columns.iter().position(|column| column.name == name)?;

@@ -40,7 +40,7 @@ impl Chooser<'_> {
     }
 }
 
-/// One panel per metric that has a positive value, with one line per group.
+/// Builds the throughput, failure and latency panels, with one line per run. A panel with no positive value is omitted.
 pub(crate) fn panels(series: &Series, name: fn(&Group) -> String) -> Vec<Panel> {
     let panel = |(column, label, unit, scale): (&str, &str, &str, Scale)| {
         let groups = series.groups.iter().zip(LINES);

@@ -6,7 +6,7 @@ use super::{Chooser, LINES, Line, LineStyle, OWN_CHARTS, Panel, Scale, line};
 use crate::format;
 use crate::plot::chart::Chart;
 
-/// The series that this chart shows.
+/// The name of the time series that holds the per-version metrics.
 pub(super) const SERIES: &str = "versions";
 
 /// The column, title, unit and line style of each panel.
@@ -42,7 +42,8 @@ impl Chooser<'_> {
         series.groups.chunks(each).take(OWN_CHARTS).enumerate().filter_map(page).collect()
     }
 
-    /// The service of a version such as "shop v2". The page's filters toggle all versions of a service together.
+    /// Returns the service of a version such as "shop v2", so that the report's filters can toggle all versions of a
+    /// service together.
     fn service_of(&self, version: &Group) -> Option<(String, String)> {
         let released = self.windows.iter().filter_map(|window| window.service.as_ref());
         let service = released.filter(|service| version.subject.starts_with(&format!("{service} "))).max()?;

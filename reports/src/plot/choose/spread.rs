@@ -6,7 +6,7 @@ use super::{Chooser, Line, LineStyle, Panel, Scale};
 use crate::plot::chart::{Band, Chart};
 use crate::plot::style::{BLUE, VERMILION};
 
-/// The series that this chart shows.
+/// The name of the time series that holds the percentiles across replications.
 pub(super) const SERIES: &str = "spread";
 
 /// The approximate number of ticks on a panel's vertical axis.
@@ -31,7 +31,7 @@ impl Chooser<'_> {
             let points = group.t_s.iter().copied().zip(median?.iter().copied()).collect();
             let line =
                 Line { subject: None, label: "median".to_owned(), color, style: LineStyle::Plain, points, bands };
-            // The axis must hold the widest band.
+            // Scale the axis to the upper edge of the widest band, not to the median.
             let edge = Line { points: group.t_s.iter().copied().zip(high?.iter().copied()).collect(), ..line.clone() };
             let axis = scale.axis(&[edge], TICKS)?;
             Some(Panel { label: label.to_owned(), unit: unit.to_owned(), axis, lines: vec![line] })

@@ -1,4 +1,5 @@
-//! Selects, labels and colours the subjects of a chart, in the order of the shared [ranking](crate::metrics::ranking).
+//! Chooses which services, workloads or other entities a chart shows, following the shared
+//! [ranking](crate::metrics::ranking), and assigns their labels and colours.
 
 use plotters::style::RGBColor;
 use sim_core::order::Order;
@@ -12,14 +13,15 @@ use crate::plot::style::LINES;
 const ROOT_MARK: &str = "*";
 
 impl<'a> Chooser<'a> {
-    /// The groups of a series: those in incidents first, then the busiest.
+    /// Returns a time series' per-entity groups: entities involved in incidents first, then by descending traffic.
     pub(super) fn ranked(&self, series: &'a Series) -> Vec<&'a Group> {
         let mut groups: Vec<&Group> = series.groups.iter().collect();
         self.ranking.sort_by_traffic(&series.kind, &mut groups);
         groups
     }
 
-    /// The groups that get a line of `column` with their colours, and a note on the marked and the omitted ones.
+    /// Selects the entities whose `column` is plotted, and their colours. Also returns a subtitle note that explains
+    /// the root-cause marker and counts omitted entities.
     pub(super) fn lines_of(&self, series: &'a Series, column: &str) -> (Vec<(&'a Group, RGBColor)>, String) {
         let kind = series.kind.as_str();
         let at = series.columns.iter().position(|known| known.name == column);
@@ -37,7 +39,8 @@ impl<'a> Chooser<'a> {
             ((kind, &group.subject), if is_budget { -lowest(group) } else { peak(values(group)) })
         });
         groups.truncate(LINES.len());
-        // Colours do not depend on the metric, so that a subject keeps its colour in charts of the same subjects.
+        // Assign colours by overall rank instead of by this metric, so that a service keeps its colour across charts of
+        // the same services.
         let mut places: Vec<usize> = groups.iter().map(|(place, _)| *place).collect();
         places.order_by_key(|place| *place);
         let color = |place: usize| LINES[places.partition_point(|other| *other < place)];
@@ -49,7 +52,8 @@ impl<'a> Chooser<'a> {
         (groups.iter().map(|&(place, group)| (group, color(place))).collect(), joined(&notes))
     }
 
-    /// The latency distributions of `kind` with at least `samples` values that get a line, and a note on them.
+    /// Selects the latency distributions of `kind` to plot, among those with at least `samples` values. Also returns a
+    /// subtitle note on root causes and omitted distributions.
     pub(super) fn latencies(&self, kind: &'a str, samples: u64) -> (Vec<&'a Distribution>, String) {
         let wanted = |distribution: &&Distribution| {
             distribution.kind == kind && distribution.name == "latency" && distribution.histogram.count() >= samples
@@ -58,7 +62,8 @@ impl<'a> Chooser<'a> {
         let all = shown.len();
         self.ranking.sort(&mut shown, |&distribution| {
             let busy = self.ranking.metrics.traffic((kind, &distribution.subject));
-            // If all fit, they have the colours that they have in the other charts.
+            // Sort by traffic if all lines fit, so that their colours match the other charts. Otherwise keep those with
+            // the highest p99.
             (
                 (kind, &distribution.subject),
                 if all > LINES.len() { distribution.histogram.quantile(0.99) as f64 } else { busy },
@@ -72,7 +77,8 @@ impl<'a> Chooser<'a> {
         (shown, joined(&notes))
     }
 
-    /// The name of a subject, marked if it is a root cause. [`Chooser::root_note`] explains the mark.
+    /// Returns an entity's chart label: its name, prefixed with `*` if it is a root cause. [`Chooser::root_note`]
+    /// explains the marker.
     pub(super) fn label(&self, subject: Subject<'_>) -> String {
         match self.ranking.root(subject) {
             Some(_) => format!("{ROOT_MARK} {}", subject.1),
@@ -80,7 +86,7 @@ impl<'a> Chooser<'a> {
         }
     }
 
-    /// "* root cause", if there is one among `shown`.
+    /// Returns the subtitle note "* root cause" if `shown` includes a root cause, or else an empty string.
     pub(super) fn root_note(&self, shown: &[Subject<'_>]) -> String {
         let roots: Vec<Role> = shown.iter().filter_map(|subject| self.ranking.root(*subject)).collect();
         let role = roots.iter().find(|role| **role == Role::LikelyRootCause).or(roots.first());
@@ -88,12 +94,12 @@ impl<'a> Chooser<'a> {
     }
 }
 
-/// Counts the subjects that are left out because all their values are zero or missing.
+/// Returns a subtitle note that counts the entities omitted because all their values are zero or missing.
 pub(super) fn empty_note(count: usize, kind: &str) -> String {
     if count == 0 { String::new() } else { format!("not shown: {} with no value above zero", counted(count, kind)) }
 }
 
-/// The notes that are not empty, as part of a subtitle.
+/// Joins the non-empty notes for use in a subtitle.
 pub(super) fn joined(notes: &[String]) -> String {
     notes.iter().filter(|note| !note.is_empty()).map(String::as_str).collect::<Vec<_>>().join(" · ")
 }

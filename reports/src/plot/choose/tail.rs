@@ -19,7 +19,7 @@ const RAREST: f64 = 1e-6;
 const TICKS: usize = 6;
 
 impl Chooser<'_> {
-    /// Both panels, with one line per workload.
+    /// Builds the latency distribution chart, with a cumulative panel and a tail panel, and one line per workload.
     pub(super) fn tails(&self) -> Option<Chart> {
         let (shown, notes) = self.latencies("workload", 2);
         let n = shown.iter().map(|distribution| distribution.histogram.count()).max()?;

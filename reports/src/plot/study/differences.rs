@@ -1,4 +1,4 @@
-//! Builds a forest plot of the paired differences between points, with their confidence intervals and results.
+//! Builds a forest plot of the paired differences between configurations, with their confidence intervals and verdicts.
 
 use plotters::style::RGBColor;
 use sim_core::study::{Comparison, Verdict};
@@ -77,7 +77,8 @@ impl Chooser<'_> {
         )
     }
 
-    /// The parameter values that both points share, and the baseline: "rate=100/s, compared with balancer=Random".
+    /// Returns a comparison's heading, which names the parameter values that both sides share and the baseline:
+    /// "rate=100/s, compared with balancer=Random".
     fn heading(&self, comparison: &Comparison) -> String {
         let base = &self.results.points[comparison.baseline];
         let other = &self.results.points[comparison.other];

@@ -2,8 +2,8 @@
 //! parameters.
 //!
 //! The further apart a parameter's dots are, the larger its effect. In a one-at-a-time design, each dot is a single
-//! point. In a design whose points are scattered, values rarely repeat, so every point is plotted against each numeric
-//! parameter.
+//! configuration. In a scattered design, parameter values rarely repeat, so every configuration is plotted against each
+//! numeric parameter.
 
 use sim_core::order::Order;
 use sim_core::results::possible;
@@ -13,19 +13,19 @@ use crate::plot::chart::{Chart, Dot, DotChart, DotGroup, Mark, Measure, ScatterC
 use crate::plot::style::BLUE;
 use crate::{format, study};
 
-/// The maximum number of rows in a chart, with one row per level of each factor.
+/// The maximum number of rows in a main effects chart, which has one row per value of each parameter.
 const ROWS_MAX: usize = 40;
-/// The maximum number of factors that get a scatter plot.
+/// The maximum number of swept parameters that get a scatter plot.
 const FACTORS_MAX: usize = 6;
 
 impl Chooser<'_> {
-    /// A chart of the main effect of each factor on a metric.
+    /// Builds a chart of each swept parameter's main effect on a metric.
     pub(super) fn effects(&self, metric: usize) -> Option<Chart> {
         let results = self.results;
         let definition = &self.results.metrics[metric];
         let varied = results.factors.iter().filter(|factor| factor.levels.len() > 1);
         let settings: usize = varied.clone().map(|factor| factor.levels.len()).sum();
-        // A single numeric factor already has a line chart.
+        // Skip this chart if only one numeric parameter varies, because a line chart already shows its effect.
         let known = varied.clone().count() == 1 && varied.clone().all(is_numeric);
         if settings == 0 || settings > ROWS_MAX || known || !(self.is_grid() || self.is_one_at_a_time()) {
             return None;
@@ -46,7 +46,8 @@ impl Chooser<'_> {
             let rows: Vec<Dot> = (0..factor.levels.len()).filter_map(dot).collect();
             let spread = rows.iter().map(|dot| dot.value);
             let (min, max) = spread.fold((f64::INFINITY, f64::NEG_INFINITY), |(a, b), v| (a.min(v), b.max(v)));
-            // A parameter that decides whether requests fail has the largest effect.
+            // Rank a parameter first if only some of its values give "n/a", because it then decides whether requests
+            // fail.
             let is_mixed = min.is_finite() && rows.iter().any(|dot| dot.value.is_nan());
             groups
                 .push((if is_mixed { f64::INFINITY } else { max - min }, DotGroup { name: factor.name.clone(), rows }));
@@ -86,7 +87,7 @@ impl Chooser<'_> {
         )
     }
 
-    /// The points from which the mean at one level of a factor is computed.
+    /// Returns the configurations to average for one value (`level`) of a parameter (`factor`).
     fn points_of(&self, factor: usize, level: usize) -> Vec<usize> {
         let mut points = self.points_at(&[(factor, level)]);
         if !self.is_grid() {

@@ -37,7 +37,8 @@ impl Chooser<'_> {
         let marks: Vec<Mark> = marks.filter(|mark| mark.x.0.is_finite() && mark.y.0.is_finite()).collect();
         let measure = |metric: usize, coordinate: fn(&Mark) -> (f64, f64)| {
             let definition = &results.metrics[metric];
-            // The axis must hold both ends of every error bar, and only points on the frontier have one.
+            // Scale the axis to include both ends of the error bars, which are drawn only for points on the Pareto
+            // frontier.
             let ends = marks.iter().flat_map(|mark| {
                 let (value, half_width) = coordinate(mark);
                 <[f64; 2]>::from(possible(&definition.unit, value, if mark.is_highlighted { half_width } else { 0.0 }))

@@ -19,7 +19,7 @@ use crate::study;
 const SETTINGS_MAX: usize = 12;
 /// The maximum number of rows in a heat map.
 const ROWS_MAX: usize = 16;
-/// The maximum number of factor pairs that are charted.
+/// The maximum number of pairs of swept parameters that are charted.
 const PAIRS_MAX: usize = 3;
 /// Values that differ by less than this fraction are tied.
 const ROUNDING: f64 = 1e-9;
@@ -27,15 +27,15 @@ const ROUNDING: f64 = 1e-9;
 const AVERAGED: &str = "averaged over the other parameters";
 
 impl Chooser<'_> {
-    /// Charts a metric against each numeric factor, with one line per level of another factor. Pairs of non-numeric
-    /// factors are charted too.
+    /// Charts a metric against each numeric parameter, with one line per value of another parameter. Pairs of
+    /// non-numeric parameters are charted too.
     pub(super) fn responses(&self, metric: usize) -> Vec<Chart> {
         if !self.is_grid() {
             return Vec::new();
         }
         let factors = &self.results.factors;
         let varied: Vec<usize> = (0..factors.len()).filter(|at| factors[*at].levels.len() > 1).collect();
-        // The compared factor gets the lines, and a numeric factor gets the horizontal axis.
+        // Prefer one line per value of the parameter being compared, with a numeric parameter on the horizontal axis.
         let compared = self.compared();
         let mut pairs = Vec::new();
         for &x_factor in &varied {
@@ -61,7 +61,7 @@ impl Chooser<'_> {
             .collect()
     }
 
-    /// The factor whose levels the study compares.
+    /// Returns the index of the parameter whose values the study compares against each other, such as the balancer.
     fn compared(&self) -> Option<usize> {
         let of_winners = self.results.winners.first().and_then(|winner| winner.shared.iter().position(Option::is_none));
         of_winners.or_else(|| self.results.factors.iter().position(|factor| !is_numeric(factor)))
@@ -113,7 +113,8 @@ impl Chooser<'_> {
         )
     }
 
-    /// The line of a metric along a factor, at one level of another factor if `at` is given.
+    /// Builds the line of a metric against the parameter `x_factor`. If given, `at` fixes another parameter at one
+    /// value.
     fn line(&self, metric: usize, x_factor: usize, at: Option<(usize, usize)>, color: RGBColor) -> Line {
         let factor = &self.results.factors[x_factor];
         let mut points = Vec::new();
@@ -161,11 +162,13 @@ impl Chooser<'_> {
             .filter(|(row, column)| values[*row][*column].is_finite())
             .partition(|cell| points(*cell).into_iter().any(|point| misses_constraint(results, point)));
         let frames = if results.winners.is_empty() {
-            // Without a winner, the results do not always record which points are feasible.
+            // Outline no cell if the study has no winner, because the results may then not record which configurations
+            // are feasible.
             framed.clear();
             ""
         } else if varied.len() == 2 && results.winners[0].metric == metric {
-            // Each cell is one point and this metric ranks the study, so outline the points that the headline names.
+            // Each cell is one configuration and this metric ranks the study, so outline the same winners that the
+            // headline names.
             let leaders: Vec<usize> =
                 results.winners.iter().flat_map(|winner| study::leaders(results, winner)).collect();
             framed.retain(|cell| points(*cell).iter().any(|point| leaders.contains(point)));
@@ -210,7 +213,7 @@ impl Chooser<'_> {
     }
 }
 
-/// Those of `candidates` that have the best value among the candidates in their column, including ties.
+/// Returns the cells in `candidates` that have the best value in their column, including ties.
 fn best_of_each_column(candidates: &[Cell], values: &[Vec<f64>], better: Better) -> Vec<Cell> {
     let sign = match better {
         Better::Lower => -1.0,

@@ -1,4 +1,5 @@
-//! Tests that study charts name parameters, show ties, respect constraints and never plot a placeholder.
+//! Tests that study charts name parameters, show ties, respect constraints and never plot the one-hour sentinel latency
+//! of failed requests.
 
 use sim_core::metric;
 
@@ -9,7 +10,8 @@ use crate::sample_study::{balancers, grown};
 
 const HOUR_MS: f64 = 3_600_000.0;
 
-/// In [`balancers`], the rows are Random and LeastConnections, and the columns are 100/s and 180/s.
+/// Builds the heat map of the first metric. For [`balancers`], its rows are Random and LeastConnections, and its
+/// columns are 100/s and 180/s.
 fn heat(results: &StudyResults) -> HeatChart {
     match (Chooser { results }).heat(0) {
         Some(Chart::Heat(chart)) => chart,
@@ -17,7 +19,8 @@ fn heat(results: &StudyResults) -> HeatChart {
     }
 }
 
-/// Makes the first metric `latency_all.p99`, and its first replication a placeholder at each of `points`.
+/// Renames the first metric to `latency_all.p99`, and sets its first replication in each of `points` to the one-hour
+/// sentinel latency of failed requests.
 fn failing(mut results: StudyResults, points: &[usize]) -> StudyResults {
     results.metrics[0].name = metric::LATENCY_ALL_P99.to_owned();
     for &point in points {
@@ -36,7 +39,7 @@ fn failing(mut results: StudyResults, points: &[usize]) -> StudyResults {
 }
 
 #[test]
-fn the_axes_of_a_frontier_hold_both_ends_of_its_error_bars() {
+fn pareto_chart_axes_include_both_ends_of_the_error_bars() {
     let mut results = grown(5, 9);
     // Values this close together get an axis that does not start at zero.
     for estimate in results.points.iter_mut().flat_map(|point| &mut point.estimates) {
@@ -57,7 +60,7 @@ fn a_heat_map_names_its_rows_and_outlines_every_tied_cell() {
 }
 
 #[test]
-fn equal_values_are_tied_when_another_metric_ranks_the_study() {
+fn heat_map_of_a_secondary_metric_outlines_equal_best_values() {
     let mut results = balancers();
     results.metrics.push(results.metrics[0].clone());
     results.points.iter_mut().for_each(|point| point.estimates.push(point.estimates[0].clone()));
@@ -80,7 +83,8 @@ fn a_heat_map_never_outlines_a_cell_that_misses_a_constraint() {
     // Every point at 180/s is infeasible, so that group has no winner.
     results.winners.pop();
     assert_eq!(marked(&results), [vec![(0, 0), (1, 0)], vec![(0, 1), (1, 1)]]);
-    // Every point is infeasible. A study without a goal does not record that.
+    // With no winner at all, cells are marked infeasible only if `unmet` lists a constraint, which a study without a
+    // goal does not record.
     results.winners.clear();
     assert_eq!(marked(&results), [vec![], vec![]]);
     results.unmet = vec!["cost < 1".to_owned()];
@@ -88,7 +92,7 @@ fn a_heat_map_never_outlines_a_cell_that_misses_a_constraint() {
 }
 
 #[test]
-fn a_placeholder_is_not_plotted_and_does_not_stretch_an_axis() {
+fn sentinel_latency_of_failed_requests_is_not_plotted_and_does_not_stretch_an_axis() {
     let mut scattered = grown(12, 12);
     scattered.points.retain(|point| point.levels[0] == (point.levels[1] * 5) % 12);
     (scattered.comparisons, scattered.winners, scattered.frontier) = (vec![], vec![], vec![0, 4, 7]);
@@ -117,7 +121,7 @@ fn a_placeholder_is_not_plotted_and_does_not_stretch_an_axis() {
 }
 
 #[test]
-fn a_narrow_label_keeps_its_values() {
+fn shortened_label_drops_parameter_names_before_values() {
     let face = Font { size: 12.0, bold: false, color: INK };
     let label = "web.replicas=4 orders.replicas=7";
     for expected in [label, "web…=4 ord…=7", "4 7"] {

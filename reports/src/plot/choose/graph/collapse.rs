@@ -1,8 +1,8 @@
 //! Reduces a call graph of any size to a few boxes.
 //!
-//! The paths from the entry points to the subjects of incidents are kept, root causes first. The middle of a long path
-//! becomes one box. Every other node is counted in a healthy or a degraded group, one layer below the nearest box that
-//! leads to it. Calls between such groups are not drawn.
+//! The paths from the entry points to the nodes involved in incidents are kept, root causes first. The middle of a long
+//! path becomes one box. Every other node is counted in a healthy or a degraded group, one layer below the nearest box
+//! that leads to it. Calls between such groups are not drawn.
 
 use std::collections::{BTreeSet, VecDeque};
 
@@ -11,29 +11,31 @@ use crate::plot::chart::GraphEdge;
 
 /// A graph with no more nodes than this is drawn in full.
 const WHOLE_MAX: usize = 16;
-/// The most boxes on paths, and the most of them side by side. A layer also needs room for its groups.
+/// The maximum number of boxes on the call paths that are kept. `ABREAST_MAX` limits them per layer, leaving room for
+/// the boxes that group the other nodes.
 const PATH_BOXES_MAX: usize = 14;
 const ABREAST_MAX: usize = 2;
-/// The most layers, unless the path to the first root cause needs more.
+/// The maximum number of layers in the collapsed graph, unless the path to the first root cause needs more.
 const LAYERS_MAX: usize = 8;
-/// The nodes that are kept at each end of a long path.
+/// When the middle of a long call path is merged into one box, this many nodes stay separate at each end.
 const PATH_ENDS: usize = 3;
-/// This many of the subjects of incidents are never merged into the middle of a path, and may widen a layer.
+/// The number of top-ranked incident nodes that are never merged into the middle of a path, and whose paths may add an
+/// extra box to a layer.
 const PROTECTED: usize = 6;
 
 /// A workload, service or component.
 pub(super) struct Node<'a> {
     pub(super) subject: Subject<'a>,
-    /// Its position among the subjects of incidents, if it is one.
+    /// The node's rank among the nodes involved in incidents, or `None` if it is not involved.
     pub(super) position: Option<usize>,
-    /// The percentage of its requests that failed.
+    /// The percentage of the node's requests that failed.
     pub(super) failed: f64,
-    /// Whether it had errors, was ever degraded or down, or is in an incident.
+    /// Whether the node had errors, was ever degraded or down, or is involved in an incident.
     pub(super) is_degraded: bool,
     pub(super) traffic: f64,
 }
 
-/// What a box stands for.
+/// Which call graph nodes a box represents.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Content {
     Single,
@@ -46,12 +48,12 @@ pub(super) enum Content {
 /// A box of the collapsed graph.
 pub(super) struct Group {
     pub(super) content: Content,
-    /// Indexes of its nodes.
+    /// The indices of the call graph nodes in this box.
     pub(super) members: Vec<usize>,
     layer: usize,
 }
 
-/// A graph and its boxes.
+/// A call graph whose nodes are assigned to the boxes that will be drawn.
 pub(super) struct Collapsed<'g> {
     nodes: &'g [Node<'g>],
     edges: &'g [GraphEdge],
@@ -61,7 +63,7 @@ pub(super) struct Collapsed<'g> {
     callers: Vec<Option<usize>>,
     /// For each node, the index of its box.
     homes: Vec<Option<usize>>,
-    /// The pairs of boxes that must be connected, because the first leads to members of the second.
+    /// Pairs of box indices whose edges are always drawn, because the second box groups nodes reached from the first.
     anchors: Vec<(usize, usize)>,
     pub(super) groups: Vec<Group>,
 }
@@ -78,7 +80,8 @@ impl<'g> Collapsed<'g> {
             return graph;
         }
         let is_healthy = !nodes.iter().any(|node| node.is_degraded);
-        // Callers that only pass on a known failure add nothing to its path.
+        // Keep no separate path for a caller that is degraded only as an upstream of an incident, because it adds no
+        // information.
         let is_victim = upstream_of_incidents(nodes, edges);
         for &node in order {
             if is_healthy || nodes[node].position.is_some() || (nodes[node].is_degraded && !is_victim[node]) {
@@ -86,7 +89,8 @@ impl<'g> Collapsed<'g> {
             }
         }
         graph.group_callees((0..nodes.len()).filter(|node| graph.homes[*node].is_some()).collect());
-        // What remains cannot be reached from any path: other entry points first, then cycles without one.
+        // Group the nodes that no kept path reaches, starting from the remaining entry points and then from cycles that
+        // have no entry point.
         let (entries, others): (Vec<usize>, Vec<usize>) =
             order.iter().partition(|node| graph.callers[**node].is_none());
         for node in entries.into_iter().chain(others) {
@@ -105,7 +109,7 @@ impl<'g> Collapsed<'g> {
         path
     }
 
-    /// Gives boxes to the path to `target`, if there is room for all of them.
+    /// Creates boxes for the nodes on the call path to `target`, if the whole path fits.
     fn keep_path(&mut self, target: usize) {
         let path = self.path(target);
         let new = path.iter().rposition(|node| self.homes[*node].is_some()).map_or(0, |at| at + 1);
@@ -167,13 +171,14 @@ impl<'g> Collapsed<'g> {
         self.homes[node] = Some(group);
     }
 
-    /// The edges between boxes. The calls of several edges are added up.
+    /// Returns the edges between boxes, merging edges that connect the same two boxes by summing their calls.
     pub(super) fn edges(&self) -> Vec<GraphEdge> {
         let is_on_path = |group: usize| matches!(self.groups[group].content, Content::Single | Content::Path);
         let mut merged: Vec<GraphEdge> = Vec::new();
         for edge in self.edges {
             let Some((from, to)) = self.homes[edge.from].zip(self.homes[edge.to]) else { continue };
-            // Other degraded callers of a root cause show how far the failure spread.
+            // Also draw the edge from a group of degraded callers to the top root cause, to show how far the failure
+            // spread.
             let spreads = self.groups[from].content == Content::Degraded
                 && self.nodes[edge.to].position == Some(0)
                 && self.groups[from].layer < self.groups[to].layer;
@@ -200,14 +205,14 @@ impl<'g> Collapsed<'g> {
     }
 }
 
-/// For each node, the edges that have it at this `end`.
+/// Groups the edges by node. `end` selects whether an edge belongs to its source or its target.
 fn by_node<'g>(nodes: &[Node<'_>], edges: &'g [GraphEdge], end: fn(&GraphEdge) -> usize) -> Vec<Vec<&'g GraphEdge>> {
     let mut lists = vec![Vec::new(); nodes.len()];
     edges.iter().for_each(|edge| lists[end(edge)].push(edge));
     lists
 }
 
-/// For each node, whether it calls a subject of an incident, directly or not.
+/// Returns, for each node, whether it directly or indirectly calls a node involved in an incident.
 fn upstream_of_incidents(nodes: &[Node<'_>], edges: &[GraphEdge]) -> Vec<bool> {
     let mut is_upstream = vec![false; nodes.len()];
     let incoming = by_node(nodes, edges, |edge| edge.to);
@@ -240,13 +245,13 @@ fn callers(nodes: &[Node<'_>], calls: &[Vec<&GraphEdge>]) -> Vec<Option<usize>> 
     };
     let edge_cost = |edge: &GraphEdge| {
         let healthy = if edge.failed.is_some_and(|failed| failed > 0.0) { 0.0 } else { 1.0 };
-        // Of otherwise equal paths, the busiest wins.
+        // The last term breaks ties in favour of the edge with the higher call rate.
         node_cost(&nodes[edge.to]) + healthy + 1.0 / (2.0 + edge.rate.unwrap_or(0.0))
     };
     let mut costs: Vec<f64> = nodes.iter().map(node_cost).collect();
     calls.iter().flatten().for_each(|edge| costs[edge.to] = f64::INFINITY);
     let mut callers = vec![None; nodes.len()];
-    // No cost is negative, so their bits have the same order.
+    // Order the queue by the bit patterns of the costs, which is valid because no cost is negative.
     let mut open: BTreeSet<(u64, usize)> = costs.iter().map(|cost| cost.to_bits()).zip(0..).collect();
     while let Some((_, node)) = open.pop_first() {
         for edge in &calls[node] {
