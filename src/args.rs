@@ -124,7 +124,7 @@ pub(crate) enum CliCommand {
     Reference(ReferenceArgs),
 }
 
-/// The most threads per CPU. More threads use memory without speeding anything up.
+/// `--threads` may be at most this many per CPU. More threads use memory without speeding anything up.
 const THREADS_PER_CPU: usize = 8;
 
 fn threads(text: &str) -> Result<NonZeroUsize, String> {

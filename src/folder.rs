@@ -230,7 +230,7 @@ pub(crate) fn manifest(place: &Path) -> Option<Value> {
     read_own_json(&place.join(MANIFEST))
 }
 
-/// The plan of the current or previous work in the folder `place`.
+/// Reads `cells/plan.json`, which describes the study or search that is running or last ran in the folder `place`.
 pub(crate) fn plan(place: &Path) -> Option<Value> {
     read_own_json(&place.join(PLAN))
 }

@@ -13,7 +13,8 @@ pub(crate) fn start() -> anyhow::Result<()> {
     let Some(filter) = std::env::var("RUST_LOG").ok().filter(|filter| !filter.is_empty()) else { return Ok(()) };
     let targets: Targets = filter.parse().with_context(|| format!("RUST_LOG={filter} is ignored"))?;
     let output = tracing_subscriber::fmt::layer().without_time().with_writer(std::io::stderr);
-    // This fails only in a program that has installed its own subscriber, which then receives the events.
+    // Ignore the error, which occurs only if the embedding program has installed its own subscriber. That subscriber
+    // then receives the events.
     let _ = tracing_subscriber::registry().with(output).with(targets).try_init();
     Ok(())
 }

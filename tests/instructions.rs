@@ -38,7 +38,7 @@ fn world(name: &str) -> Loaded {
     }
 }
 
-/// The instructions of a run, and its requests.
+/// Runs the benchmark scenario `name` under valgrind, and returns its instruction count and request count.
 fn measure(name: &str, millis: u64) -> (u64, u64) {
     let this = std::env::current_exe().expect("a test has a file");
     let valgrind = ["--tool=cachegrind", "--cache-sim=no", "--cachegrind-out-file=/dev/null"];

@@ -15,7 +15,8 @@ use sim_core::order::Order;
 use sim_core::results::{Trace, TracedCall};
 use sim_core::rng::hash_words;
 
-/// All of `traces` as one JSON object; ids also depend on the run's `seed`.
+/// Serialises `traces` as one JSON object in the Chrome trace format. The trace and span IDs depend on the run's
+/// `seed`.
 pub fn chrome(traces: &[Trace], seed: u64) -> String {
     let file = File { display_time_unit: "ms", trace_events: Events { traces, seed } };
     let mut bytes = Vec::new();
@@ -46,7 +47,7 @@ impl Serialize for Events<'_> {
 
 /// Compact JSON with each element of the outermost list on its own line.
 struct EventPerLine {
-    /// The number of open lists.
+    /// The current nesting depth of JSON arrays.
     depth: usize,
 }
 

@@ -1,7 +1,7 @@
 //! The scenario library, and the functions that list it.
 //!
-//! This crate also keeps the paths that earlier releases had here, such as `scenarios::run`. Their code is in
-//! `gameday-engine`, `gameday-analysis` and `gameday-experiments`. New programs should use the `gameday` crate.
+//! For compatibility, this crate also re-exports modules such as `scenarios::run`, whose code is in `gameday-engine`,
+//! `gameday-analysis` and `gameday-experiments`. New programs should use the `gameday` crate.
 //!
 //! # Example
 //!

@@ -11,9 +11,9 @@ pub const CURRENT: u32 = 3;
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum FormatError {
-    /// The file has this format, which only a newer release can read.
+    /// The file declares this format version, which only a newer release can read.
     Newer(u32),
-    /// The marker has this text, which is not a positive integer.
+    /// The file declares this text as its format version, but it is not a positive integer.
     Invalid(String),
 }
 

@@ -59,7 +59,8 @@ impl Harm {
         }
     }
 
-    /// The metric of a run that sums the [sizes](DegradedPeriod::size) of its incidents of this kind.
+    /// The name of the run-level metric that sums the [sizes](DegradedPeriod::size) of all incidents with this kind of
+    /// harm.
     pub const fn metric(self) -> &'static str {
         match self {
             Harm::Requests => "harm.requests",

@@ -6,7 +6,7 @@
 /// length of the run, and is never shown as a measurement.
 pub const FAILURE_MS: f64 = 3_600_000.0;
 
-// Requests of the run, a workload, a region or a service.
+// Request metrics, which exist for the whole run and for each workload, region and service.
 
 /// Requests started. Retries and hedges are not counted separately.
 pub const REQUESTS: &str = "requests";
@@ -165,11 +165,11 @@ pub const CHANGE_FAILURE_RATE: &str = "change_failure_rate";
 
 // Faults and steady-state checks.
 
-/// Injections of a fault.
+/// The number of times that a fault was injected.
 pub const STRIKES: &str = "strikes";
 /// Targets that a fault affected, summed over its injections.
 pub const VICTIMS: &str = "victims";
-/// Injections that were detected.
+/// The number of fault injections that were detected.
 pub const DETECTED: &str = "detected";
 /// Mean time from injection to detection, over the injections that were detected.
 pub const DETECT_MEAN: &str = "detect.mean";

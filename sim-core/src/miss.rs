@@ -2,7 +2,7 @@
 
 use crate::results::Results;
 
-/// Why a fault or an action hit nothing in a replication.
+/// The reason why a fault or an operator action had no effect in a replication.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Miss {
@@ -50,11 +50,11 @@ impl Miss {
     }
 }
 
-/// A fault or an action that hit nothing in any replication.
+/// A fault or an operator action that had no effect in any replication.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Missed {
-    /// "fault" or "action".
+    /// Whether this is a "fault" or an "action".
     pub kind: String,
     /// The name of the fault or action in results, such as "Crash web".
     pub name: String,
@@ -85,7 +85,7 @@ impl Missed {
 }
 
 impl Results {
-    /// The faults and actions that hit nothing in any replication.
+    /// Returns the faults and operator actions that had no effect in any replication.
     pub fn missed(&self) -> Vec<Missed> {
         Missed::among(&mut self.figures.iter().map(|measured| {
             let metric = &measured.metric;

@@ -61,7 +61,7 @@ pub struct Score {
     pub principle: String,
     /// Whether the system followed the principle fully, partly or not at all.
     pub mark: Mark,
-    /// The experiment and the value that it measured.
+    /// A description of the experiment that tested this principle, and of what it measured.
     pub finding: String,
     /// The change to try next, as an override where possible. Empty if there is none.
     pub advice: String,
@@ -115,7 +115,8 @@ impl Mark {
 /// An incident: a period in one replication during which one workload, service or other entity suffered one kind of
 /// [harm](DegradedPeriod::harm).
 ///
-/// The counts are described here for requests. For other harm, they count its [unit](crate::harm::Harm::unit).
+/// The field docs describe failed or slow requests. For other kinds of harm, the counts are in that harm's
+/// [unit](crate::harm::Harm::unit), such as messages.
 #[derive(Clone, Debug, PartialEq)]
 pub struct DegradedPeriod {
     /// For failed or slow requests, the kind of the affected subject: "workload", "region", or "run" for several

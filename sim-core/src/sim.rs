@@ -50,8 +50,9 @@ pub trait World: Sized {
 
     /// Called with the next few dozen events while tens of thousands are pending. The default does nothing.
     ///
-    /// A world of that size waits for memory most of the time. It can [prefetch](crate::prefetch()) here what the
-    /// events will need. The events are in no particular order, and some may still be cancelled.
+    /// A world that large spends most of its time on cache misses, so it can use this hook to
+    /// [prefetch](crate::prefetch()) the data that the events will need. The events are in no particular order, and
+    /// some may still be cancelled.
     fn preload(&self, _events: &[Self::Event], _queue: &Queue<Self::Event>) {}
 }
 
@@ -143,7 +144,7 @@ pub struct Sim<W: World, O> {
     world: W,
     observer: O,
     queue: Queue<W::Event>,
-    /// The facts emitted by the current event. The buffer is reused between events.
+    /// The records that the current event has emitted for observers. The buffer is reused between events.
     facts: Vec<W::Fact>,
     now: Time,
     events: u64,

@@ -28,7 +28,7 @@ impl fmt::Debug for SimDuration {
 impl Time {
     /// The beginning of every run.
     pub const ZERO: Time = Time(0);
-    /// Later than any event.
+    /// An instant later than any event, which stands for "never".
     pub const MAX: Time = Time(u64::MAX);
 
     /// The instant `nanos` nanoseconds after the start of the run.
@@ -55,7 +55,7 @@ impl Time {
 impl SimDuration {
     /// A duration of zero.
     pub const ZERO: SimDuration = SimDuration(0);
-    /// Longer than any run.
+    /// A duration longer than any run.
     pub const MAX: SimDuration = SimDuration(u64::MAX);
 
     /// A duration of whole nanoseconds.
@@ -112,7 +112,7 @@ impl SimDuration {
         SimDuration::from_nanos_f64(self.0 as f64 * factor)
     }
 
-    /// The difference, or zero where `other` is longer.
+    /// Subtracts `other` from this duration, returning zero if `other` is longer.
     pub const fn saturating_sub(self, other: SimDuration) -> SimDuration {
         SimDuration(self.0.saturating_sub(other.0))
     }

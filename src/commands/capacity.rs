@@ -21,7 +21,7 @@ use crate::shell_command;
 use crate::stored::{Simulator, marked};
 use crate::study::{Cells, threads};
 
-/// The time that is set aside for writing the results.
+/// The part of the wall-clock budget that is reserved for writing the results.
 const RESERVED: Duration = Duration::from_millis(500);
 
 pub(crate) fn capacity(args: &CapacityArgs, console: &Console) -> anyhow::Result<Exit> {

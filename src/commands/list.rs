@@ -19,7 +19,7 @@ const FOLDER: &str = "scenarios";
 const STUDIES: &str = "scenarios/studies";
 /// The widest first column, in characters. A wider cell gets a line of its own.
 const WIDE: usize = 40;
-/// The most names that are suggested for an unknown one.
+/// The maximum number of suggestions shown for an unknown name.
 const SUGGESTIONS_MAX: usize = 6;
 /// The argument that makes `gameday list` show all metrics.
 const METRICS: &str = "metrics";

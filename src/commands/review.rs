@@ -24,7 +24,7 @@ use crate::shell_command::quoted_path;
 use crate::stored::{Simulator, data, marked};
 use crate::study::{Cells, threads};
 
-/// The time that is set aside for writing the results.
+/// The part of the wall-clock budget that is reserved for writing the results.
 const RESERVED: Duration = Duration::from_millis(500);
 const DATA: &str = "review.json";
 

@@ -28,7 +28,8 @@ use crate::shell_command;
 use crate::stored::{Simulator, data, marked};
 use crate::study::{Cells, threads};
 
-/// The limits on runs and time if neither is given. The search ends at whichever comes first.
+/// The default limits on runs and wall-clock time, used if neither `--runs` nor `--budget` is given. The search ends at
+/// whichever comes first.
 const DEFAULT_LIMITS: (u64, SimDuration) = (300, SimDuration::from_secs(600));
 /// The maximum number of extra simulations that are needed to analyse and report a failing schedule.
 const REPORT_RUNS: u32 = 5;
@@ -212,7 +213,8 @@ fn save(cells: Cells, report: &mut SearchReport<'_>, args: &SearchArgs) -> anyho
     Ok(())
 }
 
-/// Adds a file that no later search replaces, and returns its name. `None` if a different file has that name.
+/// Writes a file that later searches never overwrite, and returns its name. Returns `None` if a file with that name has
+/// different content.
 fn add(folder: &Folder, name: &str, bytes: &[u8], is_same: impl Fn(&[u8]) -> bool) -> anyhow::Result<Option<String>> {
     let path = folder.place().join(name);
     if path.symlink_metadata().is_err() {
@@ -228,7 +230,8 @@ fn body(text: &str) -> String {
     text.split_inclusive('\n').skip_while(|line| line.trim().is_empty() || line.starts_with("//")).collect()
 }
 
-/// The text of a finding's file: its analysis as a comment, followed by the scenario.
+/// Builds the text of `finding-N.ron`: the analysis of the failure as a comment, followed by the scenario that
+/// reproduces it.
 fn scenario(report: &SearchReport<'_>, finding: &Finding, args: &SearchArgs) -> String {
     let command = shell_command::command(std::slice::from_ref(&args.file));
     let opening = format!("Found by: {command}\n\n{}", report.analysis.text(116));

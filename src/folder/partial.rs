@@ -93,7 +93,7 @@ impl Partial {
 
 impl Drop for Partial {
     fn drop(&mut self) {
-        // If this fails, the next run removes the folder.
+        // Ignore a failure to delete the temporary folder, because the next run removes it.
         let _ = remove(&self.folder);
     }
 }
@@ -160,7 +160,7 @@ fn clear_abandoned(place: &Path) -> io::Result<()> {
         if old.exists() && !place.exists() {
             fs::rename(old, place)?;
         }
-        // A failure is harmless, because the next partial folder gets another number.
+        // Ignore a failure to delete the abandoned folder, because the new temporary folder can use another number.
         let _ = remove(&folder);
     }
     Ok(())

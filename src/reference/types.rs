@@ -6,7 +6,7 @@ use language::catalog::definitions::{Definition, Description, Field, TypePart, V
 
 use super::markdown::{anchor, code, escape, paragraph, table};
 
-/// The section that explains how quantities are written.
+/// The link to the reference section that explains how quantities and units are written.
 const UNITS: &str = "scenario.md#units";
 
 /// Renders a Markdown section for each scenario type that belongs to `topic`.

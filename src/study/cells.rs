@@ -145,7 +145,7 @@ struct Lock {
 
 impl Drop for Lock {
     fn drop(&mut self) {
-        // If this fails, only an empty, unlocked file remains.
+        // Ignore a failure to delete the lock file, because an empty, unlocked file is harmless.
         let _ = fs::remove_file(&self.path);
     }
 }

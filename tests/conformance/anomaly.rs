@@ -68,7 +68,7 @@ pub(crate) fn anomaly(file: &str, folder: &Path) -> Vec<Case> {
         let scores: Vec<Score> = series.iter().map(|series| series.score(&series.published[name].detections)).collect();
         let percentage = Score::percentage(&scores);
         weakest = weakest.min(percentage);
-        // The published scores are rounded to one decimal place.
+        // Allow a difference of just over 0.05, because the published scores are rounded to one decimal place.
         Case::new(name, || near("all series", percentage, scores_on_these_files[name], 0.051))
     });
     let mut all: Vec<Case> = scored.chain(summed).collect();

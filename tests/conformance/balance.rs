@@ -95,7 +95,7 @@ pub(crate) fn each<C: for<'de> Deserialize<'de>>(
     each_supported(file, name, |_| None, run)
 }
 
-/// As [`each`], but skips a case that the models do not support, with the reason that `unsupported` returns.
+/// Runs each case of a JSON file like [`each`], but skips any case for which `unsupported` returns a reason.
 pub(crate) fn each_supported<C: for<'de> Deserialize<'de>>(
     file: &str,
     name: impl Fn(&C) -> String,

@@ -222,7 +222,7 @@ pub(crate) fn bytes(file: &str, folder: &Path) -> Vec<Case> {
     })
 }
 
-/// Runs one case per row, for metrics that are measured with random requests.
+/// Runs one case per CSV row, for tests that generate random requests instead of replaying a trace.
 fn drawn(file: &str, columns: &[&str], run: fn(&Row) -> Result<(), String>) -> Vec<Case> {
     let case = |row: &Row| {
         let name = columns.iter().map(|column| row.label(column)).collect::<Vec<_>>().join(" ");
@@ -271,7 +271,8 @@ fn zipf(row: &Row) -> Result<Keys, String> {
     Ok(Keys::Zipf { keys: u64::from(row.count("objects")?), exponent: row.number("zipf_alpha")? })
 }
 
-/// The family `che-irm`.
+/// Runs the `che-irm` cases, which compare hit ratios under Zipf-distributed keys with Che's approximation and related
+/// formulas.
 pub(crate) fn che_irm(file: &str) -> Vec<Case> {
     drawn(file, &["zipf_alpha", "objects", "capacity"], |row| {
         row.skip(&["che_characteristic_time_requests"]);
@@ -297,7 +298,7 @@ pub(crate) fn che_irm(file: &str) -> Vec<Case> {
 
 const HALF_A_POINT: f64 = 0.005;
 
-/// The family `lru-fifo-exact-small`.
+/// Runs the `lru-fifo-exact-small` cases, which compare the hit ratios of small LRU and FIFO caches with exact values.
 pub(crate) fn exact_small(file: &str) -> Vec<Case> {
     drawn(file, &["zipf_alpha", "objects", "capacity"], |row| {
         row.skip(&["hit_LRU_che"]);
@@ -311,7 +312,8 @@ pub(crate) fn exact_small(file: &str) -> Vec<Case> {
     })
 }
 
-/// The family `ttl-formula`.
+/// Runs the `ttl-formula` cases, which compare a TTL cache's hit ratio and origin fetch rate with the formulas for
+/// Poisson arrivals.
 pub(crate) fn ttl_formula(file: &str) -> Vec<Case> {
     drawn(file, &["poisson_rate_per_s", "ttl_s"], |row| {
         let rate = row.number("poisson_rate_per_s")?;
@@ -341,7 +343,7 @@ pub(crate) fn ttl_formula(file: &str) -> Vec<Case> {
                 missed(SETTLING);
                 missed(REQUESTS)
             };
-            // Allow an absolute error of `RARE`, because most runs never see such rare misses.
+            // Allow an absolute error of `RARE`, because some cases expect misses so rare that most runs see none.
             as_expected(hits, row.number(hits)?, RARE, |seed| 1.0 - run(seed).0 / f64::from(REQUESTS))?;
             as_expected(fetches, row.number(fetches)?, RARE * rate, |seed| {
                 let (missed, seconds) = run(seed);
@@ -378,7 +380,8 @@ const FLUSHED_MS: u32 = 4_000;
 const THEIR_RUNS: f64 = 5.0;
 const RUNS: u32 = 50;
 
-/// The family `cold-cache-brooker`.
+/// Runs the `cold-cache-brooker` cases, which compare the recovery of a flushed cache with Brooker's published
+/// simulation.
 pub(crate) fn cold_cache(file: &str) -> Vec<Case> {
     let file: ColdCaches = match crate::json::parse(file) {
         Ok(file) => file,
@@ -395,7 +398,8 @@ fn matches_published_recovery(case: &ColdCache) -> Result<(), String> {
     for (second, expected) in &case.hit_rate_by_second {
         let rates: Vec<f64> = runs.iter().map(|run| run[*second as usize - 1]).collect();
         let ours = Estimate::new(&rates, &[]);
-        // Assume that the published runs have the same variance as these.
+        // Add the sampling error of the published mean, assuming that its runs have the same variance as the simulated
+        // ones.
         let error = ours.error * (1.0 + f64::from(RUNS) / THEIR_RUNS).sqrt();
         if (ours.value - expected).abs() > (0.05 * expected).max(3.5 * error) {
             return Err(format!("second {second}: expected {expected:.3}, got {:.3} ± {error:.3}", ours.value));

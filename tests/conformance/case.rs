@@ -2,12 +2,13 @@
 
 use gameday_test_support::sample;
 
-/// Whether the statistical case `name` runs. In a folder that was asked for by name, every case does.
+/// Whether to run the slow statistical case `name`. Normally only a sample of them runs, but all do if `GAMEDAY_CASES`
+/// is set.
 pub(crate) fn is_in_sample(name: &str) -> bool {
     std::env::var_os("GAMEDAY_CASES").is_some() || sample::includes("conformance", name)
 }
 
-/// A case and whether the models agree with it.
+/// The name and result of one conformance case.
 pub(crate) struct Case {
     /// The name of the case within its family.
     pub(crate) name: String,
@@ -18,12 +19,13 @@ pub(crate) struct Case {
 }
 
 impl Case {
-    /// The case that the file's entry `name` describes, run by `run`.
+    /// Calls `run` and records its result as the case `name`.
     pub(crate) fn new(name: impl Into<String>, run: impl FnOnce() -> Result<(), String>) -> Case {
         Case { name: name.into(), verdict: run(), left_out: None }
     }
 
-    /// As [`Case::new`], for a long statistical case, which runs only if it is in the sample.
+    /// Runs a slow statistical case if it belongs to the sample selected for this test run, and otherwise marks it as
+    /// skipped.
     pub(crate) fn sampled(name: impl Into<String>, run: impl FnOnce() -> Result<(), String>) -> Case {
         let name = name.into();
         if is_in_sample(&name) { Case::new(name, run) } else { Case::left_out(name, sample::REASON) }

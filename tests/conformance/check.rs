@@ -54,7 +54,8 @@ pub(crate) enum Width {
     Any,
     /// The maximum half-width.
     Half(f64),
-    /// The target half-width for a rare event. It is pursued only up to [`CALLS_MAX`] calls.
+    /// The target half-width for a rare event. Replications are added to reach it only until [`CALLS_MAX`] calls have
+    /// been simulated.
     HalfOfFew(f64),
     /// For the fraction of requests above a quantile. Holds the fractions above 95% and 105% of the quantile, and the
     /// target half-width relative to the quantile. Far in the tail of a busy queue, the slowest 0.1% can come from one
@@ -98,7 +99,8 @@ impl Check {
         Estimate::new(&own, &controls)
     }
 
-    /// The half width as a multiple of its limit.
+    /// Returns the confidence interval's half-width divided by its limit. A value above 1 means that more replications
+    /// are needed.
     fn width(&self, runs: &[Replication], experiment: &Experiment) -> f64 {
         let half = || self.estimate(runs, experiment).half_width();
         match self.width {
@@ -111,7 +113,7 @@ impl Check {
         }
     }
 
-    /// Whether the runs agree with what is expected.
+    /// Checks that the metric's estimate from `runs` is within the tolerance of its expected value.
     fn verdict(&self, runs: &[Replication], experiment: &Experiment) -> Result<(), String> {
         let Estimate { value, error, .. } = self.estimate(runs, experiment);
         let requests = runs.iter().map(|run| run.arrived).sum::<u64>() as f64;

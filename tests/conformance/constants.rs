@@ -21,7 +21,7 @@ use crate::json::{self, expect, parameters};
 
 /// A default value of an upstream project.
 struct Constant {
-    /// Its accepted names in the form `component.setting`, the usual one first.
+    /// The names that case files may use for this constant, in the form `component.setting`, with the usual one first.
     names: &'static [&'static str],
     value: Default,
 }

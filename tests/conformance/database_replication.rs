@@ -15,7 +15,7 @@ use crate::json::{expect, parameters, parameters_except};
 
 const MS: SimDuration = SimDuration::from_millis(1);
 
-/// How long a commit is given to return.
+/// A commit that has not returned within this time counts as blocked.
 const COMMIT_TIMEOUT: SimDuration = SimDuration::from_secs(10);
 
 /// A slowdown factor so large that a replica never applies its log.
@@ -54,7 +54,7 @@ fn primary(names: &str, commit: &str, apply: SimDuration) -> Result<(ShardReplic
     Ok((replicas, standbys))
 }
 
-/// Whether a commit returns, and after how long.
+/// Commits one write and returns its latency, or `None` if it does not return within `COMMIT_TIMEOUT`.
 fn commits(replicas: &mut ShardReplicas, now: Time) -> Option<SimDuration> {
     if replicas.write(now, 1, 1) {
         return Some(SimDuration::ZERO);
@@ -212,8 +212,8 @@ pub(crate) fn quorum_overlap(input: &Value, expected: &Value) -> Result<(), Stri
     })
 }
 
-/// Replicas receive a write after exponential delays. It is acknowledged when a quorum has it, and read some time
-/// later.
+/// Checks the probability of a stale read at various times after a quorum acknowledges a write, when replicas receive
+/// it after exponential delays.
 pub(crate) fn staleness_after_commit(input: &Value, expected: &Value) -> Result<(), String> {
     let Quorums { replicas, write_quorum, read_quorum } = parameters_except(input, &["copy_delay", "other_delays"])?;
     expect(input, "other_delays", 0)?;
@@ -324,7 +324,8 @@ pub(crate) fn sloppy_quorum(input: &Value, expected: &Value) -> Result<(), Strin
     Ok(())
 }
 
-/// Transfers an amount from b to a while the coordinator or the participants crash.
+/// Checks two-phase commit with a transfer from account `b` to account `a`, during which the coordinator or the
+/// participants crash.
 pub(crate) fn two_phase_commit(input: &Value, expected: &Value) -> Result<(), String> {
     #[derive(Deserialize)]
     struct Input {
@@ -363,7 +364,7 @@ pub(crate) fn two_phase_commit(input: &Value, expected: &Value) -> Result<(), St
     if is_early {
         killed.iter().for_each(|shard| _ = rows.restart(*shard));
     }
-    // b refuses to go below 0, and so does not prepare.
+    // Account `b` (shard 1) holds 100, so it refuses to prepare a larger transfer.
     let mut agree = true;
     for shard in 0..2 {
         if dies > usize::from(shard) {

@@ -27,7 +27,7 @@ pub(crate) fn durability(file: &str) -> Vec<Case> {
     })
 }
 
-/// Compares what is expected under `key`, if anything is.
+/// Checks `found` against `expected[key]` within the relative tolerance. Passes if the key is absent.
 fn agree(expected: &Value, key: &str, found: f64) -> Result<(), String> {
     match expected.get(key).and_then(Value::as_f64) {
         Some(wanted) if (found - wanted).abs() > ERROR_MAX * wanted.abs() => {
@@ -107,7 +107,7 @@ fn data_loss(input: &Value, expected: &Value) -> Result<(), String> {
         mean_repair_hours: f64,
         repairs: String,
     }
-    // `scheme` is a label for `pieces` and `may_miss`.
+    // Ignore `scheme`, which is only a label for `pieces` and `may_miss`.
     let Input { pieces, may_miss, failures_a_year_each, mean_repair_hours, repairs } =
         parameters_except(input, &["scheme"])?;
     let one_at_a_time = match repairs.as_str() {

@@ -24,11 +24,11 @@ struct Elections {
     samples_ms: Vec<f64>,
 }
 
-/// A case for each range of timeouts.
+/// Compares simulated election times with the Raft paper's, with one case per range of election timeouts.
 pub(crate) fn raft_elections(file: &str) -> Vec<Case> {
     flat(
         file,
-        // These summarise `samples_ms`.
+        // Ignore these keys, which only summarise `samples_ms`.
         &["trials", "min", "median", "mean", "max"],
         |case: &Elections| format!("figure {}, {:?} ms", case.figure, case.timeout_ms),
         |case| {
@@ -40,7 +40,8 @@ pub(crate) fn raft_elections(file: &str) -> Vec<Case> {
     )
 }
 
-/// Milliseconds from the crash of a leader until all others know the next one.
+/// Simulates one election, and returns the milliseconds from the leader's crash until all other members know the new
+/// leader.
 fn without_leader(timeout_ms: (f64, f64), trial: u32) -> f64 {
     let seed = Seed::new(1).replication(trial + 1);
     let mut rng = seed.stream("crash");
@@ -77,7 +78,7 @@ fn settings((shortest, longest): (f64, f64)) -> GroupSettings {
             heartbeat: span(shortest / 2.0),
             pre_vote: false,
             check_quorum: false,
-            // The log and the vote are files of their own: a sync of one does not wait for the other.
+            // Let disk syncs overlap, because the paper's implementation stores the log and the vote in separate files.
             overlapping_syncs: true,
             ..Settings::default()
         },

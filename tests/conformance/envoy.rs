@@ -213,7 +213,8 @@ pub(crate) fn limits(file: &str) -> Vec<Case> {
         sim.prime(World::start);
         sim.run_until(Time::ZERO + SimDuration::from_secs(60));
         let Counts { sent, refused, answered } = *sim.observer();
-        // The recorded upstream accepts every retry, whereas the simulated one fails all attempts.
+        // In retry cases, count each retry that was sent as a success: the recorded upstream accepts every retry,
+        // whereas the simulated one fails all attempts.
         let (succeeded, failed) = if fails { (sent[1], count - sent[1]) } else { (answered, refused[0] + refused[1]) };
         let checks = [
             ("sent at once", sent[0], case.reached_upstream_at_once.or(case.first_attempts)),

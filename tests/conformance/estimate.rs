@@ -16,12 +16,12 @@ pub(crate) struct Control {
     pub(crate) mean: f64,
 }
 
-/// An estimated expectation.
+/// An estimate of a mean, with its standard error.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Estimate {
-    /// The estimate.
+    /// The estimated mean.
     pub(crate) value: f64,
-    /// Its standard error.
+    /// The standard error of `value`.
     pub(crate) error: f64,
     df: f64,
 }

@@ -43,7 +43,7 @@ pub(crate) struct Experiment {
     pub(crate) fan_out: u32,
     /// An initial request rate that fills the queue, and its duration in seconds.
     pub(crate) fill: Option<(f64, f64)>,
-    /// The unmeasured warm-up after the fill, in seconds.
+    /// The unmeasured warm-up in seconds, which starts after the initial load that fills the queue.
     pub(crate) settle: f64,
     /// The length of the measured period, in seconds.
     pub(crate) length: f64,
@@ -55,17 +55,19 @@ pub(crate) struct Experiment {
     pub(crate) twin: Option<Twin>,
 }
 
-/// A system whose response time is known to be exponential: M/M/1.
+/// An M/M/1 reference system that receives the same traffic as the system under test. Its response time is known to be
+/// exponential.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Twin {
-    /// The services of its scenario.
+    /// The `services` section of the reference system's scenario, in RON.
     pub(crate) services: String,
-    /// The mean response time, s.
+    /// The theoretical mean response time, in seconds.
     pub(crate) response: f64,
 }
 
 impl Twin {
-    /// A control variate: the fraction of the twin's response times above the time that `share` exceed in theory.
+    /// Returns a control variate whose known mean is `share`: the fraction of the reference system's response times
+    /// above its theoretical 1 - `share` quantile.
     pub(crate) fn above(&self, share: f64) -> (Metric, f64) {
         (Metric::TwinAbove(-libm::log(share) * self.response), share)
     }
@@ -74,7 +76,7 @@ impl Twin {
 /// A metric of one replication.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum Metric {
-    /// Mean response time, s.
+    /// Mean response time, in seconds.
     Response,
     /// The fraction of response times above the given number of seconds.
     ResponseAbove(f64),
@@ -106,9 +108,9 @@ pub(crate) enum Metric {
     BottomAttempts,
     /// Mean square of the service time, in s². Valid only for a single FIFO server.
     WorkSquare,
-    /// Mean response time of the twin, s.
+    /// Mean response time of the M/M/1 reference system, in seconds.
     Twin,
-    /// The fraction of the twin's response times above the given number of seconds.
+    /// The fraction of the M/M/1 reference system's response times above the given number of seconds.
     TwinAbove(f64),
 }
 

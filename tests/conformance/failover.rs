@@ -30,7 +30,8 @@ struct Run {
     new_master_serves_s: f64,
 }
 
-/// Two cases for each node timeout: when the master is declared failed, and when the next one serves.
+/// Builds two cases for each node timeout: the time until the master is declared failed, and the time until its
+/// replacement serves requests.
 pub(crate) fn redis_failover(file: &str) -> Vec<Case> {
     let file: File = match crate::json::parse(file) {
         Ok(file) => file,
@@ -50,8 +51,8 @@ pub(crate) fn redis_failover(file: &str) -> Vec<Case> {
     cases.collect()
 }
 
-/// Seconds from the death of one of three masters, each with a replica, until it is declared failed, and until the next
-/// one serves.
+/// Simulates the death of one of three masters, each with a replica. Returns the seconds until it is declared failed,
+/// and until its replacement serves requests.
 fn fail_over(timeout_ms: u64, number: u64) -> (f64, f64) {
     let node_timeout = SimDuration::from_millis(timeout_ms);
     let settings = RedisCluster { node_timeout, replica_validity_factor: 10, require_full_coverage: true };

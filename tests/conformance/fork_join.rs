@@ -22,7 +22,7 @@ fn forking(services: String, leaves: u32, rate: f64, settle: f64, length: f64) -
     }
 }
 
-/// Leaves that never queue: the maximum of n exponential times.
+/// Plans a fan-out to n leaf servers that never queue, so the response time is the maximum of n exponential times.
 pub(crate) fn scatter(row: &Row) -> Result<Vec<Part>, String> {
     let leaves = row.count("n")?;
     let services = format!(
@@ -53,7 +53,7 @@ pub(crate) fn scatter(row: &Row) -> Result<Vec<Part>, String> {
     Ok(vec![(experiment, checks)])
 }
 
-/// Leaves with a queue each: fork-join.
+/// Plans a fork-join experiment in which each leaf server has its own queue.
 pub(crate) fn join(row: &Row) -> Result<Vec<Part>, String> {
     let leaves = row.count("n")?;
     let rho = row.number("rho")?;
@@ -74,7 +74,7 @@ pub(crate) fn join(row: &Row) -> Result<Vec<Part>, String> {
     let exact = row.text("kind")? == "exact";
     let half = if exact && rho < 0.95 { 0.02 } else { 0.05 };
     let check = Check::new("W", Metric::Response, expected, half * expected);
-    // The approximation states its own error: less than 5 %.
+    // Where the expected value is an approximation, allow its stated error of 5%.
     let expected = if exact { Expected::Exactly(expected) } else { Expected::Roughly(expected, 0.05 * expected) };
     Ok(vec![(experiment, vec![Check { expected, ..check }])])
 }

@@ -15,7 +15,7 @@ use crate::case::Case;
 use crate::json::{flat, parameters};
 use crate::table::Row;
 
-/// Servers behind a consistent hash table. `seed` selects the member of the ensemble.
+/// Servers behind a consistent hash table. Each `seed` gives them different identities, and so a different ring.
 struct Servers {
     pool: Pool,
     weight: u32,
@@ -35,7 +35,7 @@ impl Servers {
         self.pool.add(self.weight, Place::default(), hash_words(&[self.seed, number]));
     }
 
-    /// The server of each of the keys 0..keys.
+    /// Returns the server that each of the keys `0..keys` hashes to.
     fn assign(&mut self, keys: u64) -> Vec<BackendId> {
         let mut draws = RequestRng::new(0);
         let mut owner = |key| {
@@ -86,7 +86,8 @@ impl Figures {
         ]
     }
 
-    /// Spreads the keys, takes out the middle server, puts it back and adds one at the end.
+    /// Measures how evenly the keys are spread, and how many move when the middle server is removed or a new server is
+    /// added.
     fn measure(keys: u64, count: u32, weight: u32, table: Table, seed: u64) -> Figures {
         let mut servers = Servers::new(count, weight, table, seed);
         let before = servers.assign(keys);
@@ -114,7 +115,7 @@ impl Figures {
     }
 }
 
-/// The table and the servers' weight that a recorded policy had.
+/// Parses the name of a recorded proxy's hashing policy into the equivalent hash table and server weight.
 fn table(policy: &str) -> Option<(Table, u32)> {
     let number = |text: &str| text.parse::<u32>().ok();
     if let Some(size) = policy.strip_prefix("envoy ring") {
@@ -139,7 +140,8 @@ pub(crate) fn consistent_hash(file: &str) -> Vec<Case> {
         policy: String,
         keys: u64,
         servers: u32,
-        /// Read separately, because a flattened struct would ignore unknown keys.
+        /// The remaining fields. They are parsed in a second step, because a flattened struct would ignore unknown
+        /// keys.
         #[serde(flatten)]
         figures: serde_json::Value,
     }
@@ -186,13 +188,14 @@ pub(crate) fn ring_balance_ensemble(file: &str) -> Vec<Case> {
         row.skip(&["max_over_avg_p50", "min_over_avg_p50"]);
         let servers = row.count("servers")?;
         let points = row.count("virtual_nodes_per_server")?;
-        // The bands are given to three decimals.
+        // The expected ranges are rounded to three decimals, so widen them by half of the last digit.
         let band = |name: &str| -> Result<_, String> {
             Ok(row.number(&format!("{name}_p05"))? - 0.0005..=row.number(&format!("{name}_p95"))? + 0.0005)
         };
         let max_band = band("max_over_avg")?;
         let min_band = band("min_over_avg")?;
-        // With this many keys, their sampling variance is a tenth of the variance that the points cause.
+        // Use enough keys that their sampling variance is only a tenth of the variance caused by the placement of
+        // virtual nodes.
         let keys = (10 * u64::from(points)).max(2_000) * u64::from(servers);
         eight_of_ten(|seed| {
             let owners = Servers::new(servers, 1, Table::Ring { points, nearest: false }, seed).assign(keys);

@@ -51,7 +51,7 @@ struct Expected {
     origin_asked: Vec<serde_json::Value>,
 }
 
-/// The family `http-cache`.
+/// Runs the `http-cache` cases, which replay request timelines recorded against Varnish and nginx.
 pub(crate) fn http_cache(file: &str) -> Vec<Case> {
     let file: File = match crate::json::parse(file) {
         Ok(file) => file,
@@ -112,8 +112,8 @@ impl Rules {
             let lifetime = lifetime.map(|all| all.saturating_sub(age)).filter(|left| *left > 0);
             return Ok(Rules { settings: cache(settings), lifetime, whole_seconds: false, tolerance: 120 });
         }
-        // Since 1.19.3, nginx applies the header only if the origin does not respond. An error status needs
-        // `proxy_cache_use_stale`.
+        // Since 1.19.3, nginx applies `stale-if-error` only if the origin does not respond. Serving stale content after
+        // an error status needs `proxy_cache_use_stale`.
         let failing = failing.filter(|_| origin.with_status.is_none());
         set(json!({ "stale_while_revalidate": text(stale), "stale_if_error": text(failing) }));
         set(json!({ "background_update": stale.is_none_or(|stale| stale == 0) }));
@@ -172,7 +172,7 @@ struct Timeline<'a> {
     answers: BTreeMap<u64, (Option<u64>, Time)>,
 }
 
-/// Recordings start 50 ms after a whole second.
+/// The simulated start time. It matches the recordings, which start 50 ms after a whole second.
 const BEGIN: Time = Time::from_nanos(50_000_000);
 
 impl Timeline<'_> {

@@ -27,7 +27,7 @@ struct Input {
     environment_file: Option<String>,
 }
 
-/// The family `imports`.
+/// Runs the `imports` cases, each of which imports real configuration files and checks the extracted values.
 pub(crate) fn imports(file: &str, folder: &Path) -> Vec<Case> {
     let Cases { cases } = match crate::json::parse(file) {
         Ok(cases) => cases,
@@ -85,7 +85,7 @@ fn runs(text: &str, place: &Path) -> Result<(), String> {
 fn kubernetes(system: &System) -> Value {
     let mut found = json!(system);
     for workload in found["workloads"].as_array_mut().into_iter().flatten() {
-        // Recorded under the name that the manifest has for it.
+        // Copy the strategy to `canary` or `blueGreen`, because the expected results use the manifest's field names.
         let strategy = workload["strategy"].clone();
         match strategy["type"].as_str() {
             Some("Canary") => workload["canary"] = strategy,
@@ -159,7 +159,8 @@ fn nginx(system: &System) -> Value {
     })
 }
 
-/// Checks that every certain call was found, and that no unexpected call was.
+/// Checks that the import found every expected call between services, except those marked "possible", and no unexpected
+/// ones.
 fn calls(wanted: &Value, found: &Value) -> Result<(), String> {
     let pair = |call: &Value| {
         let to = if call["to"].is_null() { &call["toService"] } else { &call["to"] };

@@ -13,7 +13,8 @@ pub(crate) fn find(folder: &Path, subfolder: &str, name: &str) -> Option<PathBuf
     [folder.join(name), shared().join(subfolder).join(name)].into_iter().find(|path| path.exists())
 }
 
-/// A case without its input. It is skipped if the third-party data is not installed, and fails otherwise.
+/// Returns the result for a case whose input file is missing: skipped if the third-party data is not installed, and
+/// failed otherwise.
 pub(crate) fn missing(case: impl Into<String>, input: &str) -> Case {
     match shared().is_dir() {
         true => Case::new(case, || Err(format!("{input} is missing or unreadable"))),

@@ -1,4 +1,4 @@
-//! Reads families whose files are JSON lists of cases, each with a kind, an input and an expected result.
+//! Reads JSON files of conformance cases, in which each case has a kind, an input and an expected result.
 
 use dyn_deserialize::Dynamic;
 use models::pod::Phase;
@@ -58,17 +58,18 @@ pub(crate) fn cases(file: &str, run: impl Fn(&str, &Value, &Value) -> Result<(),
     file.cases.into_iter().map(case).collect()
 }
 
-/// As `serde_json::from_str`, without compiling the parser again for every type.
+/// Parses JSON text like `serde_json::from_str`, but saves compile time by not instantiating the parser for every type.
 pub(crate) fn parse<T: DeserializeOwned>(text: &str) -> serde_json::Result<T> {
     serde_json::from_str(text).map(|read: Dynamic<T>| read.value)
 }
 
-/// As `serde_json::from_value`, without compiling the parser again for every type.
+/// Deserialises a JSON value like `serde_json::from_value`, but saves compile time by not instantiating the
+/// deserialiser for every type.
 pub(crate) fn convert<T: DeserializeOwned>(value: Value) -> serde_json::Result<T> {
     serde_json::from_value(value).map(|read: Dynamic<T>| read.value)
 }
 
-/// Reads an input or a part of it as a type of the runner's own.
+/// Deserialises part of a case into `T`, and returns any error as text.
 pub(crate) fn read<T: DeserializeOwned>(value: &Value) -> Result<T, String> {
     convert(value.clone()).map_err(|error| format!("not as expected: {error}"))
 }
@@ -79,7 +80,8 @@ pub(crate) fn parameters<T: DeserializeOwned>(value: &Value) -> Result<T, String
     read.map(|read| read.value).map_err(|error| format!("invalid input: {error}"))
 }
 
-/// As [`parameters`], without the keys `except`, which the caller reads separately or knows not to affect the result.
+/// Reads a case's parameters like [`parameters`], but ignores the keys in `except`, which the caller reads separately
+/// or knows not to affect the result.
 pub(crate) fn parameters_except<T: DeserializeOwned>(value: &Value, except: &[&str]) -> Result<T, String> {
     let mut value = value.clone();
     if let Some(fields) = value.as_object_mut() {
@@ -113,7 +115,7 @@ pub(crate) fn flat<T: DeserializeOwned>(
     parse(file).map_or_else(Case::unreadable, |Untyped { cases }| cases.iter().enumerate().map(case).collect())
 }
 
-/// Compares what is `expected` (if it is there at all) under `key` with what was found.
+/// Checks that `found` equals `expected[key]`. Passes if the key is absent.
 pub(crate) fn expect(expected: &Value, key: &str, found: impl Into<Value>) -> Result<(), String> {
     let found = found.into();
     match expected.get(key) {

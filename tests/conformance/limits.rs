@@ -80,7 +80,7 @@ fn breaker_event(breaker: &mut Breaker, epoch: f64, event: &[Value]) -> Result<(
         return Err(format!("it is {state}"));
     }
     for (index, shown) in shown.into_iter().enumerate() {
-        // The recording has 32-bit precision.
+        // Allow a small difference, because the recorded values are 32-bit floats.
         if (number(at + index)? - shown).abs() > 1e-5 {
             return Err(format!("it says {shown} at {}", at + index));
         }
@@ -240,7 +240,8 @@ pub(crate) fn leaky(file: &str) -> Vec<Case> {
     })
 }
 
-/// Poisson arrivals that succeed immediately if the rate limiter `by` admits them.
+/// Builds an experiment with Poisson arrivals, in which a request succeeds immediately if the rate limiter `by` admits
+/// it.
 fn limited(by: &str, rate: f64, length: f64) -> Experiment {
     Experiment {
         services: "\"server\": (workers: None, endpoints: { \"ask\": [] })".to_owned(),
@@ -261,12 +262,12 @@ fn refused(row: &Row) -> Result<Vec<Check>, String> {
     row.skip(&["admitted_per_token_interval", "admitted_per_window"]);
     let refused = row.number("P_reject")?;
     let check = Check::new("P_reject", Metric::Failed, refused, 0.02 * refused.max(0.01));
-    // Rejections come in bursts while a window is full.
+    // For rare rejections, assume ten times the Poisson variance, because they come in bursts while a window is full.
     let is_rare = refused < 1e-4;
     Ok(vec![if is_rare { Check { expected: Expected::Rare(refused, 10.0), ..check } } else { check }])
 }
 
-/// A token bucket of the row's size, refilled at 100 tokens per second.
+/// Plans a check of the rejection rate of a token bucket that has the row's size and refills at 100 tokens per second.
 pub(crate) fn token_bucket(row: &Row) -> Result<Vec<Part>, String> {
     let size = row.count("bucket_size_tokens")?;
     let load = row.number("arrivals_per_token (lambda/r)")?;
@@ -274,7 +275,7 @@ pub(crate) fn token_bucket(row: &Row) -> Result<Vec<Part>, String> {
     Ok(vec![(limited(&by, 100.0 * load, 200.0), refused(row)?)])
 }
 
-/// A fixed or sliding window limiter.
+/// Plans a check of the rejection rate of a fixed-window or sliding-window rate limiter.
 pub(crate) fn window(row: &Row) -> Result<Vec<Part>, String> {
     let limit = row.count("limit")?;
     let window = row.number("window_s")?;

@@ -69,7 +69,7 @@ use case::Case;
 use gameday_test_support::skip;
 use plan::Plan;
 
-/// How the files of a family are run.
+/// How a family of conformance cases (all the cases on one topic) is run.
 #[derive(Clone, Copy)]
 enum Family {
     /// Each case runs independently.
@@ -80,7 +80,7 @@ enum Family {
     Plans(fn(&str) -> Vec<Plan>),
 }
 
-/// The families that the models can run.
+/// Returns the runner for the family of cases called `name`, or `None` if it is unknown.
 fn family(name: &str) -> Option<Family> {
     use Family::{Cases, Folder, Plans};
     Some(match name {
@@ -208,7 +208,7 @@ fn files(folder: &Path) -> Result<Vec<File>, String> {
 }
 
 fn main() -> ExitCode {
-    // Relative paths start at the checkout, not at this package.
+    // Change to the repository root, because case paths are relative to it and not to this package.
     std::env::set_current_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/../..")).expect("the checkout exists");
     let folder = PathBuf::from(std::env::var_os("GAMEDAY_CASES").unwrap_or("tests/cases".into()));
     let mut out = std::io::stdout().lock();

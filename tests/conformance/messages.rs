@@ -42,7 +42,7 @@ fn same<T: PartialEq + std::fmt::Debug>(what: &str, found: &T, expected: &T) -> 
     if found == expected { Ok(()) } else { Err(format!("{what}: {found:?} instead of {expected:?}")) }
 }
 
-// Assignors.
+// Kafka partition assignors.
 
 #[derive(Deserialize)]
 struct Round {
@@ -134,7 +134,7 @@ fn rebalance(
     let name = |(topic, number): &Partition| format!("{}-{number}", names[*topic as usize]);
     let all: Vec<Partition> =
         (0..).zip(&counts).flat_map(|(topic, count)| (0..*count).map(move |n| (topic, n))).collect();
-    // A table grows when it is three quarters full.
+    // Reproduce the bucket count of a Java `HashMap`, which starts at 16 and doubles when it is three quarters full.
     let slots = (subscriptions.len() as u32 * 4 / 3 + 1).next_power_of_two().max(16);
     let member = |(id, reads): (&String, &BTreeSet<String>)| Member {
         topics: (0..).zip(&names).filter(|(_, name)| reads.contains(**name)).map(|(topic, _)| topic).collect(),
@@ -163,7 +163,7 @@ struct Setting {
 #[derive(Deserialize)]
 struct Listener {
     subscribes_at: i64,
-    /// Without one, or with 0, there is no limit.
+    /// The consumer's prefetch limit. `None` or 0 means unlimited.
     prefetch: Option<u32>,
     work_ms: i64,
     #[serde(default)]
@@ -220,7 +220,8 @@ fn queue(settings: &BTreeMap<String, Value>) -> Result<Queue, String> {
             ("x-max-length", _) => queue.max_length = number.map(|max| max as u32),
             ("x-message-ttl", _) => queue.message_ttl = number.map(SimDuration::from_millis),
             ("x-max-priority", _) => queue.max_priority = number.map(|max| max as u8),
-            // RabbitMQ's limit counts redeliveries, not the first delivery.
+            // Add one, because RabbitMQ's limit counts only redeliveries and `max_deliveries` includes the first
+            // delivery.
             ("x-delivery-limit", _) => queue.max_deliveries = number.map(|limit| limit as u32 + 1),
             ("x-single-active-consumer", _) => queue.single_active_consumer = value == true,
             ("x-overflow", Some("drop-head")) => queue.overflow = Overflow::DropHead,
@@ -317,7 +318,8 @@ impl Replay {
         }
     }
 
-    /// A consumer has come to the end of its work on a message.
+    /// Finishes the message that consumer `id` is processing, and applies its scripted outcome, such as requeueing or
+    /// rejecting it.
     fn end(&mut self, now: i64, id: usize) {
         let (tag, _) = self.in_progress[id].take().expect("it was at work");
         match self.deliveries.iter().rfind(|delivery| delivery.1 == id).expect("it has begun something").4.as_str() {
@@ -488,8 +490,8 @@ struct Lag {
     drained_at_s: f64,
 }
 
-/// The expected values come from a fluid model. Here, discrete records go to the partitions in turn, and each consumer
-/// processes one at a time. Up to two records per partition are in progress, which sets the tolerance.
+/// Compares consumer lag with a fluid model. The simulation sends discrete records to the partitions in turn, and each
+/// consumer processes one at a time. The tolerance is two records per partition, the most that can be in progress.
 fn lag(flow: &Flow, expected: &Lag) -> Result<(), String> {
     let Flow { partitions, consumers, each_handles_per_s, .. } = *flow;
     let members = vec![Member { topics: [0].into(), ..Member::default() }; consumers as usize];
@@ -554,7 +556,7 @@ struct Death {
     consumer_dies_at_s: f64,
 }
 
-/// A reader that polls one record at a time.
+/// Checks at-least-once delivery when a consumer that polls one record at a time crashes.
 fn at_least_once(input: &Death, expected: &Value) -> Result<(), String> {
     let is_timed = input.unit == "s";
     let every = SimDuration::from_secs(u64::from(input.position_saved_every));

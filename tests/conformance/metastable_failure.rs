@@ -78,7 +78,8 @@ fn scenario(run: &str) -> Result<String, String> {
     ))
 }
 
-/// The family `collapse-brooker`.
+/// Runs the `collapse-brooker` cases, which compare request and success rates around an overload with Brooker's
+/// published runs.
 pub(crate) fn collapse(file: &str) -> Vec<Case> {
     let recorded: Recorded = match crate::json::parse(file) {
         Ok(recorded) => recorded,
@@ -114,7 +115,7 @@ fn matches_published_run(recorded: &Run) -> Result<(), String> {
         let expected = recorded.per_second[from..to].iter().map(|row| row[column + 1]).sum::<f64>() / length;
         let per_second = |run: &Seconds| run.0[from..to].iter().map(|row| row[column]).sum::<f64>() / length;
         let ours: Welford = runs.iter().map(per_second).collect();
-        // Assume that the published runs have the same variance as these.
+        // Assume that the published runs have the same variance as the simulated ones.
         let scatter = ours.variance().sqrt().max(scatter);
         let got = ours.mean();
         let tolerance = (0.05 * expected).max(ERRORS_MAX * scatter * both);

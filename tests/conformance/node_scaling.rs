@@ -277,7 +277,7 @@ fn eligibility(input: &Value, expected: &Value) -> Result<(), String> {
     };
     let pods: Vec<Pod> = case.pod_cpu.iter().map(pod(false)).chain(case.daemon_set_cpu.iter().map(pod(true))).collect();
     let amount = |name: &str, default| case.node.get(name).and_then(Value::as_u64).unwrap_or(default);
-    // The upstream test's nodes have memory that no pod asks for.
+    // Default to 10 bytes of memory: in the upstream test, nodes have memory although no pod requests any.
     let (cluster, node) = one_node(resources(amount("cpu", 1_000), amount("memory", 10)), &pods);
     let view = NodeView {
         node,

@@ -93,7 +93,8 @@ fn run(clients: u32, retry: &Retry, seed: Seed) -> [f64; 3] {
     [store.done.as_secs_f64() * 1e3, store.writes as f64, store.failures as f64]
 }
 
-/// The policy of base 5 ms and cap 2,000 ms that a row names; its first wait is already doubled.
+/// Builds the retry policy called `name`, with a base of 5 ms and a cap of 2,000 ms. The first delay is 10 ms, because
+/// Brooker's simulation doubles the base before the first retry.
 fn policy(name: &str) -> Result<Retry, String> {
     let exponential = Retry {
         first: SimDuration::from_millis(10),
@@ -112,7 +113,7 @@ fn policy(name: &str) -> Result<Retry, String> {
     })
 }
 
-/// The family `backoff-occ-aws`.
+/// Runs the `backoff-occ-aws` cases, which compare backoff and jitter strategies with Brooker's published results.
 pub(crate) fn backoff(file: &str) -> Vec<Case> {
     match Row::all(file) {
         Ok(rows) => rows.iter().map(case).collect(),

@@ -26,7 +26,7 @@ impl Plan {
         Plan { name, parts: Ok(parts) }
     }
 
-    /// A file, or a case, that cannot be set up.
+    /// Creates a plan that reports `error`, for a file or case that cannot be set up.
     pub(crate) fn failed(error: impl std::fmt::Display) -> Plan {
         Plan { name: "the file".to_owned(), parts: Err(error.to_string()) }
     }
@@ -57,7 +57,7 @@ struct SharedExperiment<'a> {
     plans: Vec<usize>,
 }
 
-/// Runs everything that is planned.
+/// Runs the experiments of the sampled `plans`, sharing identical ones, and returns one result per plan.
 pub(crate) fn execute(plans: &[Plan]) -> Vec<Case> {
     let mut experiments: BTreeMap<String, SharedExperiment<'_>> = BTreeMap::new();
     for (index, plan) in plans.iter().enumerate().filter(|(_, plan)| is_in_sample(&plan.name)) {
@@ -85,7 +85,7 @@ pub(crate) fn execute(plans: &[Plan]) -> Vec<Case> {
     }
     let case = |(plan, mut errors): (&Plan, Vec<String>)| {
         errors.dedup();
-        // A case that cannot be set up fails even if it is not in the sample.
+        // Report a set-up error as a failure, even if sampling would have skipped the case.
         match errors.is_empty() {
             true => Case::sampled(&plan.name, || Ok(())),
             false => Case::new(&plan.name, || Err(errors.join("; "))),

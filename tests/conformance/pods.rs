@@ -210,7 +210,7 @@ pub(crate) fn pdb(file: &str) -> Vec<Case> {
             _ => return Err("a budget has one of minAvailable and maxUnavailable".to_owned()),
         };
         let pods = input.pods.unwrap_or(input.healthy);
-        // Controllers are found by the pods that they own.
+        // Kubernetes finds controllers through their pods, so no controller's scale counts if there are no pods.
         let mut scales: Vec<u32> = input.controller_scale.into_iter().chain(input.controller_scales).collect();
         if input.pods == Some(0) {
             scales.clear();
@@ -243,7 +243,7 @@ pub(crate) fn pod_delete_rank(file: &str) -> Vec<Case> {
     })
 }
 
-/// Whether a gate is on, if the case says so: `<name>Enabled`, or `<name>` alone.
+/// Reads a feature gate from the case's key `<name>Enabled` or `<name>`. `None` if it has neither.
 fn gate(input: &Value, name: &str) -> Option<bool> {
     input.get(format!("{name}Enabled")).or_else(|| input.get(name)).and_then(Value::as_bool)
 }

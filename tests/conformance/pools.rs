@@ -33,7 +33,7 @@ struct Input {
     clients: Vec<Client>,
     #[serde(default)]
     connect_on_arrival: bool,
-    /// The expected samples repeat these times.
+    /// The sampling times. They are unused, because each expected sample includes its own time.
     #[serde(default, rename = "sample_at")]
     _sample_at: Vec<i64>,
 }
@@ -206,7 +206,7 @@ fn hikaricp(entry: &Entry) -> Result<(), String> {
     })
 }
 
-/// What a client does.
+/// One step in a replayed client's script: waiting, or holding a connection.
 #[derive(Clone, Copy, Debug)]
 enum Op {
     Thinks(i64),
@@ -271,7 +271,7 @@ fn same(what: &str, wanted: &[Vec<i64>], seen: &[Vec<i64>]) -> Result<(), String
     if wanted == seen { Ok(()) } else { Err(format!("{what}: {seen:?} instead of {wanted:?}")) }
 }
 
-/// PgBouncer's connections are numbered in the order in which they were first used.
+/// Renumbers the simulated connections in order of first use, as in the PgBouncer recordings.
 fn in_order_of_use(mut clients: Vec<Vec<Record>>) -> Vec<Vec<Record>> {
     let mut used = Vec::new();
     for record in clients.iter().flatten() {

@@ -14,7 +14,7 @@ use crate::json;
 /// The current time, which never advances. Running containers started before it.
 const NOW: Time = Time::from_nanos(1_000_000_000_000_000);
 
-/// What the worker shows after each tick.
+/// The probe worker's observable state after each tick.
 #[derive(Default)]
 struct Observed {
     results: Vec<Value>,
@@ -77,7 +77,7 @@ fn kind(input: &Value) -> Result<ProbeKind, String> {
     }
 }
 
-/// Thresholds default to 1, as in the kubelet's tests.
+/// Reads the probe settings of a case. Thresholds default to 1, as in the kubelet's tests.
 fn settings(input: &Value) -> ProbeSettings {
     let count = |key: &str| input[key].as_u64().map_or(1, |count| count as u32);
     ProbeSettings {
@@ -89,7 +89,8 @@ fn settings(input: &Value) -> ProbeSettings {
     }
 }
 
-/// The ticks of a case: full steps, or outcomes alone, or a single one.
+/// Returns a case's steps, which it may give in full (`steps`), as a list of probe outcomes (`probes`), or as one
+/// outcome (`probe`).
 fn steps(input: &Value) -> Vec<Value> {
     let outcome = |probe: &Value| serde_json::json!({ "probe": probe });
     match (&input["steps"], &input["probes"], input.get("probe")) {

@@ -91,7 +91,7 @@ struct Timeline {
     timeline: Vec<Segment>,
 }
 
-/// The first and the last evaluation that left an alert in a state.
+/// A period in which an alert stayed in one state, given by the times of its first and last rule evaluations.
 #[derive(Clone, Debug, Deserialize, PartialEq)]
 struct Segment {
     state: String,
@@ -185,7 +185,7 @@ fn query(input: &Asked, expected: &[Sample], windows: Windows) -> Result<(), Str
 
 fn alerts(input: &Ruled, expected: &[Timeline], windows: Windows) -> Result<(), String> {
     let interval = SimDuration::from_secs_f64(input.evaluation_interval);
-    // JSON is YAML.
+    // Write the rule file as JSON, which is valid YAML.
     let file = json!({ "groups": [{ "name": "case", "rules": input.rules }] }).to_string();
     let settings = Settings { evaluation_interval: interval, windows };
     let mut rules = Rules::parse(&file, settings).map_err(|problems| format!("{problems:?}"))?;

@@ -23,7 +23,7 @@ pub(crate) struct Load {
     pub(crate) rho: f64,
     /// The relaxation time (decay to 1/e), in seconds.
     pub(crate) relaxation_time: f64,
-    /// Mean number of servers at work.
+    /// Mean number of busy servers.
     pub(crate) working: f64,
 }
 
@@ -65,7 +65,7 @@ impl Load {
     }
 }
 
-/// The service "server" with these settings and this work.
+/// Returns the RON for a service named "server", with the given `settings` and the service time distribution `work`.
 pub(crate) fn server(settings: &str, work: &str) -> String {
     format!("\"server\": ({settings}, queue: 4000000000, endpoints: {{ \"ask\": [Work({work})] }})")
 }
@@ -75,7 +75,7 @@ pub(crate) fn exponential(mean: f64) -> String {
     format!("Exponential(mean: \"{mean}s\")")
 }
 
-/// M/M/c, or M/M/1 with c = 1.
+/// Builds an experiment on an M/M/c queue with `servers` servers, utilisation `rho` and service rate `mu`.
 pub(crate) fn mmc_experiment(servers: u32, rho: f64, mu: f64) -> Experiment {
     let c = f64::from(servers);
     let relaxation_time = relaxation(rho, c, 1.0 / mu) + 3.0 / mu;
@@ -84,7 +84,7 @@ pub(crate) fn mmc_experiment(servers: u32, rho: f64, mu: f64) -> Experiment {
     if servers > 1 { load.beside_mm1(system) } else { load.on(system, 12.0) }
 }
 
-/// M/M/1.
+/// Plans the checks of an M/M/1 queue against the theoretical values in `row`.
 pub(crate) fn mm1(row: &Row) -> Result<Vec<Part>, String> {
     row.skip(&["lambda"]);
     let rho = row.number("rho")?;
@@ -103,7 +103,7 @@ pub(crate) fn mm1(row: &Row) -> Result<Vec<Part>, String> {
     Ok(vec![(experiment, checks)])
 }
 
-/// The columns of quantiles that begin with `prefix`, such as T_p99.
+/// Builds a check for each quantile column whose name begins with `prefix`, such as `T_p99`.
 fn quantiles(
     row: &Row,
     prefix: &str,
@@ -121,7 +121,8 @@ fn quantiles(
     columns.collect()
 }
 
-/// A quantile of times on a loaded system: its name, its kind, the quantile and its half width.
+/// Builds a check of the `level` quantile of a waiting or response time. The tuple holds the check's name, the metric's
+/// constructor, the expected quantile and its target half-width.
 pub(crate) fn quantile_check(
     (name, above, quantile, half): (String, fn(f64) -> Metric, f64, f64),
     level: f64,
@@ -150,7 +151,7 @@ pub(crate) fn percentile(digits: &str) -> Result<f64, String> {
     format!("0.{digits}").parse().map_err(|_| format!("{digits:?} is no percentile"))
 }
 
-/// M/M/c.
+/// Plans the checks of an M/M/c queue against the theoretical values in `row`.
 pub(crate) fn mmc(row: &Row) -> Result<Vec<Part>, String> {
     row.skip(&["erlang_B"]);
     let servers = row.count("c")?;
@@ -179,7 +180,7 @@ pub(crate) fn mmc(row: &Row) -> Result<Vec<Part>, String> {
     Ok(vec![(experiment, checks)])
 }
 
-/// M/M/c/K, where K counts both servers and queue slots.
+/// Plans the checks of an M/M/c/K queue, where K counts both servers and queue slots.
 pub(crate) fn mmck(row: &Row) -> Result<Vec<Part>, String> {
     row.skip(&["rho_offered"]);
     let servers = row.count("c")?;
@@ -202,16 +203,18 @@ pub(crate) fn mmck(row: &Row) -> Result<Vec<Part>, String> {
     checks.push(if utilisation < ALWAYS_BUSY {
         check
     } else {
-        // A server is rarely idle, and only until the next request arrives.
+        // Near full utilisation, check idle servers as a rare event instead: a server is idle only until the next
+        // request arrives.
         Check { metric: Metric::Idle(servers), expected: Expected::Rare(idle, 2.0), ..check }
     });
-    // Rounding in the formula gives a waiting time of 1e-31 for a system without a queue.
+    // Expect exactly zero wait if there is no queue. The case file has 1e-31 there, from a rounding error in the
+    // formula.
     let wait = row.number("Wq").map(|wait| if places == 0 { 0.0 } else { wait })?;
     checks.push(Check::new("Wq", Metric::Wait, wait, 0.02 * row.number("W")?));
     Ok(vec![(experiment, checks)])
 }
 
-/// Erlang's loss system, which has no queue.
+/// Plans a check of the blocking probability of an Erlang loss system, which has no queue.
 pub(crate) fn erlang_b(row: &Row) -> Result<Vec<Part>, String> {
     let servers = row.count("c")?;
     let offered = row.number("offered_erlangs")?;
@@ -221,7 +224,8 @@ pub(crate) fn erlang_b(row: &Row) -> Result<Vec<Part>, String> {
     Ok(vec![(experiment, vec![check])])
 }
 
-/// Servers with a short queue. The relaxation time is a few service times plus the time to fill the queue.
+/// Builds an experiment on servers with only `places` queue slots. The relaxation time is a few service times plus the
+/// time to fill the queue.
 fn lossy(servers: u32, places: u32, rate: f64, utilisation: f64) -> Experiment {
     let relaxation_time = 5.0 + f64::from(places) * f64::from(places) / f64::from(servers);
     Experiment {
@@ -237,7 +241,8 @@ fn lossy(servers: u32, places: u32, rate: f64, utilisation: f64) -> Experiment {
         settle: 4.0 * relaxation_time,
         length: (4.0 * relaxation_time).max(20_000.0 / rate),
         replications: 32,
-        // A constant is useless as a control variate.
+        // Use the number of busy servers as a control variate only if it varies, that is, if the servers are not always
+        // busy.
         controls: (utilisation < ALWAYS_BUSY)
             .then_some((Metric::Working, f64::from(servers) * utilisation))
             .into_iter()
@@ -249,12 +254,13 @@ fn lossy(servers: u32, places: u32, rate: f64, utilisation: f64) -> Experiment {
 /// Checks a blocking probability that may be too small to judge from the variance between runs.
 fn rare_check(name: &str, expected: f64, experiment: &Experiment) -> Check {
     let half = if expected > 0.001 { Width::Half(0.02 * expected) } else { Width::Any };
-    // Losses come in bursts of about as many as the system holds.
+    // For rare rejections, allow extra variance, because they come in bursts of about as many requests as the system
+    // holds.
     let check = Check { width: half, ..Check::new(name, Metric::Blocked, expected, 0.0) };
     if expected > 0.001 { check } else { Check { expected: Expected::Rare(expected, 4.0 + experiment.rate), ..check } }
 }
 
-/// M/G/1, with first come, first served and with processor sharing.
+/// Plans the checks of an M/G/1 queue, under both first come, first served and processor sharing.
 pub(crate) fn mg1(row: &Row) -> Result<Vec<Part>, String> {
     let rho = row.number("rho")?;
     let rate = row.number("lambda")?;
@@ -268,12 +274,13 @@ pub(crate) fn mg1(row: &Row) -> Result<Vec<Part>, String> {
     // The variance of the waiting time determines the third moment of the service time (Takács).
     let cube = 3.0 * (1.0 - rho) / rate * (spread * spread - wait * wait);
     let work = service_law(service, row.text("parameters")?, [mean, square, cube])?;
-    // Large jobs cause longer congestion than exponential ones.
+    // Scale up the relaxation time for highly variable service times, because very long jobs cause longer congestion.
     let heaviness = (square / (2.0 * mean * mean)).max(1.0);
     let relaxation_time = relaxation(rho, 1.0, mean) * heaviness + 20.0 * mean;
     let load = Load { rate, rho, relaxation_time, working: rho };
     let mut fcfs = load.on(server("workers: 1", &work), 12.0);
-    // The second moment of the work is known too, where the runs can show it.
+    // Use the known second moment of the service time as a control variate, except for Pareto, whose tail is too heavy
+    // to estimate it.
     if service != "pareto" {
         fcfs.controls.push((Metric::WorkSquare, square));
     }
@@ -294,7 +301,8 @@ pub(crate) fn mg1(row: &Row) -> Result<Vec<Part>, String> {
     Ok(vec![(fcfs, checks), (shared, share_checks)])
 }
 
-/// The distribution that a row names, by its first three moments, or by its parameters where it has no third.
+/// Returns the RON for the service time distribution called `service`. It is fitted to the first three `moments`, or
+/// taken from `parameters` if the third is infinite.
 fn service_law(service: &str, parameters: &str, moments: [f64; 3]) -> Result<String, String> {
     let [mean, square, cube] = moments;
     let parameter = |name: &str| -> Result<f64, String> {
@@ -342,7 +350,8 @@ fn service_law(service: &str, parameters: &str, moments: [f64; 3]) -> Result<Str
 
 /// The two-point distribution with these first three moments, as pairs of probability and value.
 fn two_points([mean, square, cube]: [f64; 3]) -> Result<[(f64, f64); 2], String> {
-    // The values solve x^2 = sum x - product, and so do the moments.
+    // Both values satisfy x^2 = sum * x - product. Taking expectations gives two linear equations for `sum` and
+    // `product`.
     let sum = (cube - mean * square) / (square - mean * mean);
     let product = sum * mean - square;
     let root = (sum * sum / 4.0 - product).sqrt();

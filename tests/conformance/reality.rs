@@ -36,7 +36,7 @@ const RUNS: u64 = 10;
 /// How long the load generator waited for answers after the last request.
 const DRAIN_TIMEOUT: SimDuration = SimDuration::from_secs(60);
 
-/// A system under one plan.
+/// The recorded results of one real system under one load plan (a list of arrival and service times).
 #[derive(Deserialize)]
 struct Row {
     system: String,
@@ -77,7 +77,7 @@ pub(crate) fn cases(results: &str, folder: &Path) -> Vec<Case> {
     held.chain(rows.iter().filter_map(|row| Some(Case::left_out(row.name(), row.skip_reason()?)))).collect()
 }
 
-/// A line of Markdown for each system: the range of its repetitions, real and simulated.
+/// Builds a Markdown table with one row per system, showing the range of each metric in the real and simulated runs.
 pub(crate) fn table(results: &str, folder: &Path) -> Result<String, String> {
     let rows = rows(results)?;
     let seconds = seconds(folder)?;
@@ -147,7 +147,8 @@ impl Row {
 
     /// Settings that the system needs in addition to its recorded scenario.
     fn settings(&self) -> Vec<String> {
-        // With weights of 100 the ring is even; systems that have them say so in their names.
+        // HAProxy's `random` picks servers from a hash ring, which is uneven by default, so model the ring. Systems
+        // with "weight" in their name use weights of 100, which make it even.
         let is_on_ring = self.system.contains("haproxy-random") && !self.system.contains("weight");
         is_on_ring.then(|| "services.web.balancer.sampling=Ring".to_owned()).into_iter().collect()
     }
@@ -215,7 +216,7 @@ impl Compared<'_> {
     }
 }
 
-/// The plan's file as the simulator reads it; recordings are kept compressed.
+/// Returns the path of the load plan's CSV file, first decompressing it to a temporary folder if it is stored as gzip.
 fn unpacked(folder: &Path, plan: &str) -> Result<PathBuf, String> {
     let plain = folder.join("plans").join(plan);
     if plain.exists() {

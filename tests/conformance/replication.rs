@@ -75,7 +75,7 @@ fn last_writer_wins(input: &Value, expected: &Value) -> Result<(), String> {
     #[derive(Deserialize)]
     struct Input {
         clock_error_ms: Vec<i64>,
-        /// When, where, what.
+        /// Each write's time in ms, replica and value.
         writes: Vec<(i64, u16, i64)>,
     }
     let Input { clock_error_ms, writes } = parameters_except(input, &["rule"])?;
@@ -135,7 +135,7 @@ fn replicated_type(input: &Value, expected: &Value) -> Result<(), String> {
             return json!(values.iter().sum::<i64>());
         }
         values.sort_unstable();
-        // Two replicas may have added the same element.
+        // Remove duplicates, because two replicas may have added the same element.
         values.dedup();
         json!(values)
     });

@@ -35,7 +35,7 @@ fn retry(attempts: u32) -> String {
     format!("Retry(attempts: {attempts}, first: \"0s\")")
 }
 
-/// One layer that fails with a probability: mean attempts, and how often one of them succeeds.
+/// Plans a check of the mean number of attempts and the success rate when retrying one service that fails at random.
 pub(crate) fn amplification(row: &Row) -> Result<Vec<Part>, String> {
     let failure = row.number("p_fail_per_attempt")?;
     let attempts = row.count("max_attempts")?;
@@ -61,7 +61,7 @@ struct Layer {
     worst_case_calls_to_bottom: f64,
 }
 
-/// Layers of which each retries the next, above a bottom that always fails.
+/// Plans checks of retry amplification in a chain of services, where each retries the next and the last always fails.
 pub(crate) fn layers(file: &str) -> Vec<Plan> {
     let layers: Layers = match crate::json::parse(file) {
         Ok(layers) => layers,
@@ -83,15 +83,15 @@ fn layer(case: &Layer) -> Plan {
     }
     services += &format!("\"layer{bottom}\": (workers: None, error_rate: \"100%\", endpoints: {{ \"ask\": [] }})");
     let mut experiment = failing(services, case.attempts_per_layer);
-    // Every run is the same but for its arrivals.
+    // A few short runs are enough, because only the arrival times are random.
     (experiment.rate, experiment.length, experiment.replications) = (10.0, 2.0, 4);
-    // All attempts of all layers: a + a² + …, of which the last term is the bottom's.
+    // With a attempts per layer and n layers, each request causes exactly a^n calls to the last service.
     let expected = case.worst_case_calls_to_bottom;
     let check = Check::new("calls to the bottom", Metric::BottomAttempts, expected, 1e-9);
     Plan::new(name, vec![(experiment, vec![check])])
 }
 
-/// Seeded runs of the published program that each row sums up. Every run has its own clients.
+/// The number of seeded runs of Brooker's simulation that each row aggregates. Every run has its own clients.
 const RUNS: u32 = 5;
 /// Clients per run, unless the strategy's name ends in `_Nclients`.
 const CLIENTS: u32 = 100;
@@ -135,7 +135,8 @@ fn strategy(row: &Row) -> Result<(), String> {
         Some((name, count)) => (name, count.parse().map_err(|_| format!("invalid number of clients {count:?}"))?),
         None => (name, CLIENTS),
     };
-    // Budgets start full, so the result depends on the requests per client. Each sends one per second.
+    // Match the published number of requests per client, which affects the result because retry budgets start full.
+    // Each client sends one request per second.
     let clients = RUNS * clients;
     let seconds = (row.number("requests")? / f64::from(clients)).round() as u64;
     let policies = match name {

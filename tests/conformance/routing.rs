@@ -10,11 +10,11 @@ use crate::table::Row;
 /// which is a tenth of the allowed half-width. At 0.9, it is more than ten times smaller.
 const MANY: u32 = 2_000;
 
-/// Servers of rate 1 behind a balancer.
+/// Builds an experiment on `servers` servers behind `balancer`, each with a service rate of 1 request per second.
 fn fleet(servers: u32, rho: f64, balancer: &str) -> Experiment {
     let n = f64::from(servers);
-    // If the balancer ignores load, each server relaxes independently, and faster with regular arrivals. Otherwise, the
-    // fleet relaxes as a whole.
+    // Estimate the time to reach a steady state. If the balancer ignores load, each server settles independently, and
+    // faster with regular arrivals. Otherwise, the fleet settles as a whole.
     let blind = match balancer {
         "Random()" => Some(1.0),
         "RoundRobin()" => Some((1.0 + 1.0 / n) / 2.0),
@@ -31,7 +31,7 @@ fn fleet(servers: u32, rho: f64, balancer: &str) -> Experiment {
          endpoints: {{ \"ask\": [Work({})] }})",
         exponential(1.0)
     );
-    // A large fleet yields many samples in a short run.
+    // Use fewer and shorter runs for a large fleet, because it yields many samples quickly.
     let (relaxations, replications) = match relaxation_time * n {
         requests if requests < 1e5 => (8.0, 32),
         requests if requests < 1e6 => (4.0, 16),
@@ -43,7 +43,8 @@ fn fleet(servers: u32, rho: f64, balancer: &str) -> Experiment {
     }
 }
 
-/// Random, round robin, one shared queue, and power of d choices among infinitely many.
+/// Plans checks against the exact response times of random routing, round robin, one shared queue, and power of d
+/// choices in an infinite fleet.
 pub(crate) fn exact(row: &Row) -> Result<Vec<Part>, String> {
     let servers = row.count("servers")?;
     let rho = row.number("rho")?;
@@ -87,7 +88,7 @@ fn parse_choices(text: &str) -> Option<(u32, &str)> {
     Some((digits.parse().ok()?, rest))
 }
 
-/// The balancer that a policy's name means.
+/// Translates a policy name from the case file into a balancer in RON.
 fn balancer(policy: &str) -> Result<String, String> {
     if let Some((choices, sampling)) = policy.strip_prefix("power of ").and_then(parse_choices) {
         return match sampling.trim_start_matches(',').trim() {

@@ -72,7 +72,7 @@ fn expect_scores(
     json::expect(expected, "scores", scores.collect::<Map<_, _>>())
 }
 
-/// Compares the statuses of nodes: a map by name, or one word where there is one node.
+/// Checks each node's filter status. The case gives a map by node name, or a single status if there is only one node.
 fn expect_status(
     filter: &mut dyn Filter,
     cluster: &Cluster,

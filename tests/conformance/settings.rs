@@ -16,19 +16,19 @@ impl<'a> Settings<'a> {
         Settings(text.split(',').map(str::trim).filter(|setting| !setting.is_empty()).map(pair).collect())
     }
 
-    /// Takes a setting as written.
+    /// Removes the setting `name` and returns its raw text.
     pub(crate) fn text(&mut self, name: &str) -> Option<&'a str> {
         self.0.remove(name)
     }
 
-    /// Takes a number. A percent sign is dropped.
+    /// Removes the setting `name` and parses it as a number, ignoring a trailing percent sign.
     pub(crate) fn number<T: std::str::FromStr>(&mut self, name: &str) -> Result<Option<T>, String> {
         let parse =
             |text: &str| text.trim_end_matches(['%', ' ']).parse().map_err(|_| format!("invalid {name}: {text}"));
         self.text(name).map(parse).transpose()
     }
 
-    /// Takes a duration in `s` or `ms`.
+    /// Removes the setting `name` and parses it as a duration in `s` or `ms`.
     pub(crate) fn duration(&mut self, name: &str) -> Result<Option<sim_core::SimDuration>, String> {
         let parse = |text: &str| {
             let (number, per_second) = match text.strip_suffix("ms") {

@@ -158,7 +158,7 @@ fn resharding(input: &Resharding, expected: &Moved) -> Result<(), String> {
     let moved = (1..=keys).filter(|key| shards.of(*key, 0) != homes.of(*key, 0)).count() as u64;
     same("copied", copied, moved)?;
     near("keys moved", moved as f64 / keys as f64, expected.keys_moved, 1e-9)?;
-    // The net loss of each shard is the minimum that had to move.
+    // The minimum number of records that had to move is the sum of each shard's net decrease.
     let less = held.iter().zip(shards.held()).map(|(before, after)| before.records.saturating_sub(after.records));
     near("least possible", less.sum::<u64>() as f64 / keys as f64, expected.least_possible, 1e-9)
 }
@@ -247,7 +247,7 @@ fn split(input: &Region, expected: &Above) -> Result<(), String> {
         let settings = Ranges { max_size: Bytes::new(input.max_file_mib * MIB), ..ranges(1, split, Balance::Off) };
         let threshold = split.threshold(settings.max_size, input.regions_of_the_table_on_this_server);
         same(&format!("the threshold of {split:?}"), threshold, Some(Bytes::new(limit * MIB)))?;
-        // A shard with a range to split has at least that one, so a count of 0 cannot be laid out.
+        // Skip the split check if the case has no ranges on this server, because there would be no range to split.
         if input.regions_of_the_table_on_this_server == 0 {
             continue;
         }
@@ -277,7 +277,7 @@ struct Grown {
 fn growth(input: &Growing, expected: &Grown) -> Result<(), String> {
     let (hashed, per_mib) = match input.keys.as_str() {
         "ascending" => (false, 1),
-        // Small records are spread more evenly.
+        // Use 16 records per MiB, because smaller records spread more evenly across ranges.
         "random" => (true, 16),
         other => return Err(format!("no order of keys: {other:?}")),
     };
@@ -349,7 +349,7 @@ fn placement(input: &Placement, expected: &Placed) -> Result<(), String> {
 /// The mean latency in ms of all writes, all reads, and writes from the leader's region. Fails if a region is not
 /// served.
 fn latencies(input: &Placement, leader: &str, reads: &str, faults: &str) -> Result<(f64, f64, f64), String> {
-    // The first replica is the leader.
+    // Put the leader's region first, because the first replica becomes the leader.
     let mut replicas: Vec<&String> = input.replicas_in.iter().collect();
     replicas.sort_by_key(|region| *region != leader);
     let groups: String = replicas.iter().map(|region| format!("(region: {region:?}, replicas: 1), ")).collect();

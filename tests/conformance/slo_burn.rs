@@ -59,7 +59,7 @@ struct Outage {
     ratio: f64,
 }
 
-/// The first and the last evaluation of each time that a policy fired.
+/// For each alerting policy, the periods in which it fired, as the times of their first and last evaluations.
 type Firing = BTreeMap<String, Vec<(f64, f64)>>;
 
 #[derive(Deserialize)]
@@ -105,7 +105,8 @@ fn objective(input: &Input) -> Objective {
     }
 }
 
-/// Each policy is an alert whose severity is its name.
+/// Returns the periods in which each policy fires. Each policy becomes an alert with the policy's name as its severity
+/// label.
 fn firing(
     input: &Input,
     policies: &BTreeMap<String, Policy>,

@@ -10,7 +10,7 @@ use serde_json::{Error, Number, Value};
 /// Keys that describe a case to its reader and do not affect the result.
 const DESCRIPTIVE: [&str; 7] = ["about", "comment", "description", "id", "note", "source", "what"];
 
-/// A value, and the key under which it was found.
+/// A deserialiser for one JSON value that rejects ignored fields. `key` is the field under which the value was found.
 pub(crate) struct Strict<'a> {
     pub(crate) key: &'a str,
     pub(crate) value: &'a Value,

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-/// A row.
+/// A CSV row that tracks which of its columns have been read.
 #[derive(Debug)]
 pub(crate) struct Row(BTreeMap<String, Cell>);
 
@@ -38,7 +38,8 @@ impl Row {
         }
     }
 
-    /// Accepts columns that follow from the others, or that only describe the recording.
+    /// Marks `columns` as read without using them. This is for columns that are derived from others or are only
+    /// descriptive.
     pub(crate) fn skip(&self, columns: &[&str]) {
         for cell in columns.iter().filter_map(|column| self.0.get(*column)) {
             cell.is_read.store(true, Ordering::Relaxed);
@@ -69,7 +70,7 @@ impl Row {
         text.trim().parse().map_err(|_| format!("{column}: {text:?} is not a count"))
     }
 
-    /// The columns whose names begin with `prefix`: the rest of the name, and the number.
+    /// For each column whose name begins with `prefix`, returns the rest of its name and its numeric value.
     pub(crate) fn numbers_after<'a>(&'a self, prefix: &'a str) -> impl Iterator<Item = Result<(&'a str, f64), String>> {
         self.0.keys().filter_map(move |column| {
             let rest = column.strip_prefix(prefix)?;

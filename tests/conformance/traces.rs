@@ -8,7 +8,7 @@ use crate::balance::each;
 use crate::case::Case;
 use crate::json::{Plain, expect, parameters};
 
-/// The span of the service itself.
+/// The span ID of the service under test.
 const OWN: u64 = 7;
 
 pub(crate) fn traces(file: &str) -> Vec<Case> {

@@ -24,7 +24,7 @@ pub mod key {
 pub const DESKTOP: (u32, u32) = (1280, 800);
 pub const PHONE: (u32, u32) = (390, 844);
 
-/// A place in the window, in pixels.
+/// A point in the browser window, as x and y in pixels.
 pub type Spot = (i64, i64);
 
 /// A pointing device.
@@ -34,7 +34,7 @@ pub enum Pointer {
     Finger,
 }
 
-/// A window; it is closed when this is dropped.
+/// A headless browser session, which is closed on drop.
 pub struct Browser {
     driver: Child,
     port: u16,
@@ -83,13 +83,13 @@ impl Browser {
         self.frame();
     }
 
-    /// Shows pages as for "screen" or "print", in the scheme "light" or "dark".
+    /// Emulates the CSS `media` type ("screen" or "print") and the colour `scheme` ("light" or "dark").
     pub fn media(&self, media: &str, scheme: &str) {
         let features = json!([{ "name": "prefers-color-scheme", "value": scheme }]);
         self.devtools("Emulation.setEmulatedMedia", json!({ "media": media, "features": features }));
     }
 
-    /// Whether pages that are opened from now on run their scripts.
+    /// Enables or disables JavaScript for pages that are opened from now on.
     pub fn allow_scripts(&self, allowed: bool) {
         self.devtools("Emulation.setScriptExecutionDisabled", json!({ "value": !allowed }));
     }
@@ -127,7 +127,7 @@ impl Browser {
         self.drag(pointer, &[self.spot(selector, 0.5)]);
     }
 
-    /// Presses at the first spot of `path`, and lets go at the last.
+    /// Drags the pointer along `path`, pressing at the first point and releasing at the last.
     pub fn drag(&self, pointer: Pointer, path: &[Spot]) {
         let mut actions: Vec<Value> = path.iter().copied().map(move_to).collect();
         actions.insert(1, json!({ "type": "pointerDown", "button": 0 }));
@@ -141,7 +141,8 @@ impl Browser {
         self.act(json!({ "type": "wheel", "id": "wheel", "actions": [scroll] }));
     }
 
-    /// Puts two fingers on either side of `spot`, and moves each through these distances from it.
+    /// Performs a two-finger pinch centred on `(x, y)`, moving both fingers through the given horizontal `distances`
+    /// from the centre.
     pub fn pinch(&self, (x, y): Spot, distances: &[i64]) {
         for (at, distance) in distances.iter().enumerate() {
             let fingers = [-1, 1].map(|side| json!({ "id": 1 + side, "x": x + side * distance, "y": y }));

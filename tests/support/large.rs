@@ -1,7 +1,7 @@
 //! Generates systems of 200 services in which the last service of the file, `culprit`, fails from 0:00:30 to the end.
 //!
-//! Except in [`Shape::Shared`], no service gets fewer calls than the culprit, so a view that keeps the first or the
-//! busiest subjects loses it.
+//! Except in [`Shape::Shared`], no service gets fewer calls than the culprit, so a report that shows only the first or
+//! the busiest services would omit it.
 
 /// The number of services.
 pub const SERVICES: usize = 200;

@@ -26,7 +26,7 @@ pub fn skip(reason: &str) {
     skip::report(&test_name(), reason).unwrap();
 }
 
-/// Whether the current test, which simulates long scenarios, is outside the sample. If so, that is reported.
+/// Whether to skip the current slow test, because it is not in the sample selected for this test run. Reports the skip.
 pub fn skip_long() -> bool {
     let is_skipped = !sample::includes("scenarios", &test_name());
     if is_skipped {
@@ -35,7 +35,7 @@ pub fn skip_long() -> bool {
     is_skipped
 }
 
-/// The `cases` of the current test that are in the sample of `suite`. The others are reported.
+/// Returns the subset of `cases` that this test run samples from `suite`, and reports the rest as skipped.
 pub fn sampled<T>(suite: &str, cases: impl IntoIterator<Item = T>) -> Vec<T> {
     let cases = cases.into_iter().enumerate();
     let (run, rest): (Vec<_>, Vec<_>) = cases.partition(|(index, _)| sample::includes(suite, &index.to_string()));
@@ -46,9 +46,11 @@ pub fn sampled<T>(suite: &str, cases: impl IntoIterator<Item = T>) -> Vec<T> {
     run.into_iter().map(|(_, case)| case).collect()
 }
 
-/// Asserts a rate over generated cases. `check` runs some seeds, and returns an error if they miss the rate.
+/// Asserts that enough generated cases succeed. `check` runs the given seeds, and returns an error if the success rate
+/// is too low.
 ///
-/// A small sample can miss it by chance, so `all` seeds then decide. Seeds from `GAMEDAY_SEEDS` are final.
+/// A small sample can fail by chance, so a failure is checked again with `all` seeds, unless `GAMEDAY_SEEDS` chose
+/// them.
 pub fn assert_rate(seeds: &[u64], all: Range<u64>, check: impl Fn(&[u64]) -> Result<(), String>) {
     if seeds.is_empty() {
         return;
@@ -61,7 +63,7 @@ pub fn assert_rate(seeds: &[u64], all: Range<u64>, check: impl Fn(&[u64]) -> Res
     }
 }
 
-/// The short versions of the library's scenarios that are in the sample.
+/// Returns the library scenarios that this test run samples, each with the overrides that shorten it.
 pub fn sampled_library() -> Vec<&'static (&'static str, &'static [&'static str])> {
     sampled("scenarios", SHORT_SCENARIOS)
 }
@@ -75,7 +77,7 @@ pub fn repository() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().nth(2).expect("this package is in tests/support")
 }
 
-/// The folder of the library.
+/// The folder that contains the library scenarios.
 pub fn folder() -> PathBuf {
     repository().join("scenarios")
 }
@@ -93,14 +95,15 @@ pub fn run(name: &str, overrides: &[&str]) -> Results {
     run_shared(&load(name, overrides))
 }
 
-/// The results of a scenario whose data files are those of the library, simulated only if no test has done so yet.
+/// Simulates a scenario, or returns the cached results if another test has already run it. Its data files must be those
+/// of the library.
 pub fn run_shared(loaded: &Loaded) -> Results {
     static RUNS: Mutex<BTreeMap<String, Results>> = Mutex::new(BTreeMap::new());
     let key = loaded.scenario.written();
     if let Some(results) = RUNS.lock().unwrap().get(&key) {
         return results.clone();
     }
-    // The lock is not held here: a rayon thread that waited for another's run could deadlock.
+    // Simulate without holding the lock, because a rayon thread that waited for another thread's run could deadlock.
     let results = simulate(loaded);
     RUNS.lock().unwrap().insert(key, results.clone());
     results

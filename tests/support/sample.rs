@@ -1,4 +1,4 @@
-//! The seeded sample of the long suites that runs by default. A case in the sample runs with all its assertions.
+//! Selects the seeded subset of slow test cases that runs by default. A selected case runs with all its assertions.
 //!
 //! `GAMEDAY_FULL=all` runs everything, and `GAMEDAY_FULL=scenarios,swarm` all of those suites. `GAMEDAY_SAMPLE=7` draws
 //! another sample.
@@ -9,10 +9,11 @@ use sim_core::rng::{hash_name, mix};
 pub const REASON: &str = "not in the sample; GAMEDAY_FULL=all runs it";
 
 const SUITES: [&str; 4] = ["all", "conformance", "scenarios", "swarm"];
-/// The sample has one case in this many.
+/// By default, one in this many slow test cases runs.
 const ONE_IN: u64 = 12;
 
-/// Whether `case` of `suite` runs.
+/// Whether `case` is selected for this test run, either by the seeded sample or because `GAMEDAY_FULL` includes its
+/// `suite`.
 pub fn includes(suite: &str, case: &str) -> bool {
     let full = std::env::var("GAMEDAY_FULL").unwrap_or_default();
     let full: Vec<&str> = full.split_terminator(',').collect();

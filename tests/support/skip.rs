@@ -18,7 +18,7 @@ pub fn report(test: &str, reason: &str) -> Result<(), String> {
         return Err(format!("not run, and CI does not allow this skip: {reason}"));
     }
     let count = SKIPPED.fetch_add(1, Ordering::Relaxed) + 1;
-    // The test harness would capture `eprintln!`.
+    // Write directly to standard error, because the test harness would capture `eprintln!`.
     let line = format!("SKIPPED ({count} so far) {test}: {reason}\n");
     std::io::stderr().write_all(line.as_bytes()).map_err(|error| error.to_string())
 }

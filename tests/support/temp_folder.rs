@@ -8,7 +8,7 @@ use tempfile::TempDir;
 pub struct TempFolder(TempDir);
 
 impl TempFolder {
-    /// Creates a folder with one file. Its name starts with `test`.
+    /// Creates a temporary folder, whose name starts with `test`, and writes `text` to `file` in it.
     pub fn new(test: &str, file: &str, text: &str) -> TempFolder {
         let folder = TempFolder(TempDir::with_prefix(test).unwrap());
         folder.write(file, text);

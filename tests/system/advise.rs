@@ -50,7 +50,7 @@ fn effective_changes_are_found_on_any_number_of_threads() {
 
 /// The advice matches the scenario's comment. With a single server, retrying on another one is not suggested.
 #[test]
-fn a_retry_storm_ends_without_retries() {
+fn advise_recommends_disabling_retries_to_end_a_retry_storm() {
     let scratch = Scratch::new("advise-storm", "storm.ron", include_str!("../../scenarios/retry-storm.ron"));
     let (code, text) = scratch.code_and_output(&["advise", "storm.ron", "--runs", "200", "-q"]);
     assert!(code == 0 && text.contains("--set 'workloads.clients.policies[0].attempts=1'"), "{text}");
@@ -68,7 +68,7 @@ fn changes_are_ranked_by_latency_when_almost_all_requests_are_good() {
 }
 
 #[test]
-fn constraints_healthy_systems_and_invalid_options_are_handled() {
+fn advise_reports_unmet_constraints_healthy_systems_and_invalid_options() {
     let scratch = Scratch::new("advise-own", "shop.ron", SHOP);
     let own = ["--vary", "services.stock.queue=30", "--subject-to", "latency.p99 < 1ms"];
     let (code, text) = scratch.code_and_output(&[&["advise", "shop.ron", "--runs", "40", "-q"], &own[..]].concat());
@@ -98,7 +98,7 @@ fn changes_to_the_root_cause_are_tried_first() {
 }
 
 #[test]
-fn the_latency_placeholder_is_not_printed() {
+fn the_one_hour_latency_assigned_to_failed_requests_is_not_printed() {
     let scratch = Scratch::new("advise-placeholder", "shop.ron", SHOP);
     let (code, text) =
         scratch.code_and_output(&["advise", "shop.ron", "--runs", "10", "-q", "--goal", "min latency_all.p99"]);

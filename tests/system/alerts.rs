@@ -6,7 +6,7 @@ use crate::support::fixtures::alerts::{BUNDLE, ERRORS, OUTAGE, PROMPT, faults, f
 use crate::support::scratch::Scratch;
 
 #[test]
-fn a_folder_of_rules_is_read_and_no_other_object_is_stored() {
+fn rules_are_read_from_a_folder_and_its_other_manifests_are_not_copied_to_the_results() {
     let scratch = Scratch::new("alerts-folder", "outage.ron", OUTAGE);
     scratch.write("rules/bundle.yaml", &format!("\u{feff}{}", BUNDLE.replace('\n', "\r\n")));
     scratch.write("rules/team/prometheus.yml", "rule_files: [a.rules]\n");
@@ -28,7 +28,7 @@ fn a_folder_of_rules_is_read_and_no_other_object_is_stored() {
 }
 
 #[test]
-fn the_delay_of_the_other_incidents_is_not_shown_as_the_result() {
+fn a_pager_delay_check_fails_as_not_measured_if_one_incident_never_pages() {
     let scratch = Scratch::new("alerts-unpaged", "outage.ron", OUTAGE);
     scratch.write("rules.yaml", &file(&[ERRORS]));
     let overrides = [faults("2min", "8min"), "duration=12min".to_owned(), format!("expect=[({PROMPT})]")];
@@ -39,7 +39,7 @@ fn the_delay_of_the_other_incidents_is_not_shown_as_the_result() {
 }
 
 #[test]
-fn hundreds_of_rules_are_summarised_in_the_terminal_and_listed_elsewhere() {
+fn hundreds_of_rules_are_summarised_in_the_terminal_and_listed_in_the_result_files() {
     let scratch = Scratch::new("alerts-reports", "outage.ron", OUTAGE);
     let many: Vec<String> = (0..300).map(|n| format!("{{ alert: Other{n}, expr: metric_{} > 1 }}", n / 2)).collect();
     let own = [

@@ -2,7 +2,7 @@
 //!
 //! Their examples are compiled unchanged. The two `custom_balancer.rs` are example targets, which `.ci/run` also runs.
 
-// These two are the same in both releases.
+// The `mm1` and `phold` examples are identical in the format 1 and format 2 releases, so one copy of each is compiled.
 #[expect(dead_code, reason = "only compiled")]
 #[path = "../fixtures/format-1/examples/mm1.rs"]
 mod mm1;
@@ -22,7 +22,7 @@ use sim_core::{Draw, Time};
 
 use crate::support;
 
-/// Picks at random from the backends that it was last shown.
+/// A test balancer that picks at random from the backends cached by its last `changed` call.
 struct Cached {
     open: Vec<BackendId>,
     can_duplicate: bool,

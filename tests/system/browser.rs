@@ -5,7 +5,7 @@
 //! horizontally. Text must have enough contrast, images must have names, and controls must be reachable by keyboard.
 //! The charts are then operated by mouse, keyboard and touch, and their values are compared with the CSV files.
 //!
-//! If chromedriver is not installed, the tests say so.
+//! If chromedriver is not installed, the tests are reported as skipped.
 
 mod play;
 
@@ -19,11 +19,12 @@ use crate::support::scratch::Scratch;
 
 /// The minimum contrast ratio of text (WCAG 2.2, AA).
 const CONTRAST: f64 = 4.5;
-/// The seconds that the charts of a run show.
+/// The full time range of the test run's charts, in seconds.
 const WHOLE: (f64, f64) = (5.0, 40.0);
 const RUN: [&str; 2] = ["run", "shop.ron"];
 
-/// Two services and a fault: as many sections and kinds of charts as a short run can have.
+/// A scenario with two services and a fault, chosen to produce as many report sections and chart types as a short run
+/// can.
 const SCENARIO: &str = r#"Scenario(
     name: "A shop & its <stock>", description: "Five short mornings, at their worst at 0:00:24. The doors close at 18:00:00.", duration: "40s", warm_up: "5s", replications: 5,
     services: {
@@ -110,7 +111,7 @@ fn assert_static_charts(browser: &Browser) {
     assert_eq!(browser.texts("button, .chart"), [""; 0]);
 }
 
-/// The value of an axis property, which must be the same in all charts.
+/// Reads the property `what` from every chart's time axis, asserts that all agree, and returns the value.
 fn shared(browser: &Browser, what: &str) -> f64 {
     let all = browser.eval(&format!("[...document.querySelectorAll('.axis')].map((axis) => Number(axis.{what}))"));
     let all: Vec<f64> = serde_json::from_value(all).unwrap();
@@ -127,7 +128,7 @@ fn cursor(browser: &Browser) -> f64 {
     shared(browser, "ariaValueNow")
 }
 
-/// Where a second is in the first plot.
+/// Returns the screen position of the simulated time `second` in the first plot.
 fn at(browser: &Browser, second: f64) -> Spot {
     let (from, to) = range(browser);
     browser.spot(".plot", (second - from) / (to - from))
@@ -247,7 +248,7 @@ fn by_keys(browser: &Browser, _: &Scratch) {
 
 fn by_time_link(browser: &Browser, scratch: &Scratch) {
     assert_eq!(browser.texts(".about a"), ["0:00:24"], "six in the evening is not in the run");
-    // On the second click, the URL already points to that time.
+    // Click the time link twice, to check that it also works when the URL already points to that time.
     for _ in 0..2 {
         browser.click(Mouse, ".reset");
         browser.drag(Mouse, &[at(browser, 6.0), at(browser, 10.0)]);

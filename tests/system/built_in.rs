@@ -27,7 +27,7 @@ fn every_scenario_is_listed_and_can_be_copied_with_its_data() {
 }
 
 #[test]
-fn a_local_file_wins_and_is_never_overwritten() {
+fn a_local_data_file_takes_precedence_over_the_built_in_one_and_is_never_overwritten() {
     let scratch = Scratch::new("built-in-local", "empty", "");
     scratch.expect(0, "run worldcup98 --duration 10s --no-fail");
     scratch.expect(0, "check results/worldcup98/scenario.ron");

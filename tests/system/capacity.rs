@@ -1,4 +1,4 @@
-//! `gameday capacity`, against queueing theory, exhaustive search and `gameday run`.
+//! Checks the results of `gameday capacity` against queueing theory, exhaustive search and `gameday run`.
 
 use serde_json::Value;
 
@@ -27,7 +27,7 @@ const CHAIN: &str = r#"Scenario(
     expect: [(slo: "users", good: "95%", within: "400ms")],
 )"#;
 
-/// The exit code and the JSON of the command for `s.ron`, with space-separated `options`.
+/// Runs `gameday capacity s.ron` with the space-separated `options`, and returns its exit code and JSON output.
 fn capacity(scratch: &Scratch, options: &str) -> (i32, Value) {
     let arguments: Vec<&str> =
         ["capacity", "s.ron", "--format", "json"].into_iter().chain(options.split_whitespace()).collect();
@@ -64,7 +64,7 @@ fn mean_response(servers: u32, rate: f64) -> f64 {
 }
 
 #[test]
-fn the_limits_of_markovian_queues_are_within_five_percent() {
+fn the_capacity_of_mmc_queues_is_within_five_percent_of_theory() {
     let of_mean =
         |servers| (1..100 * servers).map(f64::from).rfind(|rate| mean_response(servers, *rate) < 0.02).unwrap();
     let mean = r#"(metric: "latency.mean", below: "20ms")"#;
@@ -80,7 +80,8 @@ fn the_limits_of_markovian_queues_are_within_five_percent() {
         assert_eq!((code, &found["bottleneck"]), (if exact > f64::from(today) { 0 } else { 99 }, &"web".into()));
         assert!((number(&found["headroom"]) + 1.0 - limit / f64::from(today)).abs() < 0.01);
         assert_eq!(found["recovery"]["is_metastable"], false);
-        // The cost of a grid search at the same resolution, over a range of only a factor of two.
+        // The search must use at most a third of the runs of a 35-step grid search, which has the same resolution but
+        // covers only a factor of two in load.
         let grid = 35.0 * number(&found["replications"]);
         assert!(number(&found["limit_runs"]) <= grid / 3.0, "{found}");
     }
@@ -92,7 +93,7 @@ fn a_growing_backlog_limits_capacity_even_if_checks_pass() {
     let (_, found) = capacity(&scratch, "");
     assert!((number(&found["max_rate"]) / 100.0 - 1.0).abs() < 0.05, "{found}");
     assert_eq!(found["recovery"]["is_metastable"], false, "a long queue drains");
-    // No service looks busy if the requests wait for a lock.
+    // The limit must also be found when requests wait for a lock, although no service then looks busy.
     scratch.replace("s.ron", "workers: 1", "workers: None");
     scratch.replace("s.ron", r#"[Work(Exponential(mean: "10ms"))]"#, r#"[Use(of: "lock", steps: [Sleep("10ms")])]"#);
     let (_, found) = capacity(&scratch, r#"--set components={"lock":Lock()}"#);
@@ -123,7 +124,7 @@ fn a_small_pool_is_the_bottleneck_and_is_enlarged() {
 }
 
 #[test]
-fn retries_make_a_system_metastable_below_its_limit() {
+fn retries_prevent_recovery_from_overload_even_below_the_capacity_limit() {
     let retried =
         CHAIN.replace(r#"Call(to: "db")"#, r#"Call(to: "db", policies: [Retry(attempts: 3), Timeout("300ms")])"#);
     let scratch = Scratch::new(
@@ -156,14 +157,14 @@ fn a_lost_pod_node_or_zone_lowers_the_limit() {
 }
 
 #[test]
-fn sizes_are_as_cheap_as_an_exhaustive_search_finds() {
+fn recommended_replica_counts_are_as_cheap_as_those_from_an_exhaustive_search() {
     let scratch = Scratch::new("capacity-sizes", "s.ron", CHAIN);
     for (target, rate) in [("1x", 15), ("8x", 120)] {
         let (code, found) = capacity(&scratch, &format!("--for {target}"));
         let sizing = &found["sizing"];
         assert!(code == 0 && sizing["is_confirmed"] == true && number(&sizing["rate"]) == f64::from(rate), "{found}");
         assert!(passes(&scratch, &[strings(&sizing["load"]), strings(&sizing["set"])].concat()));
-        // No way to share one replica fewer between the services passes.
+        // With one replica fewer in total, every split between the two services must fail the checks.
         let total = number(&sizing["cost"]["sized"]) as u32;
         for web in 1..total - 1 {
             let sizes = [format!("services.web.replicas={web}"), format!("services.db.replicas={}", total - 1 - web)];
@@ -173,7 +174,7 @@ fn sizes_are_as_cheap_as_an_exhaustive_search_finds() {
 }
 
 #[test]
-fn requests_hpa_and_nodes_are_sized_together() {
+fn cpu_requests_hpa_limits_and_nodes_are_sized_together() {
     let text = r#"Scenario(
         name: "cluster", duration: "1min",
         nodes: { "pool": (count: 6, cpu: "2", memory: "8GiB", price: 0.5) },
@@ -218,7 +219,7 @@ fn unlimited_and_zero_capacity_are_explained() {
 }
 
 #[test]
-fn one_workload_can_scale_alone_and_every_kind_scales() {
+fn capacity_scales_a_selected_workload_alone_and_supports_every_workload_kind() {
     let with = |other: &str| {
         CHAIN.replace(r#"rate: "15/s") }"#, &format!(r#"rate: "15/s"), "other": (to: "db", {other}) }}"#))
     };
@@ -239,7 +240,7 @@ fn one_workload_can_scale_alone_and_every_kind_scales() {
 }
 
 #[test]
-fn only_the_guesses_that_move_the_limit_are_named() {
+fn capacity_reports_only_the_guessed_inputs_that_change_the_limit() {
     let guessed = CHAIN.replace("[Work(\"40ms\")] }),", "[Work(\"40ms\")] }), // guess");
     let guessed =
         guessed.replace("services: {", "services: {\n\"idle\": (endpoints: { \"get\": [Work(\"1ms\")] }), // guess");
@@ -249,7 +250,7 @@ fn only_the_guesses_that_move_the_limit_are_named() {
 }
 
 #[test]
-fn the_answer_is_the_same_on_any_threads_in_shards_and_from_stored_runs() {
+fn capacity_results_are_identical_across_threads_shards_and_resumed_runs() {
     let scratch = Scratch::new("capacity-same", "s.ron", CHAIN);
     let (_, alone) = capacity(&scratch, "--reps 2 --threads 1 --out one");
     let shared = || capacity(&scratch, "--reps 2 --shard auto --out two").1;
@@ -264,7 +265,7 @@ fn the_answer_is_the_same_on_any_threads_in_shards_and_from_stored_runs() {
 }
 
 #[test]
-fn an_idle_bottleneck_names_the_setting_that_holds_it_back() {
+fn capacity_names_the_rate_limit_when_the_bottleneck_is_not_busy() {
     let text = r#"Scenario(name: "c", duration: "30s", workloads: { "users": (to: "web", rate: "20/s") }, services: {
         "web": (workers: 50, endpoints: { "get": [Call(to: "api", policies: [RateLimit(by: TokenBucket(rate: "100/s", size: 20))])] }),
         "api": (workers: 8, endpoints: { "get": [Work("5ms")] }),

@@ -22,7 +22,7 @@ const SCENARIO: &str = r#"Scenario(
 const FAILS: &str = r#"(slo: "crowd", good: "99%", within: "250ms", during: Between("2min", "4min")),"#;
 const INCONCLUSIVE: &str = r#"(metric: "crowd.ok_share", below: "65%"),"#;
 
-/// A folder of its own for a test, removed at its end.
+/// A temporary folder for one test, which is removed on drop.
 struct Scratch(PathBuf);
 
 impl Scratch {
@@ -64,7 +64,7 @@ fn text(bytes: &[u8]) -> &str {
 }
 
 #[test]
-fn a_failed_check_has_an_exit_code_of_its_own() {
+fn a_failed_check_exits_with_code_99() {
     let failing = Scratch::new("failing", FAILS);
     let output = failing.run(&["run", "shop.ron"]);
     assert_eq!(output.status.code(), Some(99), "{}", text(&output.stderr));
@@ -91,7 +91,8 @@ fn a_failed_check_has_an_exit_code_of_its_own() {
 
 #[test]
 fn an_outage_that_misses_the_slo_fails_the_gate() {
-    // The overload makes the interval of the whole run wide enough to include 70%.
+    // The overload widens the confidence interval enough to include the 70% target. The check must still fail, not be
+    // inconclusive.
     let scratch = Scratch::new("outage", r#"(slo: "crowd", good: "70%"),"#);
     assert_eq!(scratch.code(&["run", "shop.ron", "--junit", "shop.xml"]), 99);
     let xml = scratch.read("shop.xml");
@@ -176,7 +177,7 @@ fn a_scenario_is_read_from_standard_input() {
         child.stdin.take().unwrap().write_all(text.as_bytes()).unwrap();
         child.wait_with_output().unwrap()
     };
-    // The data file is found from where the command runs.
+    // For a scenario on standard input, data files are resolved relative to the current folder.
     fs::write(scratch.0.join("work.csv"), "work_s\n0.010\n0.020\n").unwrap();
     let recorded = scratch
         .read("shop.ron")
@@ -190,7 +191,7 @@ fn a_scenario_is_read_from_standard_input() {
 }
 
 #[test]
-fn the_workflow_names_commands_that_exist() {
+fn the_ci_workflow_template_uses_only_existing_subcommands_and_options() {
     let scratch = Scratch::new("workflow", "");
     assert_eq!(scratch.code(&["new", "--ci", "--out", "ci.yml"]), 0);
     assert_eq!(scratch.code(&["new", "--ci", "--list"]), 2);

@@ -6,7 +6,7 @@ use std::process::{Command, Output, Stdio};
 
 use crate::support::scratch::Scratch;
 
-/// A folder with the scenario that `gameday new` gives.
+/// Creates a temporary folder with `hello.ron`, the default scenario of `gameday new`.
 fn with_hello(test: &str) -> Scratch {
     let scratch = Scratch::new(&format!("cli-{test}"), "notes.txt", "");
     assert_eq!(scratch.code(&["new", "--out", "hello.ron"]), 0);
@@ -61,7 +61,7 @@ fn results_go_to_stdout_and_messages_to_stderr() {
 }
 
 #[test]
-fn the_same_file_and_seed_give_the_same_folder() {
+fn the_same_scenario_and_seed_write_identical_result_files() {
     let scratch = with_hello("same_folder");
     let run = |threads, out| {
         let arguments = ["run", "hello.ron", "--duration", "3min", "--reps", "3", "--threads", threads, "--out", out];
@@ -269,7 +269,7 @@ fn durability_of_replicas_and_backups_matches_theory() {
 }
 
 #[test]
-fn manifests_become_a_scenario_that_runs() {
+fn imported_manifests_produce_a_scenario_that_runs() {
     let scratch =
         Scratch::new("cli-import", "broken.yaml", "kind: Deployment\napiVersion: apps/v1\nspec:\n  replicas: three\n");
     let samples = Path::new(env!("CARGO_MANIFEST_DIR")).join("scenarios/imports");
@@ -308,7 +308,7 @@ fn manifests_become_a_scenario_that_runs() {
 }
 
 #[test]
-fn an_outage_is_found_by_its_name_unless_a_file_has_it() {
+fn a_built_in_outage_is_found_by_name_unless_a_local_file_has_that_name() {
     let scratch = with_hello("outage_names");
     assert!(scratch.code_and_output(&["list"]).1.contains("\n  slack-2021  "));
     assert!(scratch.code_and_output(&["explain", "slack-2021"]).1.contains("4 January 2021"));
@@ -381,7 +381,7 @@ fn suggested_commands_repeat_the_overrides() {
         serde_json::from_slice(&advice.stdout).unwrap_or_else(|_| panic!("{}", text(&advice.stderr)));
     assert_eq!(data["is_well"], false, "{data:#}");
 
-    // Its own suggestion adds the best change to the same overrides.
+    // The command that `advise` suggests adds the best change to the same overrides.
     let [fixed] = suggestions(&advice)[..] else { panic!("{}", text(&advice.stderr)) };
     let best = data["cures"][0]["set"][0].as_str().unwrap();
     assert!(fixed.starts_with(&advise.replacen("advise", "run", 1)) && fixed.contains(best), "{fixed}");
@@ -400,7 +400,7 @@ fn a_search_suggests_commands_that_keep_its_overrides() {
         serde_json::from_slice(&repeated.stdout).unwrap_or_else(|_| panic!("{}", text(&repeated.stderr)));
     assert_eq!((repeated.status.code(), &summary["seed"]), (Some(99), &7.into()));
 
-    // A goal that fails without faults leaves nothing to search for.
+    // If the goal already fails without faults, there is nothing to search for, so `search` suggests `advise`.
     let broken = ["--set", "services.web.error_rate=90%", "--expect", "ok_share > 99%"];
     let hopeless = scratch.run(&[&search[..], &broken].concat());
     let expected = "gameday advise web.ron --set duration=1min --set services.web.error_rate=90% --set seed=7";
@@ -408,7 +408,7 @@ fn a_search_suggests_commands_that_keep_its_overrides() {
 }
 
 #[test]
-fn suggested_file_names_are_quoted_and_are_not_options() {
+fn suggested_commands_quote_file_names_and_escape_a_leading_dash() {
     let scratch = Scratch::new("cli-next-new", "notes.txt", "");
     let new = scratch.run(&["new", "--out=-my shop.ron"]);
     assert_eq!(suggestions(&new), ["gameday run './-my shop.ron'"]);
@@ -416,7 +416,7 @@ fn suggested_file_names_are_quoted_and_are_not_options() {
 }
 
 #[test]
-fn importable_files_point_to_import() {
+fn passing_an_importable_file_as_a_scenario_suggests_gameday_import() {
     let manifest = "apiVersion: apps/v1\nkind: Deployment\nmetadata:\n  name: web\n";
     let scratch = Scratch::new("cli-importable", "base.yaml", manifest);
     scratch.write("k8s/web.yaml", manifest);
@@ -444,7 +444,7 @@ fn importable_files_point_to_import() {
     }
     scratch.expect(0, "import compose.yml --out compose.ron");
 
-    // A scenario keeps its own errors, whatever its name.
+    // An invalid scenario gets its usual errors and no import hint, even with a `.yaml` name.
     scratch.write("scenario.yaml", HEALTHY);
     scratch.expect(0, "check scenario.yaml");
     scratch.replace("scenario.yaml", "workers", "worker");

@@ -7,7 +7,8 @@ use rayon::prelude::*;
 use crate::support::scratch::Scratch;
 use crate::support::{self, SHORT_SCENARIOS};
 
-/// Overflow checks and debug assertions must not fail. .ci/run passes the binary of tests/plugin, which has both.
+/// Checks that no overflow check or debug assertion fails. `.ci/run` passes in the binary of `tests/plugin`, which is
+/// built with both enabled.
 #[test]
 #[ignore = "needs the path of a debug build in GAMEDAY_DEBUG_BUILD"]
 fn a_debug_build_gives_the_same_results() {
@@ -17,7 +18,7 @@ fn a_debug_build_gives_the_same_results() {
         let run = |mut command: Command| {
             command.arg("run").arg(support::folder().join(format!("{name}.ron")));
             command.args(overrides.iter().chain(&["replications=1"]).flat_map(|set| ["--set", set]));
-            // The scorecard runs the same model many more times.
+            // Disable the scorecard to save time. It would only run the same model many more times.
             command.args(["--set", "scorecard=false", "--set", "min_resilience_score=None"]);
             let output =
                 command.args(["--no-report", "--format", "json", "--out", name]).current_dir(&scratch.0).output();

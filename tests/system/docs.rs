@@ -193,12 +193,12 @@ fn run_page(path: &str) {
 }
 
 #[test]
-fn readme() {
+fn the_readme_commands_print_the_documented_output() {
     run_page("README.md");
 }
 
 #[test]
-fn getting_started() {
+fn the_getting_started_commands_print_the_documented_output() {
     run_page("docs/getting-started.md");
 }
 
@@ -276,7 +276,7 @@ fn every_complete_scenario_is_valid() {
     let is_scenario = |block: &&Block| block.language == "ron" && block.text.starts_with("Scenario(");
     for page in Page::all() {
         for block in page.blocks.iter().filter(is_scenario) {
-            // A scenario can name the page's data files.
+            // Write the page's data files first, because the scenario may refer to them.
             let scratch = page.scratch("docs-valid");
             let source = language::text::Source::new(page.path.as_str(), block.text.as_str());
             if let Err(error) = gameday_analysis::parse(&source, &scratch.0) {

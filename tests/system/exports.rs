@@ -20,7 +20,8 @@ fn list(value: &Value) -> &[Value] {
     value.as_array().unwrap()
 }
 
-/// The spans or log records of a file. `keys` are the names of its three levels.
+/// Extracts the spans or log records from OTLP JSON lines. `keys` are the field names of the resource, scope and record
+/// levels.
 fn records(text: &str, keys: [&str; 3]) -> Vec<Value> {
     let lines: Vec<Value> = text.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
     let scopes = lines.iter().flat_map(|line| list(&line[keys[0]])).flat_map(|resource| list(&resource[keys[1]]));

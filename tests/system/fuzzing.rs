@@ -1,4 +1,5 @@
-//! Runs the fuzz targets of `tests/fuzz` on their samples, on seeded mutations of those, and on earlier failures.
+//! Runs the fuzz targets of `tests/fuzz` on their sample inputs, on seeded mutations of the samples, and on inputs that
+//! caused failures before.
 
 #[allow(unreachable_pub, reason = "it is the root of a crate in its own workspace")]
 #[path = "../fuzz/src/lib.rs"]
@@ -39,7 +40,7 @@ fn regressions(target: &str) -> Vec<Vec<u8>> {
     own.map(|file| fs::read(file.path()).unwrap()).collect()
 }
 
-/// The first run of bytes from a random position on that pass `test`.
+/// Picks a random position, and returns the next range of consecutive bytes that satisfy `test`.
 fn run_of(data: &[u8], test: fn(&u8) -> bool, rng: &mut Rng) -> Range<usize> {
     let from = rng.below(data.len() + 1);
     let start = from + data[from..].iter().take_while(|byte| !test(byte)).count();
@@ -94,7 +95,7 @@ macro_rules! targets {
         })+
 
         #[test]
-        fn every_target_is_run() {
+        fn every_fuzz_target_in_the_manifest_has_a_test() {
             let manifest = include_str!("../fuzz/Cargo.toml");
             let names = manifest.split("{ name = \"").skip(1).filter_map(|rest| rest.split('"').next());
             assert_eq!(names.collect::<Vec<_>>(), [$(stringify!($target)),+]);

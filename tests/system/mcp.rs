@@ -113,7 +113,7 @@ fn an_assistant_reviews_a_change() {
 }
 
 #[test]
-fn nothing_outside_of_the_folder_is_touched() {
+fn mcp_tools_cannot_write_outside_the_working_folder() {
     let scratch = Scratch::new("mcp-walls", "shop/shop.ron", SHOP);
     scratch.write("mine.ron", "mine");
     let mut assistant = Assistant::new(&scratch);
@@ -140,7 +140,7 @@ fn nothing_outside_of_the_folder_is_touched() {
 }
 
 #[test]
-fn an_import_follows_no_reference_out_of_the_folder() {
+fn an_mcp_import_follows_no_reference_outside_the_working_folder() {
     let manifest = "apiVersion: apps/v1\nkind: Deployment\nmetadata:\n  name: private\n";
     let scratch = Scratch::new("mcp-import", "outside/app.yaml", manifest);
     scratch.write("outside/compose.yaml", "services:\n  private: { image: a }\n");

@@ -44,7 +44,7 @@ fn study_schema() -> Value {
 }
 
 #[test]
-fn the_pages_are_current() {
+fn the_generated_reference_pages_are_up_to_date() {
     let scratch = Scratch::new("reference-current", "empty", "");
     let pages = pages();
     for (name, text) in &pages {
@@ -78,7 +78,7 @@ fn collect_names(schema: &Value, names: &mut BTreeSet<String>) {
 }
 
 #[test]
-fn every_field_and_variant_has_a_row() {
+fn every_schema_field_and_variant_has_a_row_in_the_reference() {
     let mut names = BTreeSet::new();
     collect_names(&catalog::file(), &mut names);
     collect_names(&study_schema(), &mut names);
@@ -91,7 +91,8 @@ fn every_field_and_variant_has_a_row() {
     assert!(names.is_empty(), "not in docs/reference: {names:?}");
 }
 
-/// The study schema is written by hand. The parser lists the names that it accepts when it meets an unknown one.
+/// The study schema is not derived from the types, so compare it with the names that the parser lists in its error for
+/// an unknown name.
 #[test]
 fn the_study_schema_has_the_names_that_the_parser_accepts() {
     let schema = study_schema();
@@ -103,7 +104,7 @@ fn the_study_schema_has_the_names_that_the_parser_accepts() {
         schema[name]["oneOf"].as_array().unwrap().iter().map(name_of).collect()
     };
     let mut top_level = fields(&schema["Study"]);
-    // The format marker is removed before the file is deserialised.
+    // Exclude `format`, which the parser never lists because it is removed before the file is deserialised.
     top_level.retain(|name| name != "format");
     let scratch = Scratch::new("reference-study", "empty", "");
     for (unknown, known) in [
@@ -193,7 +194,7 @@ fn every_metric_has_a_definition() {
             }
         }
     }
-    // The snapshots omit the kinds `run` and `server`.
+    // Add the metrics of a real run, because the snapshots omit the kinds `run` and `server`.
     let results = support::run("hello", &["duration=2min", "replications=1"]);
     for metric in results.figures.iter().map(|value| &value.metric) {
         metrics.insert((metric.kind.as_str(), metric.name.as_str(), metric.unit.clone()));
@@ -246,7 +247,7 @@ fn every_link_leads_to_a_file_and_to_exactly_one_heading() {
 }
 
 #[test]
-fn list_accepts_the_names_that_users_try_first() {
+fn list_accepts_aliases_and_kubernetes_names() {
     let scratch = Scratch::new("reference-list", "empty", "");
     for (name, expected) in [
         ("pdb", "MaxUnavailable"),

@@ -1,4 +1,4 @@
-//! The resilience score as a gate of each command.
+//! Tests how each command enforces `min_resilience_score`.
 
 use sim_core::results::Score;
 
@@ -30,10 +30,11 @@ fn the_resilience_score_sums_up_the_scorecard_and_gates_the_run() {
 }
 
 #[test]
-fn every_gate_checks_the_resilience_score_or_says_that_it_does_not() {
+fn each_command_enforces_the_minimum_resilience_score_or_warns_that_it_was_not_checked() {
     let text = std::fs::read_to_string(crate::support::folder().join("resilience-score.ron")).unwrap();
     let scratch = Scratch::new("resilience-gates", "base.ron", &text.replace("100/s", "20/s"));
-    // Without the limit, and no worse as long as nothing fails.
+    // The pull request removes the minimum score, the fallback and the call policies. It behaves the same as long as
+    // nothing fails.
     scratch.write("pr.ron", &scratch.read("base.ron").replace("min_resilience_score: \"65%\",", ""));
     scratch.replace("pr.ron", "or_default: true", "or_default: false");
     scratch.replace("pr.ron", "[Bulkhead(at_once: 4), CircuitBreaker(wait: \"10s\"), Timeout(\"200ms\")]", "[]");

@@ -30,7 +30,7 @@ fn manifest(scratch: &Scratch, folder: &str) -> Value {
     manifest
 }
 
-/// The partial folders that are left in the scratch folder.
+/// Lists the temporary `.partial` results folders that remain in the test's folder.
 fn partial(scratch: &Scratch) -> Vec<PathBuf> {
     let entries = fs::read_dir(&scratch.0).unwrap().map(|entry| entry.unwrap().path());
     entries.filter(|path| path.to_string_lossy().contains(".partial")).collect()
@@ -89,7 +89,7 @@ fn results_are_restored_after_an_interrupted_replacement() {
     child.kill().unwrap();
     child.wait().unwrap();
     fs::rename(scratch.0.join("x"), scratch.0.join("x.partial-1/old")).unwrap();
-    // The next command restores them, even though it fails.
+    // The next command restores the old results, even though that command fails.
     let (code, text) = scratch.code_and_output(&["run", "tiny.ron", "--out", "x", "--junit", "no/such/folder.xml"]);
     assert!(code == 1 && text.contains("no/such/folder.xml"), "{text}");
     assert_eq!(scratch.files("x"), whole);
@@ -97,7 +97,7 @@ fn results_are_restored_after_an_interrupted_replacement() {
 }
 
 #[test]
-fn a_run_and_a_sweep_have_folders_of_their_own() {
+fn a_run_and_a_sweep_use_separate_results_folders() {
     let scratch = with_tiny("kinds");
     assert_eq!(scratch.code_and_output(&SWEEP).0, 0);
     assert_eq!(scratch.code_and_output(&["run", "tiny.ron"]).0, 0);
@@ -142,9 +142,9 @@ fn user_files_in_a_results_folder_are_kept() {
     }
 }
 
-/// In the first format, manifests list no files, and a study's plan is in another place.
+/// In storage format 1, manifests list no files, and a study's plan is `plan.json` instead of `cells/plan.json`.
 #[test]
-fn results_in_the_first_format_are_replaced() {
+fn results_in_storage_format_1_can_be_overwritten() {
     let scratch = with_tiny("first");
     let sweep = [&SWEEP[..], &["--out", "sweep"]].concat();
     for (arguments, folder) in [(&["run", "tiny.ron", "--out", "run"][..], "run"), (&sweep, "sweep")] {
@@ -167,7 +167,7 @@ fn results_in_the_first_format_are_replaced() {
 }
 
 #[test]
-fn two_runs_at_once_leave_one_whole_folder() {
+fn concurrent_runs_to_the_same_folder_leave_one_complete_set_of_results() {
     let scratch = with_tiny("two");
     for _ in 0..5 {
         let run = |seed: &str| {
@@ -254,7 +254,7 @@ fn very_long_service_names_get_their_own_chart_files() {
 }
 
 #[test]
-fn a_report_is_the_same_from_any_folder_and_its_command_is_safe() {
+fn a_report_is_identical_from_any_working_folder_and_its_command_is_shell_quoted() {
     let scratch = with_tiny("command");
     scratch.write("lib/a b;touch PWN.ron", SCENARIO);
     let set = ["--set", "name=\"it's\"", "--out"];
@@ -314,7 +314,7 @@ fn a_killed_run_leaves_either_the_old_or_the_new_results() {
         return;
     }
     let scratch = with_tiny("kill");
-    // The run is too short to have charts, which are the slowest part to write.
+    // Keep the run too short to have charts, because they are the slowest part to write.
     let run = ["run", "tiny.ron", "-q", "--duration", "10ms"];
     let sweep = [&SWEEP[..], &["--metric", "ok_share"]].concat();
     let mut random = 1;

@@ -24,7 +24,7 @@ fn json(scratch: &Scratch, file: &str) -> Value {
 }
 
 #[test]
-fn without_a_report_the_data_the_summary_and_the_exit_code_are_the_same() {
+fn the_no_report_option_leaves_data_files_summary_and_exit_code_unchanged() {
     let scratch = Scratch::new("no-report", "tiny.ron", SCENARIO);
     let full = scratch.run(&["run", "tiny.ron", "--reps", "2", "--out", "full"]);
     let bare = scratch.run(&["run", "tiny.ron", "--reps", "2", "--out", "bare", "--no-report"]);
@@ -45,7 +45,7 @@ fn without_a_report_the_data_the_summary_and_the_exit_code_are_the_same() {
 }
 
 #[test]
-fn without_a_report_the_earlier_one_is_removed_and_the_files_of_the_user_stay() {
+fn the_no_report_option_removes_an_earlier_report_but_keeps_user_files() {
     let scratch = Scratch::new("no-report-again", "tiny.ron", SCENARIO);
     scratch.expect(99, "run tiny.ron --out x");
     scratch.expect(99, "run tiny.ron --out x --no-report --seed 2");
@@ -118,7 +118,8 @@ fn has_folder(folder: &Path, name: &str) -> bool {
 #[test]
 fn an_interruption_after_the_simulation_keeps_the_results_and_names_the_missing_exports() {
     let scratch = Scratch::new("late-interruption", "tiny.ron", SCENARIO);
-    // The exports take several times as long as the run, whose series are written before them.
+    // Interrupt once the series folder appears. The exports are written next, and take several times as long as the
+    // run.
     let arguments = "run tiny.ron --duration 2h --out x --no-report --trace-every 1 --export openmetrics,trace";
     let mut command = scratch.command(&arguments.split(' ').collect::<Vec<_>>());
     let mut child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
@@ -137,11 +138,12 @@ fn an_interruption_after_the_simulation_keeps_the_results_and_names_the_missing_
 
 #[cfg(unix)]
 #[test]
-fn an_interrupted_run_has_its_report_and_counts_the_images_that_it_lacks() {
+fn an_interrupted_run_writes_its_report_and_prints_the_number_of_skipped_images() {
     let scratch = Scratch::new("interrupted-images", "tiny.ron", SCENARIO);
     let mut command = scratch.command(&["run", "tiny.ron", "--duration", "300h", "--set", "sample_every=5min"]);
     let mut child = command.args(["--out", "x"]).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
-    // The unfinished folder shows that the run has begun. It then gets a moment to simulate something to draw.
+    // Wait for the temporary results folder, which shows that the run has begun. Then let it simulate enough to have
+    // charts.
     while fs::read_dir(&scratch.0).unwrap().count() == 1 && child.try_wait().unwrap().is_none() {
         std::thread::sleep(std::time::Duration::from_millis(5));
     }

@@ -30,11 +30,11 @@ fn replay_finding(scratch: &Scratch, more: &[&str]) -> i32 {
 }
 
 #[test]
-fn a_finding_is_minimal_and_verifies_its_fix() {
+fn search_saves_a_minimal_failing_scenario_that_passes_once_fixed() {
     let scratch = Scratch::new("search-finding", "shop.ron", SHOP);
     let (code, report) = search(&scratch, &NO_DOUBLE_CHARGE);
     let finding = &report["finding"];
-    // A slowdown of 2 would still be within the timeout.
+    // 3 is the smallest slowdown that fails, because a slowdown of 2 would still be within the timeout.
     let minimal = r#"(what: Slow(3.0), target: (service: "bank"), when: At("10s"), lasts: "1s")"#;
     assert_eq!((code, &finding["faults"]), (99, &json!([minimal])));
     assert_eq!(finding["reduced"], json!(["duration=30s", "services.shop.replicas=2"]));
@@ -64,7 +64,7 @@ fn a_finding_is_minimal_and_verifies_its_fix() {
 }
 
 #[test]
-fn a_search_that_had_no_run_left_is_continued() {
+fn the_next_search_confirms_a_violation_that_the_last_had_no_runs_left_for() {
     let scratch = Scratch::new("search-continued", "shop.ron", SHOP);
     let only = r#"search=(faults: ["Slow"], targets: ["bank"])"#;
     let (code, output) = scratch
@@ -109,7 +109,7 @@ fn a_goal_that_fails_without_faults_is_relaxed() {
 }
 
 #[test]
-fn a_storm_of_retries_outlasts_its_fault() {
+fn search_finds_a_retry_storm_that_outlasts_its_fault() {
     let scratch = Scratch::new("search-recovery", "shop.ron", SHOP);
     let goal = ["--expect", "good again within 30 seconds after the last fault"];
     assert_eq!(search(&scratch, &goal).0, 0);

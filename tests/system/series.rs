@@ -1,4 +1,4 @@
-//! Scraped series in the output of a run, and promtool's verdict on their export.
+//! Tests the simulated Prometheus series of a run, and checks their export with promtool.
 
 use std::collections::BTreeMap;
 use std::process::Command;
@@ -54,7 +54,7 @@ fn promtool_fires_the_same_alerts_on_the_export() {
     }
     let scratch = Scratch::new("series-promtool", "cluster.ron", CLUSTER);
     scratch.write("rules.yaml", RULES);
-    // One run has all incidents but the crash loop, which would hide those of the same service.
+    // Run the crash loop separately, because it would hide the other incidents of the same service.
     let cases = cases();
     let runs: [&[&str]; 2] = [&["crash loop"], &["lost node", "stuck rollout", "CPU throttling", "HPA at its maximum"]];
     for names in runs {
@@ -77,7 +77,7 @@ fn promtool_fires_the_same_alerts_on_the_export() {
 }
 
 #[test]
-fn the_report_says_when_an_alert_depends_on_the_proxy() {
+fn run_reports_an_alert_that_fires_only_on_errors_counted_by_a_proxy() {
     let ratio = r#"sum(rate(http_requests_total{job="shop",code=~"5.."}[1m])) / sum(rate(http_requests_total[1m]))"#;
     let scratch = Scratch::new("series-proxy", "outage.ron", OUTAGE);
     scratch.write("rules.yaml", &rules(&[("Errors", &format!("{ratio} > 0.05")), ("Down", "up == 0")]));
@@ -97,7 +97,8 @@ fn the_report_says_when_an_alert_depends_on_the_proxy() {
     let output = run(FROZEN);
     assert_eq!(output.matches("only because a proxy counts").count(), 1, "{output}");
     assert!(output.contains("Errors: fired only because a proxy counts"), "{output}");
-    // A few calls time out here too, but the processes count enough errors themselves.
+    // With real errors, the proxy note must not appear: a few calls still time out, but the service's own error counts
+    // are enough to fire the alert.
     let faults = r#"faults=[
         (what: Errors("50%"), target: (service: "shop"), when: At("2min"), lasts: "4min"),
         (what: Pause, target: (service: "shop", count: 1), when: At("4min"), lasts: "10s"),

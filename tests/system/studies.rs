@@ -83,7 +83,7 @@ fn finished_runs_are_reused_after_a_rebuild() {
         cells
     };
     let before = cells();
-    // A copy of the binary with the same sources, but another date and size.
+    // Imitate a rebuild with a copy of the binary that has the same sources but a different date and size.
     let copy = scratch.0.join("gameday");
     // Let another process write the copy. A child of a concurrent test could inherit our write handle, which would
     // prevent executing it.
@@ -132,7 +132,7 @@ fn sharded_results_are_identical_to_unsharded_ones() {
 }
 
 #[test]
-fn a_comparison_has_verdicts_and_an_exit_code() {
+fn compare_reports_better_or_worse_and_can_fail_on_a_regression() {
     let scratch = with_queue("compare");
     let (code, text) =
         scratch.code_and_output(&["compare", "queue.ron", "--set", "services.web.balancer=LeastConnections"]);
@@ -220,7 +220,7 @@ fn a_best_value_near_zero_is_not_tied_with_much_worse_ones() {
     assert!(code == 0 && output.contains("replicas=30") && !output.contains("tied with"), "{output}");
 }
 
-/// The same arguments with another limit.
+/// Returns `arguments` with the p99 constraint replaced by `limit`.
 fn with_limit<'a>(arguments: &[&'a str], limit: &'a str) -> Vec<&'a str> {
     arguments.iter().map(|argument| if argument.starts_with("p99 <") { limit } else { argument }).collect()
 }

@@ -17,7 +17,7 @@ fn formats(first: u32) -> impl Iterator<Item = (u32, String)> {
     (first..=CURRENT).map(|format| (format, format!("format-{format}"))).chain([(3, "format-3-c506e471".to_owned())])
 }
 
-/// A copy of the fixtures of `format`, with the files that they were made from.
+/// Copies the fixtures of storage format `format`, and the inputs that produced them, into a temporary folder.
 fn stored(test: &str, format: u32) -> Scratch {
     copy_of(test, &format!("format-{format}"))
 }
@@ -37,10 +37,10 @@ fn json(scratch: &Scratch, file: &str) -> Value {
 }
 
 #[test]
-fn runs_are_compared_by_their_recorded_values() {
+fn results_of_earlier_releases_are_compared_without_simulating_them_again() {
     for (format, name) in formats(1) {
         let scratch = copy_of("compare", &name);
-        // Simulating again would now find no difference.
+        // Give both folders the same scenario, so that a regression can come only from the recorded values.
         scratch.write("slow-run/scenario.ron", &scratch.read("run/scenario.ron"));
         let output =
             scratch.expect(4, "compare run slow-run --metric web.latency.mean --fail-on-regression 10% --out diff");
@@ -68,7 +68,7 @@ fn runs_are_compared_by_their_recorded_values() {
 }
 
 #[test]
-fn shards_merge_to_the_results_that_their_release_computed() {
+fn shards_of_an_earlier_release_merge_to_the_results_that_it_recorded() {
     for (_, name) in formats(1) {
         let scratch = copy_of("merge", &name);
         let recorded = json(&scratch, "sweep/study.json");
@@ -101,7 +101,7 @@ fn a_half_finished_sweep_resumes_and_compares_with_a_finished_one() {
 }
 
 #[test]
-fn a_search_finds_its_stored_finding_again() {
+fn search_reproduces_a_failing_schedule_stored_by_an_earlier_release() {
     for (_, name) in formats(2) {
         let scratch = copy_of("search", &name);
         let finding = scratch.read("search/finding-1.ron");
@@ -119,7 +119,7 @@ fn a_search_finds_its_stored_finding_again() {
 }
 
 #[test]
-fn a_new_metric_is_a_note_and_a_new_failure_is_not() {
+fn an_old_snapshot_tolerates_new_metrics_but_not_new_kinds_of_failure() {
     for (format, name) in formats(1) {
         let scratch = copy_of("snapshot", &name);
         let output = scratch.expect(0, "snapshot shop.ron");
@@ -128,7 +128,7 @@ fn a_new_metric_is_a_note_and_a_new_failure_is_not() {
         let output = scratch.expect(4, "snapshot shop.ron --tolerance 50%");
         assert!(output.contains("! run: failed.timeout"), "{output}");
     }
-    // As if the snapshot's release had not had this metric.
+    // Remove `wait.p99` from the snapshot, as if the release that wrote it had lacked that metric.
     let scratch = stored("added", CURRENT);
     let snapshot = scratch.read("snapshots/shop.snap");
     let older: String = snapshot.split_inclusive('\n').filter(|line| !line.starts_with("wait.p99")).collect();
@@ -139,7 +139,7 @@ fn a_new_metric_is_a_note_and_a_new_failure_is_not() {
 }
 
 #[test]
-fn new_results_replace_old_ones_and_have_all_their_files() {
+fn overwriting_an_earlier_releases_results_writes_every_file_that_it_had() {
     for (format, name) in formats(1) {
         let scratch = copy_of("files", &name);
         scratch.write("stored.ron", &scratch.read("run/scenario.ron"));
@@ -216,7 +216,7 @@ fn a_results_folder_runs_without_the_original_data() {
 }
 
 #[test]
-fn a_comparison_of_sweeps_applies_or_reports_every_option() {
+fn comparing_sweep_folders_applies_each_option_or_warns_that_it_has_no_effect() {
     let scratch = stored("options", 2);
     let output = scratch.expect(0, "compare sweep sweep --format json --metric availability");
     let compared: Value = serde_json::from_str(&output).unwrap();

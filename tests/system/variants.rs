@@ -1,4 +1,5 @@
-//! A variant that is derived from a template equals the scenario that its text describes.
+//! Tests that applying overrides to a parsed `Template` gives the same scenario as editing the text and parsing it
+//! again.
 
 mod budgets;
 
@@ -15,7 +16,7 @@ use crate::support::scratch::Scratch;
 /// Requires that `overrides` give the same scenario, text, fingerprint or errors as parsing the whole edited text.
 #[track_caller]
 fn assert_same(template: &Template, overrides: &[String]) -> bool {
-    // Each `set` scans the whole text again.
+    // Build the reference result the slow way, in which each `set` scans the whole text again.
     let edited = overrides.iter().try_fold(template.source().clone(), |source, text| source.set(text));
     let whole = edited.map_err(Into::into).and_then(|source| gameday_analysis::parse(&source, Path::new("")));
     match (template.load(overrides), whole) {
@@ -33,7 +34,7 @@ fn assert_same(template: &Template, overrides: &[String]) -> bool {
 }
 
 #[test]
-fn candidate_changes_of_the_library_give_the_same_scenarios() {
+fn a_template_matches_a_full_parse_for_the_librarys_candidate_changes() {
     let mut valid = 0;
     for (index, (name, _)) in built_in::all().into_iter().enumerate() {
         let template = Template::read(name, &[]).unwrap();
@@ -60,7 +61,7 @@ Scenario(
 )"#;
 
 #[test]
-fn new_parts_shorthands_and_mistakes_give_the_same_result() {
+fn a_template_matches_a_full_parse_for_new_entries_shorthands_and_invalid_overrides() {
     let template = Template::new(Source::new("shop.ron", SHOP), Path::new("")).unwrap();
     let valid = [
         "services.web.endpoints={\"b\": [Work(\"1ms\")], \"a\": [Call(to: \"a.b\")]}",
@@ -112,7 +113,7 @@ fn a_template_reads_each_file_once() {
 }
 
 #[test]
-fn points_that_are_not_kept_in_memory_are_built_again() {
+fn sweep_configurations_that_are_not_cached_are_rebuilt_on_demand() {
     let padded = format!("// {}\n{SHOP}", "-".repeat(500_000));
     let scratch = Scratch::new("variants-points", "shop.ron", &padded);
     let mut request = Request::of_scenario(scratch.0.join("shop.ron").to_str().unwrap());

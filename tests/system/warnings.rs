@@ -5,7 +5,7 @@ use crate::support::incidents::path;
 use crate::support::scratch::Scratch;
 
 #[test]
-fn check_warns_of_a_target_that_an_idle_sidecar_puts_out_of_reach() {
+fn check_warns_if_an_idle_sidecar_makes_the_hpa_cpu_target_unreachable() {
     let warns = |target: &str| {
         let pod = r#"pod: (cpu_limit: "500m", containers: [(name: "logs", cpu: "500m")])"#;
         let text = scenario(&format!(r#"autoscaler: Hpa(max: 2, cpu: "{target}"), {pod}"#), "");
@@ -14,12 +14,12 @@ fn check_warns_of_a_target_that_an_idle_sidecar_puts_out_of_reach() {
             .1
             .contains("cannot scale up")
     };
-    // 50% is within the tolerance of a 46% target.
+    // The pod's CPU utilisation cannot exceed 50%, which is within the HPA's tolerance of a 46% target but not of 45%.
     assert_eq!([warns("65%"), warns("46%"), warns("45%")], [true, true, false]);
 }
 
 #[test]
-fn check_warns_of_a_missing_request_and_of_a_saturated_proxy() {
+fn check_warns_of_a_missing_cpu_request_and_of_a_saturated_proxy() {
     let service = r#"autoscaler: Hpa(max: 2), pod: (containers: [(name: "proxy", work: "1s", threads: 1)])"#;
     let (_, output) =
         Scratch::new("container-warnings", "s.ron", &scenario(service, "")).code_and_output(&["check", "s.ron"]);
@@ -48,7 +48,7 @@ fn a_run_warns_about_a_fault_that_cannot_affect_its_target() {
 }
 
 #[test]
-fn a_run_repeats_what_the_import_left_out() {
+fn check_and_run_warn_about_settings_that_the_import_did_not_model() {
     let compose = "services:\n  web:\n    image: web\n    ports: ['80:80']\n    pids_limit: 20\n    shm_size: 1g\n";
     let scratch = Scratch::new("not-modelled", "compose.yaml", compose);
     scratch.expect(0, "import compose.yaml --out web.ron");

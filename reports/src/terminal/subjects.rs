@@ -13,7 +13,7 @@ use crate::metrics::{self, LOADS, PERCENTILES, Row};
 const OWN_NAME_MAX: usize = 44;
 /// A name is never truncated below this width to make room for its root cause label.
 const NAME_MIN: usize = 8;
-/// The minimum width that names leave for the value columns.
+/// Row names are truncated so that at least this many terminal columns remain for the values.
 const VALUES_MIN: usize = 12;
 /// The heading of the column that shows each row's most frequent error.
 const MAIN_ERROR: &str = "main error";
@@ -59,8 +59,8 @@ fn label(ranking: &Ranking<'_>, subject: Subject<'_>, name_max: usize, width: us
 
 /// Splits the table's rows into those to show, in order, and those that are omitted and only counted.
 ///
-/// Subjects that are in no incident are ranked by error rate. If there are too many rows, those without errors are left
-/// out; if all are healthy, the busiest are kept.
+/// Rows that belong to no incident are ranked by error rate. If there are too many rows, those without errors are left
+/// out. If all are healthy, the busiest are kept.
 fn select<'a>(results: &'a Results, ranking: &Ranking<'_>, kind: &str) -> (Vec<Row<'a>>, Vec<Row<'a>>) {
     let mut rows = metrics::rows(results, kind);
     let is_long = rows.len() > ROWS_MAX;
@@ -81,7 +81,8 @@ fn error((name, count): &(&str, f64)) -> String {
     format!("{name} ({})", format::count(*count))
 }
 
-/// The columns for which any of `rows` has a value, including the first `loads` of [`LOADS`].
+/// Builds the table columns for which any row has a value. Only the first `loads` of the load metrics in [`LOADS`] are
+/// included.
 fn columns(rows: &[Row<'_>], margins: bool, loads: usize) -> Vec<Column> {
     let metric = |metric: Option<&MetricValue>| {
         let interval = metrics::interval(metric?).filter(|_| margins);

@@ -52,7 +52,7 @@ impl<'a> Table<'a> {
         Table::fit_names(heading, names, NAME_MAX, choices, width)
     }
 
-    /// Like [`Table::fit`], with names of up to `name_max` columns.
+    /// Builds a table that fits `width` like [`Table::fit`], but allows row names up to `name_max` columns wide.
     pub(super) fn fit_names<const N: usize>(
         heading: &'a str,
         names: &'a [&'a str],
@@ -116,7 +116,7 @@ impl<'a> Table<'a> {
     }
 }
 
-/// The lines of a table with the columns that have values and fit into `width`.
+/// Renders a table, keeping only the columns that have values and fit into `width`.
 pub(super) fn lines(heading: &str, names: &[&str], mut columns: Vec<Column>, width: usize, pen: Pen) -> Vec<String> {
     columns.retain(Column::has_values);
     Table::fit(heading, names, [columns], width).map_or_else(Vec::new, |table| table.lines(super::ROWS_MAX, pen))

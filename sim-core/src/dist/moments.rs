@@ -65,7 +65,7 @@ impl Distribution {
         }
     }
 
-    /// The value of a `Constant`, or of another distribution without variance.
+    /// Returns the fixed duration if this distribution has no variance, such as a `Constant`.
     pub(super) fn as_constant(&self) -> Option<SimDuration> {
         match self {
             Distribution::Constant(span) => Some(*span),

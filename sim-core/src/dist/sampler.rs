@@ -209,8 +209,8 @@ fn mixture(parts: &[(f64, Distribution)], recordings: &Recordings) -> Arc<[(f64,
     cumulative.collect()
 }
 
-/// The component at `point` in [0, 1). The last cumulative probability is exactly 1, because it is summed in the same
-/// order as the total.
+/// Selects the mixture component for a uniform random `point` in [0, 1). One always matches: the last cumulative
+/// probability is exactly 1, because it is summed in the same order as the total.
 fn pick(parts: &[(f64, Sampler)], point: f64) -> &Sampler {
     let index = parts.iter().position(|(share, _)| point < *share);
     &parts[index.expect("the last share is 1")].1

@@ -38,7 +38,7 @@ pub struct Bucket {
 }
 
 impl Histogram {
-    /// Counts `value` once.
+    /// Records one occurrence of `value`.
     #[inline(always)]
     pub fn record(&mut self, value: u64) {
         self.record_n(value, 1);
@@ -75,7 +75,7 @@ impl Histogram {
         }
     }
 
-    /// Adds everything that `other` has counted.
+    /// Adds all values recorded in `other` to this histogram.
     pub fn merge(&mut self, other: &Histogram) {
         if other.count == 0 {
             return;

@@ -22,8 +22,8 @@ pub struct Interval {
 }
 
 impl Interval {
-    /// The mean of independent samples with its Student interval at `level` (0.95 for 95 %); `None`
-    /// for fewer than two samples, which say nothing of their spread.
+    /// The mean of independent samples, with its Student's t interval at `level` (0.95 for 95%). `None` for fewer than
+    /// two samples, because their variance cannot be estimated.
     ///
     /// # Panics
     ///
@@ -36,7 +36,7 @@ impl Interval {
     ///
     /// # Panics
     ///
-    /// If the two are not equally long, or `level` is not strictly between 0 and 1.
+    /// If `a` and `b` differ in length, or `level` is not strictly between 0 and 1.
     pub fn paired(a: &[f64], b: &[f64], level: f64) -> Option<Interval> {
         assert_eq!(a.len(), b.len(), "paired samples must have the same length");
         a.iter().zip(b).map(|(a, b)| a - b).collect::<Welford>().interval(level)
@@ -47,7 +47,7 @@ impl Interval {
     ///
     /// # Panics
     ///
-    /// If the two are not equally long, or `level` is not strictly between 0 and 1.
+    /// If `a` and `b` differ in length, or `level` is not strictly between 0 and 1.
     pub fn ratio(a: &[f64], b: &[f64], level: f64) -> Option<Interval> {
         assert_eq!(a.len(), b.len(), "paired samples must have the same length");
         let sum_a = a.iter().sum::<f64>();
@@ -146,7 +146,7 @@ mod tests {
         let better: Vec<f64> = shared.iter().zip(gains).map(|(shared, gain)| shared + gain).collect();
         let interval = Interval::paired(&better, &shared, 0.95).unwrap();
         assert!((interval.value - 1.0).abs() < 1e-12);
-        // t(3, 95 %) = 3.18245, s = 0.0816497, n = 4.
+        // The half-width is t * s / sqrt(n), with t = 3.18245 (95%, 3 degrees of freedom), s = 0.0816497 and n = 4.
         assert!((interval.half_width() - 3.182_446 * 0.081_649_658 / 2.0).abs() < 1e-6);
     }
 

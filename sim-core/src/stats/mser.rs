@@ -63,7 +63,8 @@ mod tests {
             let values: Vec<f64> =
                 (0..400).map(|i| 10.0 * libm::exp(-f64::from(i) / 20.0) + 0.5 * normal(&mut rng)).collect();
             assert_eq!(mser(&values), naive(&values));
-            // The initial bias is 2.2 after 30 values and 0.2 after 80.
+            // The initial bias decays to 2.2 after 30 values and 0.2 after 80, so the detected warm-up should end in
+            // about that range.
             let cut = mser(&values).unwrap();
             assert!((30..=130).contains(&cut), "run {run}: {cut}");
         }

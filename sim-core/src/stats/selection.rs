@@ -74,7 +74,7 @@ impl Selection {
         self.survivors.iter().copied().reduce(better).expect("there is always a survivor")
     }
 
-    /// Records one more replication of every survivor, in the order of [`survivors`](Self::survivors).
+    /// Records one more sample for each remaining alternative, in the order of [`survivors`](Self::survivors).
     ///
     /// # Panics
     ///
@@ -167,7 +167,7 @@ mod tests {
             let mut rng = RequestRng::new(seed);
             let means = [0.0, 0.0, 1.0, 0.0, 0.0];
             let correct = (0..600).filter(|_| race(&means, 2.0, common, 1.0, &mut rng).0 == 2).count();
-            // 95 % of 600 is 570; 3.5 standard errors below that is 551.
+            // Expect the right winner in 95% of 600 trials (570), less a tolerance of 3.5 standard errors.
             assert!(correct >= 551, "{correct} of 600");
         }
     }

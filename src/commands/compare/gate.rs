@@ -24,7 +24,7 @@ pub(super) struct Gate {
     disrupted: Option<bool>,
 }
 
-/// A check or a kind of harm in one variant, compared with the baseline.
+/// How one check or one kind of harm changed between the baseline and a variant.
 struct Finding {
     change: Change,
     text: String,
@@ -106,7 +106,7 @@ impl Gate {
         }
     }
 
-    /// The description of each check and kind of harm with this `change`.
+    /// Returns the descriptions of the checks and kinds of harm whose outcome is `change`, such as a regression.
     pub(super) fn with(&self, change: Change) -> Vec<&str> {
         let all = self.checks.iter().chain(&self.harm);
         all.filter(|finding| finding.change == change).map(|finding| finding.text.as_str()).collect()

@@ -34,7 +34,7 @@ const REPLICATIONS: u32 = 10;
 pub(super) struct Recordings<'a> {
     args: &'a CompareArgs,
     console: &'a Console,
-    /// The folders whose values are used, by the index of their variant.
+    /// The results folders whose recorded values are used instead of simulating, keyed by variant index.
     folders: BTreeMap<usize, Recording>,
 }
 
@@ -169,7 +169,8 @@ impl<'a> Recordings<'a> {
         Ok(dropped)
     }
 
-    /// Simulates what was not recorded, and analyses all variants. Also returns the checks and the harm of each.
+    /// Simulates the variants that have no recorded results, and analyses all variants. Also returns each variant's
+    /// check results and harm.
     pub(super) fn run(
         &self,
         session: &Session<'_>,

@@ -10,7 +10,7 @@ use reports::terminal::quantity;
 /// The maximum length of a changed configuration value in the report.
 const VALUE_MAX: usize = 60;
 
-/// The report of a review. `commands` reproduce its findings.
+/// Builds the report of a review. `commands` has one shell command per finding, which reproduces it.
 pub(super) fn report(review: &Review, commands: &[String]) -> Report {
     let of = |effect| findings(review, commands, effect);
     let sentences = |all: &[String]| all.iter().map(|text| Entry::new("", text)).collect();

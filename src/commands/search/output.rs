@@ -17,7 +17,7 @@ const STEPS_MAX: usize = 50;
 /// The most services or components that a sentence lists.
 const NAMES_MAX: usize = 30;
 
-/// The analysis of a finding, from a run of its scenario.
+/// The causes, timeline and request trace of a goal violation, from a run of the scenario that reproduces it.
 #[derive(Default)]
 pub(super) struct FindingAnalysis {
     why: Vec<String>,
@@ -63,7 +63,7 @@ fn move_to_front(results: &mut Results, index: usize) {
 }
 
 impl FindingAnalysis {
-    /// Runs the finding as `gameday run` would. Returns `None` if that is interrupted.
+    /// Analyses the failing scenario by running it as `gameday run` would. Returns `None` if that is interrupted.
     pub(super) fn new(subject: &Subject, finding: &Finding, stop: &AtomicBool) -> Option<FindingAnalysis> {
         let loaded = (!stop.load(Ordering::Relaxed)).then(|| subject.load(&finding.text))?.ok()?;
         let mut run = Some(gameday_analysis::run::run(&loaded.scenario, &loaded.inputs, &(), stop))

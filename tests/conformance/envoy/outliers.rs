@@ -14,7 +14,8 @@ use crate::settings::Settings;
 /// Envoy's default `update_merge_window`, which the recordings did not change.
 const MERGE_WINDOW: SimDuration = SimDuration::from_secs(1);
 const FAILING: BackendId = BackendId(0);
-/// Number of sweep phases that are tried, because the recordings do not include it.
+/// The number of start offsets to try within Envoy's outlier detection interval, because the recordings do not include
+/// the real offset.
 const PHASES: u64 = 10;
 
 /// A burst of requests, too short for an ejection to end.
@@ -115,8 +116,8 @@ fn timeline(case: &Timeline) -> Result<(), String> {
     (1..PHASES).fold(compare(0), |first, phase| first.or_else(|error| compare(phase).map_err(|_: String| error)))
 }
 
-/// Sends requests until the failing host has missed a turn and is back. Returns the seconds until that gap began, and
-/// its length.
+/// Sends requests until the failing host has been ejected and receives traffic again. Returns the seconds until the
+/// ejection began, and its length.
 fn next_gap(bench: &mut Bench, hosts: u32, spacing: SimDuration, limit_s: f64) -> Result<(f64, f64), String> {
     let began = bench.now;
     let mut last = bench.now;

@@ -33,7 +33,7 @@ fn expect_error<T>(expected: &Value, found: Result<T, String>) -> Result<Option<
     match (wanted, found) {
         (None, found) => found.map(Some),
         (Some(wanted), Ok(_)) => Err(format!("no error instead of {wanted}")),
-        // The upstream messages end with names that the models do not have.
+        // Match errors by substring, because Kubernetes' messages end with object names that the models do not have.
         (Some(Value::String(wanted)), Err(found)) if !found.contains(wanted) && !wanted.contains(&found) => {
             Err(format!("the error {found:?} instead of {wanted:?}"))
         }
@@ -155,7 +155,8 @@ impl PodCase {
         })
     }
 
-    /// The containers that either map names, and at least one.
+    /// Builds the pod's containers from the names in `requests` and `metrics`, or one default container if there are
+    /// none.
     fn containers(&self) -> PodContainers {
         let requests = self.requests.clone().unwrap_or_default();
         let measured = self.metrics.iter().flatten().map(|(name, _)| name.clone()).filter(|name| name != "value");
@@ -220,7 +221,7 @@ fn replicas(case: ReplicasCase, expected: &Value) -> Result<(), String> {
     if let Some(utilization) = proposal.utilization {
         expect(expected, "utilization", utilization)?;
     }
-    // The files give memory in bytes, the controller counts thousandths.
+    // Convert memory usage to bytes, as in the case files. The controller counts thousandths of a byte.
     let unit = if case.metric.resource.as_deref() == Some("memory") { 1_000 } else { 1 };
     expect(expected, "raw", proposal.usage / unit)
 }

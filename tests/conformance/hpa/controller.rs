@@ -129,7 +129,8 @@ impl MetricCase {
         };
         let kind = if self.r#type == "External" { SharedKind::External } else { SharedKind::Object };
         let shared = Shared { kind, signal };
-        // An unknown metric type or a missing target must always fail.
+        // For an unknown metric type or a missing target, read a signal that does not exist, so that the measurement
+        // always fails.
         let never = Measure::Value(Shared { kind, signal: usize::MAX }, 1);
         let usage = PodMetric::Usage(resource);
         let utilization = self.target_utilization;
@@ -214,7 +215,8 @@ impl Reconcile {
         })
     }
 
-    /// The reason as the real controller reports it. That controller distinguishes more metric types than the model.
+    /// Returns the reason string that the real HPA controller would report. It distinguishes more metric types than the
+    /// model does.
     fn label(&self, reason: Reason) -> &'static str {
         let has = |kind: &str| self.metrics.iter().any(|metric| metric.r#type == kind);
         match reason {

@@ -20,7 +20,7 @@ pub(crate) fn behavior(file: &str) -> Vec<Case> {
         "hpa.rate_limit" => rate_limit(parameters(input)?, expected),
         "hpa.policy_limit" => policy_limit(parameters(input)?, expected),
         "hpa.legacy_limit" => legacy_limit(parameters(input)?, expected),
-        // Both directions store events in the same way.
+        // Ignore `direction`, because scale-up and scale-down events are stored in the same way.
         "hpa.store_event" => store_event(parameters_except(input, &["direction"])?, expected),
         _ => Err(format!("nobody knows the kind {kind}")),
     })
@@ -83,7 +83,7 @@ struct PolicyLimit {
     scale_down_events: Option<Vec<EventCase>>,
 }
 
-/// Rules of these policies, for either direction.
+/// Builds scale-up or scale-down rules from a case's policies, with no stabilisation window.
 fn rules_from_policies(policies: &[PolicyCase], selected: Option<&str>) -> Result<Rules, String> {
     let policies = policies.iter().map(policy).collect::<Result<_, _>>()?;
     Ok(Rules { window: SimDuration::ZERO, policies, select: select(selected.unwrap_or("Max"))? })

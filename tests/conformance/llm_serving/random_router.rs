@@ -34,7 +34,8 @@ pub(super) fn compare(input: &Routing, observed: &Observed) -> Result<(), String
     }
 }
 
-/// Returns the requests per worker. Fails if the better of two workers is ever the single busiest one.
+/// Routes the requests and returns the count per worker. Fails if power-of-two-choices ever picks the single busiest
+/// worker.
 fn route(input: &Routing, seed: u64) -> Result<Vec<f64>, String> {
     let (balancer, avoids_busiest) = match input.policy.as_str() {
         "power_of_two" => (Balancer::PowerOfChoices(PowerOfChoices::default()), input.workers > 1),

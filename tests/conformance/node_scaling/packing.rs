@@ -39,7 +39,7 @@ struct Group {
 }
 
 impl Group {
-    /// All pods of a test carry one label and spread among each other.
+    /// Builds this group's pod spec. All pods in a test share one label, so topology spread constraints count them all.
     fn class(&self) -> ClassSpec {
         let all = || Selector::labels([("app", "estimatee")]);
         let constraint = |(skew, key): (u32, &String)| SpreadConstraint {

@@ -74,7 +74,7 @@ impl Input {
         let (surge, _) = sync::fenceposts(surge, unavailable, self.replicas);
         let unavailable =
             sync::unavailable_max(self.max_surge.unwrap_or(none), self.max_unavailable.unwrap_or(none), self.replicas);
-        // Without a stable set there are no steps.
+        // Without a stable ReplicaSet, the canary steps are skipped and the new version gets the full weight.
         let weight_max = self.max_weight;
         let weight = if self.stable.is_some() { self.weight() } else { weight_max };
         let set = |set: Option<Set>| SetView::from(set.unwrap_or_default());

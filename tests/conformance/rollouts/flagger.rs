@@ -57,7 +57,7 @@ impl Input {
             step_weights: analysis.step_weights.clone(),
             max_weight: analysis.max_weight,
             step_weight_promotion: analysis.step_weight_promotion,
-            // Zero selects the default.
+            // As in Flagger, a threshold of zero means the default.
             threshold: if analysis.threshold == 0 { Progressive::default().threshold } else { analysis.threshold },
             iterations: analysis.iterations,
             matches: !analysis.matches.is_null(),

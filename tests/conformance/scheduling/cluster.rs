@@ -42,7 +42,7 @@ impl Amounts {
     }
 }
 
-/// A cluster, and keys for its pods.
+/// A test cluster, with a counter that gives each new pod a unique key.
 pub(super) struct Fixture {
     pub(super) cluster: Cluster,
     pods: u64,

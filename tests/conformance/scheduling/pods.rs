@@ -13,7 +13,7 @@ use crate::json;
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct Term {
-    /// A selector that is missing selects nothing, one without requirements everything.
+    /// The label selector. A missing selector matches no pods, and an empty one matches all pods.
     selector: Option<Vec<Requirement>>,
     topology_key: String,
     namespaces: Option<Vec<String>>,

@@ -108,7 +108,7 @@ fn scores(case: &Allocation, mut plugin: impl Score, expected: &Value) -> Result
     expect_scores(&mut plugin, &fixture.cluster, class, &nodes, expected)
 }
 
-/// Whether the settings are accepted.
+/// Checks that the `NodeResourcesFit` settings are accepted or rejected as the case expects.
 pub(super) fn config(input: &Value, expected: &Value) -> Result<(), String> {
     let case: Allocation = json::parameters(input)?;
     let fit = NodeResourcesFit { resources: case.resources, ..NodeResourcesFit::default() };

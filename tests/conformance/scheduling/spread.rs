@@ -59,7 +59,7 @@ struct Spread {
     pod_matches_own_selector: bool,
 }
 
-/// The system's constraints, each with its skew.
+/// kube-scheduler's default spread constraints, as pairs of topology key and `maxSkew`.
 const SYSTEM: [(&str, u32); 2] = [("kubernetes.io/hostname", 3), ("topology.kubernetes.io/zone", 5)];
 
 pub(super) fn score(input: &Value, expected: &Value) -> Result<(), String> {

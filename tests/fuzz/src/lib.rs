@@ -28,7 +28,7 @@ fn text(data: &[u8]) -> String {
     String::from_utf8_lossy(data).into_owned()
 }
 
-/// A scenario file. It is not validated, because that would open the data files which it names.
+/// Fuzzes the scenario parser. The scenario is not validated, because that would open the data files that it names.
 pub fn ron(data: &[u8]) {
     let text = text(data);
     if let Ok(outline) = Outline::parse(&text) {
@@ -44,7 +44,7 @@ fn parse(source: &Source) {
     }
 }
 
-/// Arguments of `--set`, one on each line.
+/// Fuzzes `--set` overrides, treating each line of `data` as one argument.
 pub fn overrides(data: &[u8]) {
     match text(data).lines().try_fold(Source::new("fuzz.ron", SCENARIO), |source, argument| source.set(argument)) {
         Ok(source) => parse(&source),
@@ -62,29 +62,30 @@ fn configuration(files: &[(&str, &str)]) {
     }
 }
 
-/// Kubernetes manifests.
+/// Fuzzes the import of Kubernetes manifests.
 pub fn kubernetes(data: &[u8]) {
     configuration(&[("all.yaml", &text(data))]);
 }
 
-/// A Compose file. Any text before a line `#compose` is its `.env` file.
+/// Fuzzes the import of a Compose file. Any text before a `#compose` line is used as its `.env` file.
 pub fn compose(data: &[u8]) {
     let text = text(data);
     let (variables, services) = text.split_once(ENV_END).unwrap_or(("", &text));
     configuration(&[(".env", variables), ("compose.yaml", services)]);
 }
 
-/// An nginx configuration.
+/// Fuzzes the import of an nginx configuration.
 pub fn nginx(data: &[u8]) {
     configuration(&[("nginx.conf", &text(data))]);
 }
 
-/// An HAProxy configuration.
+/// Fuzzes the import of an HAProxy configuration.
 pub fn haproxy(data: &[u8]) {
     configuration(&[("haproxy.cfg", &text(data))]);
 }
 
-/// A few minutes of a gauge, a counter and a histogram, and the time of their last samples.
+/// Builds a store with four minutes of samples of a gauge, a counter and a histogram. Also returns the time of the last
+/// sample.
 fn series() -> (Store, Time) {
     let at = |step: u32| Time::from_nanos(u64::from(step) * 30_000_000_000);
     let mut store = Store::default();
@@ -100,7 +101,7 @@ fn series() -> (Store, Time) {
     (store, at(8))
 }
 
-/// A PromQL expression, which is evaluated.
+/// Fuzzes the parsing and evaluation of a PromQL expression.
 pub fn promql(data: &[u8]) {
     if let Ok(query) = Query::parse(&text(data)) {
         let (mut store, now) = series();
@@ -108,7 +109,7 @@ pub fn promql(data: &[u8]) {
     }
 }
 
-/// A Go template, which is expanded as the label of a firing alert.
+/// Fuzzes Go template expansion, by using `data` as a label of a firing alert.
 pub fn template(data: &[u8]) {
     let rule = serde_json::json!({ "alert": "A", "expr": "up", "labels": { "summary": text(data) } });
     let file = serde_json::json!({ "groups": [{ "name": "fuzz", "rules": [rule] }] });
@@ -137,17 +138,17 @@ fn recording(name: &str, mut data: &[u8]) {
     }
 }
 
-/// An access log.
+/// Fuzzes the access log reader.
 pub fn logs(data: &[u8]) {
     recording("access.log", data);
 }
 
-/// Traces of OTLP, Jaeger or Zipkin.
+/// Fuzzes the readers of OTLP, Jaeger and Zipkin traces.
 pub fn traces(data: &[u8]) {
     recording("traces.json", data);
 }
 
-/// A reply of Prometheus' API, or a scrape in the text format.
+/// Fuzzes the readers of Prometheus API responses and text-format scrapes.
 pub fn prometheus(data: &[u8]) {
     recording("metrics.json", data);
 }

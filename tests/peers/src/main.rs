@@ -64,7 +64,7 @@ fn workloads() -> Vec<Workload> {
     ]
 }
 
-/// About two million events, whatever the number of objects.
+/// Builds a PHOLD benchmark that runs about two million events, whatever the number of objects.
 fn phold(name: &'static str, objects: u32) -> Workload {
     let horizon_s = 2e6 / f64::from(objects);
     Workload {
@@ -103,7 +103,7 @@ fn median(mut timings: Vec<f64>) -> f64 {
 
 fn main() {
     let workloads = workloads();
-    // By workload, then engine, then round.
+    // The timings are indexed by workload, then engine, then round.
     let mut timings: Vec<Vec<Vec<f64>>> =
         workloads.iter().map(|workload| vec![Vec::new(); workload.entries.len()]).collect();
     for _ in 0..ROUNDS {
@@ -116,7 +116,7 @@ fn main() {
     report(&workloads, timings);
 }
 
-/// A table for docs/performance.md, then the line of JSON.
+/// Prints the median timings as a Markdown table for docs/performance.md, and then as one line of JSON.
 fn report(workloads: &[Workload], timings: Vec<Vec<Vec<f64>>>) {
     println!("{}\n", machine());
     let engines: Vec<&str> = workloads[0].entries.iter().map(|entry| entry.engine).collect();

@@ -14,7 +14,7 @@ use simcore::{Event, EventHandler, Simulation, SimulationContext, cast};
 
 use crate::worlds::{ARRIVAL_RATE, BenchRng, CLIENTS, TIMEOUT, Tally, visits_check};
 
-/// Runs the component that `build` makes and primes; the last event lies beyond the horizon.
+/// Runs the component that `build` creates and initialises, stopping after the first event beyond `horizon_s`.
 fn run<C: EventHandler + 'static>(horizon_s: f64, build: impl FnOnce(SimulationContext) -> C) -> Rc<RefCell<C>> {
     let mut sim = Simulation::new(1);
     let component = Rc::new(RefCell::new(build(sim.create_context("all"))));

@@ -86,7 +86,7 @@ fn work(jobs: &Mutex<Receiver<Job>>, factor: f64) {
         let next = jobs.lock().expect("no worker panics").recv();
         let Ok(Job(work, done)) = next else { return };
         thread::sleep(work.mul_f64(factor));
-        // The client may have disconnected.
+        // Ignore a send error, because the client may have disconnected.
         _ = done.send(());
     }
 }
@@ -128,7 +128,7 @@ struct RetryPolicy {
 
 /// How a request ended.
 struct Response {
-    /// When it was due, in microseconds from the beginning.
+    /// The request's scheduled send time, in microseconds from the start of the load.
     at: u64,
     latency: Duration,
     status: String,

@@ -1,4 +1,5 @@
-//! Harmful changes to a generated system, each with the place at which its root cause lies, and harmless decoys.
+//! Harmful changes to a generated system, each with its expected root cause location, and harmless changes (decoys)
+//! that the diagnosis must not blame.
 //!
 //! A change is sized from the system's load, capacity and timeouts, so it is harmful by construction. No simulation is
 //! used to select or size it.
@@ -13,7 +14,7 @@ type Places = Vec<String>;
 /// A kind of harmful change.
 pub(super) struct Change {
     pub(super) name: &'static str,
-    /// Whether it can be applied to a service.
+    /// Whether this change can be applied to the given service.
     pub(super) fits: fn(&System, &Service) -> bool,
     pub(super) apply: fn(&mut Edit<'_>) -> Places,
 }
@@ -39,7 +40,7 @@ impl Edit<'_> {
         vec![self.service().name.to_owned()]
     }
 
-    /// Both ends of the call from the parent.
+    /// Returns the names of this service and its caller, either of which counts as the root cause location.
     fn link(&mut self) -> Places {
         vec![self.service().name.to_owned(), self.caller().to_owned()]
     }
@@ -112,7 +113,7 @@ fn is_busy(_: &System, service: &Service) -> bool {
     service.link != Link::Cached
 }
 
-/// Whether it gets its traffic through calls, which cross the network and pass call policies.
+/// Whether the service gets its traffic through calls, which cross the network and pass through call policies.
 fn is_called(system: &System, service: &Service) -> bool {
     is_busy(system, service) && !service.is_consumer()
 }
@@ -125,12 +126,12 @@ fn is_cpu_bound(_: &System, service: &Service) -> bool {
     service.is_cpu_bound
 }
 
-/// Whether all of its load comes from its parent, at the rate of one workload.
+/// Whether all of the service's load comes from its parent, at the rate of one workload.
 fn has_one_source(system: &System, service: &Service) -> bool {
     service.rate == system.workloads[service.entry].rate
 }
 
-/// Whether clients wait for it, so that no queue or fallback hides its latency.
+/// Whether client requests wait for the service, with no queue or fallback to hide its latency.
 fn is_awaited(system: &System, service: &Service) -> bool {
     let is_plain = |service: &Service| !service.is_consumer() && service.link != Link::Optional;
     is_plain(service) && system.path(service.parent).iter().all(|at| is_plain(&system.services[*at]))
@@ -211,7 +212,7 @@ pub(super) const FAULTS: &[Change] = &[
         name: "cache expiry",
         fits: |_, service| service.link == Link::Cached,
         apply: |edit| {
-            // The preloaded entries all expire at once.
+            // Set the TTL to the time of the change, so that all preloaded entries expire together then.
             let at = edit.at_s;
             edit.configure(|settings| settings.replace("shared", &format!("ttl: \"{at}s\", shared")))
         },
@@ -352,7 +353,8 @@ pub(super) const MISCONFIGURATIONS: &[Change] = &[
         apply: |edit| {
             let budget = format!("MinAvailable({})", edit.service().replicas);
             edit.set("budget", budget);
-            // On a shared node, the drain would also evict other pods, and be a second harmful change.
+            // Pin the service to dedicated nodes. On a shared node, the drain would also evict other pods, which would
+            // be a second harmful change.
             let pinned =
                 [("nodes", r#"(selector: { "dedicated": "yes" })"#), ("tolerations", r#"[(key: "dedicated")]"#)];
             edit.service().pod.extend(pinned.map(|(field, value)| (field, value.to_owned())));
@@ -361,7 +363,7 @@ pub(super) const MISCONFIGURATIONS: &[Change] = &[
     },
 ];
 
-/// Adds a harmless change to a stateless service.
+/// Harmless changes to a stateless service, which the diagnosis must not blame.
 pub(super) const DECOYS: &[fn(&mut Edit<'_>) -> Places] = &[
     |edit| edit.fault("Latency(delay: \"3ms\")"),
     |edit| edit.fault("Slow(1.1)"),

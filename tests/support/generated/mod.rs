@@ -1,4 +1,5 @@
-//! Generated systems, each with one harmful change and one harmless decoy. A healthy twin has only the decoy.
+//! Generates systems for testing root cause diagnosis. Each has one harmful change and one harmless change (a decoy),
+//! and a healthy variant with only the decoy.
 
 mod changes;
 mod system;
@@ -12,18 +13,18 @@ use sim_core::results::DegradedPeriod;
 use sim_core::{Draw, Seed};
 use system::{Link, System, pick};
 
-/// A generated system and the truth about it.
+/// A generated system and its known root cause.
 pub struct Case {
     pub seed: u64,
     /// The kind of harmful change, such as "slow release".
     pub change: &'static str,
     /// The services, components or workloads that count as a correct location of the root cause.
     pub places: Vec<String>,
-    /// The service that the decoy changes. The harmful change is elsewhere.
+    /// The service that gets the harmless decoy change. The harmful change is elsewhere.
     pub decoy: &'static str,
-    /// The scenario with both changes.
+    /// The scenario with both the harmful change and the harmless decoy.
     pub harmed: String,
-    /// The scenario with only the decoy.
+    /// The scenario with only the harmless decoy change.
     pub healthy: String,
 }
 
@@ -40,7 +41,8 @@ impl Case {
             service.link == Link::Direct && *at != index && !places.iter().any(|place| place == service.name)
         };
         let all: Vec<usize> = (0..healthy.services.len()).filter(is_bystander).collect();
-        // A decoy on a service that shows the symptoms, just before they start, is the most tempting to blame.
+        // Half of the time, put the harmless decoy on a service that shows the symptoms. A change there, just before
+        // they start, is the most likely to be wrongly blamed.
         let victims: Vec<usize> = healthy.path(index).into_iter().filter(is_bystander).collect();
         let candidates = if !victims.is_empty() && rng.chance(0.5) { victims } else { all };
         let index = if candidates.is_empty() { 0 } else { pick(rng, &candidates) };
@@ -63,14 +65,14 @@ impl Case {
         incident.why.chain.last().is_some_and(|root| self.places.contains(&root.at))
     }
 
-    /// Whether the summary states a wrong root cause without calling it likely.
+    /// Whether the diagnosis names a wrong root cause and presents it as certain.
     pub fn blames_victim(&self, incident: &DegradedPeriod) -> bool {
         let chain = &incident.why.chain;
         !chain.is_empty() && chain.iter().all(|cause| cause.is_certain) && !self.is_right(incident)
     }
 }
 
-/// The seeds in `GAMEDAY_SEEDS`, or else the sample of `default`.
+/// Returns the seeds listed in `GAMEDAY_SEEDS`, or else the subset of `default` that this test run samples.
 pub fn seeds(default: std::ops::Range<u64>) -> Vec<u64> {
     let Ok(list) = std::env::var("GAMEDAY_SEEDS") else { return crate::sampled("swarm", default) };
     let number = |text: &str| text.parse::<u64>().expect("GAMEDAY_SEEDS is a list such as 3,7,100..200");

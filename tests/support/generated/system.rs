@@ -62,11 +62,11 @@ const KEYS: u32 = 2_000;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Link {
     Direct,
-    /// With a default response if the call fails.
+    /// The caller falls back to a default response if the call fails.
     Optional,
-    /// Only on a cache miss. The service cannot take the full load.
+    /// The service is called only on a cache miss, and cannot take the full load.
     Cached,
-    /// Through a connection pool. The service hosts a replicated database.
+    /// The service hosts a replicated database, and is called through a connection pool.
     Pooled,
     /// The service charges a ledger, so calls must not be repeated.
     Payment,
@@ -79,9 +79,9 @@ pub(super) struct Service {
     pub(super) name: &'static str,
     pub(super) parent: usize,
     pub(super) link: Link,
-    /// The index of the gateway's endpoint and workload through which it is reached.
+    /// The index of the gateway endpoint and workload whose requests reach this service.
     pub(super) entry: usize,
-    /// Shared dependencies, besides its children.
+    /// The indices of the shared dependencies that this service calls in addition to its children in the tree.
     pub(super) also_calls: Vec<usize>,
     pub(super) replicas: u32,
     /// Whether each replica has one core, which is about 40% busy.
@@ -91,9 +91,9 @@ pub(super) struct Service {
     /// Requests per second, and their mean latency including dependencies.
     pub(super) rate: f64,
     pub(super) latency_ms: f64,
-    /// The policies of calls to it, outermost first.
+    /// The policies on calls to this service, outermost first.
     pub(super) policies: String,
-    /// Whether its caller borrows a second connection while it holds the first.
+    /// Whether this service's caller borrows a second pool connection while it holds the first.
     pub(super) borrows_twice: bool,
     pub(super) fields: BTreeMap<&'static str, String>,
     pub(super) pod: BTreeMap<&'static str, String>,
@@ -106,7 +106,7 @@ pub(super) struct Workload {
     pub(super) rate: f64,
     /// The rate as it is written in the scenario.
     pub(super) profile: String,
-    /// The latency threshold of its SLO.
+    /// The latency threshold of this workload's SLO.
     pub(super) within_ms: f64,
     has_timeout: bool,
 }
@@ -162,7 +162,7 @@ impl Service {
         matches!(self.link, Link::Queue | Link::Stream)
     }
 
-    /// The name of the component through which it is reached, or that it charges.
+    /// The name of the cache, pool, queue or stream in front of this service, or of the ledger that it charges.
     pub(super) fn component(&self) -> String {
         let suffix = match self.link {
             Link::Cached => "cache",
@@ -184,7 +184,7 @@ impl Service {
         }
     }
 
-    /// The timeout of calls to it.
+    /// The timeout of calls to this service, in milliseconds.
     pub(super) fn timeout_ms(&self) -> f64 {
         (400.0 + 8.0 * self.latency_ms).round()
     }
@@ -221,7 +221,7 @@ impl System {
             };
             let parent = pick(rng, &(1..index).filter(can_call).collect::<Vec<_>>());
             let special = [Link::Optional, Link::Cached, Link::Pooled, Link::Payment, Link::Queue, Link::Stream];
-            // The last service gives every system a component.
+            // Always give the last service a cache, pool or other component, so that every system has at least one.
             let link = match () {
                 () if index == count - 1 => pick(rng, &special[1..]),
                 () if rng.chance(0.4) => pick(rng, &special),
@@ -270,7 +270,7 @@ impl System {
     fn size_for_latency(&mut self, rng: &mut Rng) {
         for index in (0..self.services.len()).rev() {
             let callees = self.children(index).into_iter().chain(self.services[index].also_calls.clone());
-            // The caches are warm and hold every key.
+            // Callees behind a queue or a cache add no latency here: the caches are warm and hold every key.
             let is_awaited = |callee: &&Service| !callee.is_consumer() && callee.link != Link::Cached;
             let awaited = callees.map(|at| &self.services[at]).filter(is_awaited);
             let below: f64 = awaited.map(|callee| callee.latency_ms + 2.0).sum();
@@ -327,7 +327,7 @@ impl System {
         (1..self.services.len()).filter(|at| self.services[*at].parent == index).collect()
     }
 
-    /// The service and those above it in the tree, without the gateway.
+    /// Returns the indices of this service and its ancestors in the call tree, excluding the gateway.
     pub(super) fn path(&self, index: usize) -> Vec<usize> {
         std::iter::successors(Some(index), |at| Some(self.services[*at].parent)).take_while(|at| *at != 0).collect()
     }
@@ -337,7 +337,7 @@ impl System {
         self.services[index].link == link || self.children(index).into_iter().any(|child| self.reaches(child, link))
     }
 
-    /// The step by which the parent of a service reaches it.
+    /// Returns the RON for the endpoint step with which the parent of service `index` calls it.
     pub(super) fn step(&self, index: usize) -> String {
         let service = &self.services[index];
         let call = format!("(to: \"{}/handle\", policies: [{}])", service.name, service.policies);

@@ -141,7 +141,7 @@ fn a_session_is_saved_as_a_scenario_with_the_same_digest() {
 }
 
 #[test]
-fn parts_are_added_wired_and_removed_and_the_text_is_checked() {
+fn the_editor_adds_connects_and_removes_services_and_validates_the_scenario_text() {
     let scratch = shop("build");
     let server = PlayServer::start(&scratch);
     let Some(browser) = server.enter() else { return };
@@ -243,7 +243,7 @@ fn a_load_action_scales_the_rate_and_leaves_later_traffic_identical() {
         let view = apply(&mut session, json!({ "go_to": 70 }));
         let offered = |future: usize, step: usize| view["charts"][future][step]["offered"].as_f64().unwrap();
         let [new, old] = [0, 1].map(|future| (1..60).map(|step| offered(future, step)).sum::<f64>());
-        // With 5,000 random decisions, the standard deviation is 0.007.
+        // The tolerance is about four standard deviations, which is 0.007 each for 5,000 randomly scaled requests.
         assert!((new / old - share).abs() < 0.03, "{to}: {new} of {old}");
         assert!((61..70).all(|step| offered(0, step) == offered(1, step)), "{to}");
     }

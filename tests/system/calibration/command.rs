@@ -69,14 +69,14 @@ fn a_newline_in_a_file_name_stays_inside_its_comment() {
 }
 
 #[test]
-fn the_latency_fault_says_that_it_also_delays_replies_to_its_target() {
+fn the_latency_fault_help_explains_that_the_targets_own_calls_are_delayed() {
     let output = Scratch::new("calibration-list", "notes.txt", "").expect(0, "list Latency");
     let output = output.split_whitespace().collect::<Vec<_>>().join(" ");
     assert!(output.contains("the target's own calls are delayed too"), "{output}");
 }
 
 #[test]
-fn a_folder_of_recordings_is_read_and_recordings_among_configuration_are_named() {
+fn import_reads_a_telemetry_folder_and_warns_about_telemetry_in_a_configuration_folder() {
     let scratch = with_traces("folder");
     scratch.write("app/compose.yaml", &compose(&["a"]));
     scratch.write("app/package.json", r#"{"name": "app"}"#);
@@ -90,7 +90,7 @@ fn a_folder_of_recordings_is_read_and_recordings_among_configuration_are_named()
 }
 
 #[test]
-fn cpu_usage_alone_is_refused_with_the_reason() {
+fn import_rejects_telemetry_without_requests_and_explains_why() {
     let usage = reply(&[counter("process_cpu_seconds_total", "job=a", 0.1)]);
     let scratch = Scratch::new("calibration-only-cpu", "cpu.json", &usage);
     let text = scratch.expect(3, "import cpu.json");

@@ -1,7 +1,7 @@
 //! Predicts how the real systems in `tests/reality/systems` behave under overload and faults, from recordings of their
 //! normal operation and with no manual edits.
 //!
-//! The runs and the targets are those of `predict.py` and `report.py` there.
+//! The simulated periods and accuracy targets are the same as in that folder's `predict.py` and `report.py`.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -14,7 +14,7 @@ use crate::support::fixtures::calibration::CalibratedRun;
 use crate::support::scratch::Scratch;
 
 const REPLICATIONS: &str = "replications=10";
-/// Latency has a target up to this share of the capacity.
+/// Latency predictions are checked only for loads up to this fraction of the system's capacity.
 const LATENCY_LOAD: f64 = 0.8;
 
 fn read(path: PathBuf) -> Option<Value> {
@@ -34,7 +34,8 @@ fn import(test: &str, folder: &Path, system: &Value, recordings: &Value) -> Sour
     Source::new("x.ron", scratch.read("x.ron"))
 }
 
-/// Each metric, with its prediction and its tolerance. That of the error rate is absolute.
+/// Returns each metric's name, predicted value and tolerance. The tolerance is absolute for the error rate, and
+/// relative otherwise.
 fn predictions(run: &CalibratedRun) -> Vec<(&'static str, f64, f64)> {
     let metric = |name: &str, subject: &str| {
         run.results.metric("component", subject, name).map_or(f64::NAN, |result| result.value)
@@ -52,7 +53,8 @@ fn predictions(run: &CalibratedRun) -> Vec<(&'static str, f64, f64)> {
     ]
 }
 
-/// The root cause of the worst incident. A queue stands for its consumer, and another component for its users.
+/// Returns the service at the root cause of the worst incident, or the busiest service if there is none. A queue maps
+/// to its consumer, and any other component to the services that use it.
 fn bottleneck(run: &CalibratedRun) -> String {
     let Some(cause) = run.results.troubles.first().and_then(|incident| incident.why.chain.last()) else {
         let utilisations = run.results.of_kind("service").filter(|result| result.metric.name == "utilisation");
@@ -70,7 +72,7 @@ fn bottleneck(run: &CalibratedRun) -> String {
     }
 }
 
-/// The missed targets by "period.metric", with their values.
+/// Returns the predictions that miss their accuracy target, keyed by "period.metric", with their values.
 fn misses(source: &Source, system: &Value, measured: &Value) -> BTreeMap<String, String> {
     let mut misses = BTreeMap::new();
     for period in system["periods"].as_array().unwrap() {
@@ -122,9 +124,9 @@ fn baseline_recordings_predict_the_measured_incidents() {
 }
 
 #[test]
-fn the_capacity_is_within_ten_percent_of_the_measured_one() {
+fn the_predicted_capacity_is_within_ten_percent_of_the_measured_capacity() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/reality/systems");
-    // The measured capacity is the load that saturates a system, so no latency is required.
+    // Check only errors and backlog, not latency, because the measured capacity is the load that saturates the system.
     let checks = r#"expect=[(metric: "error_rate", below: "5%"), (metric: "harm.backlog", below: 1)]"#;
     for (name, bottleneck) in [
         ("shop", "web"),
@@ -136,7 +138,7 @@ fn the_capacity_is_within_ten_percent_of_the_measured_one() {
         let system = read(root.join(name).join("system.json")).unwrap();
         let text = import("capacity", &root.join(name), &system, &system["recordings"]).text().replace("// guess", "");
         let scratch = Scratch::new("calibration-capacity", "x.ron", &text);
-        // About as long as each load was measured.
+        // Simulate two minutes, which is about as long as each load was measured on the real system.
         let options = ["--reps=2", "--set=duration=2min", "--set", checks, "--format=json"];
         let output = scratch.run(&[&["capacity", "x.ron"], &options[..]].concat());
         let found: Value = serde_json::from_slice(&output.stdout).unwrap();

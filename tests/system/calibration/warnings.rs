@@ -1,4 +1,4 @@
-//! The verdict of calibration, which every command repeats.
+//! Tests that every command reports whether a calibrated scenario matches its recorded telemetry.
 
 use serde_json::Value;
 
@@ -25,14 +25,14 @@ fn calibrated(name: &str, verdict: &str) -> Scratch {
     Scratch::new(name, "s.ron", &text)
 }
 
-/// The exit code and the output, without line breaks.
+/// Runs gameday, and returns its exit code and its output with whitespace collapsed.
 fn output(scratch: &Scratch, arguments: &[&str]) -> (i32, String) {
     let (code, text) = scratch.code_and_output(arguments);
     (code, text.split_whitespace().collect::<Vec<_>>().join(" "))
 }
 
 #[test]
-fn a_match_states_its_load_and_the_unknown_limits() {
+fn run_reports_the_calibrated_load_and_unknown_limits_of_a_matching_scenario() {
     let scratch = calibrated("calibrated-match", "Matches");
     let (code, text) = output(&scratch, &["run", "s.ron", "--fail-on-inconclusive"]);
     assert_eq!(code, 0, "{text}");
@@ -45,7 +45,7 @@ fn a_match_states_its_load_and_the_unknown_limits() {
 }
 
 #[test]
-fn more_load_or_a_fault_is_an_extrapolation() {
+fn more_load_or_a_fault_warns_of_extrapolation_beyond_the_recording() {
     let scratch = calibrated("calibrated-beyond", "Matches");
     let with = |setting| output(&scratch, &["run", "s.ron", "--set", setting]).1;
     assert!(!with("workloads.users.rate=14/s").contains("extrapolates"));
@@ -66,7 +66,7 @@ fn more_load_or_a_fault_is_an_extrapolation() {
 }
 
 #[test]
-fn a_mismatch_is_never_a_clean_pass() {
+fn a_calibration_mismatch_marks_a_passing_run_as_unreliable() {
     let scratch = calibrated("calibrated-mismatch", "Mismatch");
     let (code, text) = output(&scratch, &["run", "s.ron"]);
     assert_eq!(code, 0, "{text}");
@@ -102,7 +102,7 @@ fn every_command_warns_about_a_failed_calibration() {
 }
 
 #[test]
-fn a_spike_extrapolates_unless_the_recording_had_one() {
+fn a_load_spike_warns_of_extrapolation_unless_the_recording_had_a_similar_spike() {
     let scratch = calibrated("calibrated-spike", "Matches");
     let steps = |end| format!(r#"workloads.users.rate=Steps([("0s", "12/s"), ("40s", "24/s"), ("{end}", "12/s")])"#);
     let until = |end, peaks: &str| {
@@ -117,13 +117,13 @@ fn a_spike_extrapolates_unless_the_recording_had_one() {
 }
 
 #[test]
-fn the_verdict_says_that_a_scenario_was_not_validated() {
+fn run_marks_an_unvalidated_scenario_as_unreliable() {
     let (_, text) = output(&calibrated("calibrated-unvalidated", "Unvalidated"), &["run", "s.ron", "--no-report"]);
     assert!(text.contains("PASSED (1 of 1 checks); unreliable: the scenario was not validated"), "{text}");
 }
 
 #[test]
-fn a_slow_fault_that_leaves_out_waiting_is_a_warning() {
+fn run_warns_that_a_slow_fault_stretches_only_cpu_time() {
     let scratch = calibrated("calibrated-slow", "Matches");
     let fault = |kind| format!(r#"(what: {kind}(4.0), target: (service: "web"), when: At("0s"))"#);
     let with = |faults: String| {

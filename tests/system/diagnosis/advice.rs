@@ -1,4 +1,5 @@
-//! `gameday advise` aims at every kind of harm, finds the limit that binds, and recommends nothing unsafe.
+//! Tests that `gameday advise` addresses every kind of harm, finds the limit that causes an incident, and recommends
+//! nothing unsafe.
 
 mod generated;
 mod robustness;
@@ -8,7 +9,7 @@ use serde_json::Value;
 
 use crate::support::scratch::Scratch;
 
-/// A scenario in a folder of its own.
+/// A temporary folder that contains the scenario under test, as `system.ron`.
 struct Subject(Scratch);
 
 impl Subject {
@@ -16,7 +17,7 @@ impl Subject {
         Subject(Scratch::new(&format!("advice-{test}"), "system.ron", text))
     }
 
-    /// A file in `tests/incidents/`.
+    /// Copies the scenario `tests/incidents/NAME.ron` into a temporary folder.
     fn incident(name: &str) -> Subject {
         Subject::new(name, &std::fs::read_to_string(super::path(&format!("{name}.ron"))).unwrap())
     }
@@ -45,7 +46,8 @@ fn is_recommended(advice: &Value, part: &str) -> bool {
     advice["cures"].as_array().unwrap().iter().flat_map(overrides).any(|set| set.contains(part))
 }
 
-/// The kinds of the reasons for rejecting the first candidate whose only override contains `part`.
+/// Finds the first rejected candidate whose only override contains `part`, and returns its rejection reasons, such as
+/// "breaks_check".
 fn reasons<'a>(advice: &'a Value, part: &str) -> Vec<&'a str> {
     let mut rejected = advice["rejected"].as_array().unwrap().iter();
     let found = rejected.find(|candidate| matches!(overrides(candidate)[..], [set] if set.contains(part)));
@@ -70,9 +72,10 @@ fn the_known_fix_comes_first_and_removes_the_harm() {
     }
 }
 
-/// Each system has one limit that is too low, behind ten idle services that would exhaust the budget.
+/// Each system has one limit that is too low, and ten idle services whose candidate changes would use up the run budget
+/// if tried first.
 #[test]
-fn the_limit_that_binds_is_found_with_few_runs() {
+fn advise_finds_the_limit_that_is_too_low_within_a_few_runs() {
     let idle: String = (0..10).map(|at| format!(r#""idle{at}": (endpoints: {{ "x": [Work("1ms")] }}),"#)).collect();
     let errors = r#"(what: Errors("100%"), target: (service: "api"), when: At("20s"), lasts: "2s")"#;
     let hpa = r#"discipline: Sharing(cores: 1), pod: (cpu: "1"), autoscaler: Hpa(min: 1, max: 1, cpu: "50%")"#;
@@ -108,11 +111,11 @@ fn the_limit_that_binds_is_found_with_few_runs() {
 }
 
 #[test]
-fn a_change_that_repeats_charges_is_rejected() {
+fn advise_rejects_a_change_that_causes_duplicate_charges() {
     let subject = Subject::incident("hedged-payment");
     let advice = subject.json(70, &[]);
     assert_eq!(reasons(&advice, "Hedge()")[0], "breaks_check");
-    // The invariant holds without the check too.
+    // Hedging is rejected even without an explicit check, because duplicate charges count as harm.
     let unchecked = subject.json(70, &["--set", "expect=[]"]);
     assert_eq!(reasons(&unchecked, "Hedge()")[0], "increases_harm");
     assert!(!is_recommended(&advice, "Hedge()") && !is_recommended(&unchecked, "Hedge()"));
@@ -134,7 +137,7 @@ fn a_retry_is_recommended_only_with_idempotency_keys() {
 }
 
 #[test]
-fn a_rollout_must_stop_the_bad_version_and_promote_a_healthy_one() {
+fn the_recommended_rollout_stops_a_bad_version_and_promotes_a_healthy_one() {
     if crate::support::skip_long() {
         return;
     }
@@ -166,7 +169,7 @@ fn a_rollout_that_blocks_healthy_versions_is_rejected() {
 }
 
 #[test]
-fn the_autoscaler_maximum_is_raised() {
+fn advise_raises_the_maximum_of_an_autoscaler_that_is_at_its_limit() {
     if crate::support::skip_long() {
         return;
     }
@@ -201,7 +204,7 @@ fn checks_that_still_fail_are_reported_first() {
 }
 
 #[test]
-fn a_failed_check_without_an_incident_is_the_goal() {
+fn advise_optimises_the_metric_of_a_failed_check_if_there_is_no_incident() {
     let check = r#"expect=[(metric: "web.utilisation", below: "50%", during: Between("10s", "1min"))]"#;
     let advice = Subject::new("check", SPIKE).json(60, &["--set", "workloads.users.rate=60/s", "--set", check]);
     assert_eq!((&advice["is_well"], &advice["incidents"][0]), (&Value::Bool(false), &Value::Null));
@@ -210,7 +213,7 @@ fn a_failed_check_without_an_incident_is_the_goal() {
 }
 
 #[test]
-fn postponed_dead_letters_are_no_fix() {
+fn advise_rejects_a_change_that_only_postpones_dead_letters() {
     let text = r#"Scenario(
         name: "poison", duration: "2min",
         components: { "jobs": Queue(to: "worker/do", max_deliveries: 3, redelivery_delay: "10s") },
@@ -226,7 +229,7 @@ fn postponed_dead_letters_are_no_fix() {
 }
 
 #[test]
-fn more_memory_is_no_fix_for_a_leak() {
+fn advise_rejects_a_higher_memory_limit_as_a_fix_for_a_leak() {
     let advice = Subject::incident("leak").json(40, &[]);
     assert!(!is_recommended(&advice, "memory.limit"), "{advice:#}");
     assert_eq!(reasons(&advice, "memory.limit"), ["postpones_harm"]);
@@ -250,7 +253,7 @@ fn all_replications_run_before_a_system_is_called_healthy() {
 }
 
 #[test]
-fn fewer_duplicate_deliveries_are_not_taken_for_postponed_dead_letters() {
+fn a_fix_that_reduces_redeliveries_is_not_rejected_as_postponing_dead_letters() {
     let text = r#"Scenario(
         name: "visibility", duration: "2min",
         components: { "jobs": Queue(to: "worker/do", prefetch: 50, visibility_timeout: "100ms", max_deliveries: 3) },

@@ -1,4 +1,4 @@
-//! CI gates: what fails `run` and `compare`, and what is reported beside a verdict that tested nothing.
+//! Tests the CI gates: what makes `run` and `compare` fail, and the warnings when a passing run tested nothing.
 
 use serde_json::Value;
 use sim_core::miss::Miss;
@@ -23,7 +23,7 @@ const SHOP: &str = r#"Scenario(
 const CHECK: &str = r#"(slo: "users", good: "99.9%", within: "500ms")"#;
 const GATE: &str = "--reps 3 --fail-on-regression 5%";
 
-/// A folder with `base.ron`, and `pr.ron` with these replacements.
+/// Creates a folder with the baseline `base.ron`, and a copy `pr.ron` with the text replacements in `edits` applied.
 fn pull_request(test: &str, edits: &[(&str, &str)]) -> Scratch {
     let scratch = Scratch::new(&format!("gates-{test}"), "base.ron", SHOP);
     scratch.write("pr.ron", SHOP);
@@ -75,13 +75,13 @@ fn a_check_that_starts_to_fail_is_a_regression() {
     let (code, output) =
         scratch.code_and_output(&[&variant[..], &["--reps", "3", "--fail-on-regression", "5%"]].concat());
     assert!(code == 4 && output.contains("regression: users SLO (at least 99.9% within 500ms): pass"), "{output}");
-    // Without the option it is shown, but does not fail.
+    // Without `--fail-on-regression`, the regression is shown but the command succeeds.
     let (code, output) = scratch.code_and_output(&[&variant[..], &["--reps", "auto", "--cap", "5"]].concat());
     assert!(code == 0 && output.starts_with("REGRESSION: users SLO"), "{output}");
 }
 
 #[test]
-fn deleting_or_loosening_a_check_hides_nothing() {
+fn deleting_or_loosening_a_check_does_not_hide_a_regression() {
     for (test, check) in
         [("kept", CHECK), ("deleted", ""), ("loosened", r#"(slo: "users", good: "90%", within: "5s")"#)]
     {
@@ -95,7 +95,7 @@ fn deleting_or_loosening_a_check_hides_nothing() {
 }
 
 #[test]
-fn recorded_results_are_gated_by_their_checks() {
+fn comparing_results_folders_fails_on_a_regressed_check() {
     let scratch = pull_request("recorded", &[("\"0%\"", "\"0.8%\""), (CHECK, "")]);
     scratch.expect(0, "run base.ron --out before --fail-on-inconclusive");
     scratch.expect(0, "run pr.ron --out after");
@@ -127,7 +127,7 @@ fn new_harm_and_more_harm_are_regressions() {
     assert_eq!(change(&outage("20s"), &outage("20s")), ("unchanged".to_owned(), 0));
     assert_eq!(change(&outage("40s"), &outage("20s")), ("improved".to_owned(), 0));
 
-    // No request fails here.
+    // A new consumer backlog is also a regression, although no request fails.
     let consumer = path("slow-consumer.ron");
     scratch.write("healthy.ron", &load("slow-consumer", &["faults=[]"]).scenario.written());
     let (code, output) =
@@ -136,7 +136,7 @@ fn new_harm_and_more_harm_are_regressions() {
 }
 
 #[test]
-fn harm_that_an_earlier_release_did_not_record_is_not_zero() {
+fn harm_metrics_missing_from_older_results_are_not_treated_as_zero() {
     let scratch = pull_request("earlier", &[]);
     let outage = r#"faults=[(what: Errors("100%"), when: At("10s"), lasts: "5s")]"#;
     for format in 1..=3 {
@@ -159,7 +159,7 @@ fn harm_that_an_earlier_release_did_not_record_is_not_zero() {
 }
 
 #[test]
-fn a_comparison_says_that_nothing_was_disrupted() {
+fn compare_warns_if_no_fault_or_release_took_effect() {
     let scratch = pull_request("calm", &[]);
     let output = scratch.expect(0, &format!("compare base.ron pr.ron {GATE} --out diff"));
     assert!(output.starts_with("Warning: nothing was disrupted") && output.contains("Harm: no incidents"), "{output}");
@@ -174,7 +174,7 @@ fn a_comparison_says_that_nothing_was_disrupted() {
 }
 
 #[test]
-fn a_fault_that_hit_nothing_has_a_reason() {
+fn a_fault_without_effect_is_reported_with_the_reason() {
     let during = r#"when: At("1min"), lasts: "20s""#;
     let node_loss = r#"what: LoseNodes, when: At("50s"), lasts: "1min""#;
     let cases = [
@@ -249,7 +249,7 @@ fn the_starter_scenarios_pass_the_gate_of_the_ci_template() {
 }
 
 #[test]
-fn a_count_below_one_fails_if_any_replication_has_it() {
+fn a_zero_incidents_check_fails_if_any_replication_has_an_incident() {
     let rare =
         r#"faults=[(what: Errors("100%"), target: (service: "payer"), when: Random(mean: "10min"), lasts: "20s")]"#;
     let expect = r#"expect=[(metric: "incidents", below: 1), (metric: "payments.harm.dead_letters", below: 1000)]"#;

@@ -1,4 +1,5 @@
-//! Advice, gates and fault search on systems whose truth is known. The scenarios are in `tests/incidents/`.
+//! Tests `advise`, the CI gates and fault search on systems with known root causes. The scenarios are in
+//! `tests/incidents/`.
 #![expect(clippy::print_stderr, reason = "the measurements are read with --nocapture")]
 
 mod advice;

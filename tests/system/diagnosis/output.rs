@@ -4,7 +4,7 @@ use crate::support::fixtures::triggers::{fault, faults, text};
 use crate::support::scratch::Scratch;
 
 #[test]
-fn the_summary_states_the_harm_and_json_counts_no_failed_request() {
+fn a_blocked_drain_is_reported_as_an_incident_without_failed_requests() {
     let scratch = Scratch::new("harm-summary", "drain.ron", include_str!("../../incidents/blocked-drain.ron"));
     let text = scratch.expect(0, "run drain.ron --out out --threads 1");
     for part in ["DEGRADED (1 incident", "the drain of 1 node was blocked", "MinAvailable(1)", "REPLICAS"] {

@@ -1,4 +1,5 @@
-//! `gameday search` finds every kind of harm by default, keeps its findings sound, and says what it did not test.
+//! Tests that `gameday search` finds every kind of harm by default, writes failing scenarios that reproduce it, and
+//! reports what it did not test.
 
 mod components;
 mod kinds;
@@ -36,15 +37,15 @@ impl Search {
         phrases.iter().for_each(|phrase| assert!(self.text.contains(phrase), "{phrase:?} is not in: {}", self.text));
     }
 
-    /// Runs the written finding.
+    /// Simulates the failing scenario that the search saved as `finding-1.ron`.
     fn finding(&self, overrides: &[&str]) -> Results {
         let overrides: Vec<String> = overrides.iter().map(|text| (*text).to_owned()).collect();
         let loaded = gameday_analysis::load(self.scratch.0.join("out/finding-1.ron").to_str().unwrap(), &overrides);
         crate::support::run_shared(&loaded.unwrap_or_else(|error| panic!("{}\n{}", error.render(false), self.text)))
     }
 
-    /// Asserts that the finding fails the check on `harm`, that one of `roots` is the root cause of that harm, and that
-    /// it is healthy without its faults.
+    /// Asserts that the saved failing scenario fails its check on `harm`, has its root cause at one of `roots`, and is
+    /// healthy without its faults.
     #[track_caller]
     fn assert_reproduces(&self, harm: Harm, roots: &[&str]) {
         assert_eq!(self.code, 99, "{}", self.text);
@@ -71,8 +72,9 @@ fn the_default_goals_find_a_rebalance_loop() {
 }
 
 #[test]
-fn the_violating_incident_leads_the_analysis() {
-    // Most requests fail during the fault, which makes theirs the worst incident of the run.
+fn search_describes_the_incident_that_violates_the_goal_before_larger_incidents() {
+    // Most requests fail during the fault, so the run's worst incident is the failed requests, not the one that
+    // violates the goal.
     let search = Search::new(
         "leads",
         "search/certificate",
@@ -110,14 +112,14 @@ fn harm_outside_the_goals_is_reported() {
 }
 
 #[test]
-fn a_repeated_operation_is_traced_without_naming_its_ledger() {
+fn search_traces_a_duplicate_operation_even_if_the_goal_names_no_ledger() {
     let search = Search::new("repeated", "search/unsafe-fallback", &["--expect", "no permanent harm"]);
     search.assert_reproduces(Harm::RepeatedOperations, &["shop", "backup"]);
     search.assert_output(99, &["money: operation applied AGAIN"]);
 }
 
 #[test]
-fn harm_without_faults_is_reported_as_such() {
+fn search_reports_a_goal_that_is_already_violated_without_faults() {
     let overloaded = r#"services.worker.endpoints.job=[Work("1s")]"#;
     let search = Search::new("harmed", "search/poll-interval", &["--set", overloaded, "--runs", "6"]);
     search.assert_output(99, &["already harmed without faults: backlog in orders", "Goal violated without faults"]);
@@ -125,7 +127,7 @@ fn harm_without_faults_is_reported_as_such() {
 }
 
 #[test]
-fn an_incident_that_ends_without_faults_is_not_blamed_on_them() {
+fn a_temporary_incident_in_the_fault_free_run_is_not_blamed_on_injected_faults() {
     let peak = r#"actions=[(do: Throttle(workload: "users", to: "1/s"), when: At("30s"), lasts: "10s")]"#;
     let early = r#"search=(faults: ["Load"], between: ("2s", "40s"), lasts: "1s", slowdown: 2, at_most: 1)"#;
     let goal = r#"expect=[(slo: "users", good: "10%")]"#;
@@ -145,8 +147,9 @@ fn shrinking_keeps_the_system_healthy_without_faults() {
 }
 
 #[test]
-fn shrinking_keeps_capacity_whose_loss_raises_no_incident() {
-    // Every response takes longer than 1 s, so a slower one is no incident. With 4 replicas, requests would queue.
+fn shrinking_keeps_replicas_whose_removal_would_make_requests_queue() {
+    // With 4 replicas, requests would queue. That would not register as an incident, because every response already
+    // takes longer than 1 s.
     let slow = r#"services.web=(replicas: 8, workers: 1, endpoints: { "order": [Work("1500ms"), Use(of: "mails")] })"#;
     let only = r#"search.faults=["ExpiredCertificate"]"#;
     let search = Search::new("capacity", "search/certificate", &["--set", slow, "--set", only]);
@@ -155,7 +158,7 @@ fn shrinking_keeps_capacity_whose_loss_raises_no_incident() {
 }
 
 #[test]
-fn a_search_without_a_finding_says_what_it_tested() {
+fn a_search_that_finds_no_violation_lists_tested_and_untested_faults() {
     let kinds = r#"search=(faults: ["Slow", "Crash", "Duplication", "LoseZone"], targets: ["web"], lasts: "2s")"#;
     let search = Search::new(
         "scope",
@@ -168,7 +171,7 @@ fn a_search_without_a_finding_says_what_it_tested() {
 }
 
 #[test]
-fn faults_that_hit_nothing_prove_nothing() {
+fn a_search_is_undecided_if_no_fault_had_an_effect() {
     // The cache is warm, so db is never called.
     let idle = r#"search=(faults: ["Slow", "Latency"], targets: ["db"])"#;
     let search =
@@ -184,7 +187,7 @@ fn a_run_over_the_size_limit_leaves_the_search_undecided() {
 }
 
 #[test]
-fn a_window_counts_the_incidents_that_overlap_it() {
+fn a_check_on_a_time_window_counts_the_incidents_that_overlap_the_window() {
     let fault = r#"faults=[(what: ExpiredCertificate, target: (service: "web"), when: At("20s"), lasts: "10s")]"#;
     let windows = ["BeforeFaults", "Faults", r#"Between("25s", "27s")"#, r#"Recovered("5s")"#];
     let checks = windows.map(|during| format!(r#"(metric: "incidents", below: 1, during: {during})"#));

@@ -54,7 +54,7 @@ fn all_csv_dialects_give_the_same_result() {
 }
 
 #[test]
-fn an_ambiguous_csv_file_is_refused_with_the_ambiguity() {
+fn an_ambiguous_csv_file_is_rejected_with_an_explanation() {
     let scratch = Scratch::new("csv-ambiguous", "replay.ron", REPLAY);
     for (text, expected) in [
         ("t_s;requests\n0;1,200\n30;645\n", "traffic.csv:2: 1,200 is ambiguous"),

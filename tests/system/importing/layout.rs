@@ -72,7 +72,7 @@ fn services(summary: &Value) -> String {
     services.join(" ")
 }
 
-/// The services that each of the other commands in the summary imports.
+/// Runs each alternative import command that the summary `chosen` suggests, and returns the services that each imports.
 fn alternatives(scratch: &Scratch, chosen: &Value) -> Vec<String> {
     list(chosen, "alternatives")
         .iter()

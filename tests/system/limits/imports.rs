@@ -1,4 +1,4 @@
-//! Configuration and telemetry at and beyond the limits.
+//! Tests the import of configuration and telemetry files at and beyond the size and nesting limits.
 
 use std::fs::{self, File};
 use std::os::unix::fs::{PermissionsExt, symlink};
@@ -45,7 +45,7 @@ fn a_file_beyond_a_limit_is_refused_or_reported() {
 }
 
 #[test]
-fn variables_that_multiply_are_reported() {
+fn exponentially_expanding_env_variables_hit_the_size_limit() {
     let scratch = Scratch::new("limits-variables", "compose.yaml", COMPOSE);
     let copies = repeated("B#=$A16\n", 5_000);
     scratch.write(".env", &format!("A0=0123456789\n{}{copies}", repeated("A@=$A#$A#\n", 16)));
@@ -53,7 +53,7 @@ fn variables_that_multiply_are_reported() {
 }
 
 #[test]
-fn links_to_folders_are_not_followed_in_circles() {
+fn import_does_not_loop_on_cyclic_folder_symlinks() {
     let scratch = Scratch::new("limits-links", "k8s/all.yaml", &deployments(1));
     for name in ["k8s/current", "k8s/latest"] {
         symlink(".", scratch.0.join(name)).unwrap();
@@ -62,7 +62,7 @@ fn links_to_folders_are_not_followed_in_circles() {
 }
 
 #[test]
-fn a_large_stream_keeps_its_probes_and_entry_points() {
+fn importing_over_a_thousand_deployments_keeps_every_probe_and_entry_point() {
     let scratch = Scratch::new("limits-stream", "all.yaml", &deployments(1_100));
     expect(&scratch, 0, "import all.yaml --out all.ron", &[]);
     let text = scratch.read("all.ron");
@@ -70,7 +70,7 @@ fn a_large_stream_keeps_its_probes_and_entry_points() {
 }
 
 #[test]
-fn a_list_and_shared_anchors_are_read() {
+fn a_large_kubernetes_list_and_many_yaml_aliases_are_imported() {
     let item = format!("- {{apiVersion: v1, kind: ConfigMap, metadata: {{name: c#}}, data: {{{}}}}}\n", "k: v");
     let list = format!("apiVersion: v1\nkind: List\nitems:\n{}{}", repeated(&item, 2_000), deployments(1));
     let scratch = Scratch::new("limits-list", "list.yaml", &list);
@@ -89,7 +89,7 @@ fn an_invalid_scenario_is_not_written() {
 }
 
 #[test]
-fn the_scenario_is_an_ordinary_file_and_no_temporary_one_is_left() {
+fn the_imported_scenario_has_default_permissions_and_leaves_no_temporary_file() {
     let scratch = Scratch::new("limits-output", "compose.yaml", COMPOSE);
     expect(&scratch, 0, "import compose.yaml --out a.ron", &[]);
     let mode = |name: &str| fs::metadata(scratch.0.join(name)).unwrap().permissions().mode();
@@ -97,7 +97,7 @@ fn the_scenario_is_an_ordinary_file_and_no_temporary_one_is_left() {
 }
 
 #[test]
-fn each_call_finds_its_rule_among_many_network_policies() {
+fn import_finds_the_one_blocked_call_among_many_network_policies() {
     let service = "---\n{apiVersion: v1, kind: Service, metadata: {name: s#}, spec: {selector: {app: s#}, ports: \
                    [{port: 80}]}}\n";
     let policy = "---\n{apiVersion: networking.k8s.io/v1, kind: NetworkPolicy, metadata: {name: p#}, spec: {podSelector: \
@@ -110,7 +110,7 @@ fn each_call_finds_its_rule_among_many_network_policies() {
 }
 
 #[test]
-fn each_rule_finds_its_service_among_many() {
+fn alert_rules_are_matched_to_the_right_service_among_many() {
     let rule =
         |name: &str, labels: &str| format!("  - {{alert: {name}, expr: 'http_requests_total{{{labels}}} > 0'}}\n");
     let rules = [

@@ -15,15 +15,17 @@ mod capped {
 
     use crate::support::scratch::Scratch;
 
-    /// The address space in KiB, and the CPU seconds: many times what any case takes in a debug build.
+    /// A shell wrapper that limits a command's address space (in KiB) and CPU seconds. Both limits are many times what
+    /// any case needs in a debug build.
     const CAPS: &str = r#"ulimit -v 2000000 && ulimit -t 120 && exec "$0" "$@""#;
 
-    /// Runs space-separated arguments under the caps, and checks the exit code and parts of the output.
+    /// Runs gameday with the space-separated `arguments` under memory and CPU limits. Asserts the exit code, and that
+    /// the output contains each of `parts`.
     #[track_caller]
     pub(super) fn expect(scratch: &Scratch, code: i32, arguments: &str, parts: &[&str]) {
         let mut command = Command::new("sh");
         command.args(["-c", CAPS, env!("CARGO_BIN_EXE_gameday")]).args(arguments.split(' '));
-        // Each thread reserves address space, so the number of CPUs must not matter.
+        // Fix the thread and arena counts, so that the reserved address space does not depend on the number of CPUs.
         command.env("RAYON_NUM_THREADS", "2").env("MALLOC_ARENA_MAX", "2");
         let output = command.current_dir(&scratch.0).stdin(Stdio::null()).output().unwrap();
         let text = String::from_utf8_lossy(&[output.stderr, output.stdout].concat()).into_owned();
@@ -34,7 +36,7 @@ mod capped {
         );
     }
 
-    /// `count` copies of `text`, in which `#` is the number of the copy and `@` that of the next.
+    /// Concatenates `count` copies of `text`, replacing `#` with the copy's index and `@` with the next index.
     pub(super) fn repeated(text: &str, count: usize) -> String {
         (0..count)
             .map(|number| text.replace('#', &number.to_string()).replace('@', &(number + 1).to_string()))

@@ -1,6 +1,7 @@
-//! `docs/reference/limits.md` has the values of the constants that its comments name.
+//! Tests that the limits in `docs/reference/limits.md` match the source code.
 //!
-//! A comment has a file or folder, and then either the name of a constant or, in quotes, a piece of source code.
+//! Each table row has an HTML comment with a file or folder, followed by either the name of a constant or a quoted
+//! piece of source code.
 
 use std::fs;
 use std::path::Path;
@@ -45,7 +46,7 @@ fn evaluate(expression: &str, code: &str) -> Option<f64> {
     }
 }
 
-/// The number in a cell such as `at least 10 ms`, in the unit of [`constant`].
+/// Parses the number in a table cell such as `at least 10 ms`, converted to bytes or seconds as in [`constant`].
 fn stated(cell: &str) -> Option<f64> {
     let mut words = cell.split_whitespace();
     let number: f64 = words.find_map(|word| word.replace(',', "").parse().ok())?;
@@ -60,7 +61,7 @@ fn stated(cell: &str) -> Option<f64> {
 }
 
 #[test]
-fn every_limit_has_the_value_of_its_constant() {
+fn every_documented_limit_matches_its_constant_in_the_source() {
     let rows: Vec<&str> = PAGE.lines().filter(|line| line.starts_with("| ") && !line.contains("| Limit |")).collect();
     assert!(rows.len() > 100, "only {} rows", rows.len());
     let mut wrong = Vec::new();
@@ -80,7 +81,7 @@ fn every_limit_has_the_value_of_its_constant() {
 }
 
 #[test]
-fn every_count_that_validation_limits_is_listed() {
+fn every_count_limit_in_scenario_validation_is_documented() {
     let code = source(Path::new("crates/language/src/validate"));
     let calls = code.split(".at_most(").skip(1).filter_map(|rest| rest.split(';').next());
     let words = calls.flat_map(|call| call.split(|c: char| !c.is_alphanumeric() && c != '_'));

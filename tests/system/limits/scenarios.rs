@@ -1,4 +1,4 @@
-//! Scenarios at and beyond the limits.
+//! Tests scenarios at and beyond the documented size limits.
 
 use std::fs::File;
 
@@ -13,7 +13,7 @@ const SMALL: &str = r#"Scenario(
     workloads: { "users": (to: "web/get", keys: Uniform(keys: 100), rate: "20/s") },
 )"#;
 
-/// The small scenario with `more` after the text `after`.
+/// Returns the `SMALL` scenario with `more` inserted after the first occurrence of `after`.
 fn with(after: &str, more: &str) -> String {
     assert!(SMALL.contains(after), "{after}");
     SMALL.replacen(after, &format!("{after}{more}"), 1)
@@ -63,7 +63,7 @@ fn a_scenario_beyond_a_limit_is_refused() {
 }
 
 #[test]
-fn unused_capacity_allocates_no_memory() {
+fn huge_configured_capacities_are_not_allocated_up_front() {
     let llm = r#"Scenario(
         name: "llm",
         duration: "10s",
@@ -101,7 +101,7 @@ fn a_thousand_services_with_ten_routes_each_are_accepted() {
     expect(&Scratch::new("limits-accepted", "big.ron", &text), 0, "check big.ron", &[]);
 }
 
-/// Services that each have a check with a window of its own.
+/// Builds a scenario of `count` services, each with a check over a different time window.
 fn with_windows(count: usize) -> String {
     format!(
         r#"Scenario(name: "windows", duration: "{count}s", sample_every: "5s", services: {{ {} }},
@@ -113,7 +113,7 @@ fn with_windows(count: usize) -> String {
 }
 
 #[test]
-fn memory_does_not_grow_with_windows_times_services() {
+fn many_services_with_their_own_check_windows_fit_in_limited_memory() {
     let scratch = Scratch::new("limits-windows", "many.ron", &with_windows(300));
     expect(&scratch, 0, "snapshot many.ron --update", &[]);
     scratch.write("more.ron", &with_windows(2_001));
@@ -121,7 +121,7 @@ fn memory_does_not_grow_with_windows_times_services() {
 }
 
 #[test]
-fn injections_beyond_those_that_are_recorded_are_a_warning() {
+fn a_run_warns_if_it_injects_more_faults_than_it_can_record() {
     let fault = r#"faults=[(what:Errors("1%"),target:(service:"web"),when:Every(interval:"1ms"),lasts:"500us")]"#;
     let scratch = Scratch::new("limits-injections", "small.ron", SMALL);
     let arguments = format!("run small.ron --no-report --no-fail --duration 11s --set {fault}");

@@ -10,7 +10,8 @@ const BUDGET: &str = "apiVersion: policy/v1\nkind: PodDisruptionBudget\nmetadata
                       spec: {maxUnavailable: 1, selector: {matchLabels: {app: orders}}}\n";
 const STRATEGY: &str = "    rollingUpdate:\n      maxSurge: 1\n      maxUnavailable: 0\n";
 
-/// Checks a harmful change beside a harmless one, which must not be blamed.
+/// Makes a harmful edit (`old` to `new`) along with harmless ones, and asserts that the review blames only the harmful
+/// edit's lines.
 fn assert_flagged(old: &str, new: &str) {
     let scratch = scratch();
     let head = edited(&edited(SHOP, old, new), "example/web:1", "example/web:2");
@@ -26,7 +27,7 @@ fn assert_flagged(old: &str, new: &str) {
     assert!(!blamed.is_empty() && blamed.iter().all(|line| lines.contains(line)), "{lines:?}: {found:#}");
 }
 
-/// `GAMEDAY_REVIEW_SEEDS` sets the number of seeds.
+/// Asserts that replacing `old` with `new` passes the review. `GAMEDAY_REVIEW_SEEDS` sets how many seeds are tried.
 fn assert_passes(old: &str, new: &str) {
     for seed in 1..=std::env::var("GAMEDAY_REVIEW_SEEDS").map_or(1, |seeds| seeds.parse().unwrap()) {
         let (code, found) = review(&scratch(), SHOP, &edited(SHOP, old, new), &format!("--seed {seed}"));

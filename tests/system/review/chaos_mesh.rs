@@ -1,4 +1,4 @@
-//! Faults as Chaos Mesh experiments.
+//! Tests the export of faults as Chaos Mesh experiments, and their import.
 
 use super::{edited, scratch};
 
@@ -30,13 +30,13 @@ fn faults_are_exported_to_chaos_mesh_and_imported_again() {
         faults.iter_mut().for_each(|fault| fault.name = None);
         faults
     };
-    // The delay is applied to the responses.
+    // Expect the latency fault's source and target to be swapped, because the export applies the delay to responses.
     let faults = edited(faults, r#""orders"), from: (service: "web")"#, r#""web"), from: (service: "orders")"#);
     assert_eq!(faults_of("two.ron", &[]), faults_of("one.ron", &[format!("faults={faults}")]));
 }
 
 #[test]
-fn a_network_fault_of_one_sender_is_exported_for_that_sender() {
+fn a_network_fault_with_only_a_source_is_exported_for_that_services_outgoing_traffic() {
     let scratch = scratch();
     scratch.code_and_output(&["import", "shop.yaml", "--out", "one.ron"]);
     let fault = r#"faults=[(what: Loss(share: "10%"), from: (service: "web"), when: At("1min"), lasts: "20s")]"#;

@@ -41,7 +41,7 @@ fn review(scratch: &Scratch, old: &str, new: &str, options: &str) -> (i32, Value
 }
 
 #[test]
-fn the_old_version_comes_from_git_and_the_work_tree_stays() {
+fn review_reads_the_old_version_from_git_without_changing_the_work_tree() {
     let scratch = scratch();
     let git = |arguments: &str| {
         let identity = ["-c", "user.name=test", "-c", "user.email=test@example.com"];
@@ -89,7 +89,7 @@ fn a_change_that_is_not_modelled_is_listed_without_its_secret() {
 }
 
 #[test]
-fn scenarios_are_compared_by_their_fields() {
+fn reviewing_two_scenario_files_reports_the_changed_field_and_line() {
     let scratch = scratch();
     let old = r#"Scenario(name: "a", duration: "1min", workloads: { "users": (to: "web", rate: "10/s") },
         services: { "web": (replicas: 3, endpoints: { "get": [Work("5ms")] }) })"#;
@@ -104,7 +104,7 @@ fn scenarios_are_compared_by_their_fields() {
 }
 
 #[test]
-fn assumptions_replace_guesses_but_not_the_configuration() {
+fn an_assumptions_file_overrides_guessed_values_but_not_configured_ones() {
     let scratch = scratch();
     scratch.write("a.ron", ASSUMED);
     let (code, found) = review(&scratch, SHOP, &edited(SHOP, "timeout: 2s", "timeout: 100ms"), "--assume a.ron");
@@ -118,7 +118,7 @@ fn assumptions_replace_guesses_but_not_the_configuration() {
 }
 
 #[test]
-fn measurements_survive_a_new_import() {
+fn measurements_saved_as_assumptions_are_applied_to_a_later_import() {
     let scratch = scratch();
     let line = |at: u32| {
         format!(
@@ -144,7 +144,7 @@ fn measurements_survive_a_new_import() {
 }
 
 #[test]
-fn a_line_of_a_mounted_nginx_configuration_is_blamed() {
+fn review_traces_a_regression_to_its_line_in_a_mounted_nginx_configuration() {
     let scratch = scratch();
     let compose = r#"services:
   nginx: {image: nginx, ports: ["80:80"], volumes: ["./nginx.conf:/etc/nginx/nginx.conf"], restart: always}
@@ -162,7 +162,7 @@ fn a_line_of_a_mounted_nginx_configuration_is_blamed() {
 }
 
 #[test]
-fn a_change_that_no_drill_covers_is_inconclusive() {
+fn a_change_that_no_experiment_tests_makes_the_review_inconclusive() {
     let scratch = scratch();
     let without_ingress = SHOP.split_once("---\n").unwrap().1;
     assert_ne!(review(&scratch, SHOP, without_ingress, "").1["verdict"], "no_regression");
@@ -187,7 +187,7 @@ fn a_change_that_no_drill_covers_is_inconclusive() {
 }
 
 #[test]
-fn a_change_to_real_nodes_is_tested_on_every_service() {
+fn review_tests_a_change_to_declared_node_pools_on_every_service() {
     let scratch = scratch();
     let old = r#"Scenario(name: "a", duration: "1min", regions: { "eu": (zones: 3) },
         nodes: { "all": (count: 6, cpu: "8", memory: "8GiB", zones: [0, 1, 2]) },
@@ -202,7 +202,7 @@ fn a_change_to_real_nodes_is_tested_on_every_service() {
 }
 
 #[test]
-fn a_corrected_mistake_does_not_hide_a_new_one() {
+fn fixing_one_broken_selector_does_not_hide_a_newly_broken_one() {
     let old = edited(SHOP, "{selector: {app: web},", "{selector: {app: wep},");
     let new = edited(SHOP, "  selector: {app: orders}", "  selector: {app: order}");
     let (code, found) = review(&scratch(), &old, &new, "");
@@ -227,19 +227,19 @@ fn a_renamed_service_is_compared_with_its_predecessor() {
     let deployment = edited(SHOP, "Deployment\nmetadata: {name: orders}", "Deployment\nmetadata: {name: sales}");
     let (_, found) = review(&scratch, SHOP, &deployment, "");
     assert!(found["verdict"] == "no_regression" && found["notes"].to_string().contains("sales was"), "{found:#}");
-    // Clients outside the files may still use the old name of the Service.
+    // Renaming the Service too is inconclusive, because clients outside the reviewed files may still use its old name.
     assert_eq!(review(&scratch, SHOP, &renamed, "").1["verdict"], "inconclusive");
 }
 
 #[test]
-fn changed_units_and_log_levels_pass() {
+fn review_passes_an_equivalent_cpu_notation_and_a_new_log_level() {
     let new = edited(SHOP, "{requests: {cpu: 500m}", "{requests: {cpu: 0.5}");
     let (_, found) = review(&scratch(), SHOP, &edited(&new, "env: [", "env: [{name: LOG_LEVEL, value: info}, "), "");
     assert_eq!((&found["verdict"], found["changes"].as_array().unwrap().len()), (&"no_regression".into(), 1));
 }
 
 #[test]
-fn a_pass_that_depends_on_a_guess_is_inconclusive() {
+fn a_review_is_inconclusive_if_passing_depends_on_a_guessed_value() {
     let scratch = scratch();
     let deployment = "apiVersion: apps/v1\nkind: Deployment\nmetadata: {name: api}\nspec: {replicas: 3, \
         selector: {matchLabels: {app: api}}, template: {metadata: {labels: {app: api}}, spec: {containers: [{name: api, \
@@ -262,7 +262,7 @@ fn a_pass_that_depends_on_a_guess_is_inconclusive() {
 }
 
 #[test]
-fn shards_give_the_answer_of_one_process() {
+fn a_sharded_review_gives_the_same_result_as_a_single_process() {
     let scratch = scratch();
     let old = "services:\n  web: {image: shop, ports: ['80'], restart: always, deploy: {replicas: 3}}\n";
     let (_, alone) = review(&scratch, old, &edited(old, "replicas: 3", "replicas: 1"), "--threads 1");
@@ -274,7 +274,7 @@ fn shards_give_the_answer_of_one_process() {
 }
 
 #[test]
-fn a_change_that_only_looks_cosmetic_does_not_pass() {
+fn review_does_not_pass_a_renamed_secret_a_new_kafka_setting_or_removed_requests() {
     let scratch = scratch();
     let secret = "---\napiVersion: v1\nkind: Secret\nmetadata: {name: keys}\nstringData: {a: b, c: d}\n";
     let old = format!("{SHOP}{secret}");

@@ -1,4 +1,4 @@
-//! Registered names, and the contract tests.
+//! Tests the registration of custom strategies, and the contract tests that gameday provides for them.
 
 use std::panic::catch_unwind;
 
@@ -8,7 +8,7 @@ use models::balance::{PeakEwma, RoundRobin};
 use super::{scratch, web};
 
 #[test]
-fn a_registered_name_works_like_a_built_in_one() {
+fn a_registered_custom_balancer_works_like_a_built_in_one() {
     let registry = || Registry::new("test", "1.0").balancer::<PeakEwma>("Registered");
     registry().install().unwrap();
     registry().install().unwrap();
@@ -37,7 +37,7 @@ fn a_registered_name_works_like_a_built_in_one() {
 }
 
 #[test]
-fn built_in_and_scripted_strategies_keep_their_contracts() {
+fn built_in_and_scripted_strategies_pass_the_contract_tests() {
     contract::balancer("LeastConnections");
     contract::balancer(
         r#"Script(code: "let a = sample(); let b = sample(a); if in_flight(b) < in_flight(a) { b } else { a }")"#,

@@ -4,7 +4,7 @@ use gameday::{Error, Run, Scenario};
 
 use super::{scratch, web};
 
-/// `Threshold(step: Pods(2))`, with its other defaults.
+/// A Rhai script that reimplements the built-in autoscaler `Threshold(step: Pods(2))` with its other defaults.
 const THRESHOLD: &str = "
 if first { state.out = -1e9; state.change = -1e9; }
 let wish = replicas;
@@ -25,7 +25,7 @@ fn value(run: &Run, name: &str) -> f64 {
 }
 
 #[test]
-fn a_script_that_restates_an_autoscaler_makes_the_same_decisions() {
+fn a_scripted_threshold_autoscaler_makes_the_same_decisions_as_the_built_in_one() {
     let scratch = scratch();
     scratch.write("rule.rhai", THRESHOLD);
     let run = |autoscaler: &str| web(&scratch).set("services.web.autoscaler", autoscaler).run().unwrap();
@@ -36,7 +36,7 @@ fn a_script_that_restates_an_autoscaler_makes_the_same_decisions() {
 }
 
 #[test]
-fn a_sweep_of_a_parameter_is_the_same_on_any_threads_and_in_shards() {
+fn a_sweep_of_a_script_parameter_is_identical_across_threads_and_shards() {
     let scratch = scratch();
     scratch.write("rule.rhai", &THRESHOLD.replace("wish += 2", "wish += floor(1 + 2 * random())"));
     let set = format!("services.web.autoscaler={SCRIPTED}");
@@ -62,14 +62,14 @@ fn a_sweep_of_a_parameter_is_the_same_on_any_threads_and_in_shards() {
     assert!(["two", "merged"].iter().all(|folder| scratch.read(&format!("{folder}/study.json")) == before));
     let points = &serde_json::from_str::<serde_json::Value>(&before).unwrap()["points"];
     assert_ne!(points[0]["digest"], points[1]["digest"]);
-    // The stored runs of another script are not reused.
+    // After the script is edited, the sweep must not reuse its stored runs.
     scratch.write("rule.rhai", &THRESHOLD.replace("wish += 2", "wish += 5"));
     sweep("--out one");
     assert_ne!(scratch.read("one/study.json"), before);
 }
 
 #[test]
-fn the_results_have_the_script_and_run_anywhere() {
+fn a_results_folder_includes_the_script_and_runs_without_the_original_file() {
     let scratch = scratch();
     scratch.write("rule.rhai", THRESHOLD);
     let set = format!("services.web.autoscaler={SCRIPTED}");
@@ -80,7 +80,7 @@ fn the_results_have_the_script_and_run_anywhere() {
 }
 
 #[test]
-fn an_error_gives_its_line_and_exit_code_3() {
+fn a_script_error_reports_its_line_and_exits_with_code_3() {
     let scratch = scratch();
     let set = r#"services.web.autoscaler=Script(file: "rule.rhai", max: 9)"#;
     for (code, message) in [
@@ -136,7 +136,7 @@ fn an_error_gives_its_line_and_exit_code_3() {
 }
 
 #[test]
-fn every_way_to_call_a_function_is_accepted() {
+fn script_validation_accepts_every_function_call_syntax() {
     let scratch = scratch();
     let code = r#"
         fn twice(n) { 2 * n }
@@ -154,7 +154,7 @@ fn every_way_to_call_a_function_is_accepted() {
 }
 
 #[test]
-fn a_setting_without_effect_is_refused() {
+fn unused_conflicting_or_unresolvable_script_settings_are_rejected() {
     let scratch = scratch();
     for (settings, message) in [
         (r#"code: "3", params: {"unused": 1}"#, "does not use `unused`"),
@@ -185,7 +185,7 @@ fn a_scripted_balancer_sees_the_calls_in_flight() {
 }
 
 #[test]
-fn a_script_that_restates_a_retry_makes_the_same_calls() {
+fn a_scripted_retry_policy_makes_the_same_calls_as_the_built_in_one() {
     let scratch = scratch();
     let failing = web(&scratch).set("duration", "1min").set("services.web.error_rate", "30%");
     let run = |policy: &str| failing.clone().set("workloads.users.policies", format!("[{policy}]")).run().unwrap();
@@ -198,7 +198,7 @@ fn a_script_that_restates_a_retry_makes_the_same_calls() {
 }
 
 #[test]
-fn a_scripted_verdict_keeps_state_and_rolls_back() {
+fn a_canary_analysis_script_keeps_state_between_checks_and_triggers_a_rollback() {
     let scratch = scratch();
     let code =
         "if first { state.bad = 0; } if canary.error_rate > stable.error_rate + 0.05 { state.bad += 1; } state.bad < 3";
@@ -213,7 +213,7 @@ fn a_scripted_verdict_keeps_state_and_rolls_back() {
 }
 
 #[test]
-fn a_verdict_sees_infinite_latency_and_fractions_of_counts() {
+fn a_canary_analysis_script_handles_infinite_latency_and_fractional_division() {
     let scratch = scratch();
     let rolls_back = |code: &str, error_rate: &str| {
         let analysis = format!(r#"Analysis(checks: [Script(code: "{code}")], interval: "10s")"#);
@@ -232,7 +232,7 @@ fn a_verdict_sees_infinite_latency_and_fractions_of_counts() {
 }
 
 #[test]
-fn a_balancer_can_start_its_search_at_infinity() {
+fn a_balancer_script_can_use_infinity_as_its_initial_minimum() {
     let scratch = scratch();
     let run = |start: &str| {
         let code = format!(

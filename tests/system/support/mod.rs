@@ -1,4 +1,4 @@
-//! The shared helpers, and those that need the binary.
+//! Helpers for the system tests: the shared test support, plus helpers that run the gameday binary.
 
 pub(crate) mod scratch;
 

@@ -27,14 +27,15 @@ impl Scratch {
         fs::read_to_string(self.0.join(file)).unwrap_or_else(|error| panic!("{file}: {error}"))
     }
 
-    /// Edits a file, which must contain `from`.
+    /// Replaces `from` with `to` in `file`. Panics if the file does not contain `from`.
     pub(crate) fn replace(&self, file: &str, from: &str, to: &str) {
         let text = self.read(file);
         assert!(text.contains(from), "{file} does not contain {from}");
         self.write(file, &text.replace(from, to));
     }
 
-    /// Runs space-separated arguments, checks the exit code and returns the output of both streams.
+    /// Runs gameday with the space-separated `arguments`, asserts its exit code, and returns standard output and
+    /// standard error together.
     #[track_caller]
     pub(crate) fn expect(&self, code: i32, arguments: &str) -> String {
         let (actual, output) = self.code_and_output(&arguments.split(' ').collect::<Vec<_>>());

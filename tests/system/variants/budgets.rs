@@ -28,7 +28,7 @@ fn system(test: &str) -> Scratch {
 }
 
 #[test]
-fn advise_starts_at_the_failing_check_and_counts_what_it_left() {
+fn advise_tries_the_failing_checks_service_first_and_counts_the_untested_changes() {
     let scratch = system("first");
     let advice: Value =
         serde_json::from_slice(&scratch.run(&["advise", "system.ron", "--runs", "30", "--format", "json"]).stdout)
@@ -41,7 +41,7 @@ fn advise_starts_at_the_failing_check_and_counts_what_it_left() {
     assert!(text.contains(&format!("{untested} changes were not tested.")), "{text}");
 }
 
-/// Sets its flag once more than a number of runs have been planned.
+/// A progress listener that sets its stop flag once more than the given number of runs have been planned.
 struct StopAfter(AtomicU64, AtomicBool);
 
 impl Progress for StopAfter {
@@ -64,22 +64,23 @@ fn recommend(scratch: &Scratch, set: &str, stop_after: u64) -> Option<Recommenda
 }
 
 #[test]
-fn a_stopped_advise_loads_nothing_more_and_does_not_judge_half_a_baseline() {
+fn a_stopped_advise_loads_no_more_candidates_and_gives_no_advice_from_a_partial_baseline() {
     let scratch = system("stopped");
     let found = recommend(&scratch, "replications=1", 3).unwrap();
     assert!(found.was_stopped && found.advice.cures.is_empty());
-    // The baseline, the tested changes, and one batch of two that was loaded but not run.
+    // The plan may contain only the baseline, the tested changes, and one batch of two that was loaded but not run.
     assert!(
         found.advice.tried.0 > 0 && found.plan.points.len() <= 1 + found.advice.tried.0 + 2,
         "{:?}",
         found.advice.tried
     );
-    // Only three of its replications are run, and an incident could be in any of the others.
+    // Expect no advice if only three of the baseline's ten replications ran, because any of the others could have an
+    // incident.
     assert!(recommend(&scratch, "replications=10", 3).is_none());
 }
 
 #[test]
-fn a_budget_includes_the_preparation() {
+fn the_time_budget_includes_preparation_before_the_first_run() {
     let scratch = system("spent");
     let text = scratch.expect(1, "advise system.ron --budget 1us");
     assert!(text.contains("too short to simulate the baseline, so no change was tested"), "{text}");
@@ -129,7 +130,8 @@ fn ctrl_c_ends_a_command_that_is_still_reading() {
     let scratch = system("reading");
     for arguments in [["check", "/dev/stdin"], ["import", "-"]] {
         let mut child = scratch.command(&arguments).stdin(Stdio::piped()).spawn().unwrap();
-        // This is more than a pipe holds, so the command has started to read. The pipe stays open.
+        // Write more than the pipe's buffer holds, which proves that the command has started reading. Keep the pipe
+        // open so that it waits for more.
         let mut input = child.stdin.take().unwrap();
         input.write_all("# comment\n".repeat(30_000).as_bytes()).unwrap();
         interrupt(child);

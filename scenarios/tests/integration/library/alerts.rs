@@ -85,7 +85,8 @@ fn a_silenced_alert_does_not_page() {
         let results = support::run("noisy-pager", &["duration=15min", "workloads.customers.rate=100/s", &silence]);
         results.figure("pager", "", "messages").expect("there is a pager").value
     };
-    // The zone is lost at minute 10. The error alert pages in both cases.
+    // The zone is lost at minute 10, so only the silence that starts at minute 9 covers it. The error alert pages in
+    // both cases.
     assert_eq!((messages("0s"), messages("9min")), (13.0, 1.0));
 }
 

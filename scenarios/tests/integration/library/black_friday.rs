@@ -5,7 +5,7 @@ use sim_core::results::Results;
 use super::metrics::{OPTIMISED, assert_between, at, mean_between, peak, points, share_ok, value};
 use crate::support;
 
-/// The scale of the simulated shop. Unoptimised builds use a tenth.
+/// The factor by which the scenario's replicas and traffic are scaled. Unoptimised builds simulate a tenth.
 const SIZE: f64 = if OPTIMISED { 1.0 } else { 0.1 };
 
 const FIXED: &str = "services.shop.autoscaler=None";
@@ -41,7 +41,7 @@ fn an_autoscaler_follows_traffic_from_100_replicas_to_1000_and_back() {
     let [desired, ready] = ["desired", "ready"].map(|column| points(&results, "replicas", "shop", column));
     for replicas in [&desired, &ready] {
         assert_eq!(at(replicas, 300.0), 100.0 * SIZE);
-        // One minute into the surge, at the peak, and at the end.
+        // Check the replica count one minute into the surge, at the peak, and at the end.
         assert_between(at(replicas, 360.0), 450.0 * SIZE, 550.0 * SIZE);
         assert_between(at(replicas, 620.0), 1_000.0 * SIZE, 1_000.0 * SIZE);
         assert_between(at(replicas, 1_200.0), 1_000.0 * SIZE, 1_000.0 * SIZE);

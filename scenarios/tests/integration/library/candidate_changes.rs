@@ -8,8 +8,8 @@ use language::text::Source;
 use super::metrics::value;
 use crate::support;
 
-/// The scenario, overrides that break or shorten it, the metric, the fix that its comment recommends, and the override
-/// of the candidate change.
+/// A test case: the scenario's name, overrides that break or shorten it, the metric to improve, the fix that the
+/// scenario's header comment recommends, and the override that `advise` must propose.
 type KnownFix = (&'static str, &'static [&'static str], &'static str, &'static str, &'static str);
 
 /// The fraction of the recommended fix's improvement that a candidate change must achieve.
@@ -165,7 +165,7 @@ fn advise_proposes_the_known_model_serving_and_release_fixes() {
     assert_offered(MODELS_AND_DELIVERY);
 }
 
-/// This needs a test because `advise` silently omits a built-in candidate that does not parse.
+/// `advise` silently omits a built-in candidate change that does not parse, so only this test would reveal one.
 #[test]
 fn every_candidate_parses_and_keeps_the_faults() {
     for (name, ..) in [CONTROL, RESILIENCE, DATA, MODELS_AND_DELIVERY].concat() {

@@ -56,7 +56,7 @@ fn a_crashing_pod_restarts_with_exponential_backoff() {
     assert_eq!(value(&results, "cluster", "", "healing.restart.killed.succeeded"), 5.0);
     let refused =
         value(&results, "workload", "w", "failed.no_backend") + value(&results, "workload", "w", "failed.refused");
-    // 150 s without a replica, at 10 req/s.
+    // The backoff delays add up to 150 s without a replica, so about 1,500 requests fail at 10 req/s.
     assert!((1_400.0..1_600.0).contains(&refused), "{refused}");
 }
 
@@ -184,7 +184,7 @@ fn offered_load_counts_calls_when_they_start() {
     assert_eq!(column("calls", "shop", "calls"), column("traffic", "w", "offered"));
     assert!(column("calls", "shop", "failed").iter().any(|failed| *failed > 300.0));
     let [begun, ok, failed] = ["requests", "ok", "failed"].map(|name| value(&results, "service", "shop", name));
-    // Still in flight at the end are the 100 req/s that were queued during the last ten seconds.
+    // About 1,000 requests are still in flight at the end: 100 req/s were queued during the last ten seconds.
     assert!((900.0..1_100.0).contains(&(begun - ok - failed)), "{begun} {ok} {failed}");
 }
 
@@ -200,7 +200,7 @@ fn a_dead_node_counts_towards_neither_capacity_nor_requests() {
     // Pods request 8 of 16 cores at first, 4 of the remaining 8 after the node loss, and all 8 once the lost pods are
     // replaced.
     assert_eq!([30.0, 180.0, 590.0].map(requested), [50.0, 50.0, 100.0]);
-    // The scenario does not model memory usage.
+    // No memory usage is reported, because the scenario does not model it.
     assert!(results.figure("cluster", "", "memory.used").is_none());
     assert!(at(&results, "cluster", "", "memory_used", 30.0).is_nan());
     // The nodes never return, so their recovery counts as unfinished, not as failed.

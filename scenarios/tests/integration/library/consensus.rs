@@ -103,7 +103,7 @@ fn a_rolling_restart_transfers_leadership_without_downtime() {
     let (elections, leaderless, all_failed) = run(&["actions=[]", &power]);
     assert_eq!((elections, all_failed), (2.0, 0.0));
     assert_between(leaderless, 2.0, 4.2);
-    // Two of the three members are down at the same time.
+    // Restarting the second member early takes two of three members down at once, which loses the quorum.
     let early = r#"actions[1].when=At("75s")"#;
     assert!(run(&[early]).2 > 2_000.0);
     assert_eq!(run(&[early, "components.config.group.members=5"]).2, 0.0);

@@ -29,7 +29,7 @@ fn overrides(line: &str) -> Vec<String> {
 }
 
 #[test]
-fn every_scenario_has_a_short_version() {
+fn every_library_scenario_is_listed_in_short_scenarios() {
     let files =
         std::fs::read_dir(support::folder()).expect("the library's folder").map(|entry| entry.expect("an entry"));
     let mut names: Vec<String> =
@@ -191,7 +191,8 @@ fn counts_add_up_and_confidence_intervals_stay_in_range() {
 
 #[test]
 fn no_metric_includes_the_warm_up() {
-    // Every attempt is started by one server. The counts differ only by attempts queued at the start or end.
+    // The servers' counts must add up to the service's attempts, apart from those still queued at the start or end of
+    // the measured period.
     let results =
         support::run("balancers", &["duration=20s", "warm_up=15s", "services.web.balancer=LeastConnections()"]);
     let taken: f64 = (0..10).map(|server| value(&results, &format!("web[{server}]"), "taken")).sum();

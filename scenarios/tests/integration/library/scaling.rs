@@ -80,7 +80,8 @@ fn autoscaling_costs_two_fifths_of_a_fleet_sized_for_the_peak() {
     let results = world_cup(HPA, &[]);
     assert_eq!(results.requests, 7_520_765);
     assert_between(value(&results, "site", "replica_hours"), 330.0, 345.0);
-    // Six seeds gave 48,000 to 108,000, depending on when the last replicas before the kick-off were requested.
+    // The range is wide because six seeds gave 48,000 to 108,000 failures, depending on when the autoscaler last scaled
+    // out before the match's kick-off.
     assert_between(value(&results, "visitors", "failed"), 40_000.0, 120_000.0);
     let failed = points(&results, "regions", "europe", "failed");
     let kick_off = |t: f64| (52_200.0..=53_700.0).contains(&t) || (68_400.0..=69_900.0).contains(&t);

@@ -13,7 +13,8 @@ use sim_core::results::{DegradedPeriod, Results, Verdict};
 use super::{Subject, overrides};
 use crate::support::generated::{Case, seeds};
 
-/// The budget of `advise`. A generated system offers 200 to 1,500 candidates, so the order matters.
+/// The `--runs` budget for `advise`. A generated system has 200 to 1,500 candidate changes, so the order in which they
+/// are tried matters.
 const RUNS: u32 = 60;
 
 /// The results of the harmed system with these overrides. `None` if they make it invalid.
@@ -30,7 +31,7 @@ fn damage(before: &Results, after: &Results) -> Vec<String> {
         let [old, new] = [before, after].map(|results| {
             results.troubles.iter().filter(|incident| incident.harm() == **harm).map(DegradedPeriod::size).sum::<u64>()
         });
-        // Counts differ a little between configurations, even on identical traffic.
+        // Allow a 5% increase, because counts differ a little between configurations even on identical traffic.
         (old == 0 || harm.is_permanent()) && 20 * new > 21 * old
     };
     broken
@@ -43,7 +44,8 @@ fn meets_slo(results: &Results) -> bool {
     results.checks.iter().all(|check| check.slo().is_none() || check.verdict != Verdict::Fail)
 }
 
-/// A safe candidate at the true root cause that restores the SLO, found by trying them all.
+/// Tries every candidate change at the true root cause, and returns one that is safe and restores the SLO, if there is
+/// one.
 fn missed_fix(case: &Case, baseline: &Results, rejected: &[Vec<&str>]) -> Option<Vec<String>> {
     let scenario = case.load(&case.harmed).scenario;
     let all = scenario.candidate_changes().into_iter().map(|change| vec![change]).chain(scenario.raised_limits());
@@ -53,13 +55,13 @@ fn missed_fix(case: &Case, baseline: &Results, rejected: &[Vec<&str>]) -> Option
     sets.find(|set: &Vec<String>| {
         let set: Vec<&str> = set.iter().map(String::as_str).collect();
         let fixes = |after: Results| meets_slo(&after) && damage(baseline, &after).is_empty();
-        // A fix must not depend on the luck of one replication.
+        // Confirm the fix with three replications, so that one lucky replication is not enough.
         let holds = || simulate(case, &[&set[..], &["replications=3"]].concat()).is_some_and(|all| meets_slo(&all));
         !rejected.contains(&set) && simulate(case, &set).is_some_and(fixes) && holds()
     })
 }
 
-/// What is wrong with the advice for one system, if anything.
+/// Runs `advise` on the system generated from `seed`, and describes what is wrong with its advice, if anything.
 fn fault(seed: u64) -> Option<String> {
     let case = Case::generate(seed);
     let advice = Subject::new(&format!("generated-{seed}"), &case.harmed).json(RUNS, &[]);
@@ -69,7 +71,8 @@ fn fault(seed: u64) -> Option<String> {
     let after = meets_slo(&changed);
     eprintln!("seed {seed}: {} at {:?}: {first:?}; meets the SLO: {before}, then {after}", case.change, case.places);
     let damage = damage(&baseline, &changed);
-    // This test judges checks and harm by itself. It takes over only the rejections that it cannot see.
+    // Accept a rejection by `advise` only for reasons that this test cannot verify. It evaluates checks and harm
+    // independently.
     let is_visible =
         |reason: &Value| ["breaks_check", "worsens_check", "increases_harm"].iter().any(|kind| reason["kind"] == *kind);
     let rejected = advice["rejected"].as_array().unwrap().iter();

@@ -1,4 +1,5 @@
-//! A candidate that cannot be evaluated, or that evades the test, is reported and does not end the command.
+//! Tests that `gameday advise` reports, and continues after, a candidate change that cannot be evaluated or that alters
+//! the load, faults or checks.
 
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};

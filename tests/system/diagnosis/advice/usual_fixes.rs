@@ -58,9 +58,10 @@ fn advise_finds_the_usual_fixes_for_connections() {
     }
 }
 
-/// The redeliveries of the baseline hide a larger backlog than the one that remains without them.
+/// In the baseline, redeliveries hide a large backlog. Fixing them reveals a smaller backlog, which must not count as
+/// new harm.
 #[test]
-fn a_smaller_backlog_is_not_new_harm() {
+fn advise_accepts_a_redelivery_fix_that_reveals_a_smaller_backlog() {
     let text = r#"Scenario(
         name: "prefetch", duration: "8min",
         components: { "jobs": Queue(to: "worker/do", prefetch: 10, visibility_timeout: "30s") },

@@ -29,7 +29,7 @@ fn search(test: &str, bounds: &str, more: &[&str]) -> (i32, Value) {
 }
 
 #[test]
-fn an_outage_of_an_optional_cache_is_found() {
+fn search_finds_that_losing_an_optional_cache_fails_requests() {
     let (code, found) =
         search("search-cache", r#"faults: ["LoseNodes"], targets: ["pages"]"#, &["--expect", "ok_share > 99%"]);
     let fault = found["finding"]["faults"][0].as_str().unwrap_or_default();
@@ -37,7 +37,7 @@ fn an_outage_of_an_optional_cache_is_found() {
 }
 
 #[test]
-fn a_broker_without_a_fallback_is_only_slowed_down() {
+fn search_injects_latency_but_no_partition_into_a_broker_without_a_fallback() {
     let bounds = r#"faults: ["Partition", "Latency"], targets: ["mails"], delay: "10ms""#;
     let (code, held) = search("search-broker", bounds, &[]);
     assert_eq!((code, &held["essential_components"]), (0, &json!(["mails"])), "{held}");

@@ -24,37 +24,37 @@ fn assert_only(name: &str, kind: &str, (harm, roots): (Harm, &[&str]), fault: &s
 }
 
 #[test]
-fn a_drain_finds_a_budget_that_allows_no_eviction() {
+fn an_injected_drain_exposes_a_disruption_budget_that_allows_no_eviction() {
     let fault = r#"(what: Drain, target: (service: "db", count: 1), when: At("12s"))"#;
     assert_only("drain", "Drain", (Harm::BlockedDrain, &["db"]), fault);
 }
 
 #[test]
-fn memory_pressure_finds_a_crash_loop() {
+fn injected_memory_pressure_exposes_a_crash_loop() {
     let fault = r#"(what: MemoryStress("175MiB"), target: (service: "recs"), when: At("12s"), lasts: "38s")"#;
     assert_only("memory", "MemoryStress", (Harm::DegradedResponses, &["recs"]), fault);
 }
 
 #[test]
-fn a_dns_failure_finds_a_gap_in_the_retries() {
+fn search_finds_that_a_dns_failure_causes_dead_letters() {
     let fault = r#"(what: DnsFailure(share: "50%"), target: (service: "smtp"), when: At("30s"), lasts: "1s")"#;
     assert_only("dns", "DnsFailure", (Harm::DeadLetters, &["smtp"]), fault);
 }
 
 #[test]
-fn an_expired_certificate_finds_a_gap_in_the_retries() {
+fn search_finds_that_an_expired_certificate_causes_dead_letters() {
     let fault = r#"(what: ExpiredCertificate, target: (service: "smtp"), when: At("30s"), lasts: "1s")"#;
     assert_only("certificate", "ExpiredCertificate", (Harm::DeadLetters, &["smtp"]), fault);
 }
 
 #[test]
-fn a_surge_finds_a_tight_rate_limit() {
+fn an_injected_traffic_surge_exposes_a_tight_rate_limit() {
     let fault = r#"(do: Load(workload: "users", to: "300%"), when: At("10s"), lasts: "5s")"#;
     assert_only("surge", "Load", (Harm::DeadLetters, &["users", "mailer", "smtp"]), fault);
 }
 
 #[test]
-fn a_surge_is_added_to_the_scenarios_own_actions_and_is_remembered() {
+fn a_surge_finding_keeps_the_scenarios_actions_and_is_retried_by_the_next_search() {
     let own = r#"actions=[(do: Scale(service: "smtp", to: 3), when: At("5s"))]"#;
     let arguments = ["--set", own, "--set", r#"search.faults=["Load"]"#];
     let search = Search::new("own-actions", "search/surge", &arguments);
@@ -66,7 +66,7 @@ fn a_surge_is_added_to_the_scenarios_own_actions_and_is_remembered() {
 }
 
 #[test]
-fn an_outage_of_a_single_point_of_failure_is_not_held_against_an_slo() {
+fn a_search_with_an_slo_goal_skips_faults_that_take_down_a_single_point_of_failure() {
     let search = Search::new("confined", "search/drain", &["--expect", "ok_share > 50%", "--runs", "4"]);
     assert_eq!(search.data["scope"]["untested"]["no_redundancy"], json!(["DnsFailure", "ExpiredCertificate"]));
 }

@@ -23,7 +23,7 @@ const SEEDS: u64 = 25;
 /// The default limit of `gameday search`. A search without a finding counts as this many runs.
 const RUNS_MAX: u64 = 300;
 
-/// The runs until the first finding is confirmed, if there is one.
+/// Returns the number of runs that a search needs to confirm its first violation, or `None` if it finds none.
 fn runs_to_find((name, goal): (&str, &str), seed: u64, strategy: Strategy) -> Option<u64> {
     let file = path(&format!("search/{name}.ron"));
     let mut subject = Subject::read(&file, &[format!("seed={seed}")], &[goal.to_owned()]).unwrap();
@@ -67,7 +67,7 @@ fn random_and_guided_search_are_compared() {
 }
 
 #[test]
-fn guidance_changes_only_the_later_schedules() {
+fn guided_search_starts_with_the_same_schedules_as_random_search_and_then_diverges() {
     let injected = |more: &[&str]| {
         let arguments = [&["--expect", "ok_share > 1%"], more].concat();
         Search::new("guided", "search/cold-cache", &arguments).data["scope"].clone()

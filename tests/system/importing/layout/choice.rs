@@ -1,4 +1,4 @@
-//! Choosing the application among the other projects of a repository.
+//! Tests how `gameday import` picks the application in a repository that also contains other projects.
 
 use super::{commands, compose, deployment, repository, services, summary};
 
@@ -9,7 +9,7 @@ fn deployments(names: &[&str]) -> String {
 }
 
 #[test]
-fn tests_tools_and_monitoring_never_replace_the_application() {
+fn test_tool_and_monitoring_deployments_are_never_imported_instead_of_the_application() {
     let fixture = deployments(&["a", "b", "c"]);
     let stack = compose("a", 1);
     let monitoring = deployments(&["prometheus", "grafana", "loki"]);
@@ -37,7 +37,7 @@ fn tests_tools_and_monitoring_never_replace_the_application() {
 }
 
 #[test]
-fn the_compose_file_with_the_application_is_added_to_the_stores() {
+fn import_adds_the_application_compose_file_if_the_default_one_has_only_data_stores() {
     let scratch = repository("stores-first", &[("compose.yaml", STORES), ("compose.full.yaml", &compose("shop", 4))]);
     assert!(services(&summary(&scratch, ".")).contains("shop=4"));
 }
@@ -53,7 +53,7 @@ fn the_profile_option_is_suggested_for_an_application_behind_a_profile() {
 }
 
 #[test]
-fn the_format_does_not_decide_between_two_systems() {
+fn import_does_not_prefer_kubernetes_over_compose_when_they_describe_different_systems() {
     let files = [("k8s/bridge.yaml", &*deployment("bridge", 2)), ("compose.yaml", &compose("shop", 4))];
     let scratch = repository("two-systems", &files);
     assert_eq!(commands(&scratch.expect(1, "import .")), ["gameday import k8s", "gameday import compose.yaml"]);
@@ -88,7 +88,7 @@ fn a_deployment_without_its_config_map_is_not_chosen_over_a_complete_one() {
 }
 
 #[test]
-fn the_merge_of_neighbouring_charts_is_listed_last() {
+fn the_command_that_merges_sibling_charts_is_suggested_last() {
     let scratch = repository("merge-last", &[]);
     for name in ["shop", "wiki"] {
         scratch.write(&format!("charts/{name}/Chart.yaml"), &super::rendering::chart_file(name));

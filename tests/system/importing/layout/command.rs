@@ -66,7 +66,7 @@ fn the_summary_of_a_large_system_is_bounded() {
 }
 
 #[test]
-fn strict_fails_on_a_setting_that_affects_traffic() {
+fn a_strict_import_fails_on_an_unmodelled_setting_that_affects_traffic() {
     let scratch = repository("strict", &[("api.yaml", &deployment("api", 2))]);
     scratch.expect(0, "import api.yaml --strict --out complete.ron");
     scratch.replace("api.yaml", "  replicas: 2\n", "  replicas: 2\n  unheardOf: 1\n");
@@ -79,7 +79,7 @@ fn strict_fails_on_a_setting_that_affects_traffic() {
 }
 
 #[test]
-fn nothing_is_written_for_an_empty_import_or_over_a_file() {
+fn import_writes_nothing_if_it_finds_no_workload_or_the_output_file_exists() {
     let settings = "apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: settings\n";
     let files = [("empty/a.yaml", settings), ("api.yaml", &deployment("api", 2)), ("mine.ron", "mine")];
     let scratch = repository("empty", &files);

@@ -42,7 +42,7 @@ fn the_manifests_and_rules_of_a_monorepo_form_one_system() {
 }
 
 #[test]
-fn equal_choices_fail_with_a_command_for_each() {
+fn an_import_with_equally_likely_projects_fails_and_suggests_a_command_for_each() {
     let scratch = repository(
         "ambiguous",
         &[("shop/compose.yaml", &compose("shop", 2)), ("blog/compose.yaml", &compose("blog", 3))],
@@ -64,7 +64,7 @@ fn equal_choices_fail_with_a_command_for_each() {
 }
 
 #[test]
-fn compose_files_are_stacked_as_compose_does() {
+fn compose_override_files_are_merged_as_in_docker_compose() {
     let replicas = |count: u32| format!("services:\n  web:\n    deploy:\n      replicas: {count}\n");
     let scratch = repository(
         "compose",
@@ -88,7 +88,7 @@ fn compose_files_are_stacked_as_compose_does() {
 }
 
 #[test]
-fn compose_takes_profiles_and_variables() {
+fn a_compose_import_applies_profiles_and_env_files() {
     let file = "services:
   web: { image: web, deploy: { replicas: '${COUNT:?}' } }
   search: { image: search, profiles: [full] }
@@ -176,7 +176,7 @@ fn formats_are_detected_by_content() {
 }
 
 #[test]
-fn unsupported_products_are_named() {
+fn import_names_the_product_of_an_unsupported_configuration_file() {
     let release = "apiVersion: helm.toolkit.fluxcd.io/v2\nkind: HelmRelease\nmetadata:\n  name: api\n";
     let application = "apiVersion: argoproj.io/v1alpha1\nkind: Application\nmetadata:\n  name: api\n";
     let cases = [
@@ -201,7 +201,7 @@ fn unsupported_products_are_named() {
 }
 
 #[test]
-fn a_shared_object_joins_files_and_a_stray_patch_replaces_nothing() {
+fn files_that_share_an_object_are_imported_together_and_an_unreferenced_patch_is_ignored() {
     let shared = "---\napiVersion: v1\nkind: ConfigMap\nmetadata: {name: shared}\n";
     let patch = "apiVersion: apps/v1\nkind: Deployment\nmetadata:\n  name: api\nspec:\n  replicas: 9\n";
     let scratch = repository(
@@ -239,7 +239,7 @@ fn the_search_for_dockerfiles_and_code_follows_no_links_to_folders() {
 }
 
 #[test]
-fn an_example_inside_a_repository_has_its_own_dockerfiles() {
+fn importing_an_examples_folder_finds_the_dockerfiles_inside_it() {
     let api = deployment("api", 2);
     let files = [(".git/HEAD", ""), ("examples/shop/api.yaml", &api), ("examples/shop/api/Dockerfile", "FROM x")];
     let imported = summary(&repository("example-builds", &files), "examples/shop").to_string();

@@ -19,7 +19,8 @@ pub(super) fn has(tool: &str) -> bool {
     is_there
 }
 
-/// The exit code and standard error of an import on a machine without the tools.
+/// Runs an import with an empty PATH, so that Helm and Kustomize are unavailable. Returns the exit code and standard
+/// error.
 fn without_tools(scratch: &Scratch, path: &str) -> (i32, String) {
     let output = scratch.command(&["import", path]).env("PATH", "").output().unwrap();
     (output.status.code().unwrap(), String::from_utf8(output.stderr).unwrap())
@@ -132,7 +133,7 @@ fn patches_and_templates_are_never_read_unrendered() {
     let output = scratch.expect(1, "import chart/values-prod.yaml");
     assert_eq!(commands(&output), ["gameday import chart --values chart/values-prod.yaml"]);
 
-    // No other project takes the place of a chart that cannot be rendered.
+    // If a chart cannot be rendered, the import fails instead of falling back to other manifests.
     scratch.write("k8s/api.yaml", &deployment("api", 3));
     let (code, output) = without_tools(&scratch, ".");
     assert!(code == 1 && output.contains("helm template shop chart"), "{output}");
@@ -140,7 +141,7 @@ fn patches_and_templates_are_never_read_unrendered() {
 }
 
 #[test]
-fn anything_that_kustomize_would_download_is_refused_first() {
+fn remote_kustomize_references_are_rejected_before_rendering() {
     let scratch = overlays("remote");
     let transformer =
         "apiVersion: builtin\nkind: PatchTransformer\nmetadata: {name: a}\npath: https://example.invalid/a\n";
@@ -177,7 +178,7 @@ fn a_chart_is_rendered_with_its_values() {
 }
 
 #[test]
-fn dependencies_are_never_downloaded_and_the_tree_is_not_modified() {
+fn rendering_a_chart_neither_downloads_dependencies_nor_modifies_the_repository() {
     if !has("helm") {
         return;
     }
@@ -206,7 +207,7 @@ fn dependencies_are_never_downloaded_and_the_tree_is_not_modified() {
 }
 
 #[test]
-fn a_failed_rendering_gives_a_working_command_and_no_secret() {
+fn a_failed_helm_render_suggests_a_working_command_and_hides_secrets() {
     if !has("helm") {
         return;
     }

@@ -1,13 +1,15 @@
-//! A marker is planted wherever a secret can be, and all output is searched for it.
+//! Tests that `gameday import` leaks no secrets, by putting a marker string wherever a secret can be and searching all
+//! output for it.
 
 use super::rendering::{chart_file, has};
 use super::{deployment, repository, summary};
 use crate::support::scratch::Scratch;
 
-/// A short word and a number, as the least conspicuous secrets.
+/// The fake secrets: a short word and a number, because those are the hardest to recognise as secrets.
 const MARKERS: [&str; 2] = ["qzx", "73519"];
 
-/// Plants each marker in place of `SECRET`, and returns the last output. It must not have the marker or its base64.
+/// Imports `files` with `SECRET` replaced by each marker in turn, and asserts that neither the marker nor its base64
+/// appears in the output. Returns the last output.
 #[track_caller]
 fn import_without_leak(test: &str, code: i32, files: &[(&str, &str)]) -> String {
     let scratch: Scratch = repository(test, &[]);
@@ -16,7 +18,7 @@ fn import_without_leak(test: &str, code: i32, files: &[(&str, &str)]) -> String 
         files.iter().for_each(|(file, text)| scratch.write(file, &text.replace("SECRET", marker)));
         for options in ["--format json", "--verbose"] {
             output = scratch.expect(code, &format!("import . {options}"));
-            // The name of the temporary folder has a process ID, which could be the number.
+            // Remove the temporary folder's name first, because its process ID could match the numeric marker.
             let lower = output.replace(scratch.0.file_name().unwrap().to_str().unwrap(), "").to_lowercase();
             let mut lines =
                 lower.lines().filter(|line| [marker, "cxp4", "nzm1mtk"].iter().any(|needle| line.contains(needle)));
@@ -27,7 +29,7 @@ fn import_without_leak(test: &str, code: i32, files: &[(&str, &str)]) -> String 
 }
 
 #[test]
-fn manifests_show_no_secret() {
+fn importing_manifests_leaks_no_secret() {
     let manifests = r#"apiVersion: v1
 kind: Secret
 metadata:
@@ -96,7 +98,7 @@ spec: { defaultBackend: { service: { name: api, port: { number: 80 } } } }
 }
 
 #[test]
-fn compose_shows_no_secret_and_no_host_of_an_env_file() {
+fn importing_compose_leaks_no_secret_and_no_host_from_an_env_file() {
     let compose = "services:
   web:
     image: web
@@ -132,14 +134,14 @@ fn compose_shows_no_secret_and_no_host_of_an_env_file() {
 }
 
 #[test]
-fn a_service_that_an_env_file_names_is_still_called() {
+fn a_service_url_in_an_env_file_is_imported_as_a_call() {
     let compose = "services: { web: { image: web, env_file: .env }, stock: { image: stock } }";
     let scratch = repository("env-service", &[("compose.yaml", compose), (".env", "STOCK_URL=http://stock:80\n")]);
     assert_eq!(summary(&scratch, ".")["calls"][0]["to"], "stock");
 }
 
 #[test]
-fn errors_of_helm_show_no_value() {
+fn helm_error_messages_hide_chart_values() {
     if !has("helm") {
         return;
     }
@@ -161,7 +163,7 @@ fn errors_of_helm_show_no_value() {
 }
 
 #[test]
-fn errors_of_kustomize_show_no_value() {
+fn kustomize_error_messages_hide_secret_values() {
     if !has("kustomize") {
         return;
     }

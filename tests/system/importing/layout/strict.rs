@@ -1,4 +1,5 @@
-//! Input that is dropped and could describe traffic fails `--strict`, and is in the scenario's `not_modelled`.
+//! Tests that skipped input which could affect traffic makes `import --strict` fail, and is listed in the scenario's
+//! `not_modelled`.
 
 use super::{compose, deployment, repository, summary};
 use crate::support::scratch::Scratch;
@@ -108,7 +109,7 @@ fn a_kustomize_patch_needs_no_api_version() {
 }
 
 #[test]
-fn another_format_with_a_kind_is_not_misspelt() {
+fn a_non_kubernetes_document_with_a_kind_is_not_reported_as_misspelt() {
     let (api, entity) = (deployment("api", 2), "apiVersion: v3\nkind: service\nmetadata:\n  name: api\n");
     let both = format!("{api}---\n{entity}");
     let files = [("a/api.yaml", &*api), ("a/entity.datadog.yaml", entity), ("b/all.yaml", &both)];
