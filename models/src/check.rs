@@ -100,7 +100,8 @@ impl World {
     /// Checks that a replica is within its capacity, and holds no requests unless it is running.
     fn check_replica(&self, id: ReplicaId) {
         let replica = &self.servers[id];
-        // Requests admitted before a capacity change may exceed the new limits.
+        // Skip the capacity checks if the limits were changed during the run: requests admitted earlier may exceed the
+        // new ones.
         let was_resized = self.chaos.has_resized(replica.service);
         if !was_resized {
             assert!(replica.busy <= replica.workers, "{id:?} has more requests in service than workers");

@@ -118,7 +118,7 @@ impl ScriptAnalysis {
         self.may_lack_value |= OPTIONAL_RESULTS.contains(&name);
         let is_equality = ["==", "!="].contains(&name);
         self.compares_booleans |= COMPARISONS.contains(&name) && call.args.iter().any(is_boolean);
-        // `outcome in [...]` is a call of `contains`.
+        // Treat `contains` as a comparison too, because Rhai parses `outcome in [...]` as a call of it.
         if (is_equality || name == "contains") && call.args.iter().any(is_outcome) {
             call.args.iter().for_each(|operand| self.compare_with_outcome(operand));
         }
@@ -157,7 +157,8 @@ impl ScriptAnalysis {
                 continue;
             }
             let is_foreign = foreign.contains(name);
-            // The receiver is the first argument of a built-in method, but `this` in a function of the script.
+            // Do not count the receiver among a built-in method's parameters. Script functions need no such correction,
+            // as they receive it as `this`.
             let built_in = built_in.iter().filter(|(known, _)| known == name && !is_foreign);
             let built_in = built_in.filter_map(|(_, count)| count.checked_sub(usize::from(*is_method)));
             let own =

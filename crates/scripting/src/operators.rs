@@ -50,7 +50,7 @@ pub(crate) fn strict(mut engine: Engine) -> Engine {
     engine
 }
 
-/// As in Rhai, numbers are equal if they differ only by a rounding error.
+/// Compares two floats, treating them as equal if they differ only by a rounding error, as Rhai does.
 fn order(x: f64, y: f64) -> Option<Ordering> {
     let scale = if x * y == 0.0 { 1.0 } else { x.abs().max(y.abs()) };
     if (x - y).abs() / scale <= f64::EPSILON { Some(Ordering::Equal) } else { x.partial_cmp(&y) }

@@ -10,7 +10,7 @@ pub(crate) fn check_result(text: &Text, ast: &AST) -> Result<(), LintError> {
     if let Some(at) = discarded(ast.statements(), true) {
         return Err(LintError::new(at, "this value is not used; add `return` before it, or `else` after its block"));
     }
-    // `throw` is a `Return` with the flag `BREAK`.
+    // Do not count `throw` as returning a value. Rhai represents it as a `Return` with the flag `BREAK`.
     let returns =
         |statement: &Stmt| matches!(statement, Stmt::Return(Some(_), flags, _) if !flags.contains(ASTFlags::BREAK));
     if ends_in_value(ast.statements()) || ast.statements().iter().any(|statement| has_statement(statement, returns)) {

@@ -42,7 +42,7 @@ impl Retrying {
         self.script.set("attempt", i64::from(call.memo.count));
         self.script.set("status", i64::from(status));
         self.script.set("priority", i64::from(call.priority));
-        // These are floats, so that `retries / calls` is not rounded down to 0.
+        // Pass the counts as floats, so that `retries / calls` in a script is not rounded down to 0.
         self.script.set("calls", self.calls as f64);
         self.script.set("retries", self.retries as f64);
         self.script.set("outcome", outcome.label());

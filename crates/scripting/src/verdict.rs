@@ -39,7 +39,7 @@ pub(crate) fn judge(mut script: Instance, [stable, canary]: &[Observed; 2], stat
 fn metrics(seen: &Observed) -> Map {
     let latency = |rank| if seen.latency.is_empty() { f64::INFINITY } else { seen.latency.quantile(rank) as f64 / 1e9 };
     let amounts = [
-        // These are floats, so that `errors / requests` is not rounded down to 0.
+        // Pass the counts as floats, so that `errors / requests` in a script is not rounded down to 0.
         ("requests", seen.requests as f64),
         ("errors", seen.errors as f64),
         ("error_rate", seen.error_rate().unwrap_or(0.0)),

@@ -168,7 +168,7 @@ impl ScheduledFault {
             (Some(part), Extent::Members(count)) => format!(", target: (component: {part:?}, count: {count})"),
             (None, Extent::Members(count)) => format!(", target: (count: {count})"),
             (None, _) => String::new(),
-            // The replica is cut off from the other replicas, but not from its callers.
+            // Partition the pod from the other replicas of its service, but not from its callers.
             (Some(part), Extent::Pod(pod)) if self.kind == Kind::Partition => {
                 format!(", from: (service: {part:?}, pod: {pod}), target: (service: {part:?})")
             }

@@ -152,7 +152,8 @@ impl Faults {
         if let Some(other) = bounds.faults.iter().find(|kind| !known.contains(kind)) {
             return Err(BoundsError::Unsupported { kind: other.clone(), supported: known.to_vec() });
         }
-        // Taking down a single point of failure is only informative for safety goals, with explicitly listed faults.
+        // Protect single points of failure from being taken down, unless the user listed the faults and all goals are
+        // safety goals. Otherwise the outage would be a trivial finding.
         let is_listed = !bounds.faults.is_empty();
         let is_protected = !is_listed || !goals.iter().all(Goal::is_never);
         let protected = if is_protected { dependencies(scenario) } else { Default::default() };

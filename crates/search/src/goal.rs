@@ -74,7 +74,8 @@ enum Kind {
 #[derive(Clone, Debug, PartialEq)]
 pub struct Goal {
     kind: Kind,
-    /// `None` for harm and for the guarantees of Raft, which every run reports without a check.
+    /// The `expect` entry that checks this goal. `None` for goals on harm or on Raft's guarantees, which every run
+    /// reports without a check.
     pub(crate) expect: Option<Expect>,
 }
 

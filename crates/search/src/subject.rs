@@ -52,7 +52,7 @@ pub struct Subject {
     pub given: Loaded,
     /// Whether the file's own faults are injected in every run, because its actions or releases wait for them.
     pub keeps_faults: bool,
-    /// The goals.
+    /// The goals that the search tries to violate.
     pub goals: Vec<Goal>,
     /// The file's SLOs that are not goals.
     objectives: Vec<Expect>,
@@ -176,7 +176,8 @@ impl Subject {
         let control = |subject: &Subject| subject.control(&subject.case(Vec::new()));
         subject.keeps_faults = subject.template.load(&control(&subject)).is_err();
         if subject.keeps_faults && subject.template.load(&control(&subject)).is_err() {
-            // The user did not write these overrides, so the errors are shown in the edited file.
+            // Load the edited text to report its errors, so that they point into the file rather than at overrides that
+            // the user did not write.
             subject.load(&subject.text(&control(&subject)))?;
         }
         Ok(subject)
@@ -201,7 +202,7 @@ impl Subject {
     ///
     /// # Errors
     ///
-    /// As [`gameday_analysis::parse`].
+    /// Returns the diagnostics of [`gameday_analysis::parse`] if the text is not a valid scenario.
     pub fn load(&self, text: &str) -> Result<Loaded, Diagnostics> {
         gameday_analysis::parse(&Source::new(self.template.source().name(), text), &self.folder)
     }

@@ -247,7 +247,7 @@ impl<'a> Scanner<'a> {
         let body = match bracket {
             "[" => Body::List(values),
             "{" => Body::Map(self.entries(keys, values)?),
-            // `()` counts as a struct: fields may be added to it.
+            // Treat an empty `()` as a struct, so that an override can add fields to it.
             _ if keys.len() == values.len() => Body::Struct(self.entries(keys, values)?),
             _ => Body::Tuple(values),
         };
@@ -341,7 +341,8 @@ impl<'a> Scanner<'a> {
         }
         let line_end = self.text[before.span.start..].find('\n').map_or(self.text.len(), |len| before.span.start + len);
         let phrase = self.text[before.span.start..line_end].split([',', ')', ']', '}']).next().unwrap_or(word);
-        // `5 min` and `Black Friday` are missing quotes. A value followed by a field or a number is missing a comma.
+        // Suggest quotes for an unquoted phrase such as `5 min` or `Black Friday`. If a field or a number follows the
+        // value, report a missing comma instead.
         let is_phrase = matches!(before.kind, Kind::Word) && self.at < line_end && found.is_alphabetic();
         if is_phrase && !phrase.contains([':', '"', '(', '[', '{']) {
             let help = format!("put the string in quotes: {}", quoted(phrase.trim_end()));

@@ -76,7 +76,7 @@ impl Source {
     ///
     /// # Errors
     ///
-    /// As [`Source::read`].
+    /// The file is unreadable, too large, not UTF-8 or empty, as for [`Source::read`].
     pub fn read_or_built_in(path: &str, built_in: &[(&str, &str)]) -> Result<Source, Diagnostic> {
         if let Some((_, text)) = built_in.iter().find(|(name, _)| *name == path && !FilePath::new(path).is_file()) {
             let local = format!("{path}.ron");
@@ -97,7 +97,7 @@ impl Source {
     ///
     /// # Errors
     ///
-    /// As [`Source::read`].
+    /// The input is unreadable, too large, not UTF-8 or empty, as for [`Source::read`].
     pub fn read_from(reader: &mut dyn Read, path: &str) -> Result<Source, Diagnostic> {
         // Cap the number of bytes read: a device or pipe has no known length, and may never end.
         let mut bytes = Vec::new();

@@ -47,10 +47,10 @@ pub enum ServiceName {
 /// Where requests were measured.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Vantage {
-    /// In a proxy or a client, so the latency includes the time in the service's queue.
+    /// Measured in a proxy or a client, so the latency includes the time in the service's queue.
     #[default]
     Caller,
-    /// In the service itself, after a worker has taken the request.
+    /// Measured in the service itself, after a worker has taken the request.
     Server,
 }
 

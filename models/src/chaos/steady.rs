@@ -76,7 +76,7 @@ impl World {
         };
         let (good_count, all) =
             watch.buckets.iter().fold((0, 0), |(good_count, all), bucket| (good_count + bucket.0, all + bucket.1));
-        // A request in flight beyond the latency limit is already bad, even if it never completes.
+        // Count requests still in flight beyond the latency limit as bad, since they may never complete.
         let is_late = |began: Time| within.is_some_and(|within| cx.now.since(began) > within);
         let is_from_workload = |origin: Origin| matches!(origin, Origin::Workload(of) if of == workload);
         let late = self.requests.calls().iter().filter(|call| is_from_workload(call.origin) && is_late(call.began));

@@ -61,7 +61,8 @@ impl Node {
 
     /// When this node's kubelet last renewed its lease.
     pub(super) fn heartbeat(&self, now: Time) -> Time {
-        // Renewals are timed from the node's creation or, if it is running, from its latest return.
+        // Lease renewals are periodic. Count the periods from the node's latest boot if it is running, and otherwise
+        // from its creation.
         let from = if self.alive { self.changed } else { self.created };
         let until = if self.alive { now } else { self.changed };
         let passed = until.since(from).as_nanos();

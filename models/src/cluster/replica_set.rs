@@ -79,12 +79,12 @@ pub(crate) struct ReplicaSet {
     /// The number of active pods whose deletion has been issued and not applied yet.
     pub(crate) marked: u32,
     serial: u32,
-    /// How many of its pods each zone of the template has.
+    /// The number of this set's pods in each zone, indexed like `template.zones`.
     pub(crate) spread: Vec<Vec<u32>>,
     /// The random stream from which the pods' streams are derived.
     pub(crate) rng: RequestRng,
     pub(crate) scaling: Option<Scaling>,
-    /// Requests that reached pods which are gone.
+    /// The total number of requests received by pods of this set that have since been removed.
     pub(crate) reached_before: u64,
     /// The incidents of deleted pods whose replacements have not been created yet.
     pub(crate) replacing: VecDeque<Incident>,
@@ -231,7 +231,7 @@ impl World {
             return self.queue_sync(id);
         }
         let replica_set = &mut self.cluster.replica_sets[id];
-        // `create_pod` skips pending creations that are no longer needed.
+        // Excess pending creations need not be cancelled here, because `create_pod` skips them.
         let have = replica_set.staying();
         let coming = replica_set.creating;
         let desired = replica_set.desired;
@@ -241,7 +241,7 @@ impl World {
             return;
         }
         if coming == 0 {
-            // The remaining pods will not be replaced.
+            // No pod is being created, so drop the incidents of deleted pods that were waiting for a replacement.
             replica_set.replacing.clear();
         }
         if have > desired {
@@ -322,7 +322,8 @@ impl World {
 }
 
 impl ReplicaSet {
-    /// The serial number of its next pod and the incident that the pod resolves, unless it has enough pods.
+    /// Approves the creation of a pod, returning its serial number and the incident of any pod that it replaces. `None`
+    /// if the set has enough pods.
     fn admit(&mut self) -> Option<(u32, Option<Incident>)> {
         if self.staying() >= self.desired {
             self.replacing.clear();
@@ -336,7 +337,8 @@ impl ReplicaSet {
         self.active - self.marked
     }
 
-    /// The zone with the fewest pods in the region with the fewest, as far as they are not `lost`.
+    /// Picks the zone for a new pod: the one with the fewest pods, in the region with the fewest pods. Zones in `lost`
+    /// are a last resort.
     fn emptiest(&self, lost: &[ZoneId]) -> (RegionId, ZoneId) {
         let zones = &self.template.zones;
         let is_lost = |region: usize, zone: usize| lost.contains(&zones[region][zone].1);
@@ -348,7 +350,7 @@ impl ReplicaSet {
         zones[region][zone.expect("a region has a zone")]
     }
 
-    /// How many of its pods are in the zone.
+    /// The counter of this set's pods in `zone`. `None` if the template does not list that zone.
     pub(crate) fn in_zone(&mut self, zone: ZoneId) -> Option<&mut u32> {
         let zones = self.template.zones.iter().flatten();
         zones.zip(self.spread.iter_mut().flatten()).find(|((_, other), _)| *other == zone).map(|(_, count)| count)

@@ -33,7 +33,7 @@ pub enum Source {
 pub(crate) struct Scaling {
     scale: Box<dyn Scale>,
     sources: Vec<Source>,
-    /// What each source had counted when it was last read.
+    /// The cumulative count of each metric in `sources` when it was last read, for computing rates.
     counted: Vec<u64>,
     /// The time integral of each source's backlog when it was last read, in request-nanoseconds.
     integrals: Vec<u128>,
@@ -166,7 +166,7 @@ impl World {
         self.schedule_autoscaler(cx, id);
     }
 
-    /// Reads the sources, in thousandths.
+    /// Reads the autoscaler's additional metrics, such as request rates and backlogs, as milli-values.
     fn read(&self, now: Time, id: ReplicaSetId, scaling: &mut Scaling) -> Vec<Option<i64>> {
         let elapsed = now.since(scaling.last_read);
         let seconds = elapsed.as_secs_f64();
@@ -237,7 +237,7 @@ impl Cluster {
         scale.decide_per_container(now, &Reading { pods: &whole, ..reading }, &containers)
     }
 
-    /// A pod with the metrics of one of its containers.
+    /// The state of a pod as an autoscaler sees it, with the usage metrics of the given container.
     fn pod_reading(&self, now: Time, pod: PodId, container: u8) -> PodReading {
         let record = &self.pods[pod];
         PodReading {
@@ -252,7 +252,8 @@ impl Cluster {
     }
 }
 
-/// The reading of a main container, with the requests and usage summed over all containers of its pod.
+/// Builds a whole-pod autoscaler reading from that of its `main` container, by summing the resource requests and usage
+/// of all `containers`.
 fn total<'a>(main: PodReading, containers: impl Iterator<Item = &'a PodReading>) -> PodReading {
     let add = |sum: Resources, cpu: Cores, memory: Bytes| Resources {
         cpu: Cores::milli(sum.cpu.as_milli().saturating_add(cpu.as_milli())),
@@ -263,7 +264,7 @@ fn total<'a>(main: PodReading, containers: impl Iterator<Item = &'a PodReading>)
     for container in containers {
         let Resources { cpu, memory } = container.requests.unwrap_or_default();
         requested = add(requested, cpu, memory);
-        // A container that was not running at the pod's scrape is missing from it.
+        // Leave out the usage of a container that was not running when the pod was last scraped.
         if let Some(sample) = container.sample.filter(|sample| main.sample.is_some_and(|main| main.at <= sample.at)) {
             used = add(used, sample.cpu, sample.memory);
         }

@@ -47,7 +47,8 @@ impl Pool {
 }
 
 impl World {
-    /// Lets pods be placed on the nodes of pools by a scheduler; `ties` decides between equal nodes.
+    /// Enables the scheduler, which places pods on the nodes of pools. `ties` is the random stream that chooses between
+    /// equally good nodes.
     ///
     /// To be called before pools and replica sets are added.
     pub fn with_scheduler(mut self, settings: &SchedulerSettings, ties: Rng) -> World {
@@ -76,7 +77,7 @@ impl World {
         replica_set.class = Some(scheduler.add_class(class));
     }
 
-    /// Places the pods that are there when the run begins; they run at once.
+    /// Schedules the pods that exist when the run begins, and marks them as running without a startup.
     pub(crate) fn place_first_pods(&mut self, cx: &mut Cx<'_, World>, stopped: &dyn Fn() -> bool) {
         while let Some(attempt) = self.cluster.scheduler.as_mut().and_then(|scheduler| scheduler.next(cx.now)) {
             match attempt {
@@ -122,8 +123,8 @@ impl World {
         self.cluster.wake_scheduler(cx);
     }
 
-    /// The unschedulable pods: their replica set, their number and kube-scheduler's reasons. A replica set has one
-    /// entry for each place to which volumes tie its pods.
+    /// Lists the unschedulable pods as replica set, pod count and kube-scheduler's reasons. A replica set has a
+    /// separate entry for each location to which volumes pin its pods.
     pub fn unplaced(&mut self) -> Vec<(ReplicaSetId, u32, Unfit)> {
         let Cluster { scheduler, replica_sets, .. } = &mut self.cluster;
         let Some(scheduler) = scheduler else { return Vec::new() };
@@ -158,7 +159,8 @@ impl World {
         if self.cluster.node(node).alive {
             self.cluster.launch(cx, pod);
         } else {
-            // The node is down, but the control plane does not know that yet.
+            // The pod was bound to a node that is down, which the control plane does not know yet, so its containers
+            // cannot run.
             self.end_containers(cx, pod, None);
         }
         true
@@ -173,7 +175,8 @@ impl World {
 }
 
 impl Cluster {
-    /// Adds a node to a pool: at the pool's place with the index `place`, or else at the next one that is not lost.
+    /// Adds a node to a pool. `place` is an index into the pool's locations; without it, the next available zone in
+    /// round-robin order is used.
     pub(crate) fn add_node(&mut self, now: Time, id: PoolId, place: Option<usize>) -> NodeId {
         let pool = &mut self.pools[id];
         pool.resize(now, pool.size + 1);

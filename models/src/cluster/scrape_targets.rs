@@ -123,7 +123,8 @@ impl World {
     fn answers_scrape(&self, now: Time, from: Place, pod: PodId, id: ReplicaId) -> bool {
         let replica = &self.servers[id];
         let in_time = || match replica.wait_queue.next() {
-            // A new request would wait at least as long as the next request in the queue already has.
+            // The scrape succeeds if the queue has room and its next request has waited less than the timeout. A new
+            // request would wait at least that long.
             Some(next) => {
                 now.since(self.requests[next].reached()) < TIMEOUT && replica.wait_queue.len() < replica.room()
             }

@@ -20,10 +20,11 @@ use crate::cpu::{CgroupId, CgroupSpec, CpuUsage, Job, SidecarJob};
 use crate::service::{Effect, Servers};
 use crate::world::World;
 
-/// The CPU time after which a background thread is started again.
+/// The CPU time of one background job. The job is restarted whenever it finishes, to model constant CPU use.
 const BACKGROUND_WORK: SimDuration = SimDuration::from_secs(3_600);
 const BACKGROUND_THREADS_MAX: u64 = 1_024;
-/// A leak that takes longer than this many hours to reach the memory limit outlasts any run.
+/// No OOM kill is scheduled for a leak that takes more than this many hours to reach the memory limit, since no run is
+/// that long.
 const LEAK_HOURS_MAX: f64 = 1e6;
 
 #[derive(Clone, Debug)]
@@ -31,16 +32,16 @@ pub(crate) struct Sidecar {
     template: Arc<ContainerTemplate>,
     index: u8,
     rng: RequestRng,
-    /// The control group of its startup and of its work on requests.
+    /// The cgroup in which the container's startup and request processing run.
     cgroup: Option<CgroupId>,
-    /// The control group of its background thread.
+    /// The cgroup in which the container's background threads run.
     background: Option<CgroupId>,
     serving: Vec<TaskId>,
     queue: VecDeque<(TaskId, SimDuration)>,
     /// The requests that the current process has passed on.
     forwarded: u64,
     effects: Vec<(InjectionId, Effect)>,
-    /// Its CPU statistics at the latest sample.
+    /// The container's cumulative CPU statistics at the latest sample.
     sampled: CpuUsage,
 }
 
@@ -72,7 +73,7 @@ impl Sidecar {
         self.background_rate().div_ceil(1_000).min(BACKGROUND_THREADS_MAX) as u32
     }
 
-    /// Creates its control groups on the pod's node.
+    /// Creates this container's cgroups on the pod's node.
     pub(super) fn attach(
         &mut self,
         now: Time,
@@ -98,7 +99,7 @@ impl Sidecar {
         }
     }
 
-    /// Removes its control groups.
+    /// Removes this container's cgroups from the node.
     pub(super) fn detach(&mut self, servers: &mut Servers) {
         [self.cgroup.take(), self.background.take()].into_iter().flatten().for_each(|id| servers.cpus.remove(id));
     }
@@ -124,9 +125,10 @@ impl Sidecar {
     /// Starts the background threads, if there are any.
     pub(super) fn start_background(&self, cx: &mut Cx<'_, World>, servers: &mut Servers) {
         let Some(cgroup) = self.background else { return };
-        // Throttled threads always have a backlog, so they run at full speed until the quota is spent.
+        // Cap the threads at their steady rate only if that is within the CPU limit. Throttled threads have a backlog,
+        // so they run at full speed until the quota is spent.
         if self.exceeded_limit().is_none() {
-            // Half a millicore makes up for rounding up.
+            // Subtract half a millicore to compensate for the rate being rounded up later.
             let share = (self.background_rate() as f64 - 0.5) / (1e3 * f64::from(self.background_threads()));
             servers.cpus.restrict(cx.now, cgroup, share.min(1.0));
         }
@@ -150,7 +152,7 @@ impl Sidecar {
         self.serving.drain(..).chain(self.queue.drain(..).map(|(task, _)| task)).collect()
     }
 
-    /// The number of requests that it works on or has queued.
+    /// The number of requests that this proxy is processing or has queued.
     pub(super) fn held(&self) -> usize {
         self.serving.len() + self.queue.len()
     }
@@ -210,7 +212,8 @@ impl Sidecar {
     pub(super) fn memory(&self, age: SimDuration, behind: u32) -> Bytes {
         let usage = &self.template.usage;
         let leaked = (usage.leak_per_hour.count() as f64 * age.as_secs_f64() / 3_600.0) as u64;
-        // The main container may still hold requests from before a restart of the proxy.
+        // Count only requests that this proxy process forwarded: the main container may still hold some from before the
+        // proxy restarted.
         let in_flight = self.held() as u64 + self.forwarded.min(behind.into());
         let requests = usage.memory_per_request.count().saturating_mul(in_flight);
         let taken = self.effects.iter().map(|(_, effect)| if let Effect::Memory(bytes) = effect { *bytes } else { 0 });
@@ -225,13 +228,13 @@ impl Sidecar {
         (hours < LEAK_HOURS_MAX).then(|| SimDuration::from_secs_f64(hours * 3_600.0))
     }
 
-    /// Its CPU statistics since the pod was placed.
+    /// This container's cumulative CPU statistics since the pod was bound to its node.
     pub(super) fn cpu_usage(&self, now: Time, servers: &Servers) -> CpuUsage {
         let groups = [self.cgroup, self.background].into_iter().flatten();
         groups.fold(CpuUsage::default(), |sum, cgroup| sum.plus(servers.cpus.usage_at(now, cgroup)))
     }
 
-    /// Its CPU statistics since the previous call.
+    /// Returns this container's CPU statistics since it was last sampled, and starts a new interval.
     pub(super) fn sample(&mut self, now: Time, servers: &Servers) -> CpuUsage {
         let later = self.cpu_usage(now, servers);
         let earlier = std::mem::replace(&mut self.sampled, later);

@@ -81,7 +81,8 @@ impl Cluster {
         let Some(record) = self.pods.get(pod) else { return false };
         let containers = &record.containers;
         let is_down = |index: &u8| containers[*index].forwards_to(to) && !containers[*index].listens();
-        // The calls of a process that has exited continue, but their outcome is ignored.
+        // Do not count a refusal if the main container has exited. Its calls are still simulated, but their outcome is
+        // ignored.
         let Some(sidecar) = containers.ids().find(is_down).filter(|_| containers[MAIN].runs()) else { return false };
         let is_starting = containers[sidecar].state() == Container::Running;
         self.containers.count(self.replica_sets[record.replica_set].service, sidecar, |stats| {

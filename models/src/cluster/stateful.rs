@@ -1,4 +1,4 @@
-//! Runs StatefulSets: shows the controller its pods, keeps their volume claims, and records what holds them up.
+//! Runs StatefulSets: feeds pod states to the controller, tracks volume claims, and records why pods cannot run.
 //!
 //! A StatefulSet is identified by its first replica set. Each version has a replica set that holds its pods, but the
 //! controller alone decides which pods exist. The serial number of a pod is its ordinal.
@@ -69,7 +69,8 @@ impl Cluster {
         self.stateful.sets.get(&self.head_of(id)).map(|running| &running.settings)
     }
 
-    /// Returns the StatefulSet of a replica set if it has one that is not yet queued for a sync, and marks it queued.
+    /// Marks the StatefulSet that owns replica set `id` as queued for a sync, and returns its id. `None` if there is no
+    /// StatefulSet or it is already queued.
     pub(super) fn queue_sync(&mut self, id: ReplicaSetId) -> Option<ReplicaSetId> {
         let head = self.head_of(id);
         let running = self.stateful.sets.get_mut(&head)?;
@@ -99,7 +100,8 @@ impl Cluster {
         steps.into_iter().map(decision).collect()
     }
 
-    /// The ordinal for a pod of `revision` whose creation takes effect, and the incident that the pod resolves.
+    /// Assigns an ordinal to a pod of `revision` that is being created. Also returns the open incident of the pod that
+    /// it replaces.
     pub(super) fn admit_ordinal(&mut self, revision: ReplicaSetId) -> Option<(u32, Option<Incident>)> {
         let head = self.head_of(revision);
         let replicas = self.wanted(head);
@@ -124,7 +126,8 @@ impl Cluster {
             "an ordinal of {head:?} has several pods"
         );
         assert_eq!(sets().map(|set| set.desired).sum::<u32>(), spec.replicas, "desired pods of {head:?}");
-        // The time is not known here, so only ready pods that are certainly available count as such.
+        // The current time is not known here. Pass time zero, so that pods that may still be within `minReadySeconds`
+        // count as unavailable.
         let (members, _) = self.members(Time::ZERO, &pods, min_ready);
         let steps = self.stateful.sets[&head].controller.clone().sync(&spec, &members);
         assert!(!steps.iter().any(|step| matches!(step, Step::Create(_))), "{head:?} has not created a pod");
@@ -137,7 +140,7 @@ impl Cluster {
         let (current, update, rolling) = self.revisions(head);
         let max_unavailable = rolling.map_or(1, |rolling| rolling.max_unavailable.of_rounded_down(replicas).max(1));
         let running = &self.stateful.sets[&head];
-        // Kubernetes 1.31 checks availability only in ordered mode.
+        // Apply `minReadySeconds` only with `OrderedReady` pod management, as Kubernetes 1.31 does.
         let min_ready = if running.settings.pod_management == PodManagement::OrderedReady {
             rolling.map_or(running.min_ready, |rolling| rolling.min_ready)
         } else {
@@ -172,7 +175,7 @@ impl Cluster {
             } else if !ready {
                 Readiness::Unavailable
             } else if min_ready == SimDuration::ZERO || ready_changed == Time::ZERO || available_at <= now {
-                // The pods that are ready at time zero have been so for long.
+                // Pods that are ready at the start of the run count as having passed `minReadySeconds` already.
                 Readiness::Available
             } else {
                 next = earlier(next, Some(available_at));

@@ -37,7 +37,7 @@ impl World {
         replica_set.ready -= u32::from(ready);
         let service = replica_set.service;
         if let Some(cause) = cause {
-            // A pod on a dead node has been unavailable since the node died.
+            // If the node is dead, date the incident from the node's failure, when the pod became unavailable.
             let dead = node.map(|node| &self.cluster.nodes[node]).filter(|node| !node.alive);
             let since = dead.map_or(cx.now, |node| node.changed);
             replica_set.replacing.push_back(Incident { affected, cause, action: Action::Replace, since });
@@ -80,7 +80,7 @@ impl World {
             }
         }
         for container in ids {
-            // The pod is gone once its last container has exited.
+            // Check that the pod still exists: it is removed as soon as its last container exits.
             if self.cluster.pod(pod).is_some_and(|record| record.containers[container].state() == Container::Running) {
                 self.stop_container(cx, pod, container, None);
             }
@@ -119,7 +119,7 @@ impl World {
         let own = &mut record.containers[container];
         let kill = own.ending().kill;
         let is_proxy = own.is_proxy();
-        // A paused process handles the signal when it continues.
+        // Defer SIGTERM for a paused process, which handles the signal when it resumes.
         let is_paused = container == MAIN && self.servers[id].is_paused() && kill > cx.now;
         let mut is_done = false;
         if on_term != OnTerm::Ignore && !is_paused {
@@ -135,7 +135,7 @@ impl World {
                 if on_term == OnTerm::Exit {
                     self.connections(cx).close_unannounced(id);
                 }
-                // Requests in flight still get their responses.
+                // Close the replica's connections. Requests in flight on them still get their responses.
                 self.cut_connections(cx, id);
             }
         }
@@ -145,7 +145,7 @@ impl World {
         self.cluster.schedule_container(cx, pod, container, kill.since(cx.now), PodEvent::Kill);
     }
 
-    /// Whether a container has no requests in flight. A proxy also has those of the containers behind it.
+    /// Whether a container has no requests in flight. For a proxy, the containers behind it must be idle too.
     fn is_idle(&self, pod: PodId, container: u8) -> bool {
         let record = &self.cluster.pods[pod];
         let is_main_idle = record.replica.is_none_or(|replica| self.servers[replica].held() == 0);

@@ -7,7 +7,7 @@
 
 use gameday_algorithms::ids::{ComponentId, ReplicaId};
 
-/// Something that a component did for a task.
+/// A side effect that a request had in a component, such as a write or a stale read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Effect {
     /// The component that caused the effect.
@@ -20,7 +20,7 @@ pub struct Effect {
     pub by: Option<(u64, ReplicaId)>,
 }
 
-/// What a component did.
+/// The kind of side effect that a request had in a component.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SideEffect {
     /// A ledger recorded the operation as completed.

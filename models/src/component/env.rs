@@ -88,18 +88,18 @@ impl<'q> Env<'_, 'q> {
     /// Reports a side effect of a task that may have ended already.
     pub(super) fn report_task_effect(&self, effect: SideEffect, task: u64, by: Option<(u64, ReplicaId)>) {
         if let Some(effects) = self.effects {
-            // A listener that has closed its channel needs no more effects.
+            // Ignore a send error: a listener that has closed its channel needs no more effects.
             let _ = effects.send(Effect { component: self.id, deed: effect, task, by });
         }
     }
 
-    /// Records `value` for a metric of a guest. `reading` is its index in
-    /// [`Settings::readings_of_guests`](super::Settings::readings_of_guests).
+    /// Records `value` for a metric of a guest, which is a model that shares this component's GPUs. `reading` is its
+    /// index in [`Settings::readings_of_guests`](super::Settings::readings_of_guests).
     pub(super) fn emit_for_guest(&mut self, guest: &Guest, reading: u8, value: u64) {
         self.cx.emit(Fact::Component { component: guest.id, reading: guest.readings + reading, value });
     }
 
-    /// Notifies a guest of the number of models that time-share a replica's GPUs. 0 means that the guest was unloaded.
+    /// Tells a hosted model (`guest`) how many models time-share a replica's GPUs. 0 means that it was unloaded.
     pub(super) fn take_turns(&mut self, guest: &Guest, replica: ReplicaId, models: u32) {
         self.agenda.push_back(Due::ShareGpus(guest.id, replica, models));
     }
@@ -151,7 +151,8 @@ impl<'q> Env<'_, 'q> {
         mut rng: RequestRng,
     ) -> Option<ReplicaId> {
         let Place { region, zone, .. } = self.servers[from].settings.place;
-        // Without a leader, as with quorum replication, any replica takes writes.
+        // Connect only to the primary if the database has one or is electing one. Otherwise, as with quorum
+        // replication, any replica takes writes.
         let is_electing =
             self.servers[service].upstreams.iter().any(|upstream| upstream.pool.backends().awaits_election);
         let primary = self.primary(service);
@@ -167,7 +168,7 @@ impl<'q> Env<'_, 'q> {
             None,
             &mut Choice::new(key, region, &[], &mut rng).in_zone(zone),
         );
-        // Autoscalers use this count to scale a service up from zero.
+        // Count a connection that found no backend, so that an autoscaler can scale the service up from zero.
         service.unserved += u64::from(placed.is_none());
         placed
     }
@@ -361,13 +362,14 @@ impl<'q> Env<'_, 'q> {
         service.data.is_some() && peers.iter().any(|other| *other != replica && is_there(other))
     }
 
-    /// The service of a replica, and which of its upstreams it is in.
+    /// Returns a replica's service, and the index of the service's backend pool (upstream) that contains it.
     pub(super) fn upstream(&self, replica: ReplicaId) -> (ServiceId, u16) {
         let Replica { service, upstream, .. } = self.servers[replica];
         (service, upstream)
     }
 
-    /// Makes a replica the leader of its upstream. Its database reports the election, or declines it with `depose`.
+    /// Makes a replica the leader of its backend pool. The database then reports the election, or rejects it by calling
+    /// `depose`.
     pub(super) fn elect(&mut self, replica: ReplicaId) {
         let backend = self.servers[replica].backend;
         self.servers.pool_of(replica).elect(Some(backend));
@@ -380,7 +382,8 @@ impl<'q> Env<'_, 'q> {
         let service = &mut self.servers[service];
         let subsets = service.subsets();
         let first = upstream - upstream % service.subsets();
-        // The previous leader may have run another version.
+        // Update the backend pools of all versions of this shard, because the previous leader may have run another
+        // version.
         for other in first..first + subsets {
             let pool = &mut service.upstreams[usize::from(other)].pool;
             if other == upstream || pool.backends().elected().is_some() {

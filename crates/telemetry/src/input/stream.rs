@@ -240,7 +240,7 @@ impl<'a> Stream<'a> {
 
 /// The number of bytes before the first newline, or of all bytes.
 fn line_length(bytes: &[u8]) -> usize {
-    // `skip_until` searches a word at a time, and cannot fail on a slice.
+    // Use `skip_until` for its fast search. It cannot fail on a slice.
     let length = { bytes }.skip_until(b'\n').unwrap_or(bytes.len());
     length - usize::from(bytes[..length].ends_with(b"\n"))
 }

@@ -31,7 +31,7 @@ const AFFIXES: [&str; 12] =
 
 /// Appends a possible backend name to `list`. Each line of the list is a digit for the kind, followed by the name.
 pub(super) fn append(list: &mut String, kind: Candidate, name: &str) {
-    // Pod IP addresses are skipped, because each would create another distinct list.
+    // Skip pod IP addresses, so that each pod is not stored as a separate backend.
     let is_address = kind == Candidate::Hint && name.starts_with(|c: char| c.is_ascii_digit());
     if !matches!(name, "" | "-" | "_") && name.len() <= 200 && !is_address && !name.contains('\n') {
         list.push(char::from(b'0' + kind as u8));

@@ -142,7 +142,8 @@ impl Logs {
         let range = period.range();
         let is_uneven = |streams: &&BTreeSet<u32>| {
             let files: BTreeSet<&str> = streams.iter().map(|stream| self.file_of(*stream)).collect();
-            // One sample time can fall between two rotated files, so at least two of the nine must lack coverage.
+            // Count the files that cover each of nine evenly spaced times. Require at least two low counts, because one
+            // time can fall between rotated files.
             let open = Vec::from_iter((1..10).map(|tenth| {
                 let time = range.start + (range.end - range.start) * f64::from(tenth) / 10.0;
                 files.iter().filter(|file| (spans[**file].0..spans[**file].1 + 1.0).contains(&time)).count()

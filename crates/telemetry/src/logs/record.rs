@@ -96,7 +96,7 @@ pub(super) struct Timing {
     pub(super) is_start: bool,
 }
 
-/// A request.
+/// A request as parsed from one access log line.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Record<'a> {
     pub(super) format: Format,

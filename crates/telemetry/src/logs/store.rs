@@ -20,7 +20,7 @@ const MAX_ROUTES: usize = 20_000;
 pub(super) const METHODS: [&str; 10] =
     ["", "GET", "POST", "PUT", "DELETE", "PATCH", "HEAD", "OPTIONS", "CONNECT", "TRACE"];
 
-/// A request.
+/// The compact stored form of a logged request.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Entry {
     /// The time in the line, in seconds since 1970.

@@ -221,7 +221,7 @@ fn load_balancer<'a>(tokens: &[Token<'a>]) -> Option<Parsed<'a>> {
     let (method, address) = record::request_line(request.text)?;
     let status = match status.text {
         "-" => 0,
-        // The client closed the connection, as in nginx's 499.
+        // Map AWS's 460 (the client closed the connection) to nginx's equivalent, 499.
         "460" => 499,
         text => record::status(text)?,
     };

@@ -123,7 +123,7 @@ pub(super) fn named(name: &str, labels: &mut Labels, is_native: bool) -> Result<
         [_, metric, .., operations] => (metric, operations),
         _ => return metric(name, part, labels, is_native),
     };
-    // A recording rule is named `level:metric:operations`.
+    // The name is that of a recording rule, `level:metric:operations`. Classify it by its metric and operations.
     let all = words(&format!("{metric} {operations}"));
     let changes = |word: &String| ["increase", "ratio", "mean", "avg", "max"].iter().any(|it| word.starts_with(it));
     if words(operations).iter().any(changes) {

@@ -178,7 +178,8 @@ fn keep_one_scraper<'a>(members: &mut Vec<Member<'a>>) -> bool {
     let identify = |labels: &'a Labels| match labels.get("instance") {
         Some(_) => {
             let mut scraper = labels.all("job prometheus prometheus_replica __replica__ replica");
-            // The Prometheus Operator scrapes a kubelet once for each Service that selects it.
+            // For kubelet metrics, `service` also identifies the scraper: the Prometheus Operator scrapes a kubelet
+            // once for each Service that selects it.
             scraper.extend(labels.raw("service").filter(|_| labels.raw("metrics_path").is_some()));
             (labels.all("cluster instance pod"), scraper)
         }

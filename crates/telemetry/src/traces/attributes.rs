@@ -23,7 +23,7 @@ impl<'a> Attributes<'a> {
         let mut attributes = Attributes { entries: Vec::with_capacity(if node.exists() { 24 } else { 0 }), filter: 0 };
         for element in node.elements() {
             let value = element.get("value");
-            // OTLP wraps a value in an object whose key is the type.
+            // Unwrap OTLP's typed values, such as `{"stringValue": "a"}`.
             attributes.insert(element.get("key").scalar(), value.entries().next().map_or(value, |(_, inner)| inner));
         }
         for (key, value) in node.entries() {

@@ -47,7 +47,8 @@ const ERROR_KEYS: [&str; 11] = [
 
 pub(super) fn from_span(raw: &RawSpan<'_>) -> Status {
     let attributes = &raw.attributes;
-    // Envoy's flags for an upstream timeout, an idle stream and the two limits on a stream's duration.
+    // These Envoy response flags all mean a timeout: of the upstream, of an idle stream, or of a stream's maximum
+    // duration.
     if attributes.text(&["response_flags"]).split(',').any(|flag| matches!(flag, "UT" | "SI" | "UMSDR" | "DT")) {
         return Status::Timeout;
     }

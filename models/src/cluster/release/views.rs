@@ -1,4 +1,5 @@
-//! Builds the view that a rollout receives, and lists the replica sets of a service's versions.
+//! Collects the pod counts and metrics from which a rollout strategy decides, and lists the replica sets of a service's
+//! versions.
 
 use gameday_algorithms::ids::{DeploymentId, PodId, ReleaseId, ReplicaSetId};
 use gameday_algorithms::rollout::{Observed, Rolling, Rollout, View, earlier};
@@ -62,7 +63,7 @@ impl Cluster {
             view
         };
         let canary = set(new);
-        // A release of the stable version has only the older sets to replace.
+        // When rolling back to the stable version, treat the stable set as empty: only the older sets need replacing.
         let stable = if deployment.stable == new { SetView::default() } else { set(deployment.stable) };
         let older = active.older.iter().map(|older| set(*older)).collect();
         let versions = [deployment.stable, new].map(|set| usize::from(self.replica_sets[set].version));
@@ -95,7 +96,8 @@ impl Cluster {
                 view.ending += 1;
             } else if record.ready {
                 let available = record.ready_changed + min_ready;
-                // A router must not shift traffic to pods that the balancer does not use yet.
+                // With a traffic router, count a pod as available only once the load balancer uses it, so that traffic
+                // is not shifted too early.
                 let counts = available <= now && (!routes || is_routed(pod));
                 view.available += u32::from(counts);
                 next = earlier(next, Some(available).filter(|available| *available > now));

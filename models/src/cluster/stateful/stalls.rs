@@ -14,7 +14,7 @@ const PERIODS_MAX: usize = 10_000;
 #[derive(Clone, Default)]
 pub(super) struct StallLog {
     periods: Vec<Stall>,
-    /// The indices of the periods that still last, by StatefulSet and ordinal.
+    /// The index in `periods` of each ongoing stall, by StatefulSet and ordinal.
     open: BTreeMap<(ReplicaSetId, u32), usize>,
 }
 
@@ -23,7 +23,8 @@ impl StallLog {
         &self.periods
     }
 
-    /// Ends and starts periods, given the current reason of each ordinal that is held up.
+    /// Closes the stall periods that have ended and opens new ones. `reasons` says why each stalled ordinal currently
+    /// has no running pod.
     pub(super) fn update(&mut self, now: Time, replica_set: ReplicaSetId, reasons: &BTreeMap<u32, StallReason>) {
         let StallLog { periods, open } = self;
         open.retain(|(set, ordinal), index| {
@@ -43,7 +44,7 @@ impl StallLog {
 }
 
 impl Cluster {
-    /// The reason of each desired ordinal that is held up.
+    /// Explains, for each ordinal below `replicas` whose pod cannot run, what is blocking it.
     pub(super) fn stall_reasons(
         &self,
         head: ReplicaSetId,
@@ -53,7 +54,8 @@ impl Cluster {
     ) -> BTreeMap<u32, StallReason> {
         let controller = &self.stateful.sets[&head].controller;
         let predecessor = controller.predecessor(replicas, members).map(StallReason::Predecessor);
-        // During a large scale-out, only the next ordinal in turn is worth a record.
+        // Report only the first missing ordinal as waiting for its predecessor, so that a large scale-out does not
+        // flood the log.
         let next = (0..replicas).find(|ordinal| controller.is_vacant(*ordinal, members));
         let mut reasons = BTreeMap::new();
         for (&ordinal, &pod) in pods.range(..replicas) {

@@ -31,7 +31,8 @@ impl Cluster {
         let Some(claim) = self.claim_mut(pod).filter(|claim| claim.home().is_none()) else { return };
         claim.bind(place);
         let Some(base) = self.replica_sets[self.pods[pod].replica_set].class else { return };
-        // The cluster autoscaler must know where the pod can move.
+        // Pin the pod to its volume's location in the scheduler, so that the cluster autoscaler knows where it can be
+        // moved.
         let class = self.class_with_volume(pod, base);
         if let Some(scheduler) = &mut self.scheduler {
             scheduler.cluster_mut().reclassify(PodKey(pod.word()), node, class);

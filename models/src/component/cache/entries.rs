@@ -73,8 +73,8 @@ struct Ends {
     size: u64,
 }
 
-/// The bit fields of a mark: the list, the `EntryState` (both bits set for an incorrect response), and the policy's
-/// note.
+/// The bit fields of an entry's byte in `marks`: its list, its `EntryState` (both bits set for an incorrect response),
+/// and three bits for the eviction policy's own use.
 const LIST: u8 = 0b0000_0111;
 const STATE: u8 = 0b0001_1000;
 const STATE_SHIFT: u32 = 3;
@@ -164,12 +164,13 @@ impl Entries {
         List(self.marks[id.index()] & LIST)
     }
 
-    /// Returns the policy's note on an entry, such as a reference bit. It is 0 for a new entry.
+    /// Returns the small value that the eviction policy stores with an entry, such as a reference bit. It is 0 for a
+    /// new entry.
     pub fn note(&self, id: EntryId) -> u8 {
         self.marks[id.index()] >> NOTE_SHIFT
     }
 
-    /// Sets the policy's note on an entry. `note` must be below 8.
+    /// Stores a small value of the eviction policy with an entry, such as a reference bit. `note` must be below 8.
     pub fn set_note(&mut self, id: EntryId, note: u8) {
         let mark = &mut self.marks[id.index()];
         *mark = *mark & (LIST | STATE) | note << NOTE_SHIFT;
@@ -209,7 +210,7 @@ impl Entries {
         self.put_in(id, self.list(other), other);
     }
 
-    /// Evicts a cached entry, or forgets a ghost.
+    /// Evicts a cached entry, or removes a ghost entry (the remembered key of an evicted one).
     pub fn drop(&mut self, id: EntryId) {
         self.evicted += u64::from(self.is_held(id));
         self.remove(id);
@@ -244,12 +245,12 @@ impl Entries {
         std::mem::take(&mut self.evicted)
     }
 
-    /// Returns the entry for a key, which may be a ghost.
+    /// Returns the entry for a key. It may be a ghost entry, which only remembers an evicted key.
     pub(super) fn find(&self, key: u64) -> Option<EntryId> {
         self.place(key).map(|place| self.at(place))
     }
 
-    /// Whether the entry is cached, as opposed to being a ghost.
+    /// Whether the entry is cached, rather than a ghost that only remembers an evicted key.
     pub(super) fn is_held(&self, id: EntryId) -> bool {
         self.list(id).is_held()
     }

@@ -369,7 +369,8 @@ struct Caches {
     sizes: RequestRng,
     /// The cache of each replica. A shared cache has the key `None`.
     stores: BTreeMap<Option<ReplicaId>, Store>,
-    /// The keys of `stores` that have existed since the start, and whether each has been neither used nor emptied yet.
+    /// The caches in `stores` that have existed since the run began. The flag is true until a cache is first used or
+    /// emptied, and means that it still gets the `preloaded` keys.
     to_preload: BTreeMap<Option<ReplicaId>, bool>,
     /// The requests that are polling a cache lock, by task number.
     waiting: BTreeMap<u64, Waiting>,
@@ -383,7 +384,8 @@ struct Caches {
     is_down: bool,
     /// The service whose memory holds a shared cache.
     server: Option<ServiceId>,
-    /// Whether that service replicates its shards. If not, a second replica is a rollout's surge pod, and starts empty.
+    /// Whether the service in `server` replicates its data. If not, a second replica is a rollout's surge pod, and
+    /// starts empty.
     has_standby: bool,
 }
 
@@ -425,7 +427,8 @@ impl Caches {
         self.stores.get_mut(&owner).expect("the store exists or was just created")
     }
 
-    /// Adds the initial entries that `warm` does not. Their ages differ, so that they do not all expire at once.
+    /// Inserts the `preloaded` keys that cache warming does not cover. Their expiry times are staggered, so that they
+    /// do not all expire at once.
     fn preload(&self, store: &mut Store) {
         let Cache { warm, preloaded, ttl, .. } = self.settings;
         for key in (warm + 1..=preloaded).rev() {

@@ -287,7 +287,8 @@ impl Store {
             self.purge(now);
             self.expiring.insert((expires_at, key));
         }
-        // A policy may reorder its entries a few times before it drops one.
+        // Bound the loop to catch a policy that never evicts. The bound is generous, because a policy may reorder
+        // entries a few times first.
         let mut calls_left = self.entries.held().saturating_mul(16);
         while self.entries.held() + size > self.entries.capacity() {
             calls_left = calls_left.checked_sub(1).expect("an eviction policy must evict entries from a full cache");

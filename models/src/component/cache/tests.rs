@@ -99,7 +99,7 @@ proptest! {
 fn miss_counts_of_each_policy_match_the_snapshot() {
     let sampler = Keys::Zipf { keys: 5_000, exponent: 0.9 }.sampler();
     let mut rng = Seed::new(1).stream("keys");
-    // Every fourth request is part of a pass over all keys.
+    // Make every fourth request part of a sequential scan of all keys, to exercise scan resistance.
     let keys: Vec<u64> =
         (0..40_000).map(|at| if at % 4 == 0 { at / 4 % 5_000 + 1 } else { sampler.draw(&mut rng, &mut 0) }).collect();
     let misses = |name: &str| {

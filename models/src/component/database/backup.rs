@@ -50,7 +50,7 @@ pub struct Backup {
 
 const DAY: SimDuration = SimDuration::from_secs(86_400);
 
-/// The minimum interval between backups, and between drills.
+/// The minimum interval between backups, and between test restores (`drill_every`).
 const EVERY_MIN: SimDuration = SimDuration::from_secs(60);
 
 impl Default for Backup {
@@ -68,7 +68,7 @@ impl Default for Backup {
 }
 
 impl Backup {
-    /// Returns candidate changes to the backup settings.
+    /// Returns the changes to the backup settings that `gameday advise` may try.
     pub(super) fn candidate_changes(&self) -> Vec<CandidateChange> {
         let mut candidates = Vec::new();
         if self.log_every.is_none() {

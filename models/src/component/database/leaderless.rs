@@ -308,7 +308,7 @@ mod tests {
     }
 
     #[test]
-    fn concurrent_writes_conflict() {
+    fn concurrent_writes_lose_data_only_with_last_writer_wins() {
         for (conflicts, lost) in [(LAST, 1), (Conflicts::Siblings, 0), (Conflicts::Merge, 0)] {
             let mut state = LeaderlessState::new(conflicts);
             write(&mut state, 0, 0, 1);

@@ -451,7 +451,7 @@ impl ShardReplicas {
             copy.pending.truncate(received as usize);
         }
         if matches!(state, State::Frozen | State::Down) {
-            // Writes that were received but not applied are applied when the replica resumes.
+            // Suspend the writes that were received but not applied. They get new times when the replica resumes.
             copy.pending.iter_mut().filter(|(_, applied)| *applied > now).for_each(|(_, applied)| *applied = Time::MAX);
         }
         if matches!(was, State::Frozen | State::Down) && state != State::Down {
@@ -498,7 +498,8 @@ impl ShardReplicas {
     /// Truncates the log after `last`. Returns the number of acknowledged writes that are lost.
     fn truncate_log(&mut self, last: Position) -> u64 {
         let kept = last.saturating_sub(self.settled) as usize;
-        // Writes that were already discarded from the log had all been acknowledged.
+        // Count all truncated writes that are older than the retained log as lost, since they had all been
+        // acknowledged.
         let older = self.settled.saturating_sub(last);
         self.first_lost = self.log.iter().skip(kept).find(|entry| entry.is_acknowledged).map(|entry| entry.writer);
         let lost =
@@ -525,8 +526,8 @@ impl ShardReplicas {
         (self.log.len() - self.log.partition_point(|entry| entry.at <= time)) as u64
     }
 
-    /// Makes a copy forget the writes after `position`. If it is the leader, its followers discard them too. Returns
-    /// the number of acknowledged writes that are lost.
+    /// Discards a replica's writes after `position`. If it is the leader, its followers discard them too. Returns the
+    /// number of acknowledged writes that are lost.
     pub(super) fn roll_back(&mut self, now: Time, id: CopyId, position: Position) -> u64 {
         if self.leader == Some(id) {
             return self.truncate_log(position.min(self.last()));

@@ -54,7 +54,7 @@ impl Members {
         self.0.iter().enumerate().filter_map(|(index, member)| Some((CopyId::from_index(index), member.as_ref()?)))
     }
 
-    /// Returns the id of the copy that this replica hosts.
+    /// Returns the id of the shard member that runs on `replica`.
     pub fn on(&self, replica: ReplicaId) -> Option<CopyId> {
         self.iter().find(|(_, member)| member.replica == replica).map(|(id, _)| id)
     }

@@ -152,7 +152,7 @@ pub struct Write {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Versions {
     seen: VersionVector,
-    /// The current writes, sorted by dot.
+    /// The writes that have not been superseded, sorted by their id (`dot`).
     writes: Vec<Write>,
 }
 
@@ -229,7 +229,7 @@ mod tests {
     }
 
     #[test]
-    fn the_last_writer_wins_by_its_clock() {
+    fn last_writer_wins_keeps_the_write_with_the_latest_replica_timestamp() {
         let conflicts = Conflicts::LastWriterWins { clock_error: SimDuration::ZERO };
         // In the first case, B overwrites A's concurrent write. In the second, B's clock is behind A's, so both its
         // writes are lost.

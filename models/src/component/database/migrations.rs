@@ -36,7 +36,7 @@ pub struct Migration {
 }
 
 impl Migration {
-    /// Returns candidate changes to the migration.
+    /// Returns the changes to the migration's settings that `gameday advise` may try.
     pub fn candidate_changes(&self) -> Vec<CandidateChange> {
         let expands = (!self.expands).then(|| CandidateChange::new("expands", true, "a backward-compatible migration"));
         let online = self.locks.then(|| CandidateChange::new("locks", false, "a non-blocking migration"));

@@ -115,7 +115,7 @@ impl Default for Database {
     }
 }
 
-/// An upper bound far beyond the size of any real database.
+/// The maximum value of the `records` setting, far beyond the size of any real database.
 const RECORDS_MAX: u64 = 1 << 50;
 
 const READ: u8 = 0;
@@ -308,7 +308,7 @@ struct Data {
     settings: Database,
     /// The service whose replicas host the data.
     service: ServiceId,
-    /// The endpoints of that service that write.
+    /// The endpoints of the hosting service that write to the database.
     writes: Vec<EndpointId>,
     /// The regions that keep data, in the order of their shards.
     regions: Vec<RegionId>,
@@ -332,7 +332,7 @@ struct Data {
     inside: BTreeMap<u64, (TransactionId, u32)>,
     /// The replica that began and coordinates each transaction.
     coordinators: BTreeMap<TransactionId, ReplicaId>,
-    /// The coordinators whose process has exited, with the identities of their pods.
+    /// The transaction coordinators whose process has exited, each with the identity of its pod.
     gone: BTreeMap<ReplicaId, u64>,
     /// The time at which each replica's disk finishes its queued operations.
     disks: BTreeMap<ReplicaId, Time>,
@@ -350,7 +350,7 @@ struct Shard {
     written_since_loss: Option<BTreeSet<u64>>,
     /// Whether the data is lost, but can be restored from a backup.
     is_lost: bool,
-    /// Whether its tables were dropped and no backup has them. Requests fail until an operator recreates them.
+    /// Whether the shard's tables were dropped and no backup has them. Requests fail until an operator recreates them.
     is_dropped: bool,
 }
 
@@ -386,13 +386,13 @@ enum Due {
     Decide(TransactionId, u64),
     /// A shard learns how a transaction ended.
     Notify(TransactionId, u16),
-    /// A range has been copied.
+    /// A key range has been copied to its new shard.
     Moved(Move),
     /// A replica of this shard has completed its initial sync.
     Synced(u16),
     /// The balancer checks whether ranges must split or move.
     Balance,
-    /// A step of a backup, drill or restore is due.
+    /// A step of a backup, a test restore or a real restore is due.
     Backup(Step),
     /// The migration for a version has completed. The flag is set if the old schema remains usable.
     Migrated(ReplicaSetId, bool),
@@ -491,7 +491,7 @@ impl Data {
                     return None;
                 }
                 Lock::Fails => {
-                    // The write may have been granted the row lock after its transaction ended.
+                    // Release any row lock that the write was granted after its transaction had ended.
                     self.release(env, user);
                     return Some(Outcome::Error);
                 }
@@ -519,7 +519,7 @@ impl Data {
     fn reserve_disk(&mut self, env: &Env<'_, '_>, replica: ReplicaId) -> Time {
         let from = self.locked_until.max(env.now);
         let Some(iops) = self.settings.iops else { return from };
-        // Range moves and backups use part of the disk's IOPS.
+        // Subtract the IOPS that range moves and backups use from those available to requests.
         let moves = self.keys.is_busy(env.shard(replica).1);
         let is_saved = self.archive.as_ref().is_some_and(|archive| archive.reads(replica));
         let copying = (u64::from(moves) + u64::from(is_saved)) * (self.settings.copy_rate.count() / COPIED_AT_ONCE);
@@ -533,7 +533,8 @@ impl Data {
         self.waiting.insert(user.task.word(), Waiting { user: *user, since: env.now });
     }
 
-    /// The copy that a task reads or writes, unless the data is unavailable or its schema does not suit the task.
+    /// The shard member that a task reads or writes. `None` if the data is unavailable, or the schema is incompatible
+    /// with the calling service's version.
     fn copy(&self, env: &Env<'_, '_>, user: &AccessContext) -> Option<CopyId> {
         let Shard { members, is_lost, is_dropped, .. } = &self.shards[usize::from(env.shard(user.replica).1)];
         let is_away = *is_lost || *is_dropped || self.archive.as_ref().is_some_and(Archive::is_restoring);
@@ -841,7 +842,7 @@ impl ComponentModel for Data {
         self.poll_shard(env, number);
     }
 
-    /// Lets the empty shards take their part of the data.
+    /// Starts moving data to the shards that are still empty.
     fn reshard(&mut self, env: &mut Env<'_, '_>) {
         (0..self.shards.len() as u16).for_each(|shard| self.keys.set_draining(shard, false));
         self.balance(env);

@@ -69,7 +69,8 @@ impl Persistence {
 /// How much of a shard's log its replicas have on disk.
 #[derive(Clone, Debug, Default)]
 pub(super) struct SavedData {
-    /// The save points. Without any, nothing is saved.
+    /// The Redis save points, as pairs of elapsed time and write count that trigger a snapshot. If empty, nothing is
+    /// saved.
     save: Vec<(SimDuration, u64)>,
     /// The time and log position of the last snapshot.
     snapshot: (Time, Position),
@@ -85,7 +86,7 @@ pub(super) struct SavedData {
 impl SavedData {
     /// Takes the snapshot that has become due since the last write, if any. The log ends at `last`.
     fn advance(&mut self, now: Time, last: Position) {
-        // A failover may have truncated the log.
+        // Clamp the snapshot's position to the end of the log, which a failover may have truncated.
         let at = self.snapshot.0;
         let position = self.snapshot.1.min(last);
         let reached = self.save.iter().filter(|(_, writes)| last - position >= *writes);
@@ -104,7 +105,8 @@ impl SavedData {
         self.leaving.insert(copy);
     }
 
-    /// Called when a replica's process ends. It has the log up to `received`, and the log ends at `last`.
+    /// Records the log position from which a stopped replica will restart. It had received the log up to `received`,
+    /// and the leader's log ends at `last`.
     pub(super) fn stop(&mut self, now: Time, copy: CopyId, received: Position, last: Position) {
         self.advance(now, last);
         let saves = self.leaving.remove(&copy) && !self.save.is_empty();
@@ -123,12 +125,13 @@ impl SavedData {
         Some(position)
     }
 
-    /// Called when a replica leads or has synced with the leader. Returns whether it had no data until then.
+    /// Clears the mark that a replica restarted without data, and returns whether it was set. Called when the replica
+    /// leads or has synced with the leader.
     pub(super) fn take_empty(&mut self, copy: CopyId) -> bool {
         self.empty.remove(&copy)
     }
 
-    /// Called when a replica is removed, because its id will be reused.
+    /// Forgets a removed replica, so that its id can be reused.
     pub(super) fn remove(&mut self, copy: CopyId) {
         self.leaving.remove(&copy);
         self.stopped.remove(&copy);

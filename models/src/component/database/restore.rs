@@ -24,13 +24,13 @@ use crate::component::{Env, Kind, Reading};
 pub(super) const OF_BACKUPS: [Reading; 6] = [
     // Backups that completed.
     Reading { name: "backups", kind: Kind::Count("backups"), better: Better::Higher },
-    // Backups that failed in a restore or a drill.
+    // Backups that turned out to be broken in a real or test restore.
     Reading { name: "broken_backups", kind: Kind::Count("backups"), better: Better::Lower },
     // The period before a loss whose writes were not recovered.
     Reading { name: "rpo", kind: Kind::Span, better: Better::Lower },
     // The time from a loss until the data was available again.
     Reading { name: "rto", kind: Kind::Span, better: Better::Lower },
-    // The RPO and RTO that a total loss at the start of a drill would have had.
+    // The RPO and RTO that a total data loss at the start of a test restore would have had.
     Reading { name: "drill_rpo", kind: Kind::Span, better: Better::Lower },
     Reading { name: "drill_rto", kind: Kind::Span, better: Better::Lower },
 ];
@@ -52,16 +52,16 @@ pub(super) const fn with_backup_metrics<const OWN: usize, const ALL: usize>(own:
     all
 }
 
-/// A scheduled event of backups, drills and restores.
+/// A scheduled event of a backup, a test restore (drill) or a real restore.
 #[derive(Clone, Copy)]
 pub(super) enum Step {
     /// A backup starts.
     Begin,
     /// The backup that started at this time completes.
     End(Time),
-    /// A drill begins.
+    /// A test restore of the newest backup begins.
     Drill,
-    /// The drill that started at this time ends.
+    /// The test restore that started at this time ends.
     Drilled(Time, Restoration),
     /// A restore completes.
     Restored,
@@ -128,7 +128,7 @@ impl Archive {
 }
 
 impl Data {
-    /// Schedules the first backup and the first drill, unless that has been done.
+    /// Schedules the first backup and the first test restore, unless that has been done.
     pub(super) fn plan_backups(&mut self, env: &mut Env<'_, '_>) {
         let planned = self.archive.as_mut().map(|archive| std::mem::replace(&mut archive.is_planned, true));
         if let Some(backup) = self.settings.backup.clone().filter(|_| planned == Some(false)) {
@@ -172,7 +172,7 @@ impl Data {
             }
             Step::Drilled(_, found) if found.is_broken => {
                 archive.backups.found_broken(&found);
-                // A backup that is still running has the same defect.
+                // Abandon any backup that is still running, because it would be broken in the same way.
                 archive.give_up();
                 self.emit_backup_metric(env, BROKEN, 1);
                 self.back_up(env);

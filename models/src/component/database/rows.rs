@@ -126,8 +126,8 @@ impl Rows {
     /// The transactions that wait for this one, directly or transitively. Usually there are none.
     fn waiting_for(&self, id: TransactionId) -> BTreeSet<TransactionId> {
         let mut found = BTreeSet::new();
-        // Each entry also has the row at which the transaction was found. The waiters behind it there are already in
-        // `found`.
+        // Remember the row through which each transaction was found, to skip it later: the waiters behind the
+        // transaction on that row are already in `found`.
         let mut next = vec![(id, None)];
         while let Some((id, known)) = next.pop() {
             let Some(Transaction { parts, wants, .. }) = self.transactions.get(&id) else { continue };
@@ -168,7 +168,8 @@ impl Rows {
             return Vec::new();
         };
         self.remove_wait(next, place);
-        // A transaction that has ended would never release the lock, so the write holds it by itself.
+        // If the waiter's transaction has ended, give the lock to the individual write. The transaction would never
+        // release it.
         let id = next.transaction().filter(|id| !self.is_over(*id));
         let row = self.rows.get_mut(&place).expect("the entry was just looked up");
         row.owner = if id.is_some() { next } else { Owner::Write(next.writer()) };

@@ -21,7 +21,8 @@ impl Settings for Arc {
     }
 }
 
-/// The paper's T1, T2, B1 and B2.
+/// The lists T1, T2, B1 and B2 of the ARC paper: entries requested once, entries requested repeatedly, and the keys
+/// evicted from each.
 const ONCE: List = List::held(0);
 const OFTEN: List = List::held(1);
 const ONCE_GONE: List = List::ghosts(0);

@@ -104,10 +104,10 @@ impl Evict for Tiny {
 struct Sketch {
     /// The number of counters.
     length: usize,
-    /// All counters. It stays empty while few are in use, so that memory depends on the keys seen and not on the
-    /// capacity.
+    /// All counters as a flat array. It is not allocated while few are in use, so that memory depends on the keys seen
+    /// and not on the cache's capacity.
     dense: Vec<u16>,
-    /// The counters that have been used, until `dense` takes over.
+    /// The counters in use, by index. They move to `dense` once there are many.
     sparse: BTreeMap<usize, u16>,
     /// Hits until all counts are halved.
     until_old: u64,
@@ -120,7 +120,7 @@ const COUNTERS_PER_ENTRY: f64 = 14.377_587_566_051;
 const COUNTERS_PER_KEY: u32 = 10;
 /// The number of hits per cache entry after which all counts are halved.
 const HITS_PER_ENTRY: u64 = 32;
-/// The counters are sparse until one in this many is in use.
+/// The sketch switches from a sparse map to a flat array when one counter in this many is in use.
 const SPARSE_RATIO: usize = 64;
 const SEEDS: [u64; 2] = [0x1234_5678, 0x1234_4321];
 

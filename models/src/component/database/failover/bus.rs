@@ -24,14 +24,14 @@ const TICK: u64 = 100_050;
 const ROUND_TRIP: u64 = 300;
 /// The number of ticks between a node's pings of a random other node.
 const TICKS_PER_PING: u64 = 10;
-/// The number of nodes sampled for that ping. The node that has been silent longest is chosen.
+/// For a random ping, a node samples this many peers and pings the one that has been silent longest.
 const PING_CANDIDATES: usize = 5;
 /// The minimum number of nodes that a message gossips about. In a large cluster, it is a tenth of all nodes.
 const GOSSIP_ENTRIES_MIN: usize = 3;
 /// Larger clusters are scaled down to this number of nodes, beyond which the detection time hardly changes.
 const NODES_MAX: usize = 48;
 
-/// The node that dies.
+/// The index of the failing master in `Bus::nodes`.
 const DEAD: usize = 0;
 
 /// One node's view of the cluster.
@@ -40,7 +40,7 @@ struct Node {
     last_pong: Vec<u64>,
     /// The time of this node's unanswered ping to the failed node.
     waits_since: Option<u64>,
-    /// Whether that ping has exceeded the node timeout (PFAIL).
+    /// Whether this node's ping to the failed node has exceeded the node timeout (PFAIL).
     suspects: bool,
     /// The masters that are known to suspect the failed node.
     reports: BTreeSet<usize>,
@@ -70,8 +70,8 @@ pub(super) fn until_failed(
     let count = 1 + shrunk(masters) + shrunk(replicas);
     let timeout = timeout.as_nanos() / 1000;
     let mut until = |end: u64| rng.below(end as usize) as u64;
-    // Every node has replied within half a timeout. After a warm-up of one full timeout, the exact times no longer
-    // matter.
+    // Start with random last-reply times within half a node timeout. A warm-up of one full timeout before the failure
+    // makes the exact values irrelevant.
     let mut node = || Node {
         last_pong: (0..count).map(|_| timeout - until(timeout / 2)).collect(),
         waits_since: None,

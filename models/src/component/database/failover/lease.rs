@@ -51,12 +51,12 @@ const MAXIMUM_LAG: Bytes = Bytes::new(1 << 20);
 /// How often the leader publishes its log position: Patroni's default `loop_wait`.
 const PUBLISH_EVERY: SimDuration = SimDuration::from_secs(10);
 
-/// The choice of a successor, from the end of one leader's term to the start of the next.
+/// The state of Patroni's leader race, in which the replicas compete for the lock after the leader's term ends.
 #[derive(Clone, Debug)]
 pub(crate) struct LeaderRace {
     maximum_lag: Bytes,
     published_at: Time,
-    /// When each replica was last offered the lock.
+    /// When each replica last had a chance to take the leader lock.
     offers: BTreeMap<CopyId, Time>,
 }
 
@@ -71,7 +71,7 @@ impl LeaderRace {
         }
     }
 
-    /// The largest lag with which a replica accepts the lock.
+    /// The largest replication lag with which a replica may take the leader lock.
     pub(crate) fn maximum_lag(&self) -> Bytes {
         self.maximum_lag
     }
@@ -81,12 +81,12 @@ impl LeaderRace {
         self.published_at
     }
 
-    /// Whether `copy` accepts the lock. `lag` is its distance in bytes from the published position, and `ahead` lists
-    /// the followers that it can reach and that have more of the log.
+    /// Whether replica `copy` takes the free leader lock. `lag` is how many bytes it is behind the former leader's
+    /// published log position. `ahead` lists the reachable followers that have more of the log.
     pub(crate) fn accepts(&mut self, now: Time, copy: CopyId, lag: u64, ahead: &[CopyId]) -> bool {
         let previous = self.offers.insert(copy, now);
-        // A replica that had no turn between two turns of this one cannot reach the store. Patroni ignores it, because
-        // its member key has expired.
+        // Ignore a more up-to-date replica that has not tried for the lock since this one last did. It cannot reach the
+        // store, so in Patroni its member key would have expired.
         let competes =
             |other: &CopyId| previous.is_none_or(|previous| self.offers.get(other).is_some_and(|at| *at >= previous));
         lag <= self.maximum_lag.count() && !ahead.iter().any(competes)

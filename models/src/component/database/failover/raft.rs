@@ -21,14 +21,14 @@ use super::{Promote, Settings, Verdict, View};
 #[serde(transparent)]
 pub struct Raft(pub gameday_algorithms::raft::Settings);
 
-/// How long the sample group runs before its leader is crashed.
+/// To sample an election time, a temporary Raft group is simulated for this long before its leader is crashed.
 const AGE: SimDuration = SimDuration::from_secs(600);
 
 /// The minimum heartbeat interval. With a shorter one, the leader would do little but send heartbeats.
 const HEARTBEAT_MIN: SimDuration = SimDuration::from_millis(10);
 
-/// The range of simulated group sizes. Larger groups hardly take longer. A group of two needs two votes, like a group
-/// of three.
+/// The Raft group used to sample election times is clamped to this size. Larger groups hardly take longer, and a group
+/// of two needs two votes, like a group of three.
 const MEMBERS: RangeInclusive<usize> = 3..=9;
 
 impl Settings for Raft {
@@ -83,7 +83,8 @@ impl Promote for Election {
         }
         let ends = match self.ends {
             Some(ends) => ends,
-            // The followers' election timers have been running since the leader was lost.
+            // Count the election time from the loss of the leader, because the followers' timers have been running
+            // since then.
             None => *self.ends.insert((view.lost_since + self.sample_duration(view.all, rng)).max(now)),
         };
         let best = electable().min_by_key(|copy| (copy.missing_writes, copy.id));
@@ -101,7 +102,7 @@ mod tests {
     use crate::component::database::failover::Candidate;
 
     #[test]
-    fn a_majority_elects_within_seconds_and_a_minority_never() {
+    fn a_majority_elects_a_leader_within_seconds_and_a_minority_elects_none() {
         let candidate = |missing: &[u64], (missing_writes, id): (&u64, u16)| Candidate {
             id: CopyId(id),
             missing_writes: *missing_writes,

@@ -163,7 +163,8 @@ impl Promote for Election {
 fn election_delay(id: CopyId, missing: &BTreeMap<CopyId, u64>, rng: &mut RequestRng) -> SimDuration {
     let rank = missing.values().filter(|other| **other < missing[&id]).count() as u64;
     let delay = SPREAD + rng.below(SPREAD as usize) as u64 + RANK * rank;
-    // The delay starts and ends on one of the replica's ticks.
+    // A replica acts only on its periodic ticks, so add a random wait for the next tick and round the delay up to whole
+    // ticks.
     SimDuration::from_millis(rng.below(TICK as usize) as u64 + delay.next_multiple_of(TICK))
 }
 
@@ -221,7 +222,7 @@ mod tests {
     }
 
     #[test]
-    fn one_of_two_masters_cannot_be_replaced() {
+    fn a_cluster_with_two_masters_cannot_fail_over() {
         assert_eq!(run_failover(redis(), 2, &[(0.0, 1, &[0])]).0, Verdict::Again(Time::MAX));
     }
 

@@ -218,16 +218,16 @@ struct SingleLeader {
     serves_from: Time,
     /// The finished writes that `look` has yet to return, such as those that failed because their leader was replaced.
     ended: Vec<Ended>,
-    /// The choice of a successor, while no replica holds the leader lock.
+    /// The replicas' competition for the leader lock, while none of them holds it.
     race: Option<LeaderRace>,
-    /// What the replicas have on disk, if a restart loses the rest.
+    /// How much of the log each replica has saved to disk. `None` if a restart loses nothing.
     saved: Option<SavedData>,
     /// Whether a replica without any data has become the leader, and the database has not been told yet.
     is_emptied: bool,
 }
 
 impl SingleLeader {
-    /// Updates the state of each copy from that of its replica and the network.
+    /// Updates each member's replication state (up, down, paused or partitioned) from its process and the network.
     fn update_states(&mut self, env: &mut Env<'_, '_>, members: &Members) {
         let leader = self.copies.leader();
         // A leader that returns is updated last, so that it sends the missing writes. One that dies is updated first,
@@ -262,8 +262,8 @@ impl SingleLeader {
         }
     }
 
-    /// Applies the persistence setting to a copy that is about to enter `state`. Writes are lost at the restart, not at
-    /// the crash, because a failover in between keeps them.
+    /// Applies the `persistence` setting to a replica that is about to stop or restart. Unsaved writes are lost at the
+    /// restart, not at the crash, because a failover in between keeps them.
     fn stop_or_restart(&mut self, env: &mut Env<'_, '_>, id: CopyId, state: State) {
         let Some(saved) = &mut self.saved else { return };
         if state != State::Down {
@@ -342,7 +342,8 @@ impl Replicate for SingleLeader {
 
     fn changed(&mut self, env: &mut Env<'_, '_>, members: &Members) {
         self.update_states(env, members);
-        // A replacement pod inherits the leader's disk without a promotion. With a leader lock, it must win that first.
+        // Route connections to the pod that has the leader's disk, since a replacement pod leads without a promotion.
+        // With a leader lock, it must win the lock first.
         let leader = self.copies.leader().and_then(|leader| members.get(leader));
         if let Some(leader) = leader.filter(|_| self.settings.failover.elected_by().is_none()) {
             env.point_to(leader.replica);
@@ -500,7 +501,7 @@ impl Replicate for SingleLeader {
     }
 
     fn check_recovered(&self, now: Time, long: SimDuration) {
-        // A shard whose leader has lost its disk may stay without a leader indefinitely.
+        // Skip the check if there is no leader: a shard whose leader has lost its disk may never get another.
         if self.copies.leader().is_none() {
             return;
         }

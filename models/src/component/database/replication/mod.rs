@@ -35,7 +35,7 @@ pub trait Settings {
         gameday_algorithms::support::refuse::from_check(self.check())
     }
 
-    /// Returns candidate changes to these settings, with paths relative to them.
+    /// Returns the changes to these settings that `gameday advise` may try, with paths relative to the settings.
     fn levers(&self) -> Vec<CandidateChange> {
         Vec::new()
     }
@@ -89,8 +89,8 @@ pub trait Replicate: DynClone {
     /// Called when the state of a replica, or the connectivity between replicas, may have changed.
     fn changed(&mut self, env: &mut Env<'_, '_>, members: &Members);
 
-    /// Called when a store offers the leader lock to a replica. Returns whether it accepts. Each write adds
-    /// `record_size` to the log.
+    /// Decides whether a replica takes the leader lock when the store finds it free. `record_size` converts its lag
+    /// from writes to bytes.
     fn accepts_lock(&mut self, _env: &mut Env<'_, '_>, _members: &Members, _copy: CopyId, _record_size: Bytes) -> bool {
         true
     }
@@ -152,7 +152,7 @@ pub trait Replicate: DynClone {
 
 dyn_clone::clone_trait_object!(Replicate);
 
-/// A completed write: the id of its task, as a word, and its outcome.
+/// A completed write: the id of its task, encoded as a `u64`, and its outcome.
 pub type Ended = (u64, Outcome);
 
 /// The shard counts of a database, for failover strategies in which other shards vote.

@@ -173,13 +173,13 @@ impl Replicate for Leaderless {
     fn changed(&mut self, env: &mut Env<'_, '_>, members: &Members) {
         let down = members.iter().filter(|(_, member)| !member.is_up).map(|(id, _)| id.index()).collect();
         let before = std::mem::replace(&mut self.state.down, down);
-        // A returning replica may have writes that no other replica has.
+        // If a replica has come back, resync all replicas: it may have writes that no other has.
         let has_returned = !before.is_subset(&self.state.down);
         for (id, member) in members.iter() {
-            // Running replicas do not wait for a replica that is down, because it may never return.
+            // Ignore peers that are down when deciding whether a replica is partitioned, because they may never return.
             let others = || members.iter().filter(|(other, peer)| *other != id && peer.is_up);
             let is_cut = !member.is_up || others().any(|(other, _)| !members.are_in_touch(env, other, id));
-            // A replica in its initial sync receives no writes either.
+            // Treat a replica in its initial sync as unreachable too, because it receives no writes.
             let is_away = is_cut || !self.is_whole(env.now, id);
             if (std::mem::replace(&mut self.away[id.index()], is_away) || has_returned) && !is_away {
                 let delay = others().map(|(_, other)| env.travel(other.place, member.place)).min();

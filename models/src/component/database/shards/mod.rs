@@ -175,7 +175,8 @@ impl Shards {
         self.table.moved(what);
     }
 
-    /// Sets whether a shard gives up all its data, or takes its share. Initially empty shards start as draining.
+    /// Sets whether a shard is drained of all its data, or gets an even part of it. Initially empty shards start as
+    /// draining.
     pub fn set_draining(&mut self, shard: u16, drains: bool) {
         self.table.draining[usize::from(shard)] = drains;
     }

@@ -28,7 +28,7 @@ pub fn migration(loads: &[Load], least: u64) -> Option<(u16, u16)> {
         return Some((from as u16, to as u16));
     }
     let (from, fullest) = idle().rev().max_by_key(|(_, load)| load.amount)?;
-    // Shards that have been drained, or not been taken into service yet, do not count.
+    // Leave shards that are fully drained, or not in service yet, out of the mean.
     let counted = loads.iter().filter(|load| !load.drains || !load.is_empty);
     let (sum, count) = counted.fold((0, 0), |(sum, count), load| (sum + load.amount, count + 1));
     let mean = (2 * sum + count) / (2 * count);

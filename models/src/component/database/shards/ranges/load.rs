@@ -14,7 +14,7 @@ use sim_core::{Draw, Rate, RequestRng, SimDuration, Time};
 const COUNTED_FOR: SimDuration = SimDuration::from_secs(1);
 const SAMPLED_FOR: SimDuration = SimDuration::from_secs(10);
 const SAMPLES: usize = 20;
-/// The minimum number of requests, on both sides together, for a sample to be considered.
+/// A sampled key can become the split point only after this many requests have been counted to its left and right.
 const REQUESTS_MIN: u64 = 100;
 
 /// Measures the request rate of one range, and decides where to split it.
@@ -26,7 +26,7 @@ pub(super) struct Decider {
     finder: Option<Box<Finder>>,
 }
 
-/// Looks for the key that divides the requests best.
+/// Samples the keys of a hot range to find the split point that divides its requests most evenly.
 #[derive(Clone, Debug)]
 struct Finder {
     since: Time,

@@ -86,7 +86,7 @@ impl Split {
         let initial = |flush_size: Bytes| flush_size.count().saturating_mul(2);
         Some(match self {
             Split::Never => return None,
-            // HBase applies the formula only from 1 to 100 regions.
+            // Like HBase, use the cubic threshold only while the shard has 1 to 100 ranges (regions in HBase).
             Split::IncreasingToUpperBound { flush_size } if (1..=100).contains(&ranges) => {
                 Bytes::new(initial(flush_size).saturating_mul(ranges.pow(3)).min(max_size.count()))
             }
@@ -195,11 +195,11 @@ impl Rules {
     /// Returns the maximum number of records in a range, on a shard with this many ranges.
     fn records_max(&self, ranges: u64) -> u64 {
         let Some(size) = self.settings.split.threshold(self.settings.max_size, ranges) else { return u64::MAX };
-        // A range of one record cannot be split.
+        // Allow at least one record, because a range of one record cannot be split.
         (size.count() / self.record_size).max(1)
     }
 
-    /// The ranges that are too large.
+    /// The key ranges that exceed the size threshold for a split.
     fn large(&self, table: &Table) -> Vec<Range> {
         let held = table.held();
         if held.iter().map(|held| held.ranges).sum::<u64>() >= RANGES_MAX {
