@@ -83,7 +83,7 @@ pub(crate) fn element(value: Ron) -> Entry {
     Entry { comments: Vec::new(), key: String::new(), value, origins: Vec::new(), presence: Presence::Written }
 }
 
-/// A field with the value and the origin of a setting.
+/// Builds the field `name` from an imported setting, keeping the setting's origin.
 pub(crate) fn setting<T: Clone>(name: &str, setting: &Sourced<T>, write: impl FnOnce(T) -> Ron) -> Entry {
     field(name, write(setting.value.clone())).origin(&setting.origin)
 }
@@ -126,7 +126,8 @@ impl Entry {
         self
     }
 
-    /// Adds the first position cited by a nested entry as an origin. Use it for a group with no source object.
+    /// Gives this entry the first source position among its children as its origin. Use it for a group that has no
+    /// source object of its own.
     pub(crate) fn origin_of_content(self) -> Entry {
         let mut citations = Citations::default();
         self.citations(&mut citations);

@@ -25,7 +25,7 @@ const OPERATOR_ACTION: &str = "Deed";
 /// An enum whose variants `gameday list` shows under one heading.
 struct Family {
     name: &'static str,
-    /// A fragment of a file in which `@` stands for the variant.
+    /// An example scenario snippet, with `@` where the variant goes.
     place: &'static str,
     /// The name of the enum in the schema's `$defs`. Types of the same name are numbered there.
     key: &'static str,
@@ -70,8 +70,8 @@ const FAMILIES: &[Family] = &[
     family("Distribution", "durations", "endpoints: { \"buy\": [Work(@)] }"),
 ];
 
-/// The schema that the types derive, with the custom strategies. The code that derives it would add 5 MB to the binary,
-/// so only a test runs it.
+/// Loads the scenario's JSON schema from `catalog/schema.json`, and adds the registered custom strategies. A test
+/// generates that file, because deriving the schema at run time would add 5 MB to the binary.
 fn stored_schema() -> Value {
     let mut schema = serde_json::from_str(include_str!("catalog/schema.json")).expect("schema.json is valid JSON");
     custom::add_to(&mut schema);
@@ -103,22 +103,22 @@ fn all_types() -> Value {
     serde_json::json!({ "$defs": types })
 }
 
-/// A variant or a struct that a file can contain.
+/// An entry of `gameday list`: an enum variant or a struct that a scenario file can contain.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Choice {
-    /// The family or type that it belongs to.
+    /// The `gameday list` heading, or the type, that this entry belongs to.
     pub family: String,
     /// The name used in a file.
     pub name: String,
     /// A short description.
     pub about: String,
-    /// Its fields.
+    /// The fields of the variant or struct.
     pub settings: Vec<Setting>,
-    /// A fragment of a file that uses it, with its defaults and placeholders for required fields.
+    /// An example scenario snippet that uses this entry, with its defaults and sample values for required fields.
     pub example: String,
 }
 
-/// A field.
+/// A field of a variant or struct, as shown by `gameday list`.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Setting {
     /// The name of the field; empty for the unnamed value of a variant such as `Timeout("1s")`.
@@ -165,13 +165,13 @@ fn bundle_choice(known: &bundles::Known) -> Choice {
     }
 }
 
-/// Looks up a variant, a family, a type, a field or an upstream name.
+/// Looks up a variant, a `gameday list` heading, a type, a field, or a setting's name in the modelled product.
 ///
 /// An exact name wins. Otherwise case, `_`, `-` and spaces are ignored.
 ///
 /// # Errors
 ///
-/// All known names, if nothing matches.
+/// If nothing matches. The error lists all known names.
 pub fn find(name: &str) -> Result<Vec<Choice>, Vec<String>> {
     Ok(search::search(name)?.into_iter().flat_map(|group| group.choices).collect())
 }
@@ -185,7 +185,7 @@ mod tests {
     use crate::text::{Source, deserialize};
 
     #[test]
-    fn the_stored_schema_is_current() {
+    fn stored_schema_matches_the_schema_derived_from_the_types() {
         let derived = crate::extensions::scenario_schema();
         if std::env::var_os("GAMEDAY_UPDATE_SCHEMA").is_some() {
             let path = concat!(env!("CARGO_MANIFEST_DIR"), "/src/catalog/schema.json");
@@ -196,7 +196,7 @@ mod tests {
     }
 
     #[test]
-    fn every_family_has_variants() {
+    fn every_list_heading_has_at_least_one_variant() {
         let choices = choices();
         for Family { name, .. } in FAMILIES {
             assert!(choices.iter().any(|choice| choice.family == *name), "{name}");
@@ -204,7 +204,7 @@ mod tests {
     }
 
     #[test]
-    fn a_choice_has_its_fields_and_an_example() {
+    fn catalog_entries_list_their_fields_and_an_example() {
         let only = |name: &str| find(name).expect(name).remove(0);
         for (name, example) in [
             ("PowerOfChoices", "balancer: PowerOfChoices(choices: 2, sampling: Distinct)"),
@@ -233,7 +233,7 @@ mod tests {
     }
 
     #[test]
-    fn descriptions_lose_rustdoc_links_but_not_code() {
+    fn descriptions_strip_rustdoc_links_but_keep_code_spans() {
         let schema = serde_json::json!({ "description": "See [`A`], [b](crate::B) and\n`[c](d)` or [e]." });
         assert_eq!(types::about(&schema), "See `A`, b and `[c](d)` or [e].");
     }

@@ -58,20 +58,21 @@ impl<'a> DataFiles<'a> {
     ///
     /// # Errors
     ///
-    /// If it cannot be read. The kind is `InvalidInput` if it is not a regular file.
+    /// If the file cannot be read. The error kind is `InvalidInput` if it is not a regular file.
     pub fn open(self, file: &str) -> io::Result<Box<dyn Read>> {
         if let Some(text) = self.built_in(file) {
             return Ok(Box::new(text.as_bytes()));
         }
         let path = self.path(file);
-        // Checked first, because opening a pipe without a writer blocks.
+        // Check the file type before opening it, because opening a pipe with no writer blocks.
         if !fs::metadata(&path)?.is_file() {
             return Err(io::Error::new(io::ErrorKind::InvalidInput, "not a regular file"));
         }
         Ok(Box::new(File::open(path)?))
     }
 
-    /// The result of `read`, or that of an earlier call with the same `key` if the files are [cached](CachedFiles).
+    /// Calls `read` and returns its result. If the files are [cached](CachedFiles), reuses the result of an earlier
+    /// call with the same `key`.
     pub(crate) fn cached<T: Clone + Send + 'static>(self, key: fmt::Arguments<'_>, read: impl FnOnce() -> T) -> T {
         let Some(cache) = self.cache else { return read() };
         let key = key.to_string();

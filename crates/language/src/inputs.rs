@@ -43,7 +43,7 @@ pub struct Inputs {
     pub watch: Option<Watch>,
     /// The paths of all data files, as written in the scenario.
     pub files: BTreeSet<String>,
-    /// The settings for which the types of the schema have no field.
+    /// The values of extension settings, which have no field in the `Scenario` structs.
     pub extensions: Extensions,
     // The text of each script file, which is part of what identifies a stored run.
     scripts: BTreeMap<String, String>,
@@ -212,7 +212,7 @@ impl Inputs {
             let invalid = |_| "its name or that of its service cannot be used in a Prometheus rule".to_owned();
             self.record_error(name, SLO, generated.map_err(invalid));
         }
-        // Validation reports an invalid query.
+        // Skip a detector with an invalid query here, because validation reports it.
         let anomalies = monitoring.anomalies.iter().filter_map(|(name, anomaly)| {
             let query = Query::parse(&anomaly.query).ok()?;
             Some(Anomalies::new(name.clone(), query, anomaly.by.clone(), anomaly.threshold, anomaly.silence))
@@ -235,7 +235,8 @@ impl Inputs {
 
     /// Records an error for each part of `watch` that would be too expensive to evaluate in a run of `duration`.
     fn check_work(&mut self, watch: &Watch, entries: &[&String], monitoring: &Monitoring, duration: SimDuration) {
-        // Validation reports an invalid interval once, instead of for each group. That also covers the SLOs.
+        // Skip these checks if the evaluation interval is invalid. Validation reports that once, instead of once per
+        // rule group and SLO.
         if Monitoring::check_interval(monitoring.evaluation_interval, duration).is_err() {
             return;
         }
@@ -253,12 +254,12 @@ impl Inputs {
         }
     }
 
-    /// Why the rules of the SLO `name` could not be generated, if that is so.
+    /// Returns the error from generating the alert rules of the SLO `name`, if there was one.
     pub(crate) fn slo_failure(&self, name: &str) -> Result<(), String> {
         self.failure(name, SLO)
     }
 
-    /// The limit that the anomaly detector `name` exceeds, if any.
+    /// Returns an error if the anomaly detector `name` would be too expensive to evaluate.
     pub(crate) fn detector_failure(&self, name: &str) -> Result<(), String> {
         self.failure(name, DETECTOR)
     }
@@ -334,7 +335,7 @@ impl Inputs {
     }
 }
 
-/// The message for an invalid file that messages must not quote.
+/// Builds an error message that reveals nothing of an invalid file's content, for files outside the scenario's folder.
 fn hidden(file: &str) -> String {
     format!("{file}: invalid content (details are hidden for files outside the scenario's folder)")
 }

@@ -206,7 +206,8 @@ impl<'a> Layout<'a> {
         }
     }
 
-    /// The name of a consensus group, such as "control plane of europe", and its settings with its own regions.
+    /// Returns a consensus group's display name, such as "control plane of europe", and its Raft settings. A regional
+    /// control plane's settings list only its own region.
     pub fn consensus_group(&self, id: ConsensusGroupId) -> (String, RaftGroup) {
         let (name, group) = self.consensus_settings(id);
         let ConsensusGroupId::RegionalControlPlane(region) = id else { return (name.to_owned(), group.clone()) };
@@ -255,7 +256,8 @@ impl<'a> Layout<'a> {
 
     /// The replica sets of a service: its initial groups, followed by its released versions.
     pub fn pods_of(&self, service: ServiceId) -> impl Iterator<Item = ReplicaSetId> {
-        // The groups are in the order of their services. They are followed by at most two sets for each release.
+        // The initial replica sets are sorted by service, so binary search them. Scan the rest, at most two sets per
+        // release, linearly.
         let sorted = &self.pods[..self.pods.len().saturating_sub(2 * self.scenario.releases.len())];
         let groups = sorted.partition_point(|pods| pods.service.0 < service.0)
             ..sorted.partition_point(|pods| pods.service.0 <= service.0);

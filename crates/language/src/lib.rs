@@ -138,14 +138,15 @@ impl Scenario {
         text::deserialize(source)
     }
 
-    /// As [`from_source`](Self::from_source), but skips the [`extensions`] instead of rejecting them. [`check`] reads
-    /// those.
+    /// Parses a scenario without validating it, skipping the settings declared in [`extensions`], which [`check`] reads
+    /// later. [`from_source`](Self::from_source) rejects those settings.
     #[doc(hidden)]
     pub fn without_extensions(source: &Source) -> Result<Scenario, Diagnostic> {
         Scenario::from_source(&extensions::remove_from(source))
     }
 
-    /// Serialises the scenario to RON, including all defaults. [`Loaded::written`] also has its [`extensions`].
+    /// Serialises the scenario to RON, including all defaults. Use [`Loaded::written`] to include its [`extensions`]
+    /// too.
     pub fn written(&self) -> String {
         text::write("Scenario", self)
     }

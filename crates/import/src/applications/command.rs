@@ -32,7 +32,7 @@ impl Word {
 /// A program with its arguments.
 pub(super) type Command = Vec<Word>;
 
-/// The simple commands that `arguments` run, in order.
+/// Splits a container's `arguments` into the simple commands that they run, in order.
 pub(super) fn commands(arguments: Vec<Word>, files: &[MountedFile]) -> Vec<Command> {
     let direct = unwrap_shell(arguments).into_iter().flat_map(unwrap_shell);
     let inline = |command: Command| {

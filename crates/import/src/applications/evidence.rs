@@ -10,7 +10,7 @@ use crate::system::{Program, Role, Workload};
 /// Name suffixes that do not identify a product, as in `redis-master`.
 const QUALIFIERS: [&str; 10] =
     ["master", "primary", "replica", "replicas", "slave", "server", "node", "cluster", "service", "local"];
-/// Generic suffixes. A product name before them takes precedence, as in `mysql-db`.
+/// Generic name suffixes for data stores. A product name before such a suffix takes precedence, as in `mysql-db`.
 const GENERIC: [&str; 6] = ["db", "database", "cache", "store", "queue", "broker"];
 
 /// Words that mark an image as a client or tool of a store rather than the store itself, as in `rabbitmq-client`.
@@ -144,7 +144,7 @@ pub(super) fn product_for_image(image: &str) -> Option<&'static Product> {
         .find(|product| product.list("images").iter().any(|pattern| is_repository(pattern, image)))
 }
 
-/// The product that the end of a name stands for, such as `orders-postgres`, `redis-cache` or `mail-worker`.
+/// Guesses the product from the last words of a name such as `orders-postgres`, `redis-cache` or `mail-worker`.
 pub(super) fn product_for_name(name: &str) -> Option<&'static Product> {
     let name = name.to_ascii_lowercase();
     let words = name.split(['-', '_', '.']).map(|word| word.trim_end_matches(|c: char| c.is_ascii_digit()));
@@ -154,7 +154,7 @@ pub(super) fn product_for_name(name: &str) -> Option<&'static Product> {
     let before = words.next();
     let specific =
         before.filter(|_| GENERIC.contains(&last)).and_then(named).filter(|product| product.engine().is_some());
-    // `worker-mail` is as common as `mail-worker`.
+    // Look for a worker word anywhere in the name, because `worker-mail` is as common as `mail-worker`.
     let worker =
         || before.into_iter().chain(words).filter_map(named).find(|product| product.role() == Some(Role::Worker));
     specific.or_else(|| named(&format!("{}-{last}", before?))).or_else(|| named(last)).or_else(worker)

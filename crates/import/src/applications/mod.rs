@@ -30,7 +30,7 @@ use crate::system::{Application, Program, Role, System, Workload};
 const QUEUE_TRIGGERS: [&str; 9] =
     ["kafka", "mq", "redis", "queue", "nats", "pulsar", "pubsub", "servicebus", "eventhub"];
 
-/// Fills in the application of each workload.
+/// Infers each workload's role, runtime and capacity, and stores them in its `application`.
 pub(crate) fn recognise(system: &mut System) {
     let dependencies = system.workloads.iter().flat_map(|workload| &workload.depends_on);
     let awaited = dependencies.filter(|dependency| dependency.condition == "service_completed_successfully");

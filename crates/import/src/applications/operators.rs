@@ -43,8 +43,8 @@ volumes: [{name: configuration, configMap: {name: NAME-operator-configuration}}]
 volumeMounts: [{name: configuration, mountPath: /etc/operator}]
 ";
 
-/// The objects that operators would create from `objects`, each with the index of its resource. Those that are already
-/// among `objects`, as in the output of `kubectl get`, are left out.
+/// Generates the objects that operators would create for the custom resources in `objects`, each with the index of its
+/// resource. Skips objects that are already present, as in the output of `kubectl get`.
 pub(crate) fn operator_objects(objects: &[&Node]) -> Vec<(usize, Node)> {
     let parse = |text| yaml::documents("operators.yaml", text).expect("the built-in text is valid");
     let table = parse(include_str!("operators.yaml"));
@@ -117,7 +117,7 @@ fn expand(resource: &Node, entry: &Node, templates: &[Node], pools: Option<&Vec<
     objects
 }
 
-/// What the placeholders of a template stand for.
+/// The sources of the values that replace `%key`, `$path` and `NAME` in an object template.
 struct Values<'a> {
     resource: &'a Node,
     entry: &'a Node,

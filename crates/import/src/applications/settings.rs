@@ -13,7 +13,7 @@ const CONFIGURATION: [&str; 7] =
 /// The largest number that is accepted as the value of a count setting.
 const PLAUSIBLE_COUNT_MAX: u32 = 1_000_000;
 
-/// The inputs of one process, and the product that reads them.
+/// The options, variables and file keys of one process, and the product that interprets them.
 pub(super) struct Settings {
     pub(super) product: &'static Product,
     pub(super) inputs: Vec<Input>,
@@ -141,7 +141,7 @@ fn is_source(source: &str, input: &Input) -> bool {
     match (source.split_at(1), &input.kind) {
         (("$", wanted), Kind::Variable) => wanted == name,
         (("-", rest), Kind::Option) => source == name || (rest.starts_with('-') && is_same(source, name)),
-        // Spring takes its properties as options too.
+        // Also match a dotted property name against options, because Spring accepts properties as `--name=value`.
         (("@", wanted), Kind::Option) => wanted.contains('.') && is_same(wanted, name.trim_start_matches('-')),
         (("@", wanted), Kind::Property | Kind::Key(_)) => {
             let start = name.len().saturating_sub(wanted.len());

@@ -33,7 +33,7 @@ impl Product {
         !self.list(key).is_empty()
     }
 
-    /// The values of all keys.
+    /// Iterates over the values of all keys in this product's table entry.
     pub(super) fn sources(&self) -> impl Iterator<Item = &'static str> {
         self.keys.values().flatten().copied()
     }
@@ -76,7 +76,7 @@ impl Product {
         })
     }
 
-    /// The entry that extends this one for a worker class, such as gunicorn's `gevent`.
+    /// Finds the variant of this product for a worker class, such as gunicorn's `gevent`.
     pub(super) fn variant(&self, class: &str) -> Option<&'static Product> {
         let class = class.to_ascii_lowercase();
         let is_for_class = |product: &&Product| product.list("classes").iter().any(|word| class.contains(word));

@@ -7,7 +7,8 @@ use super::links::{Callee, Node};
 use super::{Exposure, Survey};
 use crate::system::{Arrival, Role};
 
-/// The workloads that get traffic, each with the reason: the entry points, and the roots of the graph.
+/// Lists the workloads that get generated traffic, each with the reason: exposed workloads, and workloads with no
+/// caller.
 pub(super) fn traffic(survey: &Survey<'_>, nodes: &[Node], clues: &[Vec<Clue>]) -> Vec<(usize, Arrival)> {
     let mut called = BTreeSet::new();
     let mut proxied = BTreeSet::new();

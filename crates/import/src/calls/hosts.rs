@@ -24,7 +24,7 @@ pub(crate) enum Host<'a> {
     Service(&'a str),
     /// A Service, assuming that the last label is its namespace. The files do not state the namespace.
     LikelyService(&'a str),
-    /// The public name under which a route leads to this Service.
+    /// A public host name that an Ingress or route maps to this Service.
     Public(&'a str),
     /// A name inside the cluster or the Compose network that is not in the files.
     Missing,

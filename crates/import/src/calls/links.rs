@@ -70,7 +70,7 @@ impl Link {
     }
 }
 
-/// The calls of all workloads that serve requests.
+/// Builds the call graph from the addresses found in each workload that serves requests.
 pub(super) fn nodes(survey: &Survey<'_>, clues: &[Vec<Clue>]) -> Vec<Node> {
     let mut nodes = vec![Node::default(); clues.len()];
     for index in survey.serving() {

@@ -107,7 +107,8 @@ pub(crate) fn infer(system: &mut System, known: &[Known]) {
     }
 }
 
-/// Fills in what addresses alone show: [`System::calls`], their ports, and the services behind database proxies.
+/// Records the facts that follow directly from addresses: [`System::calls`], the called ports, and the services behind
+/// database proxies.
 fn list_calls(system: &mut System, clues: &[Vec<Clue>]) {
     let mut possible = 0;
     for (index, own) in clues.iter().enumerate() {
@@ -148,7 +149,7 @@ fn list_calls(system: &mut System, clues: &[Vec<Clue>]) {
     }
 }
 
-/// Says why a workload has no traffic, or fewer calls than addresses.
+/// Builds a comment that explains why a workload gets no traffic, or why some of its addresses did not become calls.
 fn remark(survey: &Survey<'_>, index: usize, unused_addresses: usize) -> Option<String> {
     let what = match survey.role(index) {
         _ if survey.serves[index] => {
@@ -253,7 +254,8 @@ fn callee_names(system: &System, link: &Link) -> String {
     }
 }
 
-/// The ports on which a workload with these `clues` calls the external host in `mention`.
+/// Lists the ports on which a workload calls the external host in `mention`. `clues` are all of the workload's
+/// addresses.
 fn outside_ports(mention: &Mention, clues: &[Clue]) -> Vec<u16> {
     let is_named = matches!(mention.target, Target::Outside { .. } | Target::Service(_));
     let others = clues.iter().filter(|clue| clue.strength < Strength::Startup).map(|clue| &*clue.mention);

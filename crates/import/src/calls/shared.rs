@@ -114,7 +114,7 @@ pub(super) fn check_against_code(survey: &Survey<'_>, clues: &mut [Vec<Clue>]) {
     }
 }
 
-/// Removes the clues that are not kept, and logs `rule` for each.
+/// Removes the addresses for which `is_kept` is false, and logs `rule` as the reason for each.
 fn retain(clues: &mut Vec<Clue>, caller: &str, rule: &'static str, is_kept: impl Fn(&Clue) -> bool) {
     clues.retain(|clue| {
         let keep = is_kept(clue);
@@ -177,7 +177,8 @@ pub(super) fn prune(survey: &Survey<'_>, clues: &mut [Vec<Clue>]) -> Vec<usize> 
     lost
 }
 
-/// The rank of each workload, and whether it is outside all shared lists.
+/// For each workload, returns how likely it is to call the services in a shared address list, and whether no shared
+/// list names it.
 fn ranks(survey: &Survey<'_>, clues: &[Vec<Clue>]) -> Vec<(Rank, bool)> {
     let mut members = BTreeSet::new();
     let mut called = BTreeSet::new();

@@ -110,7 +110,7 @@ fn volume(node: &mut Node, folder: &str) {
     }
 }
 
-/// Applies `above`, which is the value of `key` in a later file, to `below`.
+/// Merges `above`, the value of `key` in a later Compose file, into the earlier value `below`.
 pub(super) fn merge(below: &mut Node, above: Node, key: &str) {
     if above.tag == Tag::Override
         || (REPLACED.contains(&key) && !above.is_null() && !matches!(above.value, Value::Map(_)))

@@ -10,7 +10,7 @@ pub(super) type Variables = BTreeMap<String, String>;
 
 /// The maximum expansion per file, in bytes. Variables that refer to each other can grow exponentially.
 const EXPANDED_MAX: usize = 16 << 20;
-/// The deepest nesting of references.
+/// The maximum nesting depth of `${...}` references.
 const DEPTH_MAX: usize = 32;
 
 /// The variables that one file can refer to.

@@ -25,7 +25,8 @@ impl ServerLines<'_> {
         self.0.iter().find(|line| line.peek(name).is_some())?.parameter(name, format)
     }
 
-    /// The origin of the flag `name`, unless its `opposite` overrides it.
+    /// Returns the origin of the server flag `name` if it is set, and not overridden by `opposite`, such as `no-check`
+    /// for `check`.
     fn flag(&self, name: &str, opposite: &str) -> Option<crate::Origin> {
         let words = self
             .0

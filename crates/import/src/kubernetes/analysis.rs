@@ -180,7 +180,7 @@ fn find(reference: &Node, namespace: &str, templates: &mut Templates) -> Option<
     Some(template.clone())
 }
 
-/// Adds the check of a metric to an analysis, which has the schedule of its first metric.
+/// Adds a metric's check to `analysis`. All checks use the measurement schedule of the first metric.
 fn add(analysis: &mut Option<Analysis>, check: Option<Check>, metric: Metric, system: &mut System) {
     let Metric { origin, schedule, .. } = metric;
     match (check, analysis) {

@@ -14,7 +14,7 @@ use crate::origin::Origins;
 use crate::system::{Container, ContainerRole, Member, System, Workload};
 use crate::yaml::{Node, ParseError};
 
-/// Words in the names of containers and images that assist an application.
+/// Words in a container's name or image that mark it as a sidecar rather than the application.
 const HELPERS: &[&str] = &[
     "sidecar",
     "proxy",

@@ -71,7 +71,8 @@ pub(super) fn claim(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<()
     Ok(())
 }
 
-/// The most restrictive volume among the existing claims that a pod mounts, unless any node can mount them all.
+/// Finds the most restrictive volume among the PersistentVolumeClaims that a pod mounts. Returns `None` if any node can
+/// mount them all.
 pub(super) fn mounted(
     pod: &Node,
     namespace: &str,

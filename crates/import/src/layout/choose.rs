@@ -11,7 +11,7 @@ use super::{Deployment, Inputs, Request, SkipKind, Skipped, failure, helm, kusto
 use crate::outline::{Outline, missing_config_maps};
 use crate::{File, ImportError};
 
-/// The maximum number of projects tried per folder, and of values files tried for a hint.
+/// The maximum number of projects tried per folder, and of values files tried when suggesting a working Helm command.
 const MAX_ATTEMPTS: usize = 8;
 /// The maximum number of commands or files listed in an error.
 const MAX_LISTED: usize = 20;

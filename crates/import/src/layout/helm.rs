@@ -165,7 +165,7 @@ impl Chart {
     }
 }
 
-/// A project for each of the `charts` with its default values, and one for each values file that is `found` for it.
+/// Creates a project for each chart with its default values, and another for each matching values file in `found`.
 pub(super) fn projects(charts: &[&Found], found: &[Found], disk: &Disk) -> Vec<Project> {
     let read: Vec<Chart> = charts.iter().map(|file| Chart::read(parent(&file.path), disk)).collect();
     let users = charts.iter().zip(&read).filter(|(file, _)| !file.position.is_example);
@@ -328,7 +328,7 @@ fn schema_option(
     }
 }
 
-/// Advice for the `error` from `command`, which ran without the `skipped` dependencies.
+/// Suggests how to fix an `error` from the Helm `command`, which ran without the `skipped` chart dependencies.
 fn advice(error: &str, skipped: &[String], build: &str, command: &str) -> String {
     let values = format!("Pass the values that it needs with `--values FILE`. For the full message, run:\n  {command}");
     let names = skipped.join(", ");

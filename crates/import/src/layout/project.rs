@@ -139,7 +139,7 @@ impl Project {
         self.parts.first().map_or(Path::new("."), Part::path)
     }
 
-    /// The command that imports the project, given the paths that stand for its parts.
+    /// Builds the `gameday import` command for this project, with `paths` as its arguments.
     pub(super) fn command(&self, paths: &[&Path]) -> String {
         let mut words = vec!["gameday import".to_owned()];
         words.extend(paths.iter().map(|path| quoted(path)));

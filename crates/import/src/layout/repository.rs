@@ -15,7 +15,7 @@ use crate::format::Format;
 use crate::{Location, Omission};
 
 const PROXIES: [&str; 3] = ["nginx", "openresty", "haproxy"];
-/// A project with this many times the applications of another is clearly larger.
+/// A project counts as clearly larger than another if it has at least this many times as many applications.
 const LARGER_RATIO: usize = 2;
 /// A project needs this many applications to be chosen for its size alone.
 const LARGER_APPLICATIONS_MIN: usize = 3;
@@ -223,7 +223,8 @@ impl Repository {
         self.found.iter().filter_map(omission).collect()
     }
 
-    /// The proxy configuration in the root, and that in a folder such as `nginx/` if `project` runs a proxy.
+    /// Lists the proxy configuration files in the root folder and, if `project` runs a proxy, in folders such as
+    /// `nginx/`.
     fn proxy_files<'a>(&'a self, project: &'a Project) -> impl Iterator<Item = &'a Found> {
         let names_proxy = |text: &str| PROXIES.iter().any(|name| text.contains(name));
         let is_part =

@@ -92,12 +92,13 @@ pub(crate) struct Ledger {
     /// Settings that were read, and that will be reported as omitted unless a scenario value is derived from them.
     open: Vec<Omission>,
     omissions: Vec<Omission>,
-    /// Settings that were decided after reading: accepted, or omitted with a reason.
+    /// Settings whose fate was decided after they were read: `None` if handled, or the reason why they are omitted.
     decided: BTreeMap<Location, Option<String>>,
     classes: Classes,
 }
 
-/// A summary of a subtree: whether any field in it was read, and whether any has a class in `fields/`.
+/// A summary of a YAML subtree: whether any of its fields was read, and whether any is listed in the tables in
+/// `fields/`.
 #[derive(Clone, Copy, Default)]
 struct Found {
     is_touched: bool,
@@ -105,7 +106,8 @@ struct Found {
 }
 
 impl Ledger {
-    /// Accounts for all fields of an object. Call it once, when all readers are done with the object.
+    /// Records whether each field of an object was used, and reports the unread ones. Call it once, after all readers
+    /// have finished with the object.
     pub(crate) fn audit(&mut self, kind: &str, name: &str, node: &Node) {
         self.visit((kind, name), &mut String::new(), node);
     }

@@ -11,7 +11,8 @@ use super::scope::Scope;
 use crate::proxy::directive::Directive;
 use crate::system::{Failure, Recovery};
 
-/// The status after the `=` of an `error_page`. `Some(None)` for a bare `=`, where the target sets the status.
+/// Parses the status override of an `error_page`, such as `=200`. Returns `Some(None)` for a bare `=`, where the target
+/// sets the status.
 fn replacement(page: &Directive) -> Option<Option<u16>> {
     page.words().rev().nth(1)?.strip_prefix('=').map(|status| status.parse().ok())
 }

@@ -14,9 +14,9 @@ use crate::proxy::directive::{COUNT, Directive, Usage};
 use crate::proxy::servers::host;
 use crate::system::{Failure, Forward, ServerPool};
 
-/// The modules that pass requests on. Each has its own settings, whose names start with its prefix.
+/// The prefixes of the nginx modules that proxy requests. Each has its own directives, such as `grpc_read_timeout`.
 pub(super) const FAMILIES: [&str; 5] = ["proxy", "grpc", "fastcgi", "uwsgi", "scgi"];
-/// Variables that start the path of an address.
+/// nginx variables that mark where the host ends and the path begins in a `proxy_pass` address.
 const PATH_VARIABLES: [&str; 6] = ["$request_uri", "$uri", "$is_args", "$document_uri", "${request_uri}", "${uri}"];
 
 /// The reader of an `http` or `stream` block.
@@ -59,7 +59,8 @@ impl<'a, 'p> Context<'a, 'p> {
         self.block.name() == "stream"
     }
 
-    /// The destinations of a block. A variable address can give several, or none if its value is unknown.
+    /// Reads the upstreams to which a block proxies requests. An address with variables can give several, or none if
+    /// their values are unknown.
     pub(super) fn forwards(&mut self, scope: &Scope<'a>) -> Vec<Forward> {
         let Some((pass, family)) = pass(scope.block()) else { return Vec::new() };
         if pass.arguments.len() != 1 {

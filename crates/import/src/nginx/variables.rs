@@ -33,7 +33,8 @@ impl<'a> Variables<'a> {
         Variables(blocks.map(|block| (block.last().trim_start_matches('$').to_ascii_lowercase(), block)).collect())
     }
 
-    /// The values of `text` in `scope`. A variable is expanded only while `is_needed` holds for the text before it.
+    /// Expands the variables in `text` to all their possible values. Expansion stops at a variable if `is_needed` is
+    /// false for the text before it.
     pub(super) fn expand(&self, text: &str, scope: &Scope<'a>, is_needed: fn(&str) -> bool) -> Vec<Value> {
         let whole = Value { text: text.to_owned(), share: 1.0, origins: Vec::new() };
         let mut open = vec![(whole.clone(), 0)];

@@ -14,7 +14,7 @@ const WORKERS: u32 = 200;
 const CORES: u32 = 4;
 /// The assumed request queue length, which is also the scenario language's default.
 const QUEUE: u32 = 1_000;
-/// The largest number of workers, cores or connections that is written.
+/// Generated scenarios cap worker, core and connection counts at this value.
 pub(super) const COUNT_MAX: u32 = 100_000;
 /// The largest core count of a process.
 const CORES_MAX: u32 = 1_024;

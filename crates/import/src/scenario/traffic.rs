@@ -16,7 +16,8 @@ use crate::system::{Arrival, EntryPoint, StoreUse, System, Workload};
 const STREAMS_MAX: usize = 9_000;
 /// The maximum number of separate streams to stores without a caller. The rest are merged into one.
 const STORE_STREAMS_MAX: usize = 3_000;
-/// The age at which an unprocessed message fails a check. A typical restart and a Kafka rebalance take less.
+/// The guessed limit on how long a message may wait before a check fails. It exceeds a typical restart or Kafka
+/// rebalance.
 const MESSAGE_AGE_SECONDS: f64 = 10.0;
 
 /// The requests to one entry point.

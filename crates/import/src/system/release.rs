@@ -1,4 +1,4 @@
-//! The settings of a release that [`Strategy`](super::Strategy) lacks.
+//! Additional rollout settings that the public [`Strategy`](super::Strategy) type has no fields for.
 
 use std::collections::BTreeMap;
 

@@ -62,7 +62,7 @@ pub(crate) enum Tag {
     Override,
 }
 
-/// What a reader has done with a node. A later variant replaces an earlier one.
+/// How a reader has used a node. A node's state can only advance to a later variant.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Use {
     Unread,
@@ -201,7 +201,8 @@ impl Node {
         Sourced::new(value, self.origin())
     }
 
-    /// Parses a setting, as [`Node::read`] does.
+    /// Parses the node with `parse`, marks it as a setting, and attaches its origin. Errors are those of
+    /// [`Node::read`].
     pub(crate) fn setting<T>(
         &self,
         expected: &str,
@@ -222,7 +223,7 @@ impl Node {
         self.setting("true or false", boolean)
     }
 
-    /// A duration in seconds.
+    /// Parses the node as a duration setting in seconds, capped at 10 years.
     pub(crate) fn seconds_setting(&self) -> Result<Option<Sourced<f64>>, ParseError> {
         let setting = self.setting("a duration, such as 30 or 1m30s", crate::units::seconds)?;
         if setting.as_ref().is_some_and(|setting| setting.value > SECONDS_MAX) {
@@ -281,13 +282,14 @@ fn boolean(text: &str) -> Option<bool> {
     }
 }
 
-/// Also accepts `3.0` and `1e+06`, which Helm writes for numbers from a values file.
+/// Parses a whole number. Also accepts `3.0` and `1e+06`, which Helm writes for numbers from a values file.
 fn whole(text: &str) -> Option<u32> {
     let is_whole = |number: &f64| number.fract() == 0.0 && (0.0..=f64::from(u32::MAX)).contains(number);
     text.trim().parse::<f64>().ok().filter(is_whole).map(|number| number as u32)
 }
 
-/// A key, without the value that a missing space or a wrong separator has joined to it, as in `password:abc`.
+/// Truncates a key at its first separator so that it is safe to show. A typo such as `password:abc` makes the value
+/// part of the key.
 pub(crate) fn shown_key(key: &str) -> &str {
     &key[..key.bytes().position(|byte| matches!(byte, b':' | b'=' | b'@' | b' ')).unwrap_or(key.len())]
 }

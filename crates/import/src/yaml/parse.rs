@@ -7,7 +7,8 @@ use dyn_deserialize::yaml::{self, Event, Events, Marker, ScalarStyle, ScanError,
 use super::{Node, ParseError, Tag, Value};
 use crate::origin::Location;
 
-/// The deepest nesting, with aliases expanded. Trees are walked recursively.
+/// The maximum nesting depth after aliases are expanded. It prevents stack overflows, because trees are walked
+/// recursively.
 const DEPTH_MAX: usize = 128;
 /// The most bytes that the aliases of one file may expand to.
 const EXPANDED_MAX: usize = 100 << 20;
@@ -28,7 +29,7 @@ pub(crate) fn documents(file: &str, text: &str) -> Result<Vec<Node>, ParseError>
 /// Replaces the message of a syntax error if the nearby lines show a common cause.
 fn explained(error: ParseError, text: &str) -> ParseError {
     let line = |number: u64| text.lines().nth(number.saturating_sub(1) as usize).unwrap_or_default();
-    // The parser reports a no-break space after a key only on the next line.
+    // Also check the previous line, because the parser reports a no-break space after a key one line late.
     let spaced = [error.line, error.line.saturating_sub(1)].into_iter().find(|number| line(*number).contains('\u{a0}'));
     let (line, message) = match spaced {
         _ if line(error.line).contains("{{") => {
@@ -170,7 +171,8 @@ impl<'a> Builder<'a> {
             let key = super::shown_key(key);
             return Err(ParseError { line: node.line(), message: format!("duplicate mapping key: {key}") });
         }
-        // The map's own keys come first, then those of earlier sources.
+        // Add only the merged keys that are not yet set: the map's own keys take precedence, then those of earlier `<<`
+        // sources.
         let is_new: Vec<bool> = merged.iter().map(|(key, _)| keys.insert(key.as_str())).collect();
         entries.extend(merged.into_iter().zip(is_new).filter_map(|(entry, is_new)| is_new.then_some(entry)));
         entries.shrink_to_fit();
@@ -217,9 +219,11 @@ fn tag(tag: &yaml::Tag) -> Tag {
 
 fn syntax(error: &ScanError) -> ParseError {
     let at = *error.marker();
-    // The parser quotes an unexpected character in backticks, and that can be the start of a secret.
+    // The parser's message may quote an unexpected character. That part is removed below, because it could be the start
+    // of a secret.
     let info = error.info();
-    // The parser has its own limit for brackets, which it can reach while it looks ahead.
+    // The parser's lookahead can hit its own nesting limit before `DEPTH_MAX` is checked, so report that as the same
+    // error.
     if info.starts_with("recursion limit") {
         return too_deep(at);
     }

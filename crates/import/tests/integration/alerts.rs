@@ -12,14 +12,14 @@ spec:
   template: { metadata: { labels: { app: shop } }, spec: { containers: [{ name: shop, image: shop }] } }
 ";
 
-/// The outcomes in an outage of the imported shop.
+/// Runs the imported scenario with a 50% error fault on `shop`, and returns the outcome of each alert.
 fn in_outage(imported: &Imported) -> Vec<String> {
     let fault = r#"faults=[(what: Errors("50%"), target: (service: "shop"), when: At("1min"))]"#;
     outcomes(&imported.run(&["duration=2min", fault]))
 }
 
 #[test]
-fn rules_in_a_bundle_are_copied_without_the_other_objects() {
+fn rules_among_other_manifests_are_embedded_without_the_other_objects() {
     let imported = import(&[("rendered", &format!("{BUNDLE}{SHOP}"))]);
     let mut outcomes = in_outage(&imported);
     outcomes.sort();
@@ -67,7 +67,8 @@ spec:
   objectives: [{ target: 0.9 }]
 "#;
     let imported = import(&[("shop.yaml", SHOP), ("sloth.yaml", sloth), ("openslo.yaml", open_slo)]);
-    // A quarter of the requests fail: too few for the page at 90%, which needs a burn rate of 5.6.
+    // A quarter of the run's requests fail. Against a 90% SLO, that is below the burn rate of 5.6 at which the paging
+    // alert fires.
     let expected = [
         "ShopBurn fired it fired before the run had the 6h of history that it needs",
         "buying silent it needs 6h of history, so the run must last at least 6h",

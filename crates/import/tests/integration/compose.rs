@@ -21,7 +21,7 @@ fn calls(system: &System) -> Vec<(&str, &str)> {
 }
 
 #[test]
-fn a_later_file_overrides_resets_and_appends() {
+fn later_compose_file_can_override_reset_and_append_settings() {
     let base = "services:
   app:
     image: app

@@ -2,7 +2,8 @@
 
 use super::support::import_with;
 
-/// The omissions that affect traffic, if the service `a` is on line 2, `b` on line 3, and `rest` follows.
+/// Imports a Compose file with the service `a` on line 2, `b` on line 3 and then `rest`. Returns the reports that
+/// affect traffic.
 fn reported(a: &str, b: &str, rest: &str) -> Vec<String> {
     let text = format!("services:\n  a: {{ image: a, {a} }}\n  b: {{ image: b, {b} }}\n{rest}");
     let imported = import_with(&[("compose.yaml", &text)], &[("b/Dockerfile", "FROM b\nHEALTHCHECK CMD true\n")]);
@@ -68,7 +69,7 @@ fn valid_projects_are_not_reported() {
 }
 
 #[test]
-fn a_shared_address_needs_a_network_for_only_one_of_its_holders() {
+fn shared_address_is_reported_only_if_no_service_with_it_shares_the_targets_network() {
     let reported = |networks: &str| {
         let text = format!(
             "services:\n  a: {{ image: a, env_file: a.env }}\n  b: {{ image: b, env_file: a.env, networks: [{networks}] }}\n  \
@@ -81,7 +82,7 @@ fn a_shared_address_needs_a_network_for_only_one_of_its_holders() {
 }
 
 #[test]
-fn settings_for_swarm_hide_no_mistake() {
+fn compose_mistakes_are_reported_even_if_the_project_has_swarm_settings() {
     const CONDITION: &str = "only with `docker compose up`";
     for setting in ["update_config: { delay: 1s }", "placement: { max_replicas_per_node: 1 }", "endpoint_mode: vip"] {
         for (a, is_conditional) in [
@@ -101,7 +102,7 @@ fn settings_for_swarm_hide_no_mistake() {
 }
 
 #[test]
-fn a_pulled_image_may_have_its_own_health_check() {
+fn missing_health_check_is_not_a_certain_mistake_for_an_unknown_image() {
     for (b, is_certain) in [
         ("image: 'postgres:16'", true),
         ("image: docker.io/library/redis", true),
@@ -129,7 +130,7 @@ fn a_host_port_from_a_variable_is_not_shown() {
 }
 
 #[test]
-fn an_address_needs_the_port_on_which_the_store_listens() {
+fn address_with_a_port_that_the_store_does_not_listen_on_is_reported() {
     let refusals = |store: &str| {
         let all = reported("environment: [REDIS_URL=redis://c:6380]", "", &format!("  c: {{ image: redis, {store} }}"));
         all.into_iter().filter(|omission| omission.contains("listens")).collect::<Vec<_>>().join("\n")

@@ -52,7 +52,8 @@ fn limits_apply_to_each_container_and_an_idle_sidecar_halves_the_utilisation() {
     let results = run(&text);
     assert_eq!(metric(&results, "service", "gateway", "replicas.desired.max"), 5.0);
     assert_eq!(results.checks[0].verdict, Verdict::Fail);
-    // Five pods of 500m have the CPU for 125 req/s. The work of the last 1,000 requests is half done at the end.
+    // Five pods limited to 500m can serve 125 req/s. About 1,000 requests are half done when the 600 s run ends, so
+    // subtract 500 completions.
     assert_near(metric(&results, "workload", "customers", "ok") / 600.0, 125.0 - 500.0 / 600.0, 1.0);
     assert_cause(&results, "throttled by its CPU limit of 500m");
     assert_cause(&results, "utilisation cannot exceed 50%");
@@ -71,7 +72,7 @@ fn each_container_keeps_its_probes_and_limits() {
 }
 
 #[test]
-fn the_application_is_found_wherever_it_is_listed() {
+fn main_container_is_identified_regardless_of_its_position_in_the_pod() {
     let default = "metadata: { annotations: { kubectl.kubernetes.io/default-container: b } },";
     for (workload, metadata, containers, main) in [
         ("shop", default, "{ name: shop }, { name: b }", "b"),
@@ -92,7 +93,7 @@ fn the_application_is_found_wherever_it_is_listed() {
 }
 
 #[test]
-fn init_containers_native_sidecars_and_hooks_are_kept_apart() {
+fn init_containers_native_sidecars_and_hooks_are_imported_per_container() {
     let pod = "spec: {
         initContainers: [
             { name: istio-proxy, restartPolicy: Always, startupProbe: { periodSeconds: 1, failureThreshold: 600 } },

@@ -16,7 +16,7 @@ const TEMPLATES: [(&str, &str); 6] = [
     ("nginx.conf", include_str!("files/accounting/nginx.conf")),
 ];
 
-/// A template, as the text before each choice with its two alternatives, and the text after the last.
+/// An input file with `<<one|other>>` choices, split into each choice with its preceding text, and the trailing text.
 struct Template {
     name: &'static str,
     choices: Vec<(&'static str, [&'static str; 2])>,
@@ -64,7 +64,7 @@ fn changing_or_adding_one_field_changes_the_scenario_or_the_omissions() {
     for template in Template::all() {
         let mut rng = Seed::new(33).stream(template.name);
         for round in 0..4 {
-            // The first round starts from the plainest input, and the others from random ones.
+            // Round 0 takes the first alternative of every choice. Later rounds choose at random.
             let mut picks: Vec<bool> = template.choices.iter().map(|_| round > 0 && rng.below(2) == 1).collect();
             let imported = template.import(&picks);
             imported.load(&[]);
@@ -85,7 +85,7 @@ fn changing_or_adding_one_field_changes_the_scenario_or_the_omissions() {
 
 #[test]
 fn an_unknown_field_is_reported_with_its_line_wherever_it_is() {
-    // The keys of these blocks are the user's own.
+    // Skip blocks with user-defined keys, where no key counts as an unknown field.
     let free = [
         "labels:",
         "matchLabels:",
@@ -137,7 +137,7 @@ fn every_value_has_an_origin_and_every_guess_is_marked() {
 }
 
 #[test]
-fn a_value_names_the_line_or_the_default_that_it_comes_from() {
+fn value_origin_is_a_source_line_a_product_default_or_a_guess() {
     let template = Template::all().next().unwrap();
     let values = template.import(&vec![false; template.choices.len()]).draft.values();
     let origin = |path: &str| {

@@ -114,7 +114,7 @@ fn the_called_port_decides_the_protocol() {
 }
 
 #[test]
-fn the_mesh_membership_of_the_caller_decides_the_layer() {
+fn meshed_grpc_callers_balance_at_layer_7_and_others_at_layer_4() {
     let namespace =
         "---\n{ apiVersion: v1, kind: Namespace, metadata: { name: a, labels: { istio-injection: enabled } } }\n";
     let opted_out = INJECTED.replace("true", "false");
@@ -133,7 +133,7 @@ fn the_mesh_membership_of_the_caller_decides_the_layer() {
 }
 
 #[test]
-fn a_headless_service_is_a_guess() {
+fn name_resolution_for_a_headless_grpc_service_is_marked_as_a_guess() {
     let text = manifests(&[&web(""), &api(&format!("clusterIP: None, {GRPC}"))]);
     assert_eq!(upstream(&text, "web").unwrap().resolve, NameResolution::OnReconnect);
     assert!(is_guess(&text, "OnReconnect"), "{text}");
@@ -189,7 +189,7 @@ fn a_destination_rule_is_imported_or_reported() {
 }
 
 #[test]
-fn nginx_keeps_its_connection_settings() {
+fn nginx_keepalive_and_connection_limits_are_imported() {
     let reuse = "proxy_http_version 1.1; proxy_set_header Connection '';";
     let conf = format!(
         "worker_processes 2; events {{ worker_connections 100; }}
@@ -219,7 +219,7 @@ fn nginx_keeps_its_connection_settings() {
 }
 
 #[test]
-fn nginx_keeps_connections_to_the_pods_behind_a_cluster_ip() {
+fn nginx_keepalive_to_a_cluster_ip_balances_per_connection() {
     let conf = "upstream pods { server api:50051; keepalive 8; } server { location / { grpc_pass pods; } }";
     let text = import(&[("api.yaml", &api(GRPC)), ("nginx.conf", conf)]);
     let client = upstream(&text, "nginx").unwrap();
@@ -237,14 +237,14 @@ fn an_egress_sidecar_and_a_waiting_init_container_are_reported() {
 }
 
 #[test]
-fn a_database_proxy_carries_the_calls_to_the_service_whose_address_it_has() {
+fn pgbouncer_sidecar_becomes_the_egress_proxy_for_its_configured_service() {
     let web = web("").replace("containers: [{ name: web,", "containers: [{ name: web }, { name: pgbouncer,");
     let scenario = load(&manifests(&[&web, &api(HTTP)]), &[]).scenario;
     assert_eq!(scenario.services["web"].pod.containers[0].egress, ["api"]);
 }
 
 #[test]
-fn the_nginx_import_keeps_the_delay_of_a_limit() {
+fn nginx_limit_req_burst_and_delay_are_imported() {
     let text = "http { limit_req_zone $binary_remote_addr zone=one:10m rate=5r/s; upstream app { server a:80; }
         server { listen 80; location / { proxy_pass http://app; limit_req zone=one burst=12 delay=8; } } }";
     let file = import::File { name: "nginx.conf".to_owned(), text: text.to_owned() };
@@ -254,7 +254,7 @@ fn the_nginx_import_keeps_the_delay_of_a_limit() {
 }
 
 #[test]
-fn imports_keep_the_conditions_of_retries() {
+fn retry_conditions_are_imported() {
     let manifests = std::fs::read_to_string(support::incidents::path("istio-eject.yaml")).unwrap();
     let text = manifests
         + "---

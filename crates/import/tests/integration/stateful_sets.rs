@@ -44,7 +44,7 @@ fn an_imported_stateful_set_has_one_outage_that_lasts_while_its_node_is_lost() {
 }
 
 #[test]
-fn policies_are_imported() {
+fn pod_management_policy_and_update_strategy_are_imported() {
     let with = |lines: &str| import(&manifest().replace("  serviceName: store\n", lines), &[]).1.scenario;
     let parallel = with("  podManagementPolicy: Parallel\n  updateStrategy: { rollingUpdate: { partition: 2 } }\n");
     let stateful = parallel.services["store"].stateful.expect("it is a StatefulSet");

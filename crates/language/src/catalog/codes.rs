@@ -63,7 +63,7 @@ mod tests {
     }
 
     #[test]
-    fn comments_belong_to_the_next_variant() {
+    fn doc_comment_is_attached_to_the_enum_variant_that_follows_it() {
         let source = "/// The enum.\nenum E {\n    /// One\n    /// line.\n    A = 1,\n    /// Two.\n    B = 99,\n}";
         assert_eq!(documented(source), [(1, "One line.".to_owned()), (99, "Two.".to_owned())]);
     }

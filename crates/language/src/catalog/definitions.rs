@@ -1,4 +1,4 @@
-//! Every type of scenario and study files, once, with the topic that it belongs to.
+//! Lists each type of scenario and study files exactly once, and assigns it to a reference page (its topic).
 //!
 //! The schema has more named types than a user sees. Newtypes are replaced by their content, and a struct that only one
 //! variant uses becomes the fields of that variant. A type belongs to the first topic from whose roots it is reachable
@@ -29,7 +29,7 @@ const TOPICS: &[(&str, &[&str])] = &[
     ("study", &["Study"]),
 ];
 
-/// Starts the last sentence of a doc comment that names the equivalent setting of the modelled product.
+/// The prefix of a doc comment's last sentence when that sentence names the equivalent setting in the modelled product.
 const UPSTREAM: &str = "Upstream: ";
 
 /// A struct or an enum.
@@ -46,13 +46,13 @@ pub struct Definition {
     pub topic: &'static str,
     /// The doc comment.
     pub description: Description,
-    /// The fields, if it is a struct.
+    /// The type's fields; empty for an enum.
     pub fields: Vec<Field>,
-    /// The variants, if it is an enum.
+    /// The type's variants; empty for a struct.
     pub variants: Vec<Variant>,
 }
 
-/// A doc comment.
+/// A doc comment, split into its main text and its "Upstream:" sentence.
 #[derive(Clone, Debug, Default, PartialEq)]
 #[non_exhaustive]
 pub struct Description {
@@ -84,19 +84,19 @@ pub struct Variant {
     pub name: String,
     /// The doc comment of the variant.
     pub description: Description,
-    /// The doc comment of the type in its parentheses, unless that type has its own definition.
+    /// The doc comment of the type that the variant wraps, unless that type has its own definition.
     pub details: Description,
-    /// The type in its parentheses; empty if it has `fields` or no content.
+    /// The type that the variant wraps; empty if the variant has `fields` or no content.
     pub value: Vec<TypePart>,
     /// The fields that only this variant has.
     pub fields: Vec<Field>,
 }
 
-/// A part of the name of a type: `list of Call` has two.
+/// A segment of a displayed type name. For example, `list of Call` consists of `list of` and `Call`.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct TypePart {
-    /// The text.
+    /// The segment's displayed text.
     pub text: String,
     /// The key of the definition that the text names.
     pub definition: Option<String>,
@@ -123,7 +123,7 @@ pub fn all() -> Vec<Definition> {
     from_schema(&all_types())
 }
 
-/// The definitions of the result of [`all_types`].
+/// Extracts the type definitions from `schema`, which must come from [`all_types`].
 pub(super) fn from_schema(schema: &Value) -> Vec<Definition> {
     let mut references = Vec::new();
     collect_references(schema, &mut references);
@@ -178,7 +178,7 @@ impl<'a> Reader<'a> {
         let mut variants: Vec<Variant> =
             self.types.variants(schema).iter().map(|variant| self.variant(variant)).collect();
         for variant in variants.iter_mut().filter(|variant| variant.description == description) {
-            // The variants have no doc comments of their own.
+            // A variant without its own doc comment gets the enum's, so clear that duplicate.
             variant.description = Description::default();
         }
         let mut used = Vec::new();
@@ -241,7 +241,7 @@ impl<'a> Reader<'a> {
         variant
     }
 
-    /// The key of the struct or enum that a value has, directly or through newtypes.
+    /// Returns the `$defs` key of the struct or enum that `schema` refers to, looking through newtypes.
     fn named(&self, schema: &'a Value) -> Option<&'a str> {
         let key = referenced(schema)?;
         let target = &self.schema["$defs"][key];
@@ -327,7 +327,8 @@ mod tests {
         }
     }
 
-    /// `Types::default` assumes the first variant where the schema omits an enum's default. Check that for a new field.
+    /// If the schema omits an enum field's default, `Types::default` assumes the first variant. When a new field makes
+    /// this test fail, check that assumption before adding the field here.
     #[test]
     fn only_known_fields_have_an_inferred_enum_default() {
         let schema = all_types();
@@ -345,7 +346,7 @@ mod tests {
     }
 
     #[test]
-    fn the_upstream_sentence_is_split_off() {
+    fn description_separates_the_upstream_sentence_from_its_text() {
         let Description { text, upstream } = Description::new("The wait. Upstream: Kubernetes `spec.minReadySeconds`.");
         assert_eq!((text.as_str(), upstream.as_str()), ("The wait.", "Kubernetes `spec.minReadySeconds`"));
     }

@@ -31,7 +31,7 @@ const VARIANT_ALIASES: &[(&str, &str)] = &[("cordon", "Drain")];
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Group {
-    /// The name of the family or type. It differs between types that have the same name.
+    /// The name of the `gameday list` heading or type, with a qualifier if several types have that name.
     pub title: String,
     /// The description of the type, if it is an enum.
     pub about: String,
@@ -39,11 +39,11 @@ pub struct Group {
     pub choices: Vec<Choice>,
 }
 
-/// [`super::find`], with the matches grouped by the family or type that they belong to.
+/// Looks up `name` as [`super::find`] does, and groups the matches by the heading or type that they belong to.
 ///
 /// # Errors
 ///
-/// All known names, if nothing matches.
+/// If nothing matches. The error lists all known names.
 pub fn search(name: &str) -> Result<Vec<Group>, Vec<String>> {
     let variant = VARIANT_ALIASES.iter().find(|(alias, _)| alias.eq_ignore_ascii_case(name));
     let name = variant.map_or(name, |(_, variant)| *variant);
@@ -86,7 +86,7 @@ fn normalised(name: &str) -> String {
     name.replace(['_', '-', ' '], "").to_lowercase()
 }
 
-/// A group for each struct and enum of the schema.
+/// Builds one search result group for each struct and enum in the schema.
 fn types(schema: &Value, definitions: &[Definition]) -> Vec<Group> {
     let reader = Types::new(schema);
     let mut groups = Vec::new();
@@ -105,7 +105,7 @@ fn types(schema: &Value, definitions: &[Definition]) -> Vec<Group> {
     groups
 }
 
-/// The groups that have a choice to keep, each with only those choices.
+/// Filters each group's entries with `keep`, and drops the groups that become empty.
 fn select(groups: &[Group], keep: &dyn Fn(&Choice) -> bool) -> Vec<Group> {
     let narrowed = |group: &Group| {
         let choices: Vec<Choice> = group.choices.iter().filter(|choice| keep(choice)).cloned().collect();
@@ -114,11 +114,13 @@ fn select(groups: &[Group], keep: &dyn Fn(&Choice) -> bool) -> Vec<Group> {
     groups.iter().filter_map(narrowed).collect()
 }
 
-/// The first of these that matches: members of families, whole families, whole types, variants of types.
+/// Searches by name in four stages, and returns the first that has matches: entries under `gameday list` headings,
+/// whole headings, whole types, and variants of types.
 fn by_name(families: &[Group], types: &[Group], is_match: &dyn Fn(&str) -> bool) -> Vec<Group> {
     let mut found = select(families, &|choice| is_match(&choice.name));
     if !found.is_empty() {
-        // An unrelated struct can have the same name, such as the `Release` of `releases` and the operator action.
+        // Also show unrelated structs of the same name. For example, `Release` is both an operator action and an entry
+        // of `releases`.
         let names = |choice: &Choice| choice.settings.iter().map(|field| field.name.clone()).collect::<Vec<_>>();
         let listed: Vec<Vec<String>> = found.iter().flat_map(|group| &group.choices).map(names).collect();
         let is_other_struct = |candidate: &Choice| candidate.example.is_empty() && !listed.contains(&names(candidate));
@@ -133,7 +135,7 @@ fn by_name(families: &[Group], types: &[Group], is_match: &dyn Fn(&str) -> bool)
     others.into_iter().find(|found| !found.is_empty()).unwrap_or_default()
 }
 
-/// Fields that match by their own or their upstream name, and types and variants that match by their upstream name.
+/// Finds fields by their own name, and fields, types and variants by the product setting in their "Upstream:" sentence.
 fn by_member(definitions: &[Definition], is_match: &dyn Fn(&str) -> bool) -> Vec<Group> {
     let mut groups = Vec::new();
     for definition in definitions {
@@ -165,7 +167,8 @@ fn by_member(definitions: &[Definition], is_match: &dyn Fn(&str) -> bool) -> Vec
     groups
 }
 
-/// Whether a code span of the "Upstream:" sentence matches, as a whole or from any dot onwards.
+/// Whether a name in backticks in the "Upstream:" sentence matches, either whole or as a dotted suffix such as
+/// `replicas` in `spec.replicas`.
 fn has_upstream_name(description: &Description, is_match: &dyn Fn(&str) -> bool) -> bool {
     let mut names = description.upstream.split('`').skip(1).step_by(2);
     names.any(|name| is_match(name) || name.match_indices('.').any(|(at, _)| is_match(&name[at + 1..])))
@@ -190,7 +193,7 @@ mod tests {
     }
 
     #[test]
-    fn familiar_names_are_found_in_any_case() {
+    fn search_finds_names_from_other_tools_ignoring_case() {
         for (name, choice) in [
             ("pdb", "MaxUnavailable"),
             ("PodDisruptionBudget", "MinAvailable"),
@@ -214,7 +217,7 @@ mod tests {
     }
 
     #[test]
-    fn every_alias_names_a_type() {
+    fn every_search_alias_points_to_an_existing_type() {
         let schema = all_types();
         for target in ALIASES.iter().flat_map(|(_, targets)| *targets) {
             assert!(schema["$defs"].get(*target).is_some(), "{target}");
@@ -228,7 +231,7 @@ mod tests {
     }
 
     #[test]
-    fn a_variant_does_not_hide_an_unrelated_struct() {
+    fn search_returns_both_a_variant_and_an_unrelated_struct_of_the_same_name() {
         let titles = |name: &str| search(name).unwrap().into_iter().map(|group| group.title).collect::<Vec<_>>();
         assert_eq!(titles("Release"), ["actions", "Release"]);
         assert_eq!(titles("Hpa"), ["autoscaler"]);

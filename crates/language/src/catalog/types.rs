@@ -10,7 +10,7 @@ use super::{Choice, OPERATOR_ACTION, Setting};
 pub(super) struct Variant<'a> {
     pub(super) name: &'a str,
     pub(super) about: String,
-    /// The schema of the value in its parentheses.
+    /// The schema of the value that the variant wraps, if any.
     pub(super) content: Option<&'a Value>,
 }
 
@@ -22,7 +22,7 @@ pub(super) struct Quantity {
     pub(super) label: &'static str,
     /// The usual units, as Markdown.
     pub(super) unit: &'static str,
-    /// Completes the sentence "Takes ...".
+    /// A description of the accepted values, which `gameday list` prints after "Takes".
     takes: &'static str,
     /// A valid value, as RON.
     example: &'static str,
@@ -122,7 +122,7 @@ pub(super) fn is_optional(schema: &Value) -> bool {
     schema["anyOf"][1]["type"] == "null" || schema["type"][1] == "null"
 }
 
-/// A schema with its `$defs`.
+/// Reads types from a JSON schema and its `$defs`, and formats their values as RON.
 pub(super) struct Types<'a> {
     root: &'a Value,
     /// Whether values are written without the fields that have their defaults.
@@ -130,17 +130,18 @@ pub(super) struct Types<'a> {
 }
 
 impl<'a> Types<'a> {
-    /// A reader that writes values in full.
+    /// Creates a schema reader that formats values with all their fields.
     pub(super) fn new(root: &'a Value) -> Types<'a> {
         Types { root, is_compact: false }
     }
 
-    /// A reader that writes values in their shortest form: `Leader`, not `Leader(synchronous: …)`.
+    /// Creates a schema reader that omits fields with default values: `Leader`, not `Leader(synchronous: …)`.
     pub(super) fn compact(root: &'a Value) -> Types<'a> {
         Types { root, is_compact: true }
     }
 
-    /// The variants of an enum. `place` is a fragment of a file in which `@` stands for the variant.
+    /// Builds a catalogue entry for each variant of an enum. `place` is an example snippet with `@` where the variant
+    /// goes.
     pub(super) fn choices(&self, schema: &'a Value, family: &str, place: &str) -> Vec<Choice> {
         let choice = |Variant { name, about, content }: Variant<'a>| Choice {
             family: family.to_owned(),
@@ -229,13 +230,13 @@ impl<'a> Types<'a> {
 
     fn setting(&self, name: &str, field: &'a Value, needed: bool) -> Setting {
         let default = (!needed).then(|| self.default(field));
-        // A default that is shown also shows the format of the value.
+        // A non-empty default already shows the value's format, so the format need not be described as well.
         let is_shown = default.as_ref().is_some_and(|default| !matches!(default.as_str(), "None" | "[]" | "{}"));
         let takes = self.takes(field, is_shown).unwrap_or_default();
         Setting { name: name.to_owned(), default, about: format!("{} {takes}", about(field)).trim().to_owned() }
     }
 
-    /// A sentence that names the type of a value.
+    /// Builds the help sentence for a field's type, such as "Takes a duration..." or "See Pod."
     fn takes(&self, field: &'a Value, is_shown: bool) -> Option<String> {
         let field = reference(field).unwrap_or(field);
         let resolved = self.resolve(field);
@@ -256,7 +257,7 @@ impl<'a> Types<'a> {
         (!is_shown).then(|| format!("Takes {expected}."))
     }
 
-    /// A variant as RON: with `value` as its content, or with an example.
+    /// Formats the variant `name` as RON. Its content is `value` if given, and otherwise an example.
     fn chosen(&self, name: &str, content: Option<&'a Value>, value: Option<&Value>) -> String {
         let Some(content) = content else { return name.to_owned() };
         let inside = value.map_or_else(|| self.example(content), |value| self.value(content, value));
@@ -306,8 +307,8 @@ impl<'a> Types<'a> {
         }
     }
 
-    /// A valid value as RON: the schema's example, the default, or a placeholder. The placeholder for a string is the
-    /// first quoted text in its description.
+    /// Builds an example value as RON, from the schema's example, its default, or else a made-up value. For a string,
+    /// that is the first quoted text in its description.
     fn example(&self, schema: &'a Value) -> String {
         if let Some(example) = schema["examples"].get(0) {
             return self.value(schema, example);

@@ -1,4 +1,5 @@
-//! The home of every setting that would otherwise be a new field of a released exhaustive type.
+//! Declares new scenario settings that cannot be added as struct fields, because the public struct is exhaustive and a
+//! new field would be a breaking change.
 //!
 //! For example, `Service` cannot gain a field `zone_limit`, because that would break struct literals. This declares the
 //! setting instead, once it is also listed in `SETTINGS`:
@@ -97,7 +98,8 @@ impl<T> Setting<T> {
     }
 }
 
-/// The parsed value of any setting. The bounds are the auto traits of the released types that contain one.
+/// The parsed value of any extension setting. The bounds preserve the auto traits of the public types that contain
+/// these values.
 trait Value: Any + fmt::Debug + Send + Sync + RefUnwindSafe {}
 
 impl<T: Any + fmt::Debug + Send + Sync + RefUnwindSafe> Value for T {}
@@ -132,11 +134,11 @@ impl<T: Value + DeserializeOwned + JsonSchema> Declaration for Setting<T> {
 pub struct Extensions {
     /// The values by the path of their setting, and by the keys that replace each `*` in it.
     values: BTreeMap<(&'static str, Vec<String>), Arc<dyn Value>>,
-    /// The same values as `path=text`.
+    /// Each entry of `values` as a `path=text` override, for writing the scenario back out.
     overrides: Vec<String>,
 }
 
-/// This text is part of a run's identity, so it omits how the values were written.
+/// The `Debug` output is used to identify stored runs, so it shows only the parsed values and not their source text.
 impl fmt::Debug for Extensions {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.values.fmt(f)
@@ -181,7 +183,8 @@ impl Extensions {
         Ok(extensions)
     }
 
-    /// Adds the values to `text`, which is their scenario as [`Scenario::written`](crate::schema::Scenario) prints it.
+    /// Inserts these extension values into `text`, the output of [`Scenario::written`](crate::schema::Scenario) for the
+    /// same scenario.
     pub fn add_to(&self, text: String) -> String {
         let source = Source::new("", text).set_all(&self.overrides);
         source.expect("the values were read from this scenario").text().to_owned()
@@ -217,7 +220,7 @@ pub(crate) fn scenario_schema() -> serde_json::Value {
     schema
 }
 
-/// A place where a text has a declared setting.
+/// One occurrence of an extension setting in a scenario's text.
 #[derive(Clone)]
 struct Occurrence {
     setting: &'static dyn Declaration,
@@ -230,7 +233,8 @@ struct Occurrence {
 
 fn occurrences(source: &Source) -> Vec<Occurrence> {
     let mut found = Vec::new();
-    // Scanning the text of every variant would slow down sweeps. The typed parser reports syntax errors.
+    // Parse the text only if it mentions a setting's name, because parsing every variant would slow down sweeps. Syntax
+    // errors are left for the typed parser to report.
     if settings().iter().any(|setting| source.text().contains(setting.field().name()))
         && let Ok(outline) = Outline::parse(source.text())
     {
@@ -267,7 +271,7 @@ impl Occurrence {
                     child(Segment::Index(index), index.to_string()).follow(item, rest, found);
                 }
             }
-            // Paths omit wrappers such as `Some(…)`.
+            // Look inside a wrapper such as `Some(…)` without consuming a path segment, because paths omit wrappers.
             Body::Tuple(items) if items.len() == 1 => self.follow(&items[0], steps, found),
             Body::List(_) | Body::Tuple(_) => {}
         }

@@ -38,7 +38,7 @@ fn load(text: &str, overrides: &[&str]) -> Result<Loaded, String> {
 }
 
 #[test]
-fn declared_settings_are_written_like_other_fields() {
+fn extension_settings_are_parsed_from_ordinary_field_syntax() {
     let Loaded { scenario, inputs, .. } = load(SHOP, &[]).unwrap();
     assert_eq!(scenario.services["shop"].replica_count(), 4);
     assert_eq!(inputs.extensions.get(&OWNERS, &[]).unwrap(), &["web"]);
@@ -48,7 +48,7 @@ fn declared_settings_are_written_like_other_fields() {
 }
 
 #[test]
-fn an_override_changes_the_value_and_the_identity_of_the_run() {
+fn overriding_an_extension_setting_changes_its_value_and_the_run_identity() {
     let changed = load(SHOP, &["services.stock.zone_limit=3"]).unwrap();
     assert_eq!(changed.inputs.extensions.get(&ZONE_LIMIT, &["stock"]), Some(&3));
     let original = load(SHOP, &[]).unwrap();
@@ -58,13 +58,13 @@ fn an_override_changes_the_value_and_the_identity_of_the_run() {
 }
 
 #[test]
-fn the_stored_scenario_keeps_the_values() {
+fn extension_settings_survive_writing_and_reloading_the_scenario() {
     let loaded = load(SHOP, &[]).unwrap();
     assert_eq!(load(&loaded.written(), &[]).unwrap().identity(), loaded.identity());
 }
 
 #[test]
-fn errors_point_into_the_file() {
+fn extension_setting_errors_give_the_original_position_or_field_name() {
     for (to, expected) in [
         ("zone_limit: \"two\"", "shop.ron:4:30"),
         ("zone_limt: 2", "`zone_limit`"),
@@ -77,14 +77,14 @@ fn errors_point_into_the_file() {
 }
 
 #[test]
-fn a_parser_that_cannot_return_the_values_rejects_them() {
+fn scenario_from_source_rejects_extension_settings() {
     load(SHOP, &[]).unwrap();
     let error = Scenario::from_source(&Source::new("shop.ron", SHOP)).unwrap_err();
     assert!(error.message.contains("unexpected field `owners`"), "{}", error.message);
 }
 
 #[test]
-fn the_schema_describes_the_settings() {
+fn json_schema_includes_extension_settings() {
     load(SHOP, &[]).unwrap();
     let schema = scenario_schema();
     assert_eq!(schema["properties"]["owners"]["type"], "array");

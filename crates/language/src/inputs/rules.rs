@@ -12,12 +12,12 @@ use crate::trace;
 /// The maximum number of problems listed per file.
 const PROBLEMS_MAX: usize = 20;
 
-/// Whether an entry is the text of a rule file, not its path.
+/// Whether an entry of `monitoring.rules` is inline rule text rather than a file path.
 pub(super) fn is_inline(entry: &str) -> bool {
     entry.contains('\n')
 }
 
-/// Parses the rules of an entry.
+/// Reads and parses one entry of `monitoring.rules`.
 pub(super) fn read(entry: &str, folder: DataFiles<'_>, settings: Settings) -> Result<Rules, String> {
     folder.cached(format_args!("rules {settings:?} {entry}"), || parse(entry, folder, settings))
 }
@@ -34,7 +34,8 @@ fn parse(entry: &str, folder: DataFiles<'_>, settings: Settings) -> Result<Rules
         path => (path, trace::read_text(folder, path)?),
     };
     Rules::parse(&text, settings).map_err(|problems| {
-        // A scenario from someone else must not be able to read arbitrary files through error messages.
+        // Hide the details for a file outside the scenario's folder that has no rules, so that an untrusted scenario
+        // cannot read arbitrary files through error messages.
         if !may_quote && !rules::are_in(&text) {
             return super::hidden(name);
         }
@@ -42,7 +43,7 @@ fn parse(entry: &str, folder: DataFiles<'_>, settings: Settings) -> Result<Rules
     })
 }
 
-/// The `problems` of an entry, one on each line.
+/// Formats the `problems` of a `monitoring.rules` entry, one per line.
 pub(super) fn describe(entry: &str, problems: &[Problem]) -> String {
     let name = if is_inline(entry) { "inline rules" } else { entry };
     let lines =
@@ -74,8 +75,8 @@ pub fn rule_files(folder: &Path) -> Vec<PathBuf> {
     found
 }
 
-/// The rules of a file that also contains other Kubernetes objects, as a plain rule file. Those objects can be Secrets.
-/// Returns `None` for any other file.
+/// Extracts the Prometheus rules from a file that also contains other Kubernetes objects, which may be Secrets. Returns
+/// them as a plain rule file, or `None` for any other file.
 pub fn rules_only(content: &[u8]) -> Option<String> {
     let text = sim_core::text::decode(content.to_vec()).ok()?;
     rules::has_other_objects(&text).then(|| rules::extract(&text))

@@ -47,7 +47,7 @@ fn at_once() -> Distribution {
 }
 
 impl Action {
-    /// Candidate changes. The action itself is kept; only the operator's response time changes.
+    /// Proposes a faster operator response time for `gameday advise` to try. The action itself is never changed.
     pub(super) fn candidate_changes(&self) -> Vec<CandidateChange> {
         let is_quick = matches!(self.takes, Distribution::Constant(takes) if takes <= SimDuration::from_secs(60));
         (!is_quick)
@@ -93,7 +93,8 @@ impl Scenario {
         self.services_changed_by(action).into_iter().find(is_managed)
     }
 
-    /// The scenario that results from each list of overrides that an action or fault sets, keyed by that list.
+    /// Applies each list of overrides that an action or fault sets, and returns the resulting scenarios keyed by that
+    /// list.
     pub(crate) fn changed(&self) -> BTreeMap<Vec<String>, Result<Scenario, String>> {
         let sets = self.injections().filter_map(|injection| match injection.what.names() {
             Named::Values(set) => Some(set),

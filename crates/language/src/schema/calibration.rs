@@ -90,7 +90,7 @@ impl CalibrationVerdict {
 }
 
 impl CalibrationUnknown {
-    /// An unknown limit with all its fields.
+    /// Describes an unknown `limit` of the service or component `about`, and how to `measure` it.
     pub fn new(about: impl Into<String>, limit: impl Into<String>, measure: impl Into<String>) -> CalibrationUnknown {
         CalibrationUnknown { about: about.into(), limit: limit.into(), measure: measure.into() }
     }

@@ -22,7 +22,8 @@ impl Scenario {
     /// validated.
     pub fn candidate_changes(&self) -> Vec<CandidateChange> {
         let mut all = Vec::new();
-        // `scope` completes each description, and is empty if the description already names its subject.
+        // Collect changes under `path`, and append `scope` (such as "for shop") to their descriptions. `scope` is empty
+        // if they already say what they apply to.
         let mut offer = |path: &str, scope: &str, changes: Vec<CandidateChange>| {
             all.extend(changes.into_iter().map(|change| {
                 let about = format!("{} {scope}", change.about).trim_end().to_owned();
@@ -35,7 +36,8 @@ impl Scenario {
         }
         for (name, workload) in &self.workloads {
             let to = workload.to.as_deref().map_or("", |to| split_reference(to).0);
-            // A shorter timeout would fail requests that could still meet the latency threshold.
+            // Propose no timeout below the workload's latency threshold, since it would fail requests that could still
+            // meet the SLO.
             let within = self.limit(name).unwrap_or(LIMIT_DEFAULT).max(LIMIT_DEFAULT);
             let mut changes = self.retain_applicable(policy_changes(&workload.policies, within), to);
             changes.extend(
@@ -117,7 +119,7 @@ impl Scenario {
     }
 
     fn offer_cluster_changes(&self, offer: &mut impl FnMut(&str, &str, Vec<CandidateChange>)) {
-        // With two zones, one of them holds the majority of any quorum.
+        // Propose three zones: with two, one zone holds a majority of any quorum, so its loss is an outage.
         for (name, _) in self.regions.iter().filter(|(_, region)| region.zones < 3) {
             offer(
                 &format!("regions.{}", key(name)),
@@ -169,14 +171,15 @@ impl Scenario {
     }
 }
 
-/// The candidate changes to the probes of `service`. Those for a slow start come first, so that they win a tie.
+/// Proposes changes to the probes of `service`. Fixes for a slow start come first, so that they win a tie.
 fn probe_changes(service: &Service) -> Vec<CandidateChange> {
     let probes = &service.probes;
     let mut changes = service.probes.candidate_changes();
     if service.pod.startup.is_none() {
         return changes;
     }
-    // A startup probe covers the start, and a liveness probe without an endpoint cannot fail because of load.
+    // Propose no change to a liveness probe without an endpoint. It cannot fail under load, and the startup probe
+    // proposed below handles a slow start.
     if probes.liveness.as_ref().is_some_and(|probe| probe.endpoint.is_none()) {
         changes.retain(|change| change.path != "liveness");
     }
@@ -193,8 +196,8 @@ fn probe_changes(service: &Service) -> Vec<CandidateChange> {
     startup.into_iter().chain(changes).collect()
 }
 
-/// The candidate changes of `rollout`. A strategy with checks of its own may miss a defect or stall, so it gets the
-/// alternatives to a rolling update. An A/B test is an experiment, which no other strategy replaces.
+/// Proposes alternative rollout strategies. A strategy with its own checks can still miss a defect or stall, so it gets
+/// the same alternatives as a rolling update. An A/B test is an experiment, so it is not replaced.
 fn other_rollouts(rollout: &Rollout, is_stateful: bool) -> Vec<CandidateChange> {
     match rollout.levers() {
         _ if is_stateful => stateful_rollouts(),
@@ -221,7 +224,7 @@ mod tests {
     )"#;
 
     #[test]
-    fn each_section_offers_valid_candidate_changes() {
+    fn candidate_changes_from_each_section_produce_valid_scenarios() {
         insta::assert_snapshot!(list_changes(SHOP), @r#"
         limit my shop to 100 concurrent requests per replica: services."my shop".workers=100
         scale my shop to 2 replicas: services."my shop".replicas=2
@@ -249,7 +252,7 @@ mod tests {
     }
 
     #[test]
-    fn limits_stores_and_the_api_server_offer_candidate_changes() {
+    fn candidate_changes_cover_limits_stores_and_the_api_server() {
         let text = r#"Scenario(
             name: "limits", duration: "1min",
             cluster: (api: (dns: ())),

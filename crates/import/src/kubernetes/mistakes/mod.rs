@@ -46,7 +46,7 @@ pub(super) struct Pending {
     mutual_tls: mutual_tls::Policies,
 }
 
-/// The mistakes of one object, each with its position and its consequence.
+/// The misconfigurations found in one object, each with its position and an explanation.
 #[derive(Default)]
 struct Findings(Vec<(Location, String)>);
 
@@ -56,7 +56,8 @@ impl Findings {
     }
 }
 
-/// Checks the `objects` of the files, which must have been read. `all` also has those that operators create.
+/// Checks the imported `objects` for misconfigurations, after they have been read. `all` also includes the objects that
+/// operators would create.
 pub(super) fn check_objects<'a>(objects: &[Object<'a>], all: &[Object<'a>], reading: &mut Reading<'_>) {
     let mut pending = Pending::default();
     let references = references::Index::new(objects, &all[objects.len()..]);
@@ -103,7 +104,7 @@ pub(super) fn check_objects<'a>(objects: &[Object<'a>], all: &[Object<'a>], read
     reading.kubernetes.pending = pending;
 }
 
-/// Checks the calls, the entry points and the stores of a system in which they have been inferred.
+/// Runs the checks that depend on calls, entry points and data stores. Call it after those have been inferred.
 pub(crate) fn check_traffic(system: &mut System, state: State) {
     let Pending { mut evidence, probes, services, local_volumes, udp_services, network, authorization, mutual_tls } =
         state.pending;

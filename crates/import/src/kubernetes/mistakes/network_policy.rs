@@ -18,7 +18,7 @@ use crate::system::{Membership, Operator, Requirement, System, Workload, namespa
 use crate::yaml::{Node, ParseError};
 
 const NAME_LABEL: &str = "kubernetes.io/metadata.name";
-/// Parts of the names of namespaces that no application is installed into.
+/// Substrings that identify system namespaces, in which applications are assumed not to run.
 const SYSTEM_NAMESPACES: [&str; 7] =
     ["kube-", "-system", "openshift-", "ingress", "monitoring", "prometheus", "observ"];
 /// Parts of the names of the images of ingress controllers and gateways.

@@ -26,7 +26,7 @@ type Keys<'a> = Option<BTreeSet<&'a str>>;
 pub(super) struct Index<'a> {
     /// Each object's keys, indexed by kind and name, and then by namespace.
     objects: BTreeMap<(&'a str, &'a str), BTreeMap<String, Keys<'a>>>,
-    /// The names of unreferenced objects, keyed by kind and by each of the name's [`variants`].
+    /// Objects that no pod refers to, used to detect typos. Keyed by kind and by each of the name's [`variants`].
     unused: BTreeMap<(&'a str, String), &'a str>,
 }
 

@@ -71,7 +71,8 @@ fn needs_nodes(workload: &Workload) -> bool {
         || !placement.terms().iter().any(|term| term.iter().all(is_usual))
 }
 
-/// Clears the placement constraints of a scenario without nodes. Accepts selectors and reports tolerations.
+/// Clears the placement constraints when the scenario has no nodes. Node selectors are dropped silently, and
+/// tolerations are reported.
 fn without_nodes(system: &mut System) {
     for workload in &mut system.workloads {
         let placement = &mut workload.placement;
@@ -170,7 +171,7 @@ fn rename_places(system: &mut System, machines: &mut [Machine], blueprints: &mut
     }
 }
 
-/// Whether the nodes of `pool` in `zone` meet all of `term`.
+/// Whether the nodes of `pool` in `zone` meet every requirement of the node selector `term`.
 fn meets(pool: &Pool, zone: usize, term: &[Requirement]) -> bool {
     term.iter().all(|requirement| match requirement.key.as_str() {
         ZONE => requirement.accepts(Some(&zone_label(zone))),

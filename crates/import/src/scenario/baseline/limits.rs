@@ -9,9 +9,9 @@ const RANDOM_ARRIVALS_BURST_MIN: u32 = 5;
 
 /// The assumed number of clients, for per-client limits.
 pub(in crate::scenario) const CLIENTS: u32 = 1_000;
-/// The maximum fraction of a CPU limit, of the workers or of a timeout that the baseline uses.
+/// The maximum fraction of a CPU limit, a worker pool or a timeout that the guessed load may use.
 pub(super) const UTILISATION: f64 = 0.25;
-/// The maximum fraction of an autoscaler's target that the baseline reaches.
+/// The maximum fraction of an autoscaler's target that the guessed load may reach.
 pub(super) const TARGET_SHARE: f64 = 0.5;
 
 /// The limits that apply to a call or a workload.
@@ -70,7 +70,7 @@ fn safe_share(spare: u32) -> f64 {
     }
 }
 
-/// The load that one workload can handle in the baseline.
+/// The load that one workload can take while keeping enough headroom to be healthy.
 pub(super) struct Capacity {
     /// The CPU limit of a replica, in cores.
     pub(super) cpu_limit: Option<f64>,

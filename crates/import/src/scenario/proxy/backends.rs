@@ -71,7 +71,8 @@ impl System {
         (!settings.is_empty()).then(|| field("proxy", fields("", settings)))
     }
 
-    /// The field `replicas` or `groups` of a placeholder for the servers of an upstream.
+    /// Builds the `replicas` or `groups` field of a generated workload that represents upstream servers outside the
+    /// imported files.
     pub(in crate::scenario) fn proxy_replicas(&self, workload: &str) -> Option<Vec<Entry>> {
         let servers = self.proxies.placeholders.get(workload)?;
         let addresses = || servers.iter().map(|server| &server.address.origin);
@@ -146,7 +147,7 @@ impl Writer<'_> {
         entries
     }
 
-    /// Reports the settings of a target's servers that differ from those which are written.
+    /// Reports upstream servers whose settings differ from the single set that the scenario applies to their workload.
     fn differences(&self, pool: &ServerPool, target: &PoolTarget) -> Vec<Entry> {
         let server = |index: &usize| &pool.servers[*index];
         let (Some(first), Some(own)) =

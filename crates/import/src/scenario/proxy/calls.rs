@@ -118,7 +118,7 @@ impl<'a> Writer<'a> {
         one_of(pool.targets.iter().map(arm).collect())
     }
 
-    /// The fields of a call to one workload.
+    /// Builds the `to` and `policies` fields of a proxy's call to one workload.
     fn call(&self, forward: &Forward, target: &PoolTarget, Limited(limits, share): Limited<'_>) -> Vec<Entry> {
         let mut policies: Vec<Entry> = limits.iter().flat_map(|limit| self.zones.policy(limit, share)).collect();
         let pool = &self.proxy.pools[forward.pool];

@@ -35,7 +35,8 @@ impl<'a> Zones<'a> {
         self.0.get(&zone(limit)).map_or(1.0, |count| f64::from(*count))
     }
 
-    /// The policy of a call that gets the fraction `share` of its endpoint's requests.
+    /// Converts `limit` to a policy for one call, scaled by `share`, the fraction of the endpoint's requests that the
+    /// call gets.
     pub(super) fn policy(&self, limit: &ProxyLimit, share: f64) -> Vec<Entry> {
         let share = share / self.endpoints(limit);
         let part = |count: u32| (f64::from(count) * share).ceil() as u32;

@@ -43,12 +43,13 @@ pub(super) struct Inbound {
 }
 
 impl System {
-    /// The services that calls of `caller` to `host` reach, each with its percentage. Mirrors have 0.
+    /// Lists the services that calls from `caller` to `host` reach, each with its percentage of the calls. A mirror
+    /// target has 0%.
     pub(crate) fn callees(&self, caller: &Workload, host: &str) -> Vec<(f64, String)> {
         Plan::new(self, &self.resolve(Caller::Pod(caller), host)).reached()
     }
 
-    /// A call of `caller` to `host`, with the caller's own `policies` outside those of any proxy.
+    /// Builds the steps for a call from `caller` to `host`. The caller's own `policies` wrap the policies of any proxy.
     pub(super) fn route_call(&self, caller: &Workload, host: &str, policies: Vec<Entry>) -> Routed {
         let routes = self.resolve(Caller::Pod(caller), host);
         let plan = Plan::new(self, &routes).with_client_policies(policies);
@@ -139,7 +140,7 @@ impl System {
             || self.network.has_hashing
     }
 
-    /// The field `to`, or a `mix` of several endpoints.
+    /// Builds a traffic source's target: the `to` field for one endpoint, or a weighted `mix` for several.
     fn entry_targets(&self, reached: &[(f64, String)]) -> Entry {
         let mut all = Vec::new();
         for (percent, name) in reached {

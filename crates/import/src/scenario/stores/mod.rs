@@ -167,8 +167,8 @@ impl<'a> Stores<'a> {
         }
     }
 
-    /// The stores from which a workload takes its work: its brokers, and the Redis that looks most like a queue if
-    /// it has no broker or KEDA scales it on Redis.
+    /// Lists the stores from which a worker consumes messages: its brokers and, if it has none or KEDA scales it on
+    /// Redis, the Redis that looks most like a queue.
     fn sources(&self, caller: &str, uses: &[&'a StoreUse]) -> Vec<&'a str> {
         if !self.system.workload(caller).is_some_and(|workload| workload.role() == Role::Worker) {
             return Vec::new();

@@ -10,7 +10,7 @@ fn capacity(imported: &Imported) -> String {
 }
 
 #[test]
-fn servers_have_the_concurrency_of_their_commands_and_variables() {
+fn workers_and_cores_are_inferred_from_server_commands_and_variables() {
     let cases = [
         ("command: gunicorn app", "1 on 1"),
         ("command: gunicorn -w 4 app", "4 on 4"),
@@ -54,7 +54,7 @@ fn servers_have_the_concurrency_of_their_commands_and_variables() {
 }
 
 #[test]
-fn a_dockerfile_and_its_configuration_files_show_the_server() {
+fn workers_and_cores_are_inferred_from_a_dockerfile_and_copied_config() {
     let text = compose_text(&["app: {build: app, ports: ['80:80']}"]);
     let built = |dockerfile: &str| {
         let configuration = ("app/gunicorn.conf.py", "bind = ':80'\nworkers = 3  # one per core\nthreads = 2\n");
@@ -68,7 +68,7 @@ fn a_dockerfile_and_its_configuration_files_show_the_server() {
 }
 
 #[test]
-fn nginx_is_not_limited_to_four_requests() {
+fn nginx_image_is_imported_with_unlimited_workers() {
     let imported = compose(&["app: {image: 'nginx:1.27', ports: ['80:80']}"]);
     assert_eq!(shown(&imported, "services.app.workers"), "None");
 }
@@ -102,7 +102,7 @@ fn crashing_the_only_pod_fails_requests_while_it_starts() {
 }
 
 #[test]
-fn a_guessed_start_never_outlasts_the_probes() {
+fn guessed_startup_time_is_shorter_than_the_probe_deadline() {
     let java = "image: shop, command: [java, -jar, shop.jar]";
     let probes = [
         ("livenessProbe: {tcpSocket: {port: 80}, periodSeconds: 3}", "\"4s800ms\"?"),

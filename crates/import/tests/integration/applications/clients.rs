@@ -1,4 +1,5 @@
-//! What calibration needs from configuration: client settings, event loops and other names.
+//! Tests the import of client timeouts, retries and pools, event loops and service aliases, which calibration relies
+//! on.
 
 use super::{compose, deployment, failed, shown};
 use crate::support::{Imported, import};
@@ -26,7 +27,7 @@ fn not_modelled(imported: &Imported) -> String {
 }
 
 #[test]
-fn variables_give_the_timeout_and_the_retries_of_their_dependency() {
+fn variables_named_after_a_dependency_set_its_timeout_and_retries() {
     let cases = [
         ("STOCK_TIMEOUT_MS: 150", r#"Timeout("150ms")"#),
         ("STOCK_TIMEOUT_SECONDS: 0.5", r#"Timeout("500ms")"#),
@@ -50,7 +51,7 @@ fn variables_give_the_timeout_and_the_retries_of_their_dependency() {
 }
 
 #[test]
-fn a_general_setting_applies_to_services_without_their_own() {
+fn generic_http_timeout_applies_to_calls_without_a_specific_timeout() {
     for general in ["HTTP_TIMEOUT: 2s", "UPSTREAM_TIMEOUT_MS: 2000", "HTTP_CLIENT_TIMEOUT_SECONDS: 2"] {
         let imported = shop(&format!("{general}, STOCK_TIMEOUT: 1s"));
         assert_eq!(policies(&imported, "stock"), r#"Timeout("1s")"#);
@@ -62,7 +63,7 @@ fn a_general_setting_applies_to_services_without_their_own() {
 }
 
 #[test]
-fn a_variable_that_belongs_to_no_call_is_reported() {
+fn unusable_timeout_or_retry_variable_is_reported_as_not_modelled() {
     let cases = ["SESSION_TIMEOUT: 5", "REQUEST_TIMEOUT: 5", "MAX_RETRIES: 2", "STOCK_CONNECT_TIMEOUT: 1s"];
     for variable in cases.into_iter().chain(["STOCK_TIMEOUT: soon", "STOCK_RETRIES: -1", "STOCK_RETRY_DELAY: 1s"]) {
         let imported = shop(variable);
@@ -77,7 +78,7 @@ fn guessed_service_times_fit_a_short_timeout() {
 }
 
 #[test]
-fn the_policies_of_the_client_are_outside_those_of_the_mesh() {
+fn client_timeout_wraps_the_mesh_timeout() {
     let env = "env: [{name: STOCK_URL, value: 'http://stock'}, {name: STOCK_TIMEOUT_MS, value: '900'}]";
     let route = "---
 apiVersion: networking.istio.io/v1
@@ -91,7 +92,7 @@ spec: {hosts: [stock], http: [{timeout: 2s, route: [{destination: {host: stock}}
 }
 
 #[test]
-fn pool_sizes_and_timeouts_have_many_spellings() {
+fn pool_size_and_timeout_are_read_from_many_variable_names() {
     let sizes = "DB_POOL_SIZE DB_POOL_MAX PGPOOL_MAX DB_MAX_OPEN_CONNS POOL_MAX_SIZE PG_POOL_MAX POSTGRES_MAX_CONNS \
         DATABASE_POOL_MAX_SIZE DB_CONNECTION_POOL_SIZE MAX_POOL_SIZE";
     for name in sizes.split(' ') {
@@ -105,7 +106,7 @@ fn pool_sizes_and_timeouts_have_many_spellings() {
 }
 
 #[test]
-fn a_consumer_has_its_concurrency_and_prefetch_whatever_its_name() {
+fn consumer_concurrency_and_prefetch_are_imported_regardless_of_service_name() {
     let cases = [("CONCURRENCY: 4", "4", "4?"), ("CONSUMER_CONCURRENCY: 4, PREFETCH: 6", "4", "6")];
     for (variables, workers, prefetch) in cases.into_iter().chain([("RABBITMQ_PREFETCH_COUNT: 6", "6?", "6")]) {
         for name in ["worker", "mailer"] {
@@ -137,7 +138,7 @@ fn aliases(imported: &Imported, service: &str) -> Vec<String> {
 }
 
 #[test]
-fn other_names_of_a_service_are_its_aliases() {
+fn host_names_and_tracing_names_are_imported_as_service_aliases() {
     let names = "container_name: shop-1, hostname: web, networks: {default: {aliases: [front]}}";
     let variables = "OTEL_SERVICE_NAME: shop-web, OTEL_RESOURCE_ATTRIBUTES: 'env=x,service.name=shop%20ui', \
         DD_SERVICE: shop-web, SPRING_APPLICATION_NAME: store, PAYMENTS_URL: 'https://api.pay.example.com', \

@@ -1,4 +1,4 @@
-//! The check on the consumers of a queue or stream.
+//! Tests the generated message age check, which detects a queue or stream consumer that falls behind.
 
 use sim_core::results::{Results, Verdict};
 
@@ -44,7 +44,7 @@ fn assert_healthy(results: &Results, case: &str) {
 }
 
 #[test]
-fn a_healthy_consumer_passes_also_during_its_rollout() {
+fn healthy_consumer_passes_the_message_age_check_during_a_rollout() {
     for broker in BROKERS {
         let release = r#"releases=[(service: "worker", when: At("60s"), version: (name: "v2"))]"#;
         assert_healthy(&run(&system(broker, None), &[release]), broker.0);
@@ -52,7 +52,7 @@ fn a_healthy_consumer_passes_also_during_its_rollout() {
 }
 
 #[test]
-fn a_consumer_that_is_down_for_20_s_fails_and_is_the_root_cause() {
+fn consumer_outage_fails_the_message_age_check_and_is_the_root_cause() {
     for broker in BROKERS {
         for what in ["Crash", "DeletePods", "Pause, lasts: \"20s\""] {
             let results = run(&system(broker, None), &["services.worker.pod.startup=20s", &fault(what, "worker")]);
@@ -64,7 +64,7 @@ fn a_consumer_that_is_down_for_20_s_fails_and_is_the_root_cause() {
 }
 
 #[test]
-fn a_consumer_that_is_too_slow_fails() {
+fn slow_consumer_fails_the_message_age_check() {
     for broker in BROKERS {
         for keda in [None, Some("")] {
             let results = run(&system(broker, keda), &["services.worker.endpoints.request=[Sleep(\"500ms\")]"]);
@@ -74,7 +74,7 @@ fn a_consumer_that_is_too_slow_fails() {
 }
 
 #[test]
-fn a_consumer_that_scales_from_zero_passes() {
+fn scaling_a_consumer_from_zero_passes_the_message_age_check() {
     for broker in BROKERS {
         for keda in ["", "pollingInterval: 60, cooldownPeriod: 30,", "pollingInterval: 5, cooldownPeriod: 5,"] {
             for rate in ["workloads.customers.rate=10/s", "workloads.customers.rate=0.1/s"] {
@@ -87,7 +87,7 @@ fn a_consumer_that_scales_from_zero_passes() {
 }
 
 #[test]
-fn a_consumer_that_scales_from_zero_fails_if_it_stops_or_cannot_start() {
+fn scale_to_zero_consumer_that_hangs_or_cannot_start_fails_the_message_age_check() {
     for broker in BROKERS {
         let imported = system(broker, Some(""));
         let paused = run(&imported, &[&fault("Pause, lasts: \"20s\"", "worker").replace(", pod: 0", "")]);
@@ -100,7 +100,7 @@ fn a_consumer_that_scales_from_zero_fails_if_it_stops_or_cannot_start() {
 }
 
 #[test]
-fn messages_that_never_activate_their_consumer_fail() {
+fn backlog_below_the_keda_activation_threshold_fails_the_message_age_check() {
     let imported = system(BROKERS[0], Some(""));
     let with = |activation| run(&imported, &["services.worker.replicas=0", activation]);
     assert_eq!(failed_checks(&with("services.worker.autoscaler.activation=5")), [""; 0]);
@@ -108,7 +108,7 @@ fn messages_that_never_activate_their_consumer_fail() {
 }
 
 #[test]
-fn a_cold_start_does_not_hide_the_few_messages_that_a_paused_consumer_holds() {
+fn message_age_includes_messages_held_by_a_paused_consumer_after_a_cold_start() {
     let overrides = [
         "duration=5min",
         "workloads.customers.rate=50/s",
@@ -122,7 +122,7 @@ fn a_cold_start_does_not_hide_the_few_messages_that_a_paused_consumer_holds() {
 }
 
 #[test]
-fn a_run_that_ends_before_the_consumer_starts_is_inconclusive() {
+fn message_age_check_is_inconclusive_if_the_run_ends_before_the_consumer_starts() {
     let results =
         run(&system(BROKERS[0], Some("")), &["services.worker.replicas=0", "services.worker.pod.startup=20min"]);
     let check = results.checks.iter().find(|check| check.figure == CHECK).unwrap();

@@ -1,4 +1,4 @@
-//! What a workload is and how much it can do: roles, concurrency, start-up time and data stores.
+//! Tests how the importer infers each workload's role, concurrency, start-up time and data stores.
 
 mod capacity;
 mod clients;

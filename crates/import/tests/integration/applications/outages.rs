@@ -23,7 +23,7 @@ const KAFKA: Store = (
 const KINDS: [&str; 2] = ["Deployment", "StatefulSet"];
 const LOST_NODE: &str = "LoseNodes, lasts: \"60s\"";
 
-/// A server that uses a store of this kind of workload, and a consumer if it is a broker.
+/// Imports a web server and the `store` that it uses, deployed as the Kubernetes `kind`. A broker also gets a consumer.
 fn system(store: Store, kind: &str) -> Imported {
     let (replicas, container, variables) = store;
     let caller = |name, replicas| deployment(name, replicas, &format!("image: example/{name}, env: [{variables}]"));
@@ -122,7 +122,7 @@ fn pools_reconnect_after_a_drain_or_a_rollout() {
 }
 
 #[test]
-fn a_pool_leaves_a_primary_that_returns_as_a_follower() {
+fn connection_pool_recovers_when_the_old_primary_returns_as_a_follower() {
     let recovery = r#"expect=[(metric: "customers.ok_share", above: "99.9%", during: Between("2min", "3min"))]"#;
     let results =
         system(MONGO, "StatefulSet").run(&["duration=3min", recovery, &fault("Pause, lasts: \"20s\"", "store")]);
@@ -130,14 +130,14 @@ fn a_pool_leaves_a_primary_that_returns_as_a_follower() {
 }
 
 #[test]
-fn a_pool_connects_to_a_database_without_a_leader() {
+fn connection_pool_works_with_a_leaderless_quorum_database() {
     let results = system(MONGO, "StatefulSet").run(&["components.store-data.replication=Quorum()"]);
     assert_eq!(failed(&results), 0.0);
     assert!(metric(&results, "workload", "customers", "ok") > 200.0);
 }
 
 #[test]
-fn a_query_that_fails_fast_is_a_refused_connection_of_the_database() {
+fn fail_fast_queries_to_a_crashed_database_are_diagnosed_as_refused_connections() {
     let results = system(POSTGRES, "StatefulSet").run(&["duration=2min", &fault("Crash", "store")]);
     let chain = "connection refused at store < no primary at store < killed at store";
     assert!(outline(&results.troubles[0]).ends_with(&format!(": {chain}")), "{}", outline(&results.troubles[0]));
@@ -146,7 +146,7 @@ fn a_query_that_fails_fast_is_a_refused_connection_of_the_database() {
 }
 
 #[test]
-fn a_query_that_fails_fast_at_the_connection_limit_is_blamed_on_that() {
+fn diagnosis_blames_the_database_connection_limit_for_fail_fast_queries() {
     let results = system(POSTGRES, "StatefulSet").run(&["services.store.connections=1"]);
     assert!(outline(&results.troubles[0]).contains(": connection limit at store"), "{}", outline(&results.troubles[0]));
 }

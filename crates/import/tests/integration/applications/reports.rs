@@ -20,13 +20,13 @@ fn only_names_that_look_like_resilience_settings_are_reported() {
 }
 
 #[test]
-fn a_setting_that_nothing_uses_is_reported_beside_one_that_is_used() {
+fn unused_option_is_reported_even_if_another_option_of_the_command_is_used() {
     let app = "app: {image: shop, command: gunicorn -w 2 --timeout 9 app, environment: {DB_POOL_SIZE: 5}}";
     assert_eq!(left_out(&compose(&[app])), ["args[--timeout]", "env[DB_POOL_SIZE]"]);
 }
 
 #[test]
-fn parameters_of_connection_strings_and_keys_of_files_are_reported() {
+fn unmodelled_connection_string_parameters_and_config_file_keys_are_reported() {
     let text = compose_text(&[
         "app: {image: shop, environment: {DB: 'postgres://db/shop?connect_timeout=2&sslmode=disable&pool=7'}}",
         "db: {image: postgres, volumes: ['./pg.conf:/etc/postgresql/postgresql.conf']}",

@@ -17,7 +17,7 @@ fn harm(imported: &Imported, overrides: &[&str]) -> bool {
 }
 
 #[test]
-fn the_usual_images_become_components_and_their_tools_do_not() {
+fn data_store_images_become_components_but_their_tool_images_do_not() {
     let cases: [(&[&str], &[&str]); 5] = [
         (
             &[
@@ -61,7 +61,7 @@ fn the_usual_images_become_components_and_their_tools_do_not() {
 }
 
 #[test]
-fn a_client_command_is_not_a_store_and_a_name_or_port_is_weak_evidence() {
+fn name_or_port_identifies_a_store_unless_the_command_runs_another_program() {
     let kinds = |line: &str| components(&web_with("", &[line]));
     assert_eq!(kinds("x: {image: postgres, command: psql -h db -f seed.sql}"), [""; 0]);
     assert_eq!(kinds("x: {image: apache/kafka, command: sh -c 'kafka-topics.sh --create; echo done'}"), [""; 0]);
@@ -91,7 +91,7 @@ fn killing_or_slowing_a_store_harms_its_callers() {
 }
 
 #[test]
-fn independent_replicas_cannot_stand_in_for_each_other() {
+fn crashing_any_pod_of_an_unreplicated_store_harms_its_callers() {
     for image in ["postgres", "redis", "rabbitmq", "apache/kafka"] {
         let store = format!("store: {{image: {image}, deploy: {{replicas: 3}}}}");
         let imported = web_with("STORE_HOST: store", &[&store]);
@@ -103,7 +103,7 @@ fn independent_replicas_cannot_stand_in_for_each_other() {
 }
 
 #[test]
-fn a_replica_set_survives_a_follower_and_replaces_its_leader() {
+fn mongodb_replica_set_tolerates_a_follower_crash_but_needs_failover_for_the_leader() {
     let store = "store: {image: mongo, command: mongod --replSet rs0, deploy: {replicas: 3}}";
     let imported = web_with("MONGO_URL: 'mongodb://store'", &[store]);
     assert!(!harm(&imported, &[&crash("store", 2)]));
@@ -112,7 +112,7 @@ fn a_replica_set_survives_a_follower_and_replaces_its_leader() {
 }
 
 #[test]
-fn stores_keep_their_settings() {
+fn store_connection_memory_eviction_and_partition_settings_are_imported() {
     let cases = [
         ("postgres", "services.x.connections", "100"),
         ("postgres, command: postgres -c max_connections=300", "services.x.connections", "300"),
@@ -130,7 +130,7 @@ fn stores_keep_their_settings() {
 }
 
 #[test]
-fn pools_have_the_size_of_variables_and_connection_strings() {
+fn pool_size_is_read_from_variables_and_connection_strings() {
     let cases = [
         ("DB_HOST: db", "10?"),
         ("DB_HOST: db, DB_POOL_SIZE: 25", "25"),
@@ -146,7 +146,7 @@ fn pools_have_the_size_of_variables_and_connection_strings() {
 }
 
 #[test]
-fn pools_that_exceed_max_connections_fail_and_guessed_ones_do_not() {
+fn configured_pools_can_exhaust_max_connections_but_guessed_pools_do_not() {
     let system = |pool: &str| {
         let variables = format!("{{name: DB_HOST, value: db}}, {{name: SPRING_PROFILES_ACTIVE, value: prod}}{pool}");
         let web = deployment("web", 12, &format!("image: shop, env: [{variables}]"));
@@ -190,7 +190,7 @@ fn a_worker_that_calls_its_publisher_makes_no_cycle() {
 }
 
 #[test]
-fn a_managed_database_is_a_dependency_and_its_password_stays_out() {
+fn managed_database_url_becomes_a_dependency_without_leaking_its_password() {
     let imported = web_with("DATABASE_URL: 'postgres://me:hunter2@orders.c1.eu-west-1.rds.amazonaws.com/shop'", &[]);
     assert_eq!(components(&imported), ["Database", "Pool"]);
     assert!(!imported.text.contains("hunter2"));
@@ -207,7 +207,7 @@ fn a_synchronous_gunicorn_worker_gives_up_at_its_timeout() {
 }
 
 #[test]
-fn a_server_that_nothing_can_call_consumes_what_others_publish() {
+fn portless_server_that_shares_a_broker_is_inferred_to_be_a_consumer() {
     let dispatch = "dispatch: {image: example/dispatch, environment: {KAFKA_ADDR: 'kafka:9092'}}";
     let imported = web_with("KAFKA_ADDR: 'kafka:9092'", &[dispatch, "kafka: {image: apache/kafka}"]);
     assert_eq!(imported.load(&[]).scenario.workloads.len(), 1);

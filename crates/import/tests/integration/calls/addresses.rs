@@ -95,7 +95,7 @@ fn exponential_variable_expansion_is_bounded() {
 }
 
 #[test]
-fn a_secret_shows_calls_but_none_of_its_text() {
+fn addresses_in_a_secret_become_calls_without_leaking_its_values() {
     // `data` is http://canary-user:canary-word@api:4711.
     let secret = "data: {API_URL: aHR0cDovL2NhbmFyeS11c2VyOmNhbmFyeS13b3JkQGFwaTo0NzEx},
         stringData: {TAX_URL: 'https://canary.example.com:4711', DATABASE_URL: 'mysql://u:p@canary.rds.example:4711/x',
@@ -119,7 +119,7 @@ fn a_secret_shows_calls_but_none_of_its_text() {
 }
 
 #[test]
-fn a_missing_secret_for_a_store_is_weak_evidence() {
+fn database_url_from_a_missing_secret_becomes_a_guessed_call() {
     let container = "env: [{name: DATABASE_URL, valueFrom: {secretKeyRef: {name: gone, key: url}}}]";
     let imported =
         manifests(&[web(container), inner("other", ""), inner("pg", "image: postgres"), inner("kv", "image: redis")]);
@@ -154,7 +154,7 @@ fn dependencies_outside_the_files_have_distinct_names() {
 }
 
 #[test]
-fn stores_are_found_without_a_host_and_in_the_form_of_sql_server() {
+fn store_addresses_with_an_empty_host_or_in_sql_server_syntax_become_calls() {
     for (address, call) in [
         ("postgresql://:5432/shop", "web>postgres?"),
         ("redis://user:word@:6379/0", "web>redis?"),
@@ -167,7 +167,7 @@ fn stores_are_found_without_a_host_and_in_the_form_of_sql_server() {
 }
 
 #[test]
-fn an_address_that_misses_the_only_store_of_its_kind_is_reported() {
+fn unknown_database_host_is_reported_and_redirected_to_the_only_database() {
     let imported =
         manifests(&[web("env: [{name: DB_HOST, value: postgres}]"), inner("prod-postgres", "image: postgres")]);
     assert_eq!(calls(&imported), "web>prod-postgres?");

@@ -16,7 +16,7 @@ fn default_guesses_apply_when_no_limit_binds() {
 }
 
 #[test]
-fn a_small_cpu_limit_is_not_overloaded() {
+fn guessed_load_fits_a_small_cpu_limit() {
     for (limit, image) in [("10m", "example/api"), ("1m", "example/api"), ("5m", "postgres")] {
         let api = inner("api", &format!("image: {image}, resources: {{limits: {{cpu: {limit}}}}}"));
         let callers = ["a", "b", "c"].map(|name| inner(name, CALLS_API)).concat();
@@ -26,7 +26,7 @@ fn a_small_cpu_limit_is_not_overloaded() {
 }
 
 #[test]
-fn an_autoscaler_rests_at_its_minimum() {
+fn guessed_load_keeps_an_autoscaler_at_its_minimum() {
     for metric in [
         "{type: Resource, resource: {name: cpu, target: {type: Utilization, averageUtilization: 20}}}",
         "{type: Resource, resource: {name: cpu, target: {type: AverageValue, averageValue: 2m}}}",
@@ -42,7 +42,7 @@ fn an_autoscaler_rests_at_its_minimum() {
 }
 
 #[test]
-fn one_worker_is_enough_for_all_of_its_calls() {
+fn guessed_load_fits_a_single_worker_that_makes_many_calls() {
     let variables = (0..60).map(|n| format!("S{n}: 'http://s{n}', ")).collect::<String>();
     let others = (0..60).map(|n| format!("  s{n}: {{image: a}}\n")).collect::<String>();
     let web = format!("  web: {{image: a, command: 'gunicorn --workers 1 app:app', environment: {{{variables}}}}}\n");
@@ -50,7 +50,7 @@ fn one_worker_is_enough_for_all_of_its_calls() {
 }
 
 #[test]
-fn a_short_timeout_and_a_small_connection_limit_are_kept() {
+fn guessed_load_fits_a_short_timeout_and_a_small_connection_limit() {
     let istio = "networking.istio.io/v1";
     let route = object(
         istio,
@@ -68,7 +68,7 @@ fn a_short_timeout_and_a_small_connection_limit_are_kept() {
 }
 
 #[test]
-fn a_rate_limit_rejects_nothing() {
+fn guessed_load_stays_below_an_nginx_rate_limit() {
     for (key, limit) in [("$server_name", ""), ("$server_name", "burst=20"), ("$binary_remote_addr", "")] {
         let conf = format!(
             "events {{}} http {{ limit_req_zone {key} zone=one:1m rate=2r/s;
@@ -81,7 +81,7 @@ fn a_rate_limit_rejects_nothing() {
 }
 
 #[test]
-fn large_systems_load() {
+fn imports_with_hundreds_of_services_produce_valid_scenarios() {
     let uncalled = compose(&(0..1_010).map(|n| format!("  s{n}: {{image: a}}\n")).collect::<String>());
     assert_eq!(uncalled.load(&[]).scenario.workloads.len(), 1_010);
     let link = |n: usize| format!("  s{n}: {{image: a, environment: {{NEXT: 'http://s{}'}}}}\n", (n + 1) % 300);

@@ -3,7 +3,7 @@
 use super::*;
 use crate::support::files;
 
-/// Imports the first of `repository` from its root.
+/// Imports the first file of `repository`, searching the other files for Dockerfiles and source code.
 fn from_repository(repository: &[(&str, &str)]) -> Imported {
     let all = files(repository);
     let mut options = import::Options::default();
@@ -44,7 +44,7 @@ fn an_image_matches_one_dockerfile_by_name() {
     assert_eq!(workers("acme/web", &["docker/api.Dockerfile", "docker/web.Dockerfile"]), "3");
     assert_eq!(workers("acme/ads-java", &["pay/java/Dockerfile", "ads/java/src/Dockerfile"]), "3");
     assert_eq!(workers("acme/anything", &["Dockerfile"]), "2");
-    // No match, an ambiguous one, a part of a name, and test data.
+    // No Dockerfile is used if it is unrelated, ambiguous, only a partial name match, or in a test folder.
     for others in [
         &["api/Dockerfile"][..],
         &["a/web/Dockerfile", "b/web/Dockerfile"],
@@ -56,7 +56,7 @@ fn an_image_matches_one_dockerfile_by_name() {
 }
 
 #[test]
-fn a_dockerfile_does_not_build_the_image_that_it_starts_from() {
+fn dockerfile_is_not_matched_to_its_own_base_image() {
     let objects = web("image: bitnami/nginx:1") + &inner("cart", "");
     let derived = PROXY.replace("FROM nginx", "FROM bitnami/nginx");
     let repository =
@@ -65,7 +65,7 @@ fn a_dockerfile_does_not_build_the_image_that_it_starts_from() {
 }
 
 #[test]
-fn manifests_that_a_dockerfile_copies_are_no_evidence() {
+fn manifests_copied_into_an_image_do_not_imply_calls() {
     let objects = web("") + &inner("redis", "image: redis");
     let other = "apiVersion: v1\nkind: ConfigMap\ndata:\n  url: http://proxy:80\n";
     let objects = objects + &inner("proxy", "image: nginx");
@@ -133,7 +133,7 @@ fn source_code_shows_which_service_uses_a_shared_variable() {
 }
 
 #[test]
-fn an_application_that_copies_the_files_of_nginx_is_not_nginx() {
+fn application_image_that_contains_nginx_config_is_not_imported_as_a_proxy() {
     let objects = web("env: [{name: DB_HOST, value: db}]") + &inner("db", "image: postgres") + &inner("cart", "");
     let imported = from_repository(&[
         ("all.yaml", &objects),
@@ -144,7 +144,7 @@ fn an_application_that_copies_the_files_of_nginx_is_not_nginx() {
 }
 
 #[test]
-fn a_file_that_is_only_named_like_a_dockerfile_builds_nothing() {
+fn python_file_named_dockerfile_is_not_treated_as_a_dockerfile() {
     let objects = web("image: acme/shop-py");
     let imported = from_repository(&[("all.yaml", &objects), ("lib/dockerfile.py", "from os import path")]);
     assert!(!has_comment(&imported, "assumed to be built"), "{}", imported.text);

@@ -3,7 +3,7 @@
 use super::*;
 
 #[test]
-fn sinks_jobs_and_stores_get_no_traffic() {
+fn telemetry_sinks_jobs_and_stores_are_not_entry_points() {
     let imported = compose(
         "  web:
     image: example/web
@@ -22,7 +22,7 @@ fn sinks_jobs_and_stores_get_no_traffic() {
 }
 
 #[test]
-fn a_service_uses_the_database_of_its_migration() {
+fn service_is_assumed_to_call_the_database_of_the_migration_it_waits_for() {
     let imported = compose(
         "  web: {image: a, depends_on: {migrate: {condition: service_completed_successfully}}}
   other: {image: b}
@@ -33,7 +33,7 @@ fn a_service_uses_the_database_of_its_migration() {
 }
 
 #[test]
-fn where_every_service_publishes_a_port_those_without_a_caller_are_the_entry_points() {
+fn only_uncalled_services_are_entry_points_if_every_service_publishes_a_port() {
     let imported = compose(
         "  api: {image: a, ports: ['8081:80'], environment: {STOCK: 'stock:80'}}
   stock: {image: a, ports: ['8082:80']}
@@ -46,7 +46,7 @@ fn where_every_service_publishes_a_port_those_without_a_caller_are_the_entry_poi
 }
 
 #[test]
-fn a_called_service_is_an_entry_point_if_it_is_exposed_on_purpose() {
+fn called_service_with_a_non_loopback_published_port_is_also_an_entry_point() {
     let services = |port: &str| {
         compose(&format!(
             "  shop: {{image: a, ports: ['3000:80'], environment: {{API: 'api:80'}}}}
@@ -87,7 +87,7 @@ fn a_gateway_passes_each_request_to_one_backend() {
 }
 
 #[test]
-fn a_tool_by_itself_is_the_application() {
+fn monitoring_tool_gets_traffic_if_the_files_have_no_application() {
     let imported = compose(
         "  grafana: {image: grafana/grafana, ports: ['3000:3000'], environment: {GF_DATABASE_HOST: 'db:5432'}}
   db: {image: postgres}",

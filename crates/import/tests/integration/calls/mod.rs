@@ -21,7 +21,7 @@ fn manifests(objects: &[String]) -> Imported {
     import(&[("all.yaml", &objects.concat())])
 }
 
-/// An object; `rest` is the fields after its metadata.
+/// Builds the YAML of a Kubernetes object. `rest` holds the fields that follow `metadata`.
 fn object(version: &str, kind: &str, name: &str, rest: &str) -> String {
     format!("---\n{{apiVersion: {version}, kind: {kind}, metadata: {{name: {name}}}, {rest}}}\n")
 }

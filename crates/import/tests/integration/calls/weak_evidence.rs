@@ -19,7 +19,7 @@ fn assert_each_is_reached_once(imported: &Imported) {
 }
 
 #[test]
-fn a_shared_address_list_calls_each_service_once() {
+fn each_service_in_a_shared_address_list_is_called_once_per_request() {
     let services = |web: &str, own: &dyn Fn(&str) -> String| {
         let others = NAMES.map(|name| format!("  {name}: {{image: example/{name}, {}}}\n", own(name))).concat();
         format!("services:\n  web: {{image: example/web, ports: ['80:8080'], {web}}}\n{others}")
@@ -44,7 +44,7 @@ fn a_shared_address_list_calls_each_service_once() {
 }
 
 #[test]
-fn every_holder_of_a_shared_list_uses_its_own_store() {
+fn services_that_share_an_address_list_do_not_call_each_others_databases() {
     let imported = compose(
         "  carts: {image: a, environment: &all {CARTS_DB_HOST: carts-db, ORDERS_DB_HOST: orders-db, REDIS_HOST: redis}}
   orders: {image: a, environment: *all}
@@ -56,7 +56,7 @@ fn every_holder_of_a_shared_list_uses_its_own_store() {
 }
 
 #[test]
-fn mounted_configuration_and_waiting_containers_show_calls() {
+fn calls_are_inferred_from_mounted_config_and_init_container_wait_loops() {
     let file =
         "data: {app.yaml: \"# old: http://old:80\\nstock:\\n  host: stock\\ncors_origins:\\n- http://admin\\n\"}";
     let pod = "volumes: [{name: config, configMap: {name: config}}],
@@ -80,7 +80,7 @@ fn depends_on_lets_a_fault_propagate_and_reaches_each_service_once() {
 }
 
 #[test]
-fn a_cycle_loses_its_weakest_call_or_the_one_back_to_the_entry_point() {
+fn call_cycles_are_broken_at_the_weakest_call_or_the_call_back_to_the_entry_point() {
     let imported = compose(
         "  api: {image: a, environment: {WEB: 'http://web:80', STOCK: 'http://stock'}}
   stock: {image: b, depends_on: [api]}
@@ -121,7 +121,7 @@ fn a_store_without_a_known_caller_gets_a_guessed_one_or_a_note() {
 }
 
 #[test]
-fn a_store_alone_is_used_by_a_placeholder() {
+fn import_of_only_a_store_generates_an_application_that_calls_it() {
     let imported = compose("  db: {image: postgres, ports: ['5432:5432']}");
     assert_eq!((calls(&imported), traffic(&imported)), ("app>db?".to_owned(), "customers>app".to_owned()));
     run_healthy(&imported, &[]);

@@ -14,12 +14,12 @@ use super::support::{Imported, import};
 /// The container setting that lets an autoscaler use CPU utilisation.
 const REQUEST: &str = "resources: { requests: { cpu: 500m } }";
 
-/// Imports objects as one stream.
+/// Imports `objects` as one multi-document YAML file.
 fn manifests(objects: &[&str]) -> Imported {
     import(&[("all.yaml", &objects.join("\n---\n"))])
 }
 
-/// An object with the further `fields`.
+/// Builds the YAML of a Kubernetes object, with `fields` after its metadata.
 fn object(version: &str, kind: &str, name: &str, fields: &str) -> String {
     format!("{{ apiVersion: {version}, kind: {kind}, metadata: {{ name: {name} }}, {fields} }}")
 }
@@ -43,7 +43,7 @@ fn load_balancer() -> String {
     object("v1", "Service", "api", "spec: { type: LoadBalancer, selector: { app: api }, ports: [{ port: 80 }] }")
 }
 
-/// Asserts that the scenario has a value, which is given as for `--set`.
+/// Asserts that the scenario already has `setting`, written as `path=value` in the syntax of `--set`.
 #[track_caller]
 fn assert_has(imported: &Imported, setting: &str) {
     let describe = |overrides: &[&str]| {

@@ -40,7 +40,7 @@ fn pods_and_replica_sets_without_their_controller_are_workloads() {
 }
 
 #[test]
-fn other_kinds_are_reported_by_name_and_get_no_traffic() {
+fn unsupported_kinds_are_reported_and_get_no_traffic() {
     let job = format!("spec: {{ {} }}", template("migrate", "restartPolicy: Never", ""));
     let others = [
         (object("batch/v1", "Job", "migrate", &job), "one-shot", false),

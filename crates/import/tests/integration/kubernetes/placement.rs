@@ -52,7 +52,7 @@ fn a_pinned_service_goes_down_with_its_zone_and_a_spread_one_survives() {
 }
 
 #[test]
-fn files_without_constraints_get_no_nodes() {
+fn manifests_without_scheduling_constraints_generate_no_node_pools() {
     let pod = "nodeSelector: { kubernetes.io/os: linux }, tolerations: [{ key: spot, operator: Exists }]";
     let imported = manifests(&[&deployment("api", "", pod, "")]);
     let scenario = imported.load(&[]).scenario;
@@ -61,7 +61,7 @@ fn files_without_constraints_get_no_nodes() {
 }
 
 #[test]
-fn guessed_nodes_hold_every_pod_at_the_maximum_and_in_a_release() {
+fn guessed_nodes_fit_all_pods_at_the_hpa_maximum_during_a_rollout() {
     let hpa = "spec: { scaleTargetRef: { name: api }, minReplicas: 2, maxReplicas: 11 }";
     let large = "resources: { requests: { cpu: 20, memory: 200Gi } }";
     let selector = format!("nodeSelector: {{ pool: memory, {ZONE}: b }}");
@@ -92,7 +92,7 @@ fn pod_affinity_follows_the_labels_of_other_workloads() {
 }
 
 #[test]
-fn a_constraint_that_cannot_work_is_reported() {
+fn ineffective_or_unsupported_scheduling_constraint_is_reported() {
     let api = |pod: &str| manifests(&[&deployment("api", "replicas: 3", pod, "")]);
     let mistyped = api(&spread(ZONE, "app: apl"));
     assert!(mistyped.load(&[]).scenario.services["api"].pod.spread.is_empty());
@@ -120,7 +120,7 @@ fn node_objects_keep_their_size_zones_and_taints() {
 }
 
 #[test]
-fn a_karpenter_node_pool_limits_the_zones_and_the_growth() {
+fn karpenter_node_pool_sets_the_zones_and_the_maximum_node_count() {
     let pool = format!(
         "spec: {{ limits: {{ cpu: 80 }}, disruption: {{ consolidationPolicy: WhenEmpty }}, template: {{ spec: {{
             requirements: [{{ key: {ZONE}, operator: In, values: [a, b] }},
@@ -177,7 +177,7 @@ fn a_mounted_claim_ties_a_deployment_to_a_zone_unless_it_is_shared() {
 }
 
 #[test]
-fn a_run_warns_if_a_zone_loss_spares_a_single_pod() {
+fn run_warns_if_the_lost_zone_does_not_contain_a_services_only_pod() {
     let imported = manifests(&[&deployment("api", "", "", ""), &load_balancer()]);
     let warnings = |zone: u32| {
         let fault = format!("faults=[(what: LoseZone, target: (zone: {zone}), when: At(\"0s\"))]");
@@ -189,7 +189,7 @@ fn a_run_warns_if_a_zone_loss_spares_a_single_pod() {
 }
 
 #[test]
-fn the_warning_about_a_zone_loss_counts_the_pods_in_that_region() {
+fn zone_loss_warning_counts_only_pods_in_the_affected_region() {
     let warns = |placement: &str| {
         let text = format!(
             r#"Scenario(

@@ -10,7 +10,7 @@ fn budget(name: &str, spec: &str) -> String {
 }
 
 #[test]
-fn a_sidecar_without_limits_leaves_those_of_the_application() {
+fn application_limits_apply_even_if_a_sidecar_has_no_limits() {
     let limits = "resources: { limits: { cpu: 200m, memory: 256Mi } } }, { name: logs, image: log-shipper";
     let hpa = "spec: { scaleTargetRef: { name: api }, minReplicas: 2, maxReplicas: 20 }";
     let hpa = object("autoscaling/v2", "HorizontalPodAutoscaler", "api", hpa);
@@ -25,7 +25,7 @@ fn a_sidecar_without_limits_leaves_those_of_the_application() {
 }
 
 #[test]
-fn a_hook_lasts_as_long_as_it_sleeps_and_the_rest_is_reported() {
+fn pre_stop_duration_is_the_sum_of_its_sleeps_and_other_commands_are_reported() {
     for (hook, seconds, is_complete) in [
         ("exec: { command: [/bin/sleep, '15'] }", 15, true),
         ("sleep: { seconds: 7 }", 7, true),
@@ -78,7 +78,7 @@ fn only_a_probe_that_sends_a_request_restarts_a_hung_process() {
 }
 
 #[test]
-fn a_limit_range_fills_in_what_a_container_lacks() {
+fn limit_range_supplies_missing_container_requests_and_limits() {
     let range = "spec: { limits: [{ type: Container, default: { cpu: 300m }, defaultRequest: { cpu: 100m },
         max: { memory: 1Gi } }] }";
     let range = object("v1", "LimitRange", "defaults", range);
@@ -94,7 +94,7 @@ fn a_limit_range_fills_in_what_a_container_lacks() {
 }
 
 #[test]
-fn a_budget_selects_by_expressions_and_an_empty_selector_selects_all() {
+fn disruption_budget_supports_match_expressions_and_an_empty_selector() {
     let api = deployment("api", "replicas: 3", "", REQUEST);
     let expression = "selector: { matchExpressions: [{ key: app, operator: In, values: [api, web] }] }";
     let strict = manifests(&[&api, &load_balancer(), &budget("a", &format!("maxUnavailable: 0, {expression}"))]);

@@ -2,7 +2,7 @@
 
 use super::*;
 
-/// Without it, a pod gets requests while it starts, and even a good version fails its analysis.
+/// A readiness probe. Without one, a pod gets requests while it starts, so even a good version fails its analysis.
 const READY: &str = "readinessProbe: { tcpSocket: { port: 80 }, periodSeconds: 1 }";
 const SUCCESS: &str = r#"sum(rate(requests_total{code!~"5.."}[1m])) / sum(rate(requests_total[1m]))"#;
 const BACKGROUND: &str =
@@ -46,7 +46,7 @@ fn a_background_analysis_rolls_a_bad_version_back() {
 }
 
 #[test]
-fn a_query_becomes_the_check_that_it_resembles() {
+fn analysis_queries_are_imported_as_error_rate_or_latency_checks() {
     let errors = SUCCESS.replace("!~", "=~");
     let latency = "histogram_quantile(0.95, sum(rate(request_duration_milliseconds_bucket[1m])) by (le))";
     let step = rollout("canary: { steps: [{ analysis: { templates: [{ templateName: checks }] } }] }");
@@ -66,7 +66,7 @@ fn a_query_becomes_the_check_that_it_resembles() {
 }
 
 #[test]
-fn a_blue_green_rollout_takes_the_pods_of_its_deployment() {
+fn blue_green_rollout_uses_the_pod_template_of_its_workload_ref() {
     let spec = "spec: { replicas: 4, workloadRef: { apiVersion: apps/v1, kind: Deployment, name: api },
         strategy: { blueGreen: { activeService: api, previewReplicaCount: 1, scaleDownDelaySeconds: 60,
             postPromotionAnalysis: { templates: [{ templateName: checks }] } } } }";

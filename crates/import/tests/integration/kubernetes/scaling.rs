@@ -148,7 +148,7 @@ fn knative_splits_traffic_among_revisions() {
 }
 
 #[test]
-fn a_keda_trigger_measures_a_store_of_its_own_kind() {
+fn keda_trigger_measures_the_store_that_matches_its_trigger_type() {
     let queue = |trigger: &str, more: &str| {
         let stores = "{ name: KAFKA_BROKERS, value: 'kafka.example.com:9092' },
             { name: REDIS_URL, value: 'redis://jobs.example.com' }";

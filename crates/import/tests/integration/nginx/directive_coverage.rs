@@ -125,7 +125,7 @@ fn headers_and_passwords_never_reach_the_output() {
 }
 
 #[test]
-fn mistakes_have_their_lines_and_quote_no_value() {
+fn syntax_errors_give_the_line_without_quoting_values() {
     let error = |text: &str| import::read(&files(&[("nginx.conf", text)])).map(drop).unwrap_err().to_string();
     assert_eq!(error("events {}\nhttp {\n server {\n}\n"), "nginx.conf:2: unclosed block");
     assert_eq!(error("events {}\n}\n"), "nginx.conf:2: unexpected \"}\"");
@@ -137,7 +137,7 @@ fn mistakes_have_their_lines_and_quote_no_value() {
 }
 
 #[test]
-fn a_server_that_no_container_is_named_after_is_reported() {
+fn upstream_host_that_matches_no_compose_service_is_reported() {
     let is_reported = |host: &str| {
         let imported = super::composed(&format!("server {{ location / {{ proxy_pass http://{host}:5000; }} }}"));
         imported

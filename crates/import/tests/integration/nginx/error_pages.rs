@@ -1,9 +1,10 @@
-//! `error_page` replaces only the listed errors, and only with a successful response if it says so.
+//! Tests that nginx's `error_page` applies only to the listed statuses, and turns them into successes only if it
+//! overrides the status with `=`.
 
 use super::{composed, degraded, down, error_rate, errors, location, reported, run, slow};
 
 #[test]
-fn an_error_stays_an_error_unless_its_page_succeeds() {
+fn request_fails_unless_a_matching_error_page_returns_a_success_status() {
     for page in [
         "error_page 404 =200 /index.html;",
         "error_page 502 504 =503 /sorry.html;",
@@ -18,7 +19,7 @@ fn an_error_stays_an_error_unless_its_page_succeeds() {
 }
 
 #[test]
-fn a_successful_page_is_a_degraded_response() {
+fn error_page_with_status_200_counts_as_a_degraded_response() {
     for page in ["error_page 502 =200 /sorry.html;", "error_page 502 = @sorry; } location @sorry { return 200;"] {
         let results = run(&location("", page), &[&down("app")]);
         assert_eq!((error_rate(&results), degraded(&results)), (0.0, 100.0), "{page}");
@@ -26,7 +27,7 @@ fn a_successful_page_is_a_degraded_response() {
 }
 
 #[test]
-fn a_timeout_needs_a_page_for_504() {
+fn timeout_uses_the_error_page_for_504_but_not_for_502() {
     let [workers, sleep] = slow("app", "2s");
     let timeouts = |page: &str| {
         let imported = location("proxy_read_timeout 100ms;", page);
@@ -37,7 +38,7 @@ fn a_timeout_needs_a_page_for_504() {
 }
 
 #[test]
-fn responses_of_a_server_are_replaced_only_if_they_are_intercepted() {
+fn error_page_replaces_upstream_errors_only_with_proxy_intercept_errors() {
     let failing =
         |outer: &str| errors(&location(outer, "error_page 500 =200 /sorry.html;"), &["services.app.error_rate=100%"]);
     assert_eq!(failing(""), 100.0);
@@ -45,7 +46,7 @@ fn responses_of_a_server_are_replaced_only_if_they_are_intercepted() {
 }
 
 #[test]
-fn the_pages_of_a_location_replace_all_outer_ones() {
+fn error_pages_in_a_location_override_all_inherited_error_pages() {
     let outer = "error_page 502 =200 /sorry.html;";
     assert_eq!(errors(&location(outer, ""), &[&down("app")]), 0.0);
     assert_eq!(errors(&location(outer, "error_page 404 /missing.html;"), &[&down("app")]), 100.0);
@@ -65,7 +66,7 @@ fn a_named_location_can_fall_back_on_another_service() {
 }
 
 #[test]
-fn a_page_applies_after_all_services_of_an_upstream_have_failed() {
+fn error_page_applies_only_after_all_upstream_servers_fail() {
     let conf = "upstream pool { server alpha; server beta; }
         server { location / { proxy_pass http://pool; error_page 502 =200 /sorry.html; }
                  location = /sorry.html { root /srv; } }";

@@ -8,7 +8,8 @@ use super::{
 };
 use crate::support::{Imported, import};
 
-/// An upstream with this content in front of the services of [`COMPOSE`].
+/// Imports an nginx in front of the [`COMPOSE`] services, with `servers` in its `upstream` block and `inner` in its
+/// location.
 fn pool(servers: &str, inner: &str) -> Imported {
     composed(&format!("upstream pool {{ {servers} }} server {{ location / {{ proxy_pass http://pool; {inner} }} }}"))
 }
@@ -31,7 +32,7 @@ fn requests_fail_over_between_services() {
 }
 
 #[test]
-fn without_next_upstream_a_dead_server_fails_its_share() {
+fn requests_to_a_dead_server_fail_without_proxy_next_upstream() {
     for setting in ["proxy_next_upstream off;", "proxy_next_upstream_tries 1;", "proxy_next_upstream timeout;"] {
         assert_near(
             errors(&pool("server alpha max_fails=0; server beta max_fails=0;", setting), &[&down("alpha")]),
@@ -39,12 +40,12 @@ fn without_next_upstream_a_dead_server_fails_its_share() {
             1.0,
         );
     }
-    // An ejected server gets one request in each `fail_timeout`.
+    // With ejection on, only about 1% fail, because nginx tries the dead server once per `fail_timeout`.
     assert_near(errors(&pool("server alpha; server beta;", "proxy_next_upstream off;"), &[&down("alpha")]), 1.0, 0.5);
 }
 
 #[test]
-fn weights_and_down_servers_decide_the_shares() {
+fn traffic_follows_server_weights_and_skips_servers_marked_down() {
     let results = run(&pool("server alpha weight=3; server beta; server gamma down;", ""), &[]);
     assert_near(share(&results, "alpha"), 75.0, 1.0);
     assert_eq!(share(&results, "gamma"), 0.0);
@@ -82,12 +83,13 @@ fn a_server_at_max_conns_is_skipped() {
 }
 
 #[test]
-fn listed_statuses_count_towards_max_fails() {
+fn statuses_in_proxy_next_upstream_count_towards_max_fails() {
     let rates = |conditions: &str| {
         let imported = location("", &format!("proxy_next_upstream {conditions};"));
         errors(&imported, &["services.app.error_rate=5%", "duration=2min"])
     };
-    // Both servers are ejected most of the time: nginx fails 81%.
+    // With `http_500` listed, 5% errors keep both servers ejected most of the time. Real nginx fails 81% of the
+    // requests.
     assert_near(rates("error timeout http_500"), 75.0, 12.0);
     assert_near(rates("error timeout http_503"), 5.0, 2.0);
     assert_near(rates("http_500; proxy_next_upstream_tries 1"), 5.0, 2.0);
@@ -106,7 +108,7 @@ fn a_single_server_is_never_ejected() {
 }
 
 #[test]
-fn the_time_limit_for_retries_ends_those_after_a_timeout() {
+fn proxy_next_upstream_timeout_prevents_a_retry_after_a_slow_attempt() {
     let [workers, sleep] = slow("alpha", "10s");
     let limited = |limit: &str| {
         let inner = format!("proxy_read_timeout 1s; proxy_next_upstream_timeout {limit};");
@@ -118,7 +120,7 @@ fn the_time_limit_for_retries_ends_those_after_a_timeout() {
 }
 
 #[test]
-fn each_method_has_its_balancer() {
+fn each_nginx_balancing_method_maps_to_the_matching_balancer() {
     for (method, balancer) in [
         ("", "SmoothWeightedRoundRobin()"),
         ("random;", "Random()"),
@@ -152,7 +154,8 @@ fn a_compose_service_has_one_address_per_replica_and_a_cluster_ip_has_one() {
     let text = |ip: &str| compact(&import(&[("alpha.yaml", &manifests(ip)), ("nginx.conf", conf)]));
     assert!(!text("").contains("Retry") && !text("").contains("max_fails"));
     assert!(text("clusterIP: None,").contains("Retry(attempts:3"));
-    // nginx keeps the addresses of replaced pods, unless it resolves the name for each request.
+    // A headless Service is reported, because nginx keeps stale pod addresses. A variable in `proxy_pass` avoids that
+    // by making nginx resolve the name per request.
     let headless = |conf: &str| import(&[("alpha.yaml", &manifests("clusterIP: None,")), ("nginx.conf", conf)]);
     assert_eq!(reported(&headless(conf)), [(1, "proxy_pass")]);
     assert_eq!(reported(&headless(&conf.replace("8080", "8080$uri"))), []);
@@ -167,7 +170,7 @@ fn servers_with_different_health_settings_are_reported() {
 }
 
 #[test]
-fn a_stream_fails_over_while_it_connects() {
+fn stream_proxy_fails_over_when_a_connection_is_refused() {
     let imported = composed(
         "events {} stream { upstream pool { server alpha:9000; server beta:9000; }
         server { listen 9000; proxy_pass pool; proxy_connect_timeout 1s; proxy_timeout 3s; } }",
@@ -178,7 +181,7 @@ fn a_stream_fails_over_while_it_connects() {
 }
 
 #[test]
-fn a_stream_can_lead_to_a_database() {
+fn stream_proxy_can_forward_to_a_database() {
     let compose = "services: { nginx: { image: nginx, ports: ['5432:5432'] }, db: { image: 'postgres:16' } }";
     let conf = "events {} stream { server { listen 5432; proxy_pass db:5432; } }";
     let imported = import(&[("compose.yaml", compose), ("nginx.conf", conf)]);

@@ -24,7 +24,7 @@ fn included_files_inherit_from_the_main_file() {
     for include in ["conf.d/*.conf", "/etc/nginx/conf.d/*.conf", "./conf.?/[au]*.conf"] {
         let main = ("web/nginx.conf", main_file(include));
         let main = (main.0, main.1.as_str());
-        // Files that are named as well as included are read once.
+        // A file that is both a direct input and included by the main file must be read only once.
         for imported in [import_with(&[main], &others), import(&[others[1], main, others[0]])] {
             assert_has(&imported, r#"retry_on: [ConnectionError, Timeout]), Timeout("3s")])]"#);
             assert!(!compact(&imported).contains("request-2") && reported(&imported).is_empty(), "{}", imported.text);
@@ -43,7 +43,7 @@ fn a_missing_include_is_reported_and_no_absolute_path_is_opened() {
 }
 
 #[test]
-fn cycles_and_explosions_of_includes_are_errors() {
+fn cyclic_and_exponentially_growing_includes_are_errors() {
     let error = |others: &[(&str, &str)]| {
         let all = files(&[&[("nginx.conf", main_file("0.inc").as_str())], others].concat());
         let system = import::read_with(&all[..1], &all.as_slice(), &import::Options::default()).unwrap();
@@ -59,7 +59,7 @@ fn cycles_and_explosions_of_includes_are_errors() {
 }
 
 #[test]
-fn a_configuration_belongs_to_the_service_called_nginx_whatever_its_image() {
+fn unmounted_config_is_assigned_to_the_service_named_nginx_regardless_of_image() {
     let imported =
         import(&[("compose.yaml", &COMPOSE.replace("nginx:1.27", "example/edge:3")), ("nginx.conf", &site("alpha"))]);
     let services = imported.load(&[]).scenario.services;
@@ -93,7 +93,7 @@ fn each_container_runs_the_files_that_it_mounts_or_is_built_with() {
 }
 
 #[test]
-fn several_main_files_are_several_services() {
+fn each_main_config_file_becomes_its_own_nginx_service() {
     let main = |to: &str| format!("events {{}} http {{ {} }}", site(to));
     let imported = import(&[("a/nginx.conf", &main("192.0.2.1")), ("b/nginx.conf", &main("nginx.example.com"))]);
     let services = imported.load(&[]).scenario.services;
@@ -120,7 +120,7 @@ data:
 }
 
 #[test]
-fn a_mounted_config_map_is_read_with_the_lines_of_its_manifest() {
+fn config_from_a_config_map_is_reported_with_manifest_line_numbers() {
     let imported = import(&[("edge.yaml", &pod("", "192.0.2.1"))]);
     assert_has(&imported, r#"[Call(to: "192-0-2-1", policies: [Timeout("2s")])]"#);
     assert_eq!(reported(&imported), [(8, "limit_rate")]);
@@ -128,7 +128,7 @@ fn a_mounted_config_map_is_read_with_the_lines_of_its_manifest() {
 }
 
 #[test]
-fn nginx_beside_its_application_is_reported_and_keeps_the_limits_of_the_application() {
+fn nginx_sidecar_config_is_reported_instead_of_imported_as_a_proxy() {
     let imported = import(&[("edge.yaml", &pod("{ name: app, image: example/app },", "127.0.0.1:9000"))]);
     assert_eq!(reported(&imported), [(7, "proxy_pass"), (7, "proxy_read_timeout"), (8, "limit_rate")]);
     assert_eq!(imported.load(&[]).scenario.services.len(), 1);

@@ -1,4 +1,4 @@
-//! Configuration files of HAProxy, which share the description and the writer of nginx.
+//! Tests the import of HAProxy configuration, which uses the same proxy model and scenario writer as nginx.
 
 use super::{assert_has, assert_near, compact, error_rate, slow};
 use crate::support::{Imported, import, import_with};
@@ -52,7 +52,7 @@ fn a_stopped_server_fails_requests_until_a_check_or_a_redispatch_avoids_it() {
         ["services.alpha.pod.startup=10min", r#"faults=[(what: Crash, target: (service: "alpha"), when: At("10s"))]"#];
     // Half of the requests fail for 50 of 60 s.
     assert_near(errors(&backend("", ""), &crash), 41.7, 2.0);
-    // Three checks take 10 to 15 s, and half of the requests fail meanwhile.
+    // Three failed health checks take 10 to 15 s, and half of the requests fail until then.
     assert_near(errors(&backend("", "check inter 5s"), &crash), 10.5, 3.5);
     assert_eq!(errors(&backend("option redispatch", ""), &crash), 0.0);
     assert_eq!(errors(&backend("option redispatch", "check"), &crash), 0.0);

@@ -6,7 +6,8 @@ use crate::support::import;
 const EACH: &str = "limit_req_zone $binary_remote_addr zone=each:1m rate=100r/s;";
 const ALL: &str = "limit_req_zone $server_name zone=all:1m rate=2r/s;";
 
-/// A limit of 2 req/s without a burst passes one of 10 req/s every 0.6 s on average.
+/// Asserts that about 83% of requests were rejected. At 10 req/s, a limit of 2 req/s with no burst admits one request
+/// every 0.6 s on average.
 #[track_caller]
 fn assert_limited(percent: f64) {
     assert_near(percent, 83.0, 3.0);
@@ -17,7 +18,8 @@ fn nginx_is_limited_by_its_connections_and_not_by_workers() {
     let [workers, sleep] = slow("app", "200ms");
     let rate = "workloads.customers.rate=100/s";
     assert_eq!(errors(&location("", ""), &[&workers, &sleep, rate, "duration=10s"]), 0.0);
-    // Each request takes two connections, so 20 erlangs share 8 places: Erlang's loss formula gives 63%.
+    // Each request uses two of the 16 connections, so 8 can run at once. With an offered load of 20, Erlang's loss
+    // formula gives 63% rejected.
     let small = format!(
         "events {{ worker_connections 16; }} http {{ {APP} server {{ location / {{ proxy_pass http://app; }} }} }}"
     );
@@ -25,21 +27,21 @@ fn nginx_is_limited_by_its_connections_and_not_by_workers() {
 }
 
 #[test]
-fn every_limit_of_a_level_applies() {
+fn all_limit_req_directives_in_a_location_apply() {
     let imported = location(&format!("{EACH} {ALL}"), "limit_req zone=each burst=100 nodelay; limit_req zone=all;");
     assert_limited(errors(&imported, &[]));
     assert_eq!(reported(&imported), []);
 }
 
 #[test]
-fn the_limits_of_a_location_replace_all_outer_ones() {
+fn limits_in_a_location_override_all_inherited_limits() {
     let outer = format!("{EACH} {ALL} limit_req zone=all;");
     assert_limited(errors(&location(&outer, ""), &[]));
     assert_eq!(errors(&location(&outer, "limit_req zone=each burst=5;"), &[]), 0.0);
 }
 
 #[test]
-fn the_key_decides_whether_clients_share_a_limit() {
+fn limit_zone_key_decides_whether_clients_share_a_limit() {
     let keyed = |key: &str| {
         let zone = format!("map $uri $one {{ default $host; }} limit_req_zone {key} zone=z:1m rate=2r/s;");
         errors(&location(&zone, "limit_req zone=z;"), &[])
@@ -54,13 +56,13 @@ fn the_key_decides_whether_clients_share_a_limit() {
 }
 
 #[test]
-fn a_dry_run_rejects_nothing() {
+fn limit_req_dry_run_rejects_no_requests() {
     let imported = location(ALL, "limit_req zone=all; limit_req_dry_run on;");
     assert_eq!((errors(&imported, &[]), reported(&imported)), (0.0, vec![]));
 }
 
 #[test]
-fn a_burst_is_delayed_from_its_threshold() {
+fn limit_req_delay_is_imported_only_with_a_burst() {
     assert_has(
         &location(ALL, "limit_req zone=all burst=12 delay=8;"),
         r#"rate: "2/s", burst: 12, at_once: false, delay: 8"#,
@@ -89,7 +91,7 @@ fn locations_and_services_share_the_rate_of_a_zone() {
 fn limit_conn_limits_concurrent_requests() {
     let [workers, sleep] = slow("app", "1s");
     let limited = |key: &str| location(&format!("limit_conn_zone {key} zone=open:1m;"), "limit_conn open 5;");
-    // Erlang's loss formula for 5 places and 10 erlangs gives 56%.
+    // With 5 connections and an offered load of 10, Erlang's loss formula gives 56% rejected.
     assert_near(errors(&limited("$server_name"), &[&workers, &sleep]), 56.0, 6.0);
     let per_client = limited("$binary_remote_addr");
     assert_eq!(errors(&per_client, &[&workers, &sleep]), 0.0);
@@ -113,7 +115,7 @@ fn a_cache_hides_an_outage_only_with_stale_responses() {
         &cached("proxy_cache_valid 10m; proxy_cache_lock on;"),
         r#"Cache(entries: 8192, ttl: "10min", coalesce: Lock(timeout: "5s"))"#,
     );
-    // Without a time, the response's headers decide.
+    // Without `proxy_cache_valid`, caching depends on response headers, so the cache is reported instead of modelled.
     assert!(!compact(&cached("")).contains("Cache("));
     assert_eq!(reported(&cached("")), [(4, "proxy_cache")]);
 }

@@ -4,7 +4,7 @@ use super::{COMPOSE, assert_has, compact, composed, down, errors, reported};
 use crate::support::{import, import_with};
 
 #[test]
-fn nested_locations_inherit_settings_but_not_the_address() {
+fn nested_locations_inherit_timeouts_but_not_proxy_pass() {
     let imported = composed(
         "proxy_read_timeout 3s; fastcgi_read_timeout 7s;
          server { location /a { proxy_read_timeout 1m30s; proxy_pass http://alpha;
@@ -58,7 +58,7 @@ fn return_takes_precedence_over_proxy_pass() {
 }
 
 #[test]
-fn a_subrequest_must_succeed_first() {
+fn request_fails_if_its_auth_request_fails() {
     let imported = composed(
         "server { location / { auth_request /auth; proxy_pass http://alpha; }
         location = /auth { internal; proxy_pass http://beta; } }",
@@ -68,7 +68,7 @@ fn a_subrequest_must_succeed_first() {
 }
 
 #[test]
-fn variables_with_known_values_are_addresses() {
+fn variables_in_proxy_pass_are_expanded_to_upstream_addresses() {
     let with =
         |outer: &str, inner: &str| composed(&format!("{outer}\nserver {{ set $port 80; location / {{ {inner} }} }}"));
     for inner in [
@@ -115,7 +115,7 @@ fn braces_in_lua_blocks_and_regexes_are_parsed() {
 }
 
 #[test]
-fn connections_are_kept_by_default_since_1_29_7() {
+fn upstream_keepalive_is_on_by_default_since_nginx_1_29_7() {
     let conf = "upstream pool { server alpha; } server { location / { proxy_pass http://pool; } }";
     for (tag, idle) in [("1.27", 0), ("1.29.6-alpine", 0), ("1.29.7", 32), ("1.30", 32), ("latest", 32)] {
         let imported = import(&[("compose.yaml", &COMPOSE.replace("1.27", tag)), ("nginx.conf", conf)]);

@@ -17,9 +17,10 @@ use super::support::{Imported, import};
 
 /// An upstream of two servers that are not in the files.
 const APP: &str = "upstream app { server 192.0.2.1; server 192.0.2.2; }";
-/// A page that nginx serves itself. Without this location, it would be requested from the failing server.
+/// A location from which nginx serves the error page itself. Without it, the page would be fetched from the failing
+/// upstream.
 const PAGE: &str = "location = /sorry.html { root /srv; }";
-/// nginx and three single containers.
+/// A Compose file with nginx and three application services of one replica each.
 const COMPOSE: &str = "services: { nginx: { image: 'nginx:1.27', ports: ['80:80'] },
     alpha: { image: example/app }, beta: { image: example/app }, gamma: { image: example/app } }";
 
@@ -33,7 +34,7 @@ fn location(outer: &str, inner: &str) -> Imported {
     http(&format!("{APP} {outer}\nserver {{ location / {{ proxy_pass http://app; {inner} }} {PAGE} }}"))
 }
 
-/// Imports a fragment together with [`COMPOSE`].
+/// Imports the nginx configuration `content` together with [`COMPOSE`].
 fn composed(content: &str) -> Imported {
     import(&[("compose.yaml", COMPOSE), ("nginx.conf", content)])
 }

@@ -1,4 +1,4 @@
-//! The steps that proxies are written with: `Balance`, and `FallbackOn`.
+//! Tests the scenario steps that imported proxies use: `Balance` and `FallbackOn`.
 
 use std::path::Path;
 
@@ -8,7 +8,7 @@ use language::text::Source;
 use super::{assert_near, error_rate, metric};
 use crate::support::simulate;
 
-/// A proxy with two endpoints that have this step, in front of `a`, which is down, and `b`.
+/// Loads a scenario in which both endpoints of a proxy run `step`. Its backends are `a`, which is down, and `b`.
 fn load(step: &str) -> Result<Loaded, String> {
     let text = format!(
         r#"Scenario(name: "Proxy", duration: "30s", services: {{
@@ -21,20 +21,20 @@ fn load(step: &str) -> Result<Loaded, String> {
 }
 
 #[test]
-fn steps_with_the_same_servers_share_their_ejections() {
+fn balance_steps_with_the_same_servers_share_ejection_state() {
     let step = r#"Balance(of: [(to: "a"), (to: "b")], attempts: 1, health: (fail_timeout: "1min"))"#;
     assert_eq!(metric(&simulate(&load(step).unwrap()), "failed"), 1.0);
 }
 
 #[test]
-fn a_balanced_call_settles_once_even_if_it_is_hedged() {
+fn hedged_call_in_a_balance_step_is_counted_once_against_max_conns() {
     let call = |to: &str| format!(r#"(to: "{to}", policies: [Hedge(after: "500us", elsewhere: false)])"#);
     let step = format!("Balance(of: [{}, {}], max_conns: [3, 3], balancer: LeastConnections())", call("a"), call("b"));
     assert_eq!(error_rate(&simulate(&load(&step).unwrap())), 0.0);
 }
 
 #[test]
-fn a_fallback_applies_only_to_its_classes_of_errors() {
+fn fallback_on_applies_only_to_the_listed_error_classes() {
     let errors = |on: &str| {
         let step = format!(r#"FallbackOn(of: [(to: "a"), (to: "b")], on: [{on}])"#);
         error_rate(&simulate(&load(&step).unwrap()))
@@ -44,7 +44,7 @@ fn a_fallback_applies_only_to_its_classes_of_errors() {
 }
 
 #[test]
-fn invalid_settings_are_refused() {
+fn invalid_balance_settings_are_rejected() {
     for (setting, message) in [
         ("weights: [1]", "one entry per call"),
         ("weights: [1, 0]", "between 1 and 1000"),

@@ -14,12 +14,12 @@ fn overflow(rules: &str, rate: &str) -> f64 {
 }
 
 #[test]
-fn requests_queue_without_limit_for_a_connection() {
+fn requests_queue_for_a_connection_if_no_pending_limit_is_set() {
     assert_eq!(overflow(&destination_rule("connectionPool: { tcp: { maxConnections: 2 } }"), "8/s"), 0.0);
 }
 
 #[test]
-fn both_limits_apply_to_http1() {
+fn max_connections_and_http2_max_requests_both_limit_http1_traffic() {
     // Two connections carry 10 of 50 requests per second.
     let pool =
         "connectionPool: { tcp: { maxConnections: 2 }, http: { http2MaxRequests: 1000, http1MaxPendingRequests: 1 } }";
@@ -30,7 +30,7 @@ fn both_limits_apply_to_http1() {
 }
 
 #[test]
-fn the_policy_of_the_called_port_replaces_the_general_one() {
+fn port_level_traffic_policy_replaces_the_top_level_policy() {
     let pool = "connectionPool: { tcp: { maxConnections: 1 }, http: { http1MaxPendingRequests: 1 } }";
     let port = |number: u32| format!("portLevelSettings: [{{ port: {{ number: {number} }}, {pool} }}]");
     assert_about(overflow(&destination_rule(&port(80)), "50/s"), 90.0);
@@ -41,7 +41,7 @@ fn the_policy_of_the_called_port_replaces_the_general_one() {
 }
 
 #[test]
-fn a_subset_has_its_own_policy_and_inherits_the_rest() {
+fn subset_policy_inherits_unset_blocks_from_the_top_level_policy() {
     let rule = "host: api, trafficPolicy: { loadBalancer: { simple: ROUND_ROBIN } }, subsets: [{ name: v1,
         labels: { app: api },
         trafficPolicy: { connectionPool: { tcp: { maxConnections: 7 } }, outlierDetection: { consecutive5xxErrors: 2 } } }]";
@@ -54,14 +54,14 @@ fn a_subset_has_its_own_policy_and_inherits_the_rest() {
 }
 
 #[test]
-fn a_limit_is_shared_by_the_workloads_of_a_service() {
+fn request_limit_is_divided_among_the_workloads_of_a_service() {
     let both = deployment("other", 3, "app: api", "") + &app("api", 3);
     let imported = manifests(&[&web(), &both, &destination_rule("connectionPool: { http: { http2MaxRequests: 10 } }")]);
     assert_eq!(compact(&imported.text).matches("Bulkhead(at_once:5)").count(), 2, "{}", imported.text);
 }
 
 #[test]
-fn a_wildcard_applies_unless_the_service_has_a_rule() {
+fn wildcard_destination_rule_applies_unless_the_service_has_its_own() {
     let wildcard = "host: '*.local', trafficPolicy: { loadBalancer: { simple: RANDOM } }";
     let wildcard = object("networking.istio.io/v1", "DestinationRule", "all", wildcard);
     assert_has(&manifests(&[&web(), &app("api", 3), &wildcard]), "balancer: Random()");
@@ -78,7 +78,7 @@ fn a_flaky_pod_is_not_ejected_for_its_success_rate() {
 }
 
 #[test]
-fn a_long_ejection_of_few_pods_is_valid() {
+fn long_base_ejection_time_also_raises_the_maximum_ejection_time() {
     let rule = destination_rule("outlierDetection: { consecutive5xxErrors: 10, baseEjectionTime: 10m }");
     let imported = manifests(&[&web(), &app("api", 3), &rule]);
     assert_has(&imported, r#"ejection: "10min", ejection_max: "10min", share_max: "10%""#);
@@ -86,7 +86,7 @@ fn a_long_ejection_of_few_pods_is_valid() {
 }
 
 #[test]
-fn below_the_minimum_health_all_pods_get_traffic_again() {
+fn ejected_pods_get_traffic_again_below_min_health_percent() {
     let fault = r#"faults=[(what: Errors("100%"), target: (service: "api"), when: At("2s"), lasts: "2s")]"#;
     let after_errors = |balancer: &str, more: &str| {
         let rule = destination_rule(&format!("outlierDetection: {{ maxEjectionPercent: 100, {more} }}, {balancer}"));
@@ -99,7 +99,7 @@ fn below_the_minimum_health_all_pods_get_traffic_again() {
 }
 
 #[test]
-fn outlier_detection_keeps_calls_in_their_zone() {
+fn outlier_detection_enables_locality_failover_unless_it_is_disabled() {
     let busiest = |policy: &str| {
         let imported = manifests(&[&web(), &app("api", 3), &destination_rule(policy)]);
         let results = run(&imported, &[]);

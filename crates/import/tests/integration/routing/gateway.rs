@@ -14,7 +14,7 @@ fn gateway(class: &str) -> String {
 }
 
 #[test]
-fn weights_divide_one_stream_under_its_timeout() {
+fn http_route_splits_traffic_by_weight_and_applies_its_timeout() {
     let rule = "{ timeouts: { request: 100ms },
         backendRefs: [{ name: blue, port: 80, weight: 90 }, { name: api, port: 80, weight: 10 }] }";
     let imported = manifests(&[&app("blue", 2), &app("api", 2), &public("HTTPRoute", rule)]);
@@ -63,7 +63,7 @@ fn the_longer_path_has_precedence_whatever_the_order() {
 }
 
 #[test]
-fn retries_and_mirrors_apply() {
+fn http_route_retries_and_request_mirrors_are_imported() {
     let retry = format!("{{ retry: {{ codes: [500], attempts: 1, backoff: 10ms }}, {TO_API} }}");
     let imported = manifests(&[&app("api", 2), &public("HTTPRoute", &retry)]);
     assert_about(failed(&run(&imported, &["services.api.error_rate=30%"])), 9.0);
@@ -91,7 +91,7 @@ fn a_route_attached_to_a_service_applies_to_meshed_callers() {
 }
 
 #[test]
-fn envoy_gateway_has_its_defaults_and_its_policy() {
+fn envoy_gateway_defaults_and_backend_traffic_policy_are_imported() {
     let route = public("HTTPRoute", &format!("{{ {TO_API} }}"));
     assert_has(&manifests(&[&app("api", 2), &gateway("eg"), &route]), r#"[Timeout("15s"), Bulkhead(at_once: 1024,"#);
     let spec = "targetRefs: [{ group: gateway.networking.k8s.io, kind: HTTPRoute, name: shop }],

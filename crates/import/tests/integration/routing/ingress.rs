@@ -50,9 +50,10 @@ fn a_read_timeout_triples_the_load_of_a_slow_service() {
 }
 
 #[test]
-fn limits_apply_to_each_client() {
+fn ingress_nginx_rate_and_connection_limits_apply_per_client() {
     let one_client = [SLOW_API[0], SLOW_API[1], "workloads.customers.keys=Uniform(keys: 1)"];
-    // Of 1,000 requests, the rate lets 100 through in 20 s, and the burst 25 or 5.
+    // Of 1,000 requests in 20 s, `limit-rps: 5` admits 100 plus the burst, which is 25 by default or 5 with a
+    // multiplier of 1.
     for (annotations, percent) in [
         (&["limit-rps: '5'"][..], 87.5),
         (&["limit-rps: '5'", "limit-burst-multiplier: '1'"], 89.5),
@@ -62,13 +63,13 @@ fn limits_apply_to_each_client() {
         let imported = nginx(annotations);
         assert_complete(&imported);
         assert_about(failed(&run(&imported, &one_client)), percent);
-        // One of 1,000 clients rarely has three requests at once.
+        // With 1,000 clients, almost nothing is rejected, because a single client rarely reaches its limit.
         assert_about(failed(&run(&imported, &SLOW_API)), 0.0);
     }
 }
 
 #[test]
-fn a_canary_gets_its_weight_of_the_main_stream() {
+fn canary_ingress_gets_its_weighted_percentage_of_the_traffic() {
     let main = ingress("shop", "nginx", &["proxy-read-timeout: '7'"], "name: api");
     for weights in [&["canary-weight: '20'"][..], &["canary-weight: '200'", "canary-weight-total: '1000'"]] {
         let canary = ingress("next", "nginx", &[&["canary: 'true'"], weights].concat(), "name: next");
@@ -147,7 +148,7 @@ fn the_attributes_of_an_alb_are_imported_or_reported() {
 }
 
 #[test]
-fn weighted_backends_of_other_controllers_are_one_entry_point() {
+fn weighted_backends_of_non_nginx_controllers_form_one_entry_point() {
     let action = r#"actions.split: '{"type":"forward","forwardConfig":{"targetGroups":[
         {"serviceName":"api","servicePort":80,"weight":3},{"serviceName":"next","servicePort":80,"weight":1}]}}'"#;
     let services = "services: [{ name: api, port: 80, weight: 3 }, { name: next, port: 80, weight: 1 }]";

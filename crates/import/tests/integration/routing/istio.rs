@@ -84,7 +84,7 @@ fn a_route_that_matches_everything_keeps_its_timeout() {
 }
 
 #[test]
-fn a_path_gets_a_guessed_share_unless_an_earlier_route_covers_it() {
+fn path_route_gets_a_guessed_traffic_weight_unless_an_earlier_route_shadows_it() {
     let plain = "route: [{ destination: { host: api } }]";
     let path = format!("{{ match: [{{ uri: {{ prefix: /search }} }}], {plain}, timeout: 100ms }}");
     let imported = manifests(&[&web(), &app("api", 3), &routes(&format!("{path}, {{ {plain} }}"))]);
@@ -121,7 +121,7 @@ fn a_gateway_applies_its_routes_to_a_public_host() {
         assert_about(failed(&run(&imported, &SLOW_API)), 100.0);
         assert!(failed(&run(&imported, &["services.api.error_rate=20%"])) < 1.0);
     }
-    // Without `mesh` among its gateways, it does not apply to sidecars.
+    // A VirtualService without `mesh` in its `gateways` must not apply to calls from sidecars.
     let public = istio("VirtualService", &format!("hosts: [api], gateways: [public], http: [{{ {http} }}]"));
     let scenario = manifests(&[&web(), &app("api", 3), &public]).load(&[]).scenario;
     assert!(!format!("{:?}", scenario.services["web"].endpoints).contains("Timeout("));
@@ -174,7 +174,7 @@ fn injected_faults_are_neither_retried_nor_timed_out() {
 }
 
 #[test]
-fn a_fault_at_a_gateway_gets_a_service_for_the_gateway() {
+fn fault_injection_at_a_gateway_adds_a_gateway_service() {
     let http =
         "route: [{ destination: { host: api } }], fault: { abort: { httpStatus: 500, percentage: { value: 25 } } }";
     let public = istio("VirtualService", &format!("hosts: ['*'], gateways: [public], http: [{{ {http} }}]"));

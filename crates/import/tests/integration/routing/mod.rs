@@ -44,7 +44,7 @@ fn web() -> String {
     caller(SIDECAR, "http://api:80")
 }
 
-/// An object. `name` can be followed by more of its metadata.
+/// Builds the YAML of a Kubernetes object. `name` can be followed by more metadata fields, such as a namespace.
 fn object(version: &str, kind: &str, name: &str, spec: &str) -> String {
     format!("---\n{{ apiVersion: {version}, kind: {kind}, metadata: {{ name: {name} }}, spec: {{ {spec} }} }}\n")
 }

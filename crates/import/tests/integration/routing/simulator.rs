@@ -1,4 +1,4 @@
-//! The step `Mirror` and the limit per key, which imported routes use.
+//! Tests two simulator features that imported routes use: the `Mirror` step and per-key concurrency limits.
 
 use std::path::Path;
 
@@ -12,7 +12,7 @@ use sim_core::{Seed, Sim, Time};
 use super::{assert_about, count, failed};
 use crate::support::simulate;
 
-/// Each mirrored call outlives its request, and some of them are hedged, time out or lose their caller.
+/// A scenario in which each mirrored call outlives its request, and some are hedged, time out or lose their caller.
 const MIRROR: &str = r#"Scenario(
     name: "mirror",
     duration: "10s",
@@ -42,7 +42,7 @@ fn a_mirrored_call_neither_delays_nor_fails_its_request() {
 }
 
 #[test]
-fn a_clone_with_mirrored_calls_in_flight_ends_as_the_original() {
+fn simulation_cloned_with_mirrored_calls_in_flight_matches_the_original() {
     let loaded = load(MIRROR, &[]);
     assert!(failed(&simulate(&loaded)) < 5.0);
     let world = gameday_engine::assemble::assemble(&loaded.scenario, &loaded.inputs, Seed::new(1));
@@ -94,7 +94,8 @@ fn steps_make_the_same_calls_before_and_after_a_mirror_or_a_balance() {
         let both = format!("{}, {}", steps[first], steps[second]);
         let found = attempts(&both);
         let expected = [0, 1, 2].map(|at| alone[first][at] + alone[second][at]);
-        // Two equal `Balance` steps share their round robin, which can move one call.
+        // Allow a difference of one call for two identical `Balance` steps, because they share their round-robin
+        // position.
         let slack = f64::from(u8::from((first, second) == (2, 2)));
         assert!(
             found.iter().zip(expected).all(|(found, expected)| (found - expected).abs() <= slack),
@@ -127,6 +128,6 @@ fn a_limit_per_key_follows_erlangs_loss_formula_for_each_key() {
         workloads: { "customers": (to: "api", rate: "100/s", keys: Uniform(keys: 10),
             policies: [Bulkhead(at_once: 2, per_key: true)]) },
     )"#;
-    // Two servers with an offered load of 1 lose 20%.
+    // By Erlang's loss formula, a limit of 2 with an offered load of 1 rejects 20% of requests.
     assert_about(failed(&simulate(&load(text, &[]))), 20.0);
 }

@@ -3,7 +3,7 @@
 use super::*;
 
 #[test]
-fn a_store_must_listen_on_the_target_port_and_beyond_loopback() {
+fn store_that_listens_on_the_wrong_port_or_only_on_loopback_is_reported() {
     let with = |args: &str| shop(&[("image: postgres,", &format!("image: postgres, args: [{args}],"))], &[]);
     let reasons = |args: &str| format!("{:?}", mistakes(&with(args)));
     assert_mistake(&with("-p, '5433'"), "5433", "does not listen on port 5432");
@@ -13,7 +13,7 @@ fn a_store_must_listen_on_the_target_port_and_beyond_loopback() {
 }
 
 #[test]
-fn nginx_must_listen_on_the_target_port() {
+fn nginx_that_does_not_listen_on_the_target_port_is_reported() {
     let with = |file: &str, listen: &str| {
         let mount = "volumeMounts: [{ name: c, mountPath: /etc/nginx/conf.d }]";
         let api = deployment("api", "", "volumes: [{ name: c, configMap: { name: c } }]", mount);
@@ -27,7 +27,7 @@ fn nginx_must_listen_on_the_target_port() {
 }
 
 #[test]
-fn http_calls_need_a_tcp_port() {
+fn http_call_to_a_udp_only_service_is_reported() {
     let udp = shop(&[("targetPort: 8080 }", "targetPort: 8080, protocol: UDP }")], &[]);
     assert_mistake(&udp, "protocol: UDP", "forwards only UDP");
     assert!(!format!("{:?}", mistakes(&udp.replace("http://api", "udp://api"))).contains("only UDP"));

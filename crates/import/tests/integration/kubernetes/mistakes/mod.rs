@@ -90,7 +90,7 @@ spec: { selector: { app: db }, ports: [{ port: 5432 }] }
 { apiVersion: v1, kind: Secret, metadata: { name: tokens, namespace: shop }, stringData: { token: hunter2 } }
 ";
 
-/// [`SHOP`] with each text replaced once, and with `more` objects.
+/// Returns the [`SHOP`] manifests with each (old, new) replacement applied once, and the objects in `more` appended.
 #[track_caller]
 fn shop(changes: &[(&str, &str)], more: &[&str]) -> String {
     let change = |text: String, (old, new): &(&str, &str)| {

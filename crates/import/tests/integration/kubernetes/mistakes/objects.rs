@@ -3,7 +3,7 @@
 use super::*;
 
 #[test]
-fn a_missing_key_or_object_keeps_a_pod_from_starting() {
+fn reference_to_a_missing_config_map_secret_or_key_is_reported() {
     assert_breaks("key: token", "key: secret", "the Secret tokens has no key secret");
     assert_breaks("key: logo", "key: icon", "the ConfigMap settings has no key icon");
     assert_breaks("name: settings, key", "name: options, key", "the ConfigMap options is not in the files");
@@ -50,7 +50,7 @@ fn objects_that_the_api_server_rejects_are_reported() {
 }
 
 #[test]
-fn a_huge_number_is_lowered_and_reported() {
+fn huge_durations_and_resource_amounts_are_capped_and_reported() {
     let pod = "terminationGracePeriodSeconds: 1000000000000000000";
     let imported = manifests(&[&deployment("api", "", pod, ""), &load_balancer()]);
     assert_reports(&imported, "terminationGracePeriodSeconds", "10 years");
@@ -81,7 +81,7 @@ fn a_deployment_config_has_the_defaults_of_openshift() {
 }
 
 #[test]
-fn a_node_pool_consolidates_and_uses_spot_nodes_by_default() {
+fn karpenter_default_consolidation_and_spot_nodes_are_reported_as_not_modelled() {
     let pool = object("karpenter.sh/v1", "NodePool", "main", "spec: { template: { spec: { requirements: [] } } }");
     let imported = manifests(&[&pool, &deployment("api", "", "", "")]);
     assert_reports(&imported, "disruption", "consolidates by default");

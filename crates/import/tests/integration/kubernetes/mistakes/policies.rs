@@ -34,7 +34,7 @@ fn an_ingress_rule_must_admit_the_caller_on_the_port_of_the_pod() {
 }
 
 #[test]
-fn a_default_denial_blocks_whatever_no_other_policy_allows() {
+fn default_deny_network_policy_is_reported_unless_another_policy_allows_the_calls() {
     let deny = |name: &str| object("networking.k8s.io/v1", "NetworkPolicy", name, "spec: { podSelector: {} }");
     let all = "the calls of api to db, the calls of web to api and the requests of the Ingress shop to web";
     assert_mistake(&shop(&[], &[&deny("deny, namespace: shop")]), "NetworkPolicy", all);
@@ -44,7 +44,7 @@ fn a_default_denial_blocks_whatever_no_other_policy_allows() {
 }
 
 #[test]
-fn an_entry_point_must_be_open_to_other_namespaces() {
+fn network_policy_that_blocks_the_ingress_controller_is_reported() {
     let web = |peer: &str| with_policy("web", &format!("ingress: [{{ from: [{peer}], ports: [{{ port: http }}] }}]"));
     assert_correct(&web("{ namespaceSelector: { matchLabels: { name: traefik } } }"));
     assert_mistake(&web(&pods("traefik")), "NetworkPolicy", "the requests of the Ingress shop to web");
@@ -73,7 +73,7 @@ fn egress_rules_must_allow_the_call_and_dns() {
 }
 
 #[test]
-fn an_authorization_policy_denies_what_it_does_not_allow() {
+fn authorization_policy_that_blocks_a_call_is_reported() {
     let api = |spec: &str| {
         let spec = format!("spec: {{ selector: {{ matchLabels: {{ app: api }} }}, {spec} }}");
         shop(&[], &[&object("security.istio.io/v1", "AuthorizationPolicy", "api, namespace: shop", &spec)])
@@ -100,7 +100,7 @@ fn istio(kind: &str, name: &str, spec: &str) -> String {
 }
 
 #[test]
-fn a_rule_about_http_blocks_a_database() {
+fn http_only_authorization_rule_is_reported_as_blocking_database_calls() {
     let policy = |spec: &str| shop(&[], &[&istio("AuthorizationPolicy", "all, namespace: shop", spec)]);
     for spec in [
         "action: DENY, rules: [{ to: [{ operation: { paths: [/admin] } }] }]",
@@ -112,7 +112,7 @@ fn a_rule_about_http_blocks_a_database() {
 }
 
 #[test]
-fn a_gateway_may_have_exceptions_to_its_default_denial() {
+fn gateway_default_deny_is_not_reported_if_another_policy_allows_traffic() {
     let policy = |name: &str, rules: &str| {
         let spec = format!("selector: {{ matchLabels: {{ istio: ingressgateway }} }}, rules: [{rules}]");
         istio("AuthorizationPolicy", name, &spec)
@@ -176,7 +176,7 @@ fn egress_rules_must_allow_the_port_of_an_outside_host() {
 }
 
 #[test]
-fn blocking_a_guessed_call_is_minor() {
+fn policy_that_blocks_only_a_guessed_call_is_reported_as_minor() {
     let stated = with_policy("api", "ingress: []");
     let address = "env: [{ name: API_URL, value: 'http://api:8000' }]";
     let code = [("web/Dockerfile", "FROM node\n"), ("web/main.js", "fetch('http://api:8000/items')\n")];

@@ -3,19 +3,19 @@
 use super::*;
 
 #[test]
-fn a_service_must_reach_a_port_of_its_pods() {
+fn service_with_a_wrong_target_port_or_selector_is_reported() {
     assert_breaks("targetPort: http", "targetPort: web", "no selected pod has a TCP port named web");
     assert_breaks("targetPort: 8080", "targetPort: 8081", "listen on port 8081");
     assert_mistake(&shop(&[(", targetPort: 8080", "")], &[]), "port: 8000", "listen on port 8000");
     assert_breaks("selector: { app: api }", "selector: { app: apl }", "no pod in the files has these labels");
     let moved = shop(&[("env:\n", "env:\n        - { name: PORT, value: '9000' }\n")], &[]);
     assert_mistake(&moved, "targetPort: 8080", "moves the selected pods to port 9000");
-    // The port in the address of another service does not show that `web` listens there.
+    // `web` mentions port 8000 only in the address of `api`, which must not count as evidence that `web` listens on it.
     assert_breaks("targetPort: http", "targetPort: 8000", "listen on port 8000");
 }
 
 #[test]
-fn a_port_need_not_be_declared() {
+fn undeclared_port_is_not_reported_if_the_pod_may_listen_on_it() {
     let moved = ("targetPort: 8080", "targetPort: 9000");
     for setting in ["args: [--listen=:9000]", "args: [-p, '9000']", "readinessProbe: { tcpSocket: { port: 9000 } }"] {
         assert_correct(&shop(&[moved, ("image: example/api", &format!("image: example/api\n        {setting}"))], &[]));
@@ -33,13 +33,13 @@ fn a_port_need_not_be_declared() {
 }
 
 #[test]
-fn a_probe_must_use_a_port_of_its_container() {
+fn probe_of_a_port_that_the_container_lacks_is_reported() {
     assert_breaks("httpGet: { port: http }", "httpGet: { port: health }", "no port named health");
     assert_breaks("tcpSocket: { port: 8080 }", "tcpSocket: { port: 8000 }", "listens on port 8000");
 }
 
 #[test]
-fn an_address_must_have_a_port_of_its_service() {
+fn address_with_a_port_that_the_service_lacks_is_reported() {
     assert_breaks("http://api:8000", "http://api:8080", "the Service api has no port 8080");
     assert_breaks("http://api:8000", "http://api.shop/v1", "no port 80, the default of this URL");
     assert_mistake(&shop(&[("port: 5432", "port: 5433, targetPort: 5432")], &[]), "DATABASE_URL", "no port 5432");
@@ -53,7 +53,7 @@ fn an_address_must_have_a_port_of_its_service() {
 }
 
 #[test]
-fn a_route_must_have_a_backend() {
+fn route_to_a_missing_service_port_or_subset_is_reported() {
     assert_breaks("number: 80", "number: 3000", "the Service web has no port 3000");
     assert_breaks("name: web, port", "name: www, port", "www is not in the files");
     assert_correct(&shop(&[("traefik", "nginx"), ("number: 80", "name: http")], &[]));
@@ -73,7 +73,7 @@ fn a_route_must_have_a_backend() {
 }
 
 #[test]
-fn other_controllers_have_their_default_timeouts() {
+fn contour_openshift_and_gce_routes_get_their_default_timeouts() {
     let timeout = |route: &str| {
         let service = object("v1", "Service", "api", "spec: { selector: { app: api }, ports: [{ port: 80 }] }");
         let text = manifests(&[&deployment("api", "", "", ""), &service, route]).text;
@@ -98,7 +98,7 @@ fn other_controllers_have_their_default_timeouts() {
 }
 
 #[test]
-fn an_image_can_declare_a_port() {
+fn port_declared_in_the_dockerfile_is_not_reported_as_wrong() {
     let target = shop(&[("targetPort: 8080", "targetPort: 9000")], &[]);
     let probe = shop(&[("tcpSocket: { port: 8080 }", "tcpSocket: { port: 9000 }")], &[]);
     for text in [target, probe] {
@@ -129,7 +129,7 @@ fn a_service_can_select_one_pod_of_a_stateful_set() {
 }
 
 #[test]
-fn a_service_of_traefik_itself_is_minor() {
+fn route_to_an_internal_traefik_service_is_reported_as_minor() {
     let route = |service: &str| {
         let spec = format!("spec: {{ routes: [{{ services: [{{ {service} }}] }}] }}");
         shop(&[], &[&object("traefik.io/v1alpha1", "IngressRoute", "dashboard", &spec)])

@@ -3,7 +3,7 @@
 use super::*;
 
 #[test]
-fn an_hpa_does_not_start_a_workload_without_replicas() {
+fn zero_replicas_are_reported_under_an_hpa_but_not_under_keda() {
     let with = |scaler: String| [deployment("api", "replicas: 0", "", REQUEST), scaler].join("\n---\n");
     let hpa = "spec: { scaleTargetRef: { kind: Deployment, name: api }, minReplicas: 2, maxReplicas: 4 }";
     assert_mistake(&with(object("autoscaling/v2", "HorizontalPodAutoscaler", "api", hpa)), "replicas: 0", "disabled");
@@ -13,7 +13,7 @@ fn an_hpa_does_not_start_a_workload_without_replicas() {
 }
 
 #[test]
-fn a_probe_that_leaves_too_little_time_to_start_is_mentioned() {
+fn import_warns_about_a_liveness_probe_that_leaves_too_little_startup_time() {
     let with = |delay: u32| {
         let probe = format!("tcpSocket: {{ port: 8080 }}, failureThreshold: 1, initialDelaySeconds: {delay}");
         shop(&[("tcpSocket: { port: 8080 }", &probe)], &[])

@@ -3,7 +3,7 @@
 use super::*;
 
 #[test]
-fn the_data_of_a_database_must_outlive_its_pod() {
+fn database_without_a_persistent_volume_is_reported() {
     let claim = "  volumeClaimTemplates: [{ metadata: { name: data } }]";
     let local = |source: &str| shop(&[(claim, &format!("      volumes: [{{ name: data, {source} }}]"))], &[]);
     assert_mistake(&local("emptyDir: {}"), "emptyDir", "the data is lost");
@@ -32,7 +32,7 @@ fn a_redis_needs_a_volume_only_if_it_is_a_queue() {
 }
 
 #[test]
-fn a_missing_claim_is_reported_if_the_files_have_others() {
+fn missing_volume_claim_is_reported_only_if_the_files_define_other_claims() {
     let api = deployment("api", "", "volumes: [{ name: d, persistentVolumeClaim: { claimName: data } }]", "");
     let with = |name: &str| [api.clone(), object("v1", "PersistentVolumeClaim", name, "spec: {}")].join("\n---\n");
     assert_mistake(&with("files"), "claimName", "other claims, but not data");
@@ -42,7 +42,7 @@ fn a_missing_claim_is_reported_if_the_files_have_others() {
 }
 
 #[test]
-fn a_rolling_update_hangs_on_a_volume_for_one_node() {
+fn rolling_update_hangs_on_a_read_write_once_volume() {
     let promoted = |mode: &str, strategy: &str| {
         let claim = object("v1", "PersistentVolumeClaim", "d", &format!("spec: {{ accessModes: [{mode}] }}"));
         let pod = "volumes: [{ name: d, persistentVolumeClaim: { claimName: d } }]";
