@@ -9,7 +9,7 @@ const WHOLE_RUN: &str = "whole run";
 
 /// Formats a check's observed value, with its margin of error if `margin` is set: "212.0 ± 6.4 ms".
 ///
-/// Prefer [`observed`], which also shows "n/a" when only some replications recorded the sentinel for an unmeasurable
+/// Prefer [`observed`], which also shows "n/a" when only some replications recorded the placeholder for an unmeasurable
 /// value.
 pub(crate) fn format_value(check: &Check, margin: bool) -> String {
     let Some(value) = check.value else { return format::MISSING.to_owned() };
@@ -124,7 +124,7 @@ mod tests {
     use crate::sample;
 
     #[test]
-    fn sentinel_latency_of_failed_requests_is_shown_as_not_available() {
+    fn placeholder_latency_of_failed_requests_is_shown_as_not_available() {
         let results = sample::checked();
         let check = |value: f64, high: f64| Check {
             figure: "crowd.latency_all.p99".to_owned(),
@@ -133,7 +133,8 @@ mod tests {
             ..results.checks[0].clone()
         };
         assert_eq!(format_value(&check(3_600_000.0, 3_600_000.0), true), "n/a (over 1% failed)");
-        // This mean results if one of the five replications recorded the one-hour sentinel latency of failed requests.
+        // This mean results if one of the five replications recorded the one-hour placeholder latency of failed
+        // requests.
         let results = Results { checks: vec![Check { verdict: Verdict::Fail, ..check(720_100.0, 2.7e6) }], ..results };
         let junit = crate::junit::text(&results, true);
         let markdown = crate::markdown::summary(&results, "");

@@ -419,7 +419,7 @@ mod tests {
     }
 
     #[test]
-    fn sentinel_latency_of_failed_requests_is_hidden_in_values_and_bounds() {
+    fn placeholder_latency_of_failed_requests_is_hidden_in_values_and_bounds() {
         let shown = |value, high| {
             let metric = MetricValue::new("run", "", metric::LATENCY_ALL_P99, "ms", value);
             value_and_bounds(&MetricValue { low: Some(100.0), high: Some(high), ..metric }, 1).join(" | ")

@@ -62,7 +62,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_latency_all_metrics_use_the_sentinel_latency_for_failures() {
+    fn only_latency_all_metrics_use_the_placeholder_latency_for_failures() {
         assert_eq!(text("crowd.latency_all.p99"), Some("n/a (over 1% failed)"));
         assert_eq!(text("latency_all.p50"), Some("n/a (over 50% failed)"));
         assert!(is_placeholder("latency_all.p99", FAILURE_MS));
@@ -71,7 +71,7 @@ mod tests {
     }
 
     #[test]
-    fn sentinel_latency_in_one_of_many_replications_is_detected_from_the_mean() {
+    fn placeholder_latency_in_one_of_many_replications_is_detected_from_the_mean() {
         let name = metric::LATENCY_ALL_P99;
         // This is the mean of 99 replications at 100 ms and one at the one-hour placeholder latency.
         assert!(is_in_mean(name, 36_099.0, Some(107_500.0), 100));

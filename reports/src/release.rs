@@ -21,11 +21,12 @@ pub(crate) struct Release<'a> {
     promoted: Option<&'a MetricValue>,
     rolled_back: Option<&'a MetricValue>,
     replications: u32,
-    /// Why it was rolled back or stalled in the first replication, if known.
+    /// Why the release was rolled back or stalled in the first replication, if known.
     pub(crate) reason: Option<String>,
-    /// The described incidents that it triggered, each with whether that is confirmed.
+    /// The reported incidents that this release triggered. The flag is true if the trigger is confirmed rather than
+    /// inferred.
     pub(crate) incidents: Vec<(&'a DegradedPeriod, bool)>,
-    /// Whether it is the inferred trigger of an incident in any of several replications.
+    /// Whether this release is the inferred trigger of an incident in at least one of several replications.
     pub(crate) is_suspected: bool,
 }
 
@@ -39,7 +40,7 @@ pub(crate) const METRICS: [(&str, &str); 6] = [
     (metric::TOOK, "duration"),
 ];
 
-/// The releases of the results, in their order.
+/// Collects the outcome and metrics of each release, in the order of the results.
 pub(crate) fn releases(results: &Results) -> Vec<Release<'_>> {
     let known = results.of_kind("release").filter(|metric| metric.metric.name == metric::PROMOTED);
     let metrics = Index::new(results);
@@ -70,7 +71,7 @@ pub(crate) fn releases(results: &Results) -> Vec<Release<'_>> {
         .collect()
 }
 
-/// The last reason that the table of releases records for each release.
+/// Maps each release to the last rollback or stall reason in the `releases` table.
 fn reasons(results: &Results) -> BTreeMap<String, &str> {
     let log = results.entries("releases", ["service", "release", "reason"]).into_iter();
     let with_reason = log.filter(|[.., reason]| !reason.is_empty());
@@ -87,8 +88,8 @@ impl Release<'_> {
         }
     }
 
-    /// "promoted", "rolled back" or "not completed", with a count if there are several replications: "rolled back in 28
-    /// of 30 replications".
+    /// Describes how the rollout ended: "promoted", "rolled back" or "not completed". With several replications, adds a
+    /// count: "rolled back in 28 of 30 replications".
     pub(crate) fn ending(&self) -> String {
         let happened = |metric: &&MetricValue| metric.value > 0.0;
         // A rollback takes precedence if replications differ.
@@ -108,7 +109,8 @@ impl Release<'_> {
     /// Formats the metric with the index `at` in [`METRICS`].
     pub(crate) fn metric(&self, at: usize) -> String {
         let Some(metric) = self.metrics[at] else { return format::MISSING.to_owned() };
-        // These metrics leave out slow requests by default, so a zero would contradict an incident that counts them.
+        // Hide a count of zero affected requests or users if the release triggered a request incident. These counts
+        // exclude slow requests by default, so zero would contradict the incident.
         let is_harm = [metric::HARMED, metric::USERS_HARMED].contains(&METRICS[at].0);
         if is_harm
             && metric.value == 0.0

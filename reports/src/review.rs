@@ -1,12 +1,13 @@
-//! Lays out the review of a change for a terminal, as a pull request comment and as JUnit XML.
+//! Formats the result of `gameday review` for a terminal, as a pull request comment and as JUnit XML.
 
 use crate::format::printable;
 use crate::junit::attribute;
 use crate::terminal::paragraph;
 
-/// The most entries of a shortened section, and of any section in a comment. GitHub accepts 65,536 characters.
+/// The maximum number of entries shown in a shortened terminal section, and in any section of a pull request comment.
+/// GitHub limits comments to 65,536 characters.
 const ENTRIES_MAX: (usize, usize) = (10, 25);
-/// The most details of an entry in a comment.
+/// The maximum number of details listed under one entry in a pull request comment.
 const DETAILS_MAX: usize = 4;
 
 /// The review of a change, as text that is ready to lay out.
@@ -18,7 +19,7 @@ pub struct Report {
     cases: Vec<(String, Outcome)>,
 }
 
-/// A list with a title.
+/// A titled list of entries in a review report.
 #[derive(Clone, Debug)]
 pub struct Section {
     title: &'static str,
@@ -26,7 +27,7 @@ pub struct Section {
     is_shortened: bool,
 }
 
-/// A change or a statement, with its details.
+/// One item in a review report, such as a configuration change or a finding, with its details.
 #[derive(Clone, Debug)]
 pub struct Entry {
     place: String,
@@ -39,16 +40,16 @@ pub struct Entry {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Outcome {
-    /// It passed.
+    /// The test case passed.
     Passed,
-    /// It failed, for this reason.
+    /// The test case failed, for this reason.
     Failed(String),
-    /// It could not be decided, for this reason.
+    /// The test case was inconclusive, for this reason.
     Inconclusive(String),
 }
 
 impl Entry {
-    /// A statement about the file and line `place`, which may be empty.
+    /// Creates an entry with `text`. `place` is the file and line that it refers to, and may be empty.
     pub fn new(place: &str, text: &str) -> Entry {
         Entry { place: printable(place).to_string(), text: printable(text).to_string(), details: Vec::new() }
     }
@@ -62,7 +63,7 @@ impl Entry {
 }
 
 impl Section {
-    /// A section, which is left out if it has no entries.
+    /// Creates a section. The report omits it if it has no entries.
     pub fn new(title: &'static str, entries: Vec<Entry>) -> Section {
         Section { title, entries, is_shortened: false }
     }
@@ -73,14 +74,15 @@ impl Section {
         Section { is_shortened: true, ..self }
     }
 
-    /// The first entries, and the number of the others.
+    /// Returns the first `count` entries, and the number of entries left out.
     fn first(&self, count: usize) -> (&[Entry], usize) {
         (&self.entries[..count.min(self.entries.len())], self.entries.len().saturating_sub(count))
     }
 }
 
 impl Report {
-    /// A report. `summary` explains the `verdict`, and `cases` are the name and the result of each test case.
+    /// Creates a report. `summary` explains the `verdict`, and `cases` holds the name and result of each JUnit test
+    /// case.
     pub fn new(
         (verdict, summary): (&'static str, &str),
         mut sections: Vec<Section>,
@@ -90,7 +92,8 @@ impl Report {
         Report { verdict, summary: printable(summary).to_string(), sections, cases }
     }
 
-    /// The text for a terminal of `width` columns. Unless `is_whole` is set, each entry shows only one command.
+    /// Formats the report for a terminal of `width` columns. Unless `is_whole` is set, each entry shows only one
+    /// reproduction command.
     pub fn text(&self, width: usize, is_whole: bool) -> String {
         let mut text = paragraph("", &format!("{}: {}", self.verdict.to_uppercase(), self.summary), width);
         for section in &self.sections {
@@ -195,7 +198,7 @@ mod tests {
     use super::prose;
 
     #[test]
-    fn only_ordinary_words_and_numbers_stay_outside_code() {
+    fn words_that_github_could_read_as_markup_are_wrapped_in_code_spans() {
         let plain = "If the start-up of web takes 30s: 9.20 failed requests (before: 0, or 1.5%).";
         assert_eq!(prose(plain), plain);
         let marked = "@team, #12 (www.example.com) GH-1 :smile: *a* `b` <i> a1b2c3d";

@@ -18,12 +18,12 @@ fn noise(t_s: f64, salt: u32) -> f64 {
     f64::from(mixed.wrapping_mul(2_246_822_519) >> 20) / 4_096.0
 }
 
-/// 1 while the outage lasts, 0 outside.
+/// Returns 1 if the time `t_s` is within the sample outage, and 0 otherwise.
 fn outage_at(t_s: f64) -> f64 {
     if t_s > 600.0 && t_s <= 900.0 { 1.0 } else { 0.0 }
 }
 
-/// A group whose columns are functions of time.
+/// Builds the time series of one entity by evaluating each function in `columns` at every sample time.
 fn group(subject: &str, columns: &[&dyn Fn(f64) -> f64]) -> Group {
     let values = columns.iter().map(|column| instants().into_iter().map(column).collect()).collect();
     Group { subject: subject.to_owned(), t_s: instants(), values }
@@ -35,7 +35,7 @@ fn metric(kind: &str, subject: &str, name: &str, value: f64, margin: Option<f64>
     MetricValue { low, high, ..MetricValue::new(kind, subject, name, unit, value) }
 }
 
-/// The usual metrics of a subject with `requests` requests, of which `failed` failed.
+/// Builds the standard request and latency metrics of an entity with `requests` requests, of which `failed` failed.
 fn usual(kind: &str, subject: &str, requests: f64, failed: f64, p50: f64) -> Vec<MetricValue> {
     let mut metrics = vec![
         metric(kind, subject, "requests", requests, None, "requests"),
@@ -61,7 +61,8 @@ fn latencies(kind: &str, subject: &str, typical: f64, n: u64) -> Distribution {
     Distribution { kind: kind.to_owned(), subject: subject.to_owned(), name: "latency".to_owned(), histogram }
 }
 
-/// Half an hour of a shop with a queue that filled for five minutes; five replications.
+/// Builds the results of a 30 min run of a shop, with five replications and a five-minute outage caused by a full
+/// queue.
 pub(crate) fn outage() -> Results {
     let mut metrics = usual("run", "", 2_053_411.0, 55_460.0, 40.0);
     metrics.extend(usual("workload", "crowd", 1_853_411.0, 55_000.0, 41.0));
@@ -257,7 +258,7 @@ pub(crate) fn scored() -> Results {
     Results { scorecard, ..quiet() }
 }
 
-/// The outage on a cluster that grows and heals, with its logs; one replication.
+/// Builds the `outage` results for one replication, with cluster scaling, self-healing and event logs added.
 pub(crate) fn cluster() -> Results {
     let mut results = outage();
     (results.replications, results.requests) = (1, 2_053_411);
@@ -330,7 +331,8 @@ pub(crate) fn cluster() -> Results {
     results
 }
 
-/// The outage with the spread between replications and a call graph of nine services in three layers.
+/// Builds the `outage` results with the variation across replications and a three-layer call graph of nine services
+/// added.
 pub(crate) fn meshed() -> Results {
     let mut results = outage();
     let lines = ["p2.5", "p25", "p50", "p75", "p97.5"];
@@ -368,7 +370,7 @@ pub(crate) fn meshed() -> Results {
     results
 }
 
-/// A log of faults with these names, beginnings and ends.
+/// Builds a `faults` table from (name, start, end) entries.
 pub(crate) fn faults(entries: &[(&str, &str, &str)]) -> Table {
     let row = |(name, begun, ended): &(&str, &str, &str)| {
         let injection =
@@ -380,7 +382,7 @@ pub(crate) fn faults(entries: &[(&str, &str, &str)]) -> Table {
     Table::new("faults", header, entries.iter().map(row).collect())
 }
 
-/// The outage with four checks: two passed, one failed and one is inconclusive.
+/// Builds the `outage` results with four checks: two passed, one failed and one inconclusive.
 pub(crate) fn checked() -> Results {
     let check = |metric: &str, demand: &str, during: &str, value: Option<f64>, margin: Option<f64>, unit: &str| Check {
         figure: metric.to_owned(),
@@ -411,7 +413,7 @@ pub(crate) fn checked() -> Results {
     results
 }
 
-/// The outage on a cluster, with a chain of causes, an alert, lost data and placeholder inputs.
+/// Builds the `cluster` results with a causal chain, an alert, lost data and guessed input values added.
 pub(crate) fn explained() -> Results {
     let cause = |kind: &str, claim: &str, from_s, evidence| Cause {
         kind: kind.to_owned(),
@@ -443,7 +445,7 @@ pub(crate) fn explained() -> Results {
     results
 }
 
-/// The quiet run with 40 services. The last `failing` of them have errors, and have the fewest requests.
+/// Builds the `quiet` results with 40 services. The last `failing` services have errors and the fewest requests.
 pub(crate) fn forty(failing: u32) -> Results {
     let mut results = quiet();
     for at in 0..40 {

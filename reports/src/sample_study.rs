@@ -135,7 +135,8 @@ pub(crate) fn grown(loads: usize, strategies: usize) -> StudyResults {
     results
 }
 
-/// A point with two replications and a mean and a half-width for each metric.
+/// Builds the results of one configuration with two replications. `values` holds each metric's mean and confidence
+/// half-width.
 fn point(label: &str, levels: &[usize], values: [(f64, f64); 2]) -> Point {
     let estimate = |(mean, half)| Estimate { mean, half_width: Some(half), median: None, samples: vec![mean; 2] };
     Point {
@@ -147,7 +148,7 @@ fn point(label: &str, levels: &[usize], values: [(f64, f64); 2]) -> Point {
     }
 }
 
-/// A comparison of two points without sampling error; any difference is for the worse.
+/// Builds a comparison of two configurations with no sampling error. Any non-zero difference gets the verdict `Worse`.
 fn compared(points: &[Point], metric: usize, baseline: usize, other: usize) -> Comparison {
     let [from, to] = [baseline, other].map(|point| points[point].estimates[metric].mean);
     let difference = to - from;
@@ -158,7 +159,8 @@ fn compared(points: &[Point], metric: usize, baseline: usize, other: usize) -> C
     Comparison { metric, baseline, other, pairs: 2, difference, interval, relative, p: Some(p), gain: None, verdict }
 }
 
-/// Two files. In the second 1.7% of requests fail, so its `latency_all.p99` is the placeholder.
+/// Builds a comparison of two scenario files. In the second, 1.7% of requests fail, so its `latency_all.p99` is the
+/// one-hour placeholder latency of failed requests.
 pub(crate) fn failing() -> StudyResults {
     let points =
         vec![point("base", &[], [(5.22, 0.14), (100.0, 0.0)]), point("pr", &[], [(3_600_000.0, 0.0), (98.3, 0.1)])];
@@ -178,7 +180,8 @@ pub(crate) fn failing() -> StudyResults {
     StudyResults { factors: Vec::new(), metrics, points, comparisons, winners: vec![winner], ..balancers() }
 }
 
-/// A sweep for the fewest node-hours with `good_share > 99%`: two points tie, and one is infeasible.
+/// Builds a sweep that minimises node-hours subject to `good_share > 99%`. Two configurations tie, and one is
+/// infeasible.
 pub(crate) fn tied() -> StudyResults {
     let factor = |name: &str, labels: [&str; 2]| Factor {
         name: name.to_owned(),

@@ -16,10 +16,11 @@ use sim_core::results::Results;
 
 use crate::{format, placeholder};
 
-/// The kind of subject that is left out, because there are too many individual replicas.
+/// Snapshots omit metrics of this kind, which describe individual replicas, because there are too many of them.
 const LEFT_OUT: &str = "server";
 
-/// The metrics of `results`, one per line, grouped by subject.
+/// Formats the metrics of `results` as snapshot text: one per line, with a section for each service, workload or other
+/// entity.
 pub fn text(results: &Results) -> String {
     let Results { scenario, seed, replications, simulated_seconds, digest, .. } = results;
     let mut text = format!(
@@ -72,13 +73,14 @@ pub fn compare(golden: &str, now: &str, tolerance: f64) -> Result<Comparison, St
     compare_across_releases(golden, now, tolerance, &[]).map(|(comparison, _)| comparison)
 }
 
-/// As [`compare`], but also returns the metrics that an upgrade added, which are not differences.
+/// Compares two snapshots like [`compare`], and also returns the metrics that a newer gameday version has added. These
+/// do not count as differences.
 ///
-/// `possible` lists every metric that the scenario can report in this release.
+/// `possible` lists every metric that the scenario can report in this gameday version.
 ///
 /// # Errors
 ///
-/// If either text has a line that cannot be parsed, or has the format of a newer release.
+/// If either text has a line that cannot be parsed, or uses the format of a newer gameday version.
 pub fn compare_across_releases(
     golden: &str,
     now: &str,
@@ -245,7 +247,7 @@ mod tests {
     }
 
     #[test]
-    fn a_placeholder_has_no_relative_change() {
+    fn snapshot_diff_shows_no_percentage_for_the_placeholder_latency_of_failed_requests() {
         let [was, is] =
             [5.22, 3_600_000.0].map(|value| format!("replications: 1\n[run]\nlatency_all.p99 {value} ms\n"));
         let comparison = compare(&was, &is, 0.05).expect("readable");

@@ -1,7 +1,8 @@
 //! Describes a sweep or comparison in text: the best configuration, ties, differences and what was run.
 //!
-//! The terminal, the HTML report and the charts all use these functions, so they agree. Points are labelled with their
-//! parameter names, and [placeholders](crate::placeholder) are never shown as measurements.
+//! The terminal, the HTML report and the charts all use these functions, so they agree. Each configuration (a point) is
+//! labelled with its parameter names, and the [placeholder latency](crate::placeholder) of failed requests is never
+//! shown as a measurement.
 
 mod ranking;
 
@@ -16,18 +17,19 @@ use crate::{format, placeholder};
 
 /// The confidence level of all intervals.
 const LEVEL: f64 = 0.95;
-/// The smallest variance reduction from pairing that is reported.
+/// The variance reduction from running configurations on identical traffic is reported only if it reaches this factor.
 const GAIN_MIN: f64 = 1.5;
 /// A difference below this fraction of the value is a rounding error.
 const ROUNDING: f64 = 1e-9;
 
-/// A constraint of a sweep (`--subject-to`). [`StudyResults`] records only which points miss one.
+/// A constraint of a sweep (`--subject-to`). It is passed separately, because [`StudyResults`] records only which
+/// configurations violate a constraint.
 #[derive(Clone, Debug, PartialEq)]
 #[non_exhaustive]
 pub struct Constraint {
     /// The constraint as written: `good_share > 99%`.
     pub text: String,
-    /// The index of its metric in [`StudyResults::metrics`].
+    /// The index of the constrained metric in [`StudyResults::metrics`].
     pub metric: usize,
     /// The limit, in the metric's unit.
     pub limit: f64,
@@ -57,7 +59,8 @@ pub fn describe_regression(results: &StudyResults, comparison: &Comparison) -> S
     format!("{subject} is worse{} (from {from} to {to})", by.unwrap_or_default())
 }
 
-/// The change in error rate between the points of a comparison, or else in good request rate, if either was recorded.
+/// Describes how the error rate differs between the two sides of a comparison, falling back to the good request rate.
+/// Returns `None` if neither was recorded.
 pub(crate) fn failure_change(results: &StudyResults, comparison: &Comparison) -> Option<String> {
     let compared = &results.metrics[comparison.metric];
     let means = |name: &str| {
@@ -72,12 +75,12 @@ pub(crate) fn failure_change(results: &StudyResults, comparison: &Comparison) ->
     Some(if from == to { format!("{name} {from} in both") } else { format!("{name} from {from} to {to}") })
 }
 
-/// The total number of replications of all points.
+/// Returns the total number of replications across all configurations.
 pub(crate) fn runs(results: &StudyResults) -> u64 {
     results.points.iter().map(|point| u64::from(point.replications)).sum()
 }
 
-/// The parameter values that the points of a group share: "rate=100/s". Empty if there are none.
+/// Formats the parameter values that a group of configurations share: "rate=100/s". Empty if there are none.
 pub(crate) fn group_label(results: &StudyResults, shared: &[Option<usize>]) -> String {
     let shared = results.factors.iter().zip(shared);
     let shared =
@@ -85,12 +88,13 @@ pub(crate) fn group_label(results: &StudyResults, shared: &[Option<usize>]) -> S
     shared.collect::<Vec<_>>().join(" ")
 }
 
-/// A point with its parameter names: "web.replicas=4 orders.replicas=7". A compared file keeps its own label.
+/// Labels a configuration with its parameter values: "web.replicas=4 orders.replicas=7". When scenario files are
+/// compared, uses the file's label.
 pub(crate) fn point_label(results: &StudyResults, point: usize) -> String {
     label_without(results, point, &[])
 }
 
-/// Like [`point_label`], without the parameters that are the same throughout the winner's group.
+/// Labels a configuration like [`point_label`], but omits the parameters that are the same throughout `winner`'s group.
 pub(crate) fn label_within_group(results: &StudyResults, winner: &Winner, point: usize) -> String {
     label_without(results, point, &winner.shared)
 }
@@ -104,14 +108,16 @@ fn label_without(results: &StudyResults, point: usize, shared: &[Option<usize>])
     }
 }
 
-/// An estimate with the half-width of its interval, unless that is zero. Use [`value`] if it may be a placeholder.
+/// Formats an estimate with its margin of error, omitting a zero margin. Use [`value`] instead if the estimate may
+/// include the one-hour placeholder latency of failed requests.
 pub(crate) fn estimate(estimate: &Estimate, unit: &str) -> String {
     let half = estimate.half_width.filter(|half| *half > ROUNDING * estimate.mean.abs());
     let interval = half.map(|half| possible(unit, estimate.mean, half));
     if estimate.mean.is_nan() { format::MISSING.to_owned() } else { format::with_margin(estimate.mean, interval, unit) }
 }
 
-/// The estimate of a metric at a point, or "n/a (over 1% failed)" if it includes a placeholder.
+/// Formats a metric's estimate for one configuration, or returns "n/a (over 1% failed)" if too many requests failed for
+/// that latency to be measured.
 pub(crate) fn value(results: &StudyResults, point: usize, metric: usize) -> String {
     let definition = &results.metrics[metric];
     match placeholder::text(&definition.name).filter(|_| placeholder::is_in_estimate(results, point, metric)) {
@@ -120,25 +126,29 @@ pub(crate) fn value(results: &StudyResults, point: usize, metric: usize) -> Stri
     }
 }
 
-/// The text that replaces the difference of a comparison, if that rests on a placeholder.
+/// Returns the "n/a" text to show instead of a difference, if either side includes the one-hour placeholder latency of
+/// failed requests.
 pub(crate) fn placeholder_text(results: &StudyResults, comparison: &Comparison) -> Option<&'static str> {
     placeholder::text(&results.metrics[comparison.metric].name)
         .filter(|_| placeholder::is_in_comparison(results, comparison))
 }
 
-/// The difference of a comparison with its margin, or "n/a (over 1% failed)" if it rests on a placeholder.
+/// Formats a comparison's difference with its margin of error, or returns "n/a (over 1% failed)" if either side's
+/// latency is unmeasurable because of failures.
 pub(crate) fn difference(results: &StudyResults, comparison: &Comparison) -> String {
     let unit = difference_unit(&results.metrics[comparison.metric].unit);
     placeholder_text(results, comparison)
         .map_or_else(|| format::with_margin(comparison.difference, comparison.interval, unit), str::to_owned)
 }
 
-/// The relative difference and the ends of its interval, as fractions. `None` if it rests on a placeholder.
+/// Returns the relative difference and its confidence bounds as fractions, or `None` if either side's latency is
+/// unmeasurable because of failures.
 pub(crate) fn relative(results: &StudyResults, comparison: &Comparison) -> Option<(f64, f64, f64)> {
     comparison.relative.filter(|_| !placeholder::is_in_comparison(results, comparison))
 }
 
-/// The absolute difference of a comparison with its margin. The caller must rule out a placeholder.
+/// Formats the absolute size of a difference with its margin of error. The caller must first check that neither side
+/// has the one-hour placeholder latency of failed requests.
 pub(crate) fn behind(comparison: &Comparison, unit: &str) -> String {
     let size = comparison.difference.abs();
     let half = comparison.interval.map(|(low, high)| (high - low) / 2.0).filter(|half| *half > ROUNDING * size);
@@ -149,7 +159,7 @@ pub(crate) fn behind(comparison: &Comparison, unit: &str) -> String {
     }
 }
 
-/// Percentages differ by percentage points.
+/// Returns the unit of a difference: percentage points ("pp") for percentages, and otherwise `unit` itself.
 fn difference_unit(unit: &str) -> &str {
     if unit == "%" { "pp" } else { unit }
 }
@@ -166,7 +176,8 @@ pub(crate) fn percent(share: f64) -> String {
 
 /// The mean of a metric over `points`, with the half-width of its 95% interval. `None` if the metric has no value.
 ///
-/// All points see identical traffic, so they are averaged within each replication first.
+/// All configurations see identical traffic, so their values are correlated and are first averaged within each
+/// replication.
 pub(crate) fn mean_over(results: &StudyResults, metric: usize, points: &[usize]) -> Option<(f64, Option<f64>)> {
     let estimates: Vec<&Estimate> = points.iter().map(|point| &results.points[*point].estimates[metric]).collect();
     if let [only] = estimates[..] {
@@ -179,7 +190,8 @@ pub(crate) fn mean_over(results: &StudyResults, metric: usize, points: &[usize])
     (!means.is_empty()).then(|| (means.iter().sum::<f64>() / means.len() as f64, half))
 }
 
-/// The footer of a study, without a final full stop: what was run, and the median variance reduction from pairing.
+/// Returns a study's footer, without a final full stop: what was run, and the median variance reduction gained by using
+/// identical traffic.
 pub(crate) fn footer(results: &StudyResults) -> String {
     let mut text = format!(
         "Seed {}, {}, {} in total",
@@ -238,7 +250,7 @@ mod tests {
     }
 
     #[test]
-    fn points_carry_their_parameter_names() {
+    fn configuration_labels_include_parameter_names() {
         let results = balancers();
         assert_eq!(point_label(&results, 1), "rate=100/s balancer=LeastConnections");
         assert_eq!(label_within_group(&results, &results.winners[0], 1), "balancer=LeastConnections");
@@ -246,7 +258,7 @@ mod tests {
     }
 
     #[test]
-    fn a_tie_is_called_a_tie_and_infeasible_points_are_counted() {
+    fn headline_reports_ties_and_counts_infeasible_configurations() {
         assert_eq!(
             headline(&tied()),
             "The best are web=3 orders=8 and web=4 orders=7, tied at node-hours 0.367 h; 1 of 4 configurations misses \
@@ -261,7 +273,7 @@ mod tests {
     }
 
     #[test]
-    fn a_placeholder_is_never_shown_as_a_measurement() {
+    fn study_text_shows_placeholder_latency_of_failed_requests_as_not_available() {
         let results = failing();
         let worse = &results.comparisons[0];
         assert_eq!(value(&results, 1, 0), "n/a (over 1% failed)");

@@ -28,13 +28,14 @@ pub(crate) struct Summary {
     pub(crate) verdict: Verdict,
 }
 
-/// The most items of one kind that are described individually.
+/// The summary describes at most this many incidents, failed checks or other items of one kind, and counts the rest.
 const LISTED_MAX: usize = 3;
 
-/// What the verdict adds if the scenario [contradicts its recording](contradicts_recording).
+/// The text appended to the verdict if the scenario [disagrees with the production data](contradicts_recording) that it
+/// was calibrated against.
 pub(crate) const UNRELIABLE: &str = "unreliable: the scenario does not match its recording";
 
-/// What the verdict adds if the run [is incomplete](is_incomplete).
+/// The text appended to the verdict if the run [was stopped early](is_incomplete).
 pub(crate) const INCOMPLETE: &str = "incomplete: the run was stopped early";
 
 /// Describes `results` in sentences, the most serious finding first.
@@ -79,7 +80,7 @@ fn verdict(results: &Results) -> Verdict {
     }
 }
 
-/// What keeps a run from being healthy even if no check failed: "2 incidents", "data loss", "backlog".
+/// Lists the problems that make a run unhealthy even if no check failed: "2 incidents", "data loss", "backlog".
 pub(crate) fn problems(results: &Results) -> Vec<String> {
     let problems = [
         (!results.troubles.is_empty()).then(|| format::plural(results.troubles.len() as f64, "incident")),
@@ -89,7 +90,8 @@ pub(crate) fn problems(results: &Results) -> Vec<String> {
     problems.into_iter().flatten().collect()
 }
 
-/// The most frequent causes of failed or slow requests, for a run that has some but no incident with a root cause.
+/// Describes the most frequent causes of failed or slow requests. Returns `None` if the run is healthy, or if an
+/// incident's root cause already explains them.
 pub(crate) fn first_causes(results: &Results) -> Option<String> {
     let mut of_requests = results.troubles.iter().filter(|incident| incident.harm() == Harm::Requests);
     let is_explained = of_requests.any(|incident| !incident.why.chain.is_empty());
@@ -101,12 +103,13 @@ fn calibration_verdict(results: &Results) -> Option<&str> {
     Some(crate::cluster::log(results, "calibration")?.rows.first()?.first()?)
 }
 
-/// Whether calibration found that the scenario disagrees with its recording.
+/// Whether calibration found that the scenario disagrees with the recorded production data.
 pub(crate) fn contradicts_recording(results: &Results) -> bool {
     calibration_verdict(results) == Some("mismatch")
 }
 
-/// What the verdict adds if a calibrated scenario is not known to match its recording.
+/// Returns the text to append to the verdict if calibration found a mismatch with the recorded data, or did not
+/// validate the scenario.
 pub(crate) fn unreliable(results: &Results) -> Option<&'static str> {
     match calibration_verdict(results)? {
         "mismatch" => Some(UNRELIABLE),
@@ -125,7 +128,8 @@ pub(crate) fn is_incomplete(results: &Results) -> bool {
 pub(crate) fn caveats(results: &Results) -> impl Iterator<Item = String> {
     let rows = crate::cluster::log(results, "caveats").into_iter().flat_map(|table| &table.rows);
     rows.filter_map(|row| {
-        // This path marks a run that stays within what calibration has validated.
+        // Show a `calibration` row as a note, not a warning: it says that the run stays within what calibration has
+        // validated.
         let label = if row.first()? == "calibration" { "Note" } else { "Warning" };
         let help = row.get(2).filter(|help| !help.is_empty()).map(|help| format!(" {}.", format::capitalised(help)));
         Some(format!("{label}: {}.{}", row.get(1)?, help.unwrap_or_default()))
@@ -162,7 +166,7 @@ fn failed_checks(results: &Results) -> Option<String> {
     (!failed.is_empty()).then(|| format!("{} of {all} failed. {}.", failed.len(), clauses(&failed)))
 }
 
-/// The first [`LISTED_MAX`] of `all`, separated by semicolons, and the number of the rest.
+/// Joins the first [`LISTED_MAX`] items with semicolons, and appends a count of the rest.
 fn clauses(all: &[String]) -> String {
     match all.len().saturating_sub(LISTED_MAX) {
         0 => all.join("; "),
@@ -170,7 +174,7 @@ fn clauses(all: &[String]) -> String {
     }
 }
 
-/// "2 more services were scaled.", if only `listed` of `all` items were described.
+/// Returns a sentence such as "2 more services were scaled." if only `listed` of `all` items were described.
 fn rest(all: usize, listed: usize, noun: &str, participle: &str) -> Option<String> {
     match all.saturating_sub(listed) {
         0 => None,
@@ -179,17 +183,18 @@ fn rest(all: usize, listed: usize, noun: &str, participle: &str) -> Option<Strin
     }
 }
 
-/// " on average" for a value that is the mean of several replications.
+/// Returns " on average" if values are means over several replications, or else an empty string.
 fn on_average(results: &Results) -> &'static str {
     if results.replications > 1 { " on average" } else { "" }
 }
 
-/// " in the first replication" for a value that only the first of several replications records.
+/// Returns " in the first replication" if the run has several, to qualify a value that only the first records.
 fn in_first(results: &Results) -> &'static str {
     if results.replications > 1 { " in the first replication" } else { "" }
 }
 
-/// The traffic series of the whole run, or that of its only workload if the run has none.
+/// Returns the traffic time series of the whole run. If there is none and the run has only one workload, returns that
+/// workload's series.
 pub(crate) fn total_traffic(results: &Results) -> Option<&Series> {
     let of_kind = |kind: &str| results.series.iter().find(|series| series.name == "traffic" && series.kind == kind);
     of_kind("run").or_else(|| of_kind("workload").filter(|series| series.groups.len() == 1))

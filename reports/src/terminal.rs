@@ -21,11 +21,11 @@ use crate::{format, metrics, summary};
 
 /// The smallest width at which tables are legible, in columns.
 const WIDTH_MIN: usize = 40;
-/// The most columns that a name takes in a table.
+/// The maximum width of a name in a table, in characters.
 const NAME_MAX: usize = 28;
 /// The spaces between table columns.
 const GAP: usize = 2;
-/// The most rows of one table. More would push the verdict off the screen.
+/// The maximum number of rows in a table. More would push the verdict off the screen.
 const ROWS_MAX: usize = 24;
 
 /// The summary of a run in at most `width` columns (at least 40), with ANSI colours if `color` is set.
@@ -46,7 +46,7 @@ pub fn summary(results: &Results, width: usize, color: bool) -> String {
     sections.extend(cluster::sections(results, width, pen));
     sections.extend(chaos::sections(results, width, pen));
     sections.push(charts::section(results, width, pen));
-    // A narrow terminal shows no margins, so they need no explanation.
+    // Explain ± only if it appears in the output, because a narrow terminal drops the margins of error.
     let margins = summary::margins(results).filter(|_| sections.iter().flatten().any(|line| line.contains('±')));
     let events = format!("{} simulated.", format::plural(results.events as f64, "event"));
     let notes = [Some(events), summary::warm_up(results), margins.map(str::to_owned)];
@@ -56,13 +56,14 @@ pub fn summary(results: &Results, width: usize, color: bool) -> String {
     joined(sections)
 }
 
-/// `text` after `prefix`, wrapped to `width` columns (at least 40) with a hanging indent, and a line break.
+/// Formats `prefix` followed by `text`, wrapped to `width` columns (at least 40) with a hanging indent. The result ends
+/// with a line break.
 pub fn paragraph(prefix: &str, text: &str, width: usize) -> String {
     let lines = wrapped(text, width.max(WIDTH_MIN).saturating_sub(display_width(prefix)).max(1));
     format!("{prefix}{}\n", lines.join(&format!("\n{:1$}", "", display_width(prefix))))
 }
 
-/// `value` with its unit, as summaries show it.
+/// Formats `value` with its unit, in the same way as run summaries.
 pub fn quantity(value: f64, unit: &str) -> String {
     format::quantity(value, unit)
 }
@@ -72,7 +73,7 @@ pub fn observed(check: &sim_core::results::Check) -> String {
     crate::checks::format_value(check, false)
 }
 
-/// The sections that have any lines, separated by blank lines and followed by a line break.
+/// Joins the non-empty sections with blank lines, and ends with a line break.
 fn joined(sections: Vec<Vec<String>>) -> String {
     let sections = sections.into_iter().filter(|lines| !lines.is_empty());
     sections.map(|lines| lines.join("\n") + "\n").collect::<Vec<_>>().join("\n")
@@ -104,9 +105,9 @@ impl Pen {
         if self.color { format!("\u{1b}[{code}m{text}\u{1b}[0m") } else { text.to_owned() }
     }
 
-    /// `label` in the style `code`, followed by `text`, which starts at column `indent` and is wrapped to `width`.
+    /// Formats `label` in the ANSI style `code`, followed by `text` starting at column `indent` and wrapped to `width`.
     ///
-    /// If that leaves less than half the width, the text goes below the label instead.
+    /// If the indent is more than half the width, the text goes below the label instead.
     fn labelled(self, (code, label): (&str, &str), text: &str, indent: usize, width: usize) -> Vec<String> {
         if 2 * indent > width {
             return std::iter::once(self.paint(code, &cut(label, width))).chain(indented(text, 4, width)).collect();
@@ -327,7 +328,7 @@ mod tests {
     }
 
     #[test]
-    fn an_incident_has_labelled_causes() {
+    fn incident_section_labels_the_root_cause_and_its_effects() {
         let text = summary(&sample::explained(), 100, false);
         insta::assert_snapshot!(text[..text.find("\nWORKLOAD").unwrap_or(0)].trim(), @"
         Black Friday <rehearsal>: DEGRADED (1 incident and data loss; no checks)

@@ -14,7 +14,7 @@ use sim_core::results::Results;
 pub(crate) struct Window {
     /// The name of the fault, action, release or alert.
     pub(crate) name: String,
-    /// One of [`KINDS`].
+    /// The kind of event that the period marks, one of [`KINDS`].
     pub(crate) kind: &'static str,
     /// The released service, or `None` if this is not a release.
     pub(crate) service: Option<String>,
@@ -38,7 +38,7 @@ pub(crate) fn kinds<'a>(windows: impl IntoIterator<Item = &'a Window>) -> String
 pub(crate) fn windows(results: &Results) -> Vec<Window> {
     let mut all = periods(results, "faults", ["fault", "begun_s", "ended_s"]);
     all.extend(periods(results, "actions", ["action", "done_s", "ended_s"]));
-    // A pipeline may deploy the same release several times.
+    // Mark each pipeline deployment separately, because a pipeline may deploy the same release several times.
     let deployments = periods(results, "pushes", ["change", "deploying_s", "deployed_s"]);
     for release in releases(results) {
         let times = deployments.iter().filter(|deployment| deployment.name == release.name);
@@ -72,8 +72,8 @@ fn releases(results: &Results) -> Vec<Window> {
     windows
 }
 
-/// When alerts fired. Overlapping alerts of one name are merged. A rule that only fires without the fault is left out,
-/// because a Watchdog would cover the whole chart.
+/// Returns the periods in which alerts fired, merging overlapping alerts of the same name. Omits rules that fire
+/// regardless of the fault, because an always-firing Watchdog alert would cover the whole chart.
 fn alerts(results: &Results) -> Vec<Window> {
     let mut windows: Vec<Window> = Vec::new();
     let rules = results.alert_rules();

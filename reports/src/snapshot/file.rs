@@ -1,8 +1,8 @@
-//! Snapshot files in every format, and which metrics the release that wrote them had.
+//! Reads and writes snapshot files, and works out which metrics existed in the gameday version that wrote a file.
 //!
-//! A metric can be absent because it was zero or not observed (`failed.timeout`), or because the release did not have
-//! it. Its appearance is a regression in the first case and harmless in the second. Format 3 therefore lists the
-//! metrics that it omits.
+//! A metric can be absent because it was zero or not observed (`failed.timeout`), or because that gameday version did
+//! not have it. Its later appearance is a regression in the first case and harmless in the second. Format 3 therefore
+//! lists the metrics that it omits.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,7 +15,8 @@ use sim_core::results::Results;
 
 use crate::format1;
 
-/// A snapshot file: the format marker, the omitted metrics by kind of subject, and [`text`](super::text).
+/// Returns the contents of a snapshot file: the format version, the names of the omitted metrics, and then
+/// [`text`](super::text).
 ///
 /// `possible` lists every metric that the scenario can report.
 pub fn file_text(results: &Results, possible: &[Metric]) -> String {
@@ -29,11 +30,11 @@ pub fn file_text(results: &Results, possible: &[Metric]) -> String {
     format!("format: {}\n{}{}", format::CURRENT, lines.collect::<String>(), super::text(results))
 }
 
-/// The format marker of a snapshot, if it has one.
+/// Returns the format version that a snapshot declares, if it declares one.
 ///
 /// # Errors
 ///
-/// If this release cannot read that format.
+/// If this gameday version cannot read the declared format.
 pub fn check_format(text: &str) -> Result<Option<u32>, FormatError> {
     lines(text).find_map(|line| line.strip_prefix("format:")).map(format::parse).transpose()
 }
@@ -56,7 +57,7 @@ pub(super) enum SnapshotError {
 pub(super) struct Snapshot<'a> {
     format: u32,
     pub(super) settings: BTreeMap<&'a str, &'a str>,
-    /// Section, name, value and unit, in the file's order.
+    /// The section, name, value and unit of each metric, in file order.
     pub(super) metrics: Vec<(&'a str, &'a str, f64, &'a str)>,
     sections: BTreeSet<&'a str>,
     /// The kind and name of each metric that the file reports or lists as omitted.
@@ -92,22 +93,26 @@ impl<'a> Snapshot<'a> {
         Ok(snapshot)
     }
 
-    /// Whether the release that wrote this snapshot did not have the metric. False if that is uncertain.
+    /// Whether this snapshot was written by a gameday version that did not yet have the metric. Returns false if that
+    /// is uncertain.
     pub(super) fn predates(&self, section: &str, name: &str, possible: &[Metric]) -> bool {
         let kind = kind_of(section);
         if self.mentioned.contains(&(kind, name)) {
             return false;
         }
-        // A release that has these metrics reports them or lists them as omitted.
+        // Every gameday version that has these metrics reports them or lists them as omitted, so their absence means an
+        // older version.
         if is_about_incidents(name) || Miss::ALL.iter().any(|miss| miss.metric() == name) {
             return true;
         }
-        // A new section means that the scenario has a new service, fault or other subject.
+        // Do not attribute a metric in a new section to an upgrade: the scenario itself has gained a service, fault or
+        // other entity.
         let metric = possible.iter().find(|metric| metric.kind == kind && metric.name == name);
         let metric = metric.filter(|_| self.sections.contains(section));
         match self.format {
             1 => !format1::has_metric(kind, name),
-            // Format 2 omits a request metric only if it is rare, or if a count that it does report is zero.
+            // Format 2 omits a request metric only if it is rare, or if a related count in the file is zero. Treat any
+            // other missing request metric as added by an upgrade.
             2 => {
                 ["run", "workload", "region", "service"].contains(&kind)
                     && metric.is_some_and(|metric| metric.attention != Attention::Rare)
@@ -122,7 +127,7 @@ fn is_about_incidents(name: &str) -> bool {
         || Harm::ALL.iter().any(|harm| harm.metric() == name)
 }
 
-/// `service` for the section `service web`.
+/// Returns the kind in a section heading, such as `service` for `service web`.
 fn kind_of(section: &str) -> &str {
     section.split_once(' ').map_or(section, |(kind, _)| kind)
 }

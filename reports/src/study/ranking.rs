@@ -6,7 +6,7 @@ use sim_core::study::{Comparison, Point, StudyResults, Verdict, Winner};
 use super::{ROUNDING, behind, failure_change, group_label, label_within_group, placeholder_text, runs, value};
 use crate::format;
 
-/// The most configurations that one sentence names.
+/// The maximum number of configurations listed in one sentence.
 const NAMES_MAX: usize = 4;
 
 /// The result of the study in one or two sentences.
@@ -21,7 +21,7 @@ pub(crate) fn headline(results: &StudyResults) -> String {
     }
 }
 
-/// The result of one group of points, without a final full stop.
+/// Describes the winner or tie in one group of configurations, without a final full stop.
 pub(crate) fn sentence(results: &StudyResults, winner: &Winner) -> String {
     let leaders = leaders(results, winner);
     let result = if leaders.len() > 1 { tie(results, winner, &leaders) } else { lead(results, winner) };
@@ -32,7 +32,7 @@ pub(crate) fn sentence(results: &StudyResults, winner: &Winner) -> String {
     }
 }
 
-/// The point with the best mean, followed by the points that are tied with it.
+/// Returns the index of the configuration with the best mean, followed by the configurations tied with it.
 ///
 /// A tie is an equal mean or a difference that is not significant. A single replication has no significance test, so
 /// only an equal value counts there.
@@ -46,13 +46,14 @@ pub(crate) fn leaders(results: &StudyResults, winner: &Winner) -> Vec<usize> {
         .collect()
 }
 
-/// Whether `point` has the same mean as the winner in the deciding metric.
+/// Whether the configuration `point` has the same mean as the winner in the metric that ranks the study.
 fn is_equal(results: &StudyResults, winner: &Winner, point: usize) -> bool {
     let [best, other] = [winner.best, point].map(|point| results.points[point].estimates[winner.metric].mean);
     (best - other).abs() <= ROUNDING * best.abs()
 }
 
-/// "no significant difference between base and pr (tied at p99 latency 5.22 ± 0.14 ms)"
+/// Describes a tie for first place: "no significant difference between base and pr (tied at p99 latency 5.22 ± 0.14
+/// ms)".
 fn tie(results: &StudyResults, winner: &Winner, leaders: &[usize]) -> String {
     let names: Vec<String> = leaders.iter().map(|point| label_within_group(results, winner, *point)).collect();
     let names = format::list(&names, NAMES_MAX);
@@ -68,7 +69,8 @@ fn tie(results: &StudyResults, winner: &Winner, leaders: &[usize]) -> String {
     }
 }
 
-/// "the best is balancer=PeakEwma with p99 latency 90.0 ± 1.8 ms; next is balancer=Random, 60.0 ± 1.0 ms behind"
+/// Describes a sole winner and its lead: "the best is balancer=PeakEwma with p99 latency 90.0 ± 1.8 ms; next is
+/// balancer=Random, 60.0 ± 1.0 ms behind".
 fn lead(results: &StudyResults, winner: &Winner) -> String {
     let name = |point: usize| label_within_group(results, winner, point);
     let metric = &results.metrics[winner.metric];
@@ -97,13 +99,15 @@ fn lead(results: &StudyResults, winner: &Winner) -> String {
     format!("{text}; next is {}, {gap}{caveat}", name(next.other))
 }
 
-/// "p99 latency 90.0 ms", or "9 replicas" if the unit already names the metric.
+/// Prefixes a value with its metric's name ("p99 latency 90.0 ms"), unless the unit already names the metric ("9
+/// replicas").
 fn named_value(metric: &sim_core::metric_value::Metric, value: &str) -> String {
     let name = format::prose_name(&metric.label());
     if name == metric.unit { value.to_owned() } else { format!("{name} {value}") }
 }
 
-/// "5 of 16 configurations miss a constraint". `None` if every point of the group is feasible.
+/// Counts a group's infeasible configurations: "5 of 16 configurations miss a constraint". Returns `None` if all are
+/// feasible.
 pub(crate) fn infeasible(results: &StudyResults, winner: &Winner) -> Option<String> {
     let missed = winner.excluded.len();
     let is_in_group = |point: &&Point| {
@@ -119,17 +123,18 @@ fn nearest(winner: &Winner) -> Option<&Comparison> {
     winner.comparisons.iter().min_by(|a, b| a.difference.abs().total_cmp(&b.difference.abs()))
 }
 
-/// Whether the other point has at least twice the winner's value, or less than half of it.
+/// Whether the compared configuration has at least twice the winner's value, or less than half of it.
 fn is_far(comparison: &Comparison) -> bool {
     comparison.relative.is_some_and(|(relative, ..)| !(-0.5..1.0).contains(&relative))
 }
 
-/// Whether the runner-up is behind significantly, and by enough to matter.
+/// Whether the winner's lead over the runner-up is both statistically significant and large enough to matter.
 fn is_clear(winner: &Winner) -> bool {
     winner.rivals.is_empty() && nearest(winner).is_none_or(|nearest| nearest.verdict != Verdict::NoDifference)
 }
 
-/// "Best by p99 latency across 5 settings of rate: balancer=PeakEwma at 3, a tie at 2. The lead is clear at 3 of 5."
+/// Summarises the winners of several groups: "Best by p99 latency across 5 settings of rate: balancer=PeakEwma at 3, a
+/// tie at 2. The lead is clear at 3 of 5."
 fn tally(results: &StudyResults, winners: &[Winner]) -> String {
     let best = |winner: &Winner| match leaders(results, winner)[..] {
         [only] => label_within_group(results, winner, only),
@@ -145,7 +150,7 @@ fn tally(results: &StudyResults, winners: &[Winner]) -> String {
         winners.iter().filter(|winner| is_clear(winner)).count(),
         all = winners.len()
     );
-    // A configuration that collapses matters more than a narrow lead.
+    // Also name the configurations that are far behind, because a collapse matters more than a narrow lead.
     let far = winners.iter().flat_map(|winner| {
         winner
             .comparisons

@@ -8,7 +8,8 @@ use super::{LISTED_MAX, clauses, in_first, rest};
 use crate::cluster::{self, Fleet, HealingOutcomes};
 use crate::format;
 
-/// The shortest delay that is reported, in seconds. Autoscalers run every 15 s, and an election takes 2 to 3 s.
+/// Control plane and cloud provider delays shorter than this many seconds are not reported. For comparison, autoscalers
+/// run every 15 s, and an election takes 2 to 3 s.
 const DELAY_MIN_S: f64 = 10.0;
 
 /// One sentence for each finding about the cluster.
@@ -30,7 +31,7 @@ pub(crate) fn sentences(results: &Results) -> Vec<String> {
     sentences
 }
 
-/// "shop: 100 to 1,000 replicas, 338 replica-hours, 14 scale-outs, 18 scale-ins."
+/// Describes a service's scaling: "shop: 100 to 1,000 replicas, 338 replica-hours, 14 scale-outs, 18 scale-ins."
 fn size(fleet: &Fleet<'_>, results: &Results) -> String {
     let known = || fleet.desired.iter().copied().filter(|count| count.is_finite());
     let least = known().fold(f64::INFINITY, f64::min);
@@ -43,7 +44,8 @@ fn size(fleet: &Fleet<'_>, results: &Results) -> String {
     format!("{}: {}.", fleet.service, parts.join(", "))
 }
 
-/// "Operator actions: Scale shop to 150 at 0:10:14; Throttle crowd to 90/s from 0:12:00 to 0:20:00."
+/// Lists what operators did and when: "Operator actions: Scale shop to 150 at 0:10:14; Throttle crowd to 90/s from
+/// 0:12:00 to 0:20:00."
 fn operator_actions(results: &Results) -> Option<String> {
     let clock = |text: &str| text.parse().ok().map(format::clock);
     let describe = |[action, done, ended]: [&str; 3]| {
@@ -59,7 +61,7 @@ fn operator_actions(results: &Results) -> Option<String> {
     (!actions.is_empty()).then(|| format!("Operator actions: {}.", clauses(&actions)))
 }
 
-/// "GitOps reverted 3 changes, first at 0:06:00 in shop: it scaled from 12 back to 4."
+/// Describes any GitOps reverts: "GitOps reverted 3 changes, first at 0:06:00 in shop: it scaled from 12 back to 4."
 fn gitops(results: &Results) -> Option<String> {
     let reverts = results.entries("gitops", ["t_s", "service", "details"]);
     let [time, service, details] = reverts.first()?;
@@ -69,7 +71,8 @@ fn gitops(results: &Results) -> Option<String> {
     Some(format!("GitOps reverted {count}{}{first} at {time} in {service}: it {details}.", in_first(results)))
 }
 
-/// "The control plane had no leader for 3 min 2 s; its decisions were delayed by up to 3 min 4 s."
+/// Describes any significant control plane delay: "The control plane had no leader for 3 min 2 s; its decisions were
+/// delayed by up to 3 min 4 s."
 fn control_plane(results: &Results) -> Option<String> {
     let value = |name: &str| results.figure("cluster", "", name).map(|metric| metric.value);
     let waited = value(metric::DECISIONS_WAIT_MAX).filter(|waited| *waited >= DELAY_MIN_S)?;
@@ -84,21 +87,22 @@ fn control_plane(results: &Results) -> Option<String> {
     })
 }
 
-/// "The cloud provider had no capacity for 19 requested nodes."
+/// Describes any node shortage: "The cloud provider had no capacity for 19 requested nodes."
 fn sold_out(results: &Results) -> Option<String> {
     let missing = results.figure("cluster", "", metric::NODES_SOLD_OUT)?.value;
     (missing > 0.0)
         .then(|| format!("The cloud provider had no capacity for {}.", format::plural(missing, "requested node")))
 }
 
-/// "The cloud provider delayed node launches by up to 12 min."
+/// Describes any significant provisioning delay: "The cloud provider delayed node launches by up to 12 min."
 fn slow_provider(results: &Results) -> Option<String> {
     let waited = results.figure("cluster", "", "nodes.launch_wait.max")?.value;
     (waited >= DELAY_MIN_S)
         .then(|| format!("The cloud provider delayed node launches by up to {}.", format::measured_duration(waited)))
 }
 
-/// "config had no leader for 6.1 s in total (longest gap 2.4 s)." One sentence for each store that lost its leader.
+/// Returns a sentence for each store that lost its leader: "config had no leader for 6.1 s in total (longest gap 2.4
+/// s)."
 fn leaderless(results: &Results) -> Vec<String> {
     let sentence = |metric: &MetricValue| {
         let name = &metric.metric.subject;
@@ -110,7 +114,8 @@ fn leaderless(results: &Results) -> Vec<String> {
     stores.filter(|metric| metric.value > 0.0).filter_map(sentence).take(LISTED_MAX).collect()
 }
 
-/// "6 pods of shop are unschedulable at the end of the run: 0/3 nodes are available: 3 node(s) had untolerated taint."
+/// Describes the pods that never found a node: "6 pods of shop are unschedulable at the end of the run: 0/3 nodes are
+/// available: 3 node(s) had untolerated taint."
 fn unschedulable(results: &Results) -> Vec<String> {
     let rows = cluster::log(results, "unplaced").map_or(&[][..], |table| &table.rows);
     let sentence = |row: &Vec<String>| {
@@ -124,7 +129,8 @@ fn unschedulable(results: &Results) -> Vec<String> {
     rows.iter().take(LISTED_MAX).filter_map(sentence).chain(more).collect()
 }
 
-/// "From 0:02:00 to the end of the run, pod db-1 is not replaced while its node is unreachable."
+/// Describes the pods that are still stuck when the run ends: "From 0:02:00 to the end of the run, pod db-1 is not
+/// replaced while its node is unreachable."
 fn stalled_pods(results: &Results) -> Vec<String> {
     let rows = cluster::log(results, "holdups").map_or(&[][..], |table| &table.rows);
     let sentence = |row: &Vec<String>| {
@@ -138,7 +144,7 @@ fn stalled_pods(results: &Results) -> Vec<String> {
     all.into_iter().take(LISTED_MAX).chain(more).collect()
 }
 
-/// "Self-healing: 58 of 60 pods replaced (node lost), 5 min 43 s on average."
+/// Summarises the self-healing actions: "Self-healing: 58 of 60 pods replaced (node lost), 5 min 43 s on average."
 fn healing(healed: &[HealingOutcomes]) -> Option<String> {
     let clause = |entry: &HealingOutcomes| {
         let (noun, done) = match entry.action.as_str() {
@@ -165,7 +171,8 @@ fn healing(healed: &[HealingOutcomes]) -> Option<String> {
     (!parts.is_empty()).then(|| format!("Self-healing: {}.", parts.join("; ")))
 }
 
-/// "Cost: $12.30 for 5.20 node-hours, $0.69 per million tokens." `None` if nodes have no price.
+/// Describes the node cost: "Cost: $12.30 for 5.20 node-hours, $0.69 per million tokens." Returns `None` if nodes have
+/// no price.
 fn cost(results: &Results) -> Option<String> {
     let metric = |name: &str| results.figure("cluster", "", name);
     let hours =

@@ -1,4 +1,4 @@
-//! Totals of lost data and of other anomalies, as far as the described incidents do not state them already.
+//! Describes the totals of lost data and other data anomalies, unless the summary's incidents already cover them.
 
 use sim_core::harm::Harm;
 use sim_core::metric;
@@ -20,7 +20,7 @@ pub(crate) fn has_loss(results: &Results) -> bool {
     losses(results).next().is_some()
 }
 
-/// Data loss: "6,055 acknowledged writes to orders were lost."
+/// Describes any data loss: "6,055 acknowledged writes to orders were lost."
 pub(crate) fn lost(results: &Results) -> Vec<String> {
     let sentence = |metric: &MetricValue| {
         let count = format::count(metric.value);
@@ -34,7 +34,7 @@ pub(crate) fn lost(results: &Results) -> Vec<String> {
     losses(results).filter(|metric| !is_described(results, Harm::LostWrites, metric)).map(sentence).collect()
 }
 
-/// Discarded messages, repeated operations, stale reads and duplicate records.
+/// Returns sentences about discarded messages, repeated operations, stale reads and duplicate records.
 pub(crate) fn anomalies(results: &Results) -> Vec<String> {
     let mut sentences = Vec::new();
     let mean = on_average(results);
@@ -47,7 +47,7 @@ pub(crate) fn anomalies(results: &Results) -> Vec<String> {
     }
     for (name, harm, what, outcome) in TOLERATED {
         let counts = results.of_kind("component").filter(|metric| metric.metric.name == name);
-        // A cache serves stale responses by design.
+        // Skip the counts of caches (unit "answers"), because a cache serves stale responses by design.
         let counts = counts.filter(|metric| metric.metric.unit != "answers" && !is_described(results, harm, metric));
         let sentence = |metric: &MetricValue| {
             format!("{} {what} {} {outcome}{mean}.", format::count(metric.value), metric.metric.subject)
@@ -61,7 +61,8 @@ fn losses(results: &Results) -> impl Iterator<Item = &MetricValue> {
     results.of_kind("component").filter(|metric| metric.metric.attention == Attention::Loss && metric.value > 0.0)
 }
 
-/// Whether a total is zero, or is the sum of the incidents that the summary describes.
+/// Whether a total needs no sentence of its own, because it is zero or the summary's incidents already account for all
+/// of it.
 fn is_described(results: &Results, harm: Harm, total: &MetricValue) -> bool {
     let subject = &total.metric.subject;
     let described = results.troubles.iter().take(LISTED_MAX);

@@ -14,10 +14,10 @@ use crate::{cluster, format};
 const DAY: f64 = 86_400.0;
 /// The most releases that are described individually.
 const RELEASES_MAX: usize = 8;
-/// The most incidents that are named for one release.
+/// The maximum number of incidents listed for one release.
 const INCIDENTS_MAX: usize = 4;
 
-/// The change failure rate of each level, in percent.
+/// The change failure rate of each DORA performance level, in percent.
 const FAILURES: [(&str, f64); 4] = [("elite", 5.0), ("high", 20.0), ("medium", 10.0), ("low", 40.0)];
 
 /// One sentence for each pipeline and each release.
@@ -29,7 +29,7 @@ pub(crate) fn sentences(results: &Results) -> Vec<String> {
     pipelines.chain(releases.iter().take(RELEASES_MAX).map(outcome)).chain(more).collect()
 }
 
-/// "shop v2: rolled back (error rate), 217 requests affected; detected after 62 s."
+/// Describes a release's outcome: "shop v2: rolled back (error rate), 217 requests affected; detected after 62 s."
 fn outcome(release: &Release<'_>) -> String {
     let reason = release.reason.as_ref().map_or(String::new(), |reason| format!(" ({reason})"));
     let affected = match release.metrics[0] {
@@ -42,7 +42,8 @@ fn outcome(release: &Release<'_>) -> String {
     format!("{}: {}{reason}{affected}{}{detected}.", release.name, release.ending(), incidents(release))
 }
 
-/// "; triggered 1 incident (inferred): backlog in events (1,229 messages)". Empty if the release triggered none.
+/// Returns a clause about the incidents that a release triggered, or an empty string: "; triggered 1 incident
+/// (inferred): backlog in events (1,229 messages)".
 fn incidents(release: &Release<'_>) -> String {
     if release.incidents.is_empty() {
         return if release.is_suspected { "; triggered incidents in some replications (inferred)" } else { "" }
@@ -60,7 +61,8 @@ fn incidents(release: &Release<'_>) -> String {
     format!("; triggered {count} ({status}): {}", format::list(&each, INCIDENTS_MAX))
 }
 
-/// "shop: 7 deployments from 9 pushes, lead time 1 h 2 min (elite), change failure rate 14.3% (medium), …"
+/// Describes a pipeline's DORA metrics: "shop: 7 deployments from 9 pushes, lead time 1 h 2 min (elite), change failure
+/// rate 14.3% (medium), …"
 fn pipeline(results: &Results, name: &str, pushes: f64) -> String {
     let value = |metric: &str| results.figure("pipeline", name, metric).map(|metric| metric.value);
     let deployments = format::plural(value(metric::DEPLOYMENTS).unwrap_or(0.0), "deployment");
@@ -76,7 +78,8 @@ fn pipeline(results: &Results, name: &str, pushes: f64) -> String {
         text.push_str(&format!(", change failure rate {} ({place})", format::percent(rate)));
     }
     if let Some(restore) = value("restore") {
-        // High and medium performers both need up to a day.
+        // The last two thresholds are equal, because DORA's high and medium performers both take up to a day to restore
+        // service.
         text.push_str(&format!(
             ", time to restore {} ({})",
             format::measured_duration(restore),
@@ -88,7 +91,8 @@ fn pipeline(results: &Results, name: &str, pushes: f64) -> String {
     text + ". Ratings are the DORA 2024 performance levels."
 }
 
-/// The level of a duration. `limits` are the seconds at which high, medium and low begin.
+/// Returns the DORA performance level of a duration. `limits` holds the durations, in seconds, at which "high",
+/// "medium" and "low" begin.
 fn place(seconds: f64, limits: [f64; 3]) -> &'static str {
     ["elite", "high", "medium", "low"][limits.iter().filter(|limit| seconds >= **limit).count()]
 }

@@ -11,7 +11,7 @@ pub(crate) type Fact = (&'static str, String);
 
 /// The description of one incident.
 pub(crate) struct Incident {
-    /// When it happened and how it ended: "0:02:01 to 0:03:02 (1 min 1 s), recovered".
+    /// When the incident happened and how it ended: "0:02:01 to 0:03:02 (1 min 1 s), recovered".
     pub(crate) period: String,
     /// The kind and size of the harm: "19% error rate, peak 33%".
     pub(crate) impact: String,
@@ -23,7 +23,7 @@ pub(crate) struct Incident {
     pub(crate) alerts: Option<Fact>,
 }
 
-/// The worst incidents of the described replication.
+/// Describes the worst incidents of the one replication that the summary reports on.
 pub(crate) fn incidents(results: &Results) -> Vec<Incident> {
     let describe = |(at, incident): (usize, &DegradedPeriod)| {
         let mut context = Vec::from_iter(replications(results).filter(|_| at == 0).map(|text| ("Replications", text)));
@@ -160,7 +160,8 @@ fn impact_on_requests(results: &Results, incident: &DegradedPeriod) -> String {
     text
 }
 
-/// "HighErrorRate fired after 1 min 45 s; on-call was notified after 2 min 15 s". `None` without monitoring.
+/// Describes how alerting responded to an incident: "HighErrorRate fired after 1 min 45 s; on-call was notified after 2
+/// min 15 s". Returns `None` without monitoring.
 fn alerts(results: &Results, incident: &DegradedPeriod) -> Option<String> {
     let Alarm { alert, after_s, paged, paged_after_s } = match &incident.notice {
         Notice::Unwatched => return None,

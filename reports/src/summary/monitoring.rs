@@ -7,10 +7,10 @@ use sim_core::results::Results;
 use super::{LISTED_MAX, clauses, on_average};
 use crate::format;
 
-/// The most alerts of one outcome that a sentence names.
+/// The maximum number of alert names listed in one sentence.
 const NAMES_MAX: usize = 8;
 
-/// One sentence for each outcome of the alerts, and for each kind of gap that the run has.
+/// Returns one sentence per alert outcome (such as fired or silent), and one per observability gap (such as lost logs).
 pub(crate) fn sentences(results: &Results) -> Vec<String> {
     let rules = results.alert_rules();
     let gaps =
@@ -29,7 +29,7 @@ pub(crate) fn label(outcome: AlertOutcome) -> &'static str {
     }
 }
 
-/// "63 alerting rules: 2 fired, 21 silent, 40 not evaluable"
+/// Counts the alerting rules by outcome: "63 alerting rules: 2 fired, 21 silent, 40 not evaluable".
 pub(crate) fn tally(rules: &[AlertRule]) -> String {
     let counts = AlertOutcome::ALL.iter().filter_map(|&outcome| {
         let count = rules.iter().filter(|rule| rule.outcome == outcome).count();
@@ -38,7 +38,8 @@ pub(crate) fn tally(rules: &[AlertRule]) -> String {
     format!("{}: {}", format::plural(rules.len() as f64, "alerting rule"), counts.collect::<Vec<_>>().join(", "))
 }
 
-/// What an incident that no alert detected says about the alerts: "no alert fired; 3 of 5 rules are not evaluable".
+/// Returns the alert status of an incident that no alert detected: "no alert fired; 3 of 5 rules could not be
+/// evaluated".
 pub(super) fn undetected(results: &Results) -> String {
     let rules = results.alert_rules();
     let count = |outcome| rules.iter().filter(|rule| rule.outcome == outcome).count();
@@ -50,7 +51,7 @@ pub(super) fn undetected(results: &Results) -> String {
     }
 }
 
-/// "Alerts that fired: HighErrorRate." and so on. The length is bounded, whatever the number of rules.
+/// Lists the alerts by outcome, in sentences such as "Alerts that fired: HighErrorRate." Long lists are truncated.
 fn outcomes(results: &Results, rules: &[AlertRule]) -> Vec<String> {
     let with = |outcome| rules.iter().filter(move |rule| rule.outcome == outcome);
     let silent = names(with(AlertOutcome::Silent).filter(|rule| rule.reason.is_empty()));
@@ -81,7 +82,8 @@ fn names<'a>(rules: impl Iterator<Item = &'a AlertRule>) -> String {
     format::list(&distinct(rules), NAMES_MAX)
 }
 
-/// "A and B (metric x is not simulated); and 4 more": the alerts of the first few reasons.
+/// Lists alerts grouped by the reason for their outcome, for the first few reasons: "A and B (metric x is not
+/// simulated); and 4 more".
 fn explained<'a>(rules: impl Iterator<Item = &'a AlertRule>) -> String {
     let mut rest: Vec<&AlertRule> = rules.collect();
     let mut parts = Vec::new();
@@ -93,7 +95,8 @@ fn explained<'a>(rules: impl Iterator<Item = &'a AlertRule>) -> String {
     parts.join("; ")
 }
 
-/// "Alerts that fired without an incident: HighLatency." Those that only fire without the fault are listed elsewhere.
+/// Lists the false alarms: "Alerts that fired without an incident: HighLatency." Alerts that fire even without the
+/// fault are listed elsewhere.
 fn false_alerts(results: &Results) -> Option<String> {
     let metrics = crate::metrics::index::Index::new(results);
     let without_fault =
@@ -104,7 +107,7 @@ fn false_alerts(results: &Results) -> Option<String> {
     (!names.is_empty()).then(|| format!("Alerts that fired without an incident: {}.", format::list(&names, LISTED_MAX)))
 }
 
-/// "Traces cover 3 of 4,120 failed requests."
+/// Describes how many failures were traced: "Traces cover 3 of 4,120 failed requests."
 fn traced(results: &Results) -> Option<String> {
     let share = results.figure("telemetry", "traces", metric::TRACED_OF_FAILED)?.value;
     let failed = results.figure("run", "", metric::FAILED)?.value;
@@ -112,7 +115,7 @@ fn traced(results: &Results) -> Option<String> {
     Some(format!("Traces cover {traced} of {failed} failed requests{}.", on_average(results)))
 }
 
-/// "Traces break at shop: 0% of them are complete."
+/// Names the services at which traces break: "Traces break at shop: 0% of them are complete."
 fn broken_traces(results: &Results) -> Option<String> {
     let complete = results.figure("telemetry", "traces", "whole").filter(|complete| complete.value < 100.0)?;
     let breaks = results.of_kind("telemetry").filter(|metric| metric.value > 0.0);
@@ -120,7 +123,7 @@ fn broken_traces(results: &Results) -> Option<String> {
     Some(format!("Traces break at {}: {} of them are complete.", names.join(", "), format::percent(complete.value)))
 }
 
-/// "87.0% of the log lines about failed calls were lost."
+/// Describes any log loss: "87.0% of the log lines about failed calls were lost."
 fn lost_logs(results: &Results) -> Option<String> {
     let lost = results.figure("telemetry", "logs", metric::LOST_OF_FAILED).filter(|lost| lost.value > 0.0)?;
     Some(format!("{} of the log lines about failed calls were lost.", format::percent(lost.value)))

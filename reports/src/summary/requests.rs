@@ -10,12 +10,13 @@ use crate::metrics::{self, PERCENTILES};
 
 /// The smallest percentage of slow, degraded or unfinished requests that is reported.
 const REPORTED_MIN: f64 = 1.0;
-/// From this percentage of requests unfinished at the end, the system did not keep up with its load.
+/// The system counts as overloaded if at least this percentage of requests is unfinished at the end of the run.
 const OVERRUN: f64 = 10.0;
-/// A latency is unstable if its interval is at least this fraction of its value wide.
+/// A latency is labelled unstable if the width of its confidence interval is at least this fraction of its value.
 const UNSTABLE: f64 = 0.5;
 
-/// "2.70% of 2,053,411 requests in 29 min failed (81% timeout, 19% queue full), p99 212 ± 6 ms."
+/// Summarises all requests in a sentence: "2.70% of 2,053,411 requests in 29 min failed (81% timeout, 19% queue full),
+/// p99 212 ± 6 ms."
 pub(super) fn sentence(results: &Results) -> String {
     let time = format::duration(measured_seconds(results));
     let time = if results.replications > 1 { format!("{} replications of {time}", results.replications) } else { time };
@@ -35,7 +36,7 @@ pub(super) fn sentence(results: &Results) -> String {
     format!("{}.", clauses.join(", "))
 }
 
-/// "18,026 (60 req/s), 666 failed (3.70%)"
+/// Formats the request count, rate and failures: "18,026 (60 req/s), 666 failed (3.70%)".
 pub(crate) fn totals(results: &Results) -> String {
     let total = total(results);
     let replications = results.replications;
@@ -55,12 +56,13 @@ pub(crate) fn totals(results: &Results) -> String {
     format!("{}{over} ({rate}){outcome}", format::count(total))
 }
 
-/// What the error rate counts. With a backlog it includes requests that never completed.
+/// Returns the wording for unsuccessful requests. With a backlog, the error rate also includes requests that never
+/// completed.
 fn failed(results: &Results) -> &'static str {
     if backlog(results).is_some() { "failed or got no response" } else { "failed" }
 }
 
-/// The seconds of one replication that metrics cover.
+/// Returns the measured duration of one replication in seconds, which excludes the warm-up.
 fn measured_seconds(results: &Results) -> f64 {
     results.simulated_seconds - results.warm_up_seconds
 }
@@ -139,13 +141,13 @@ pub(super) fn is_overrun(results: &Results) -> bool {
     unfinished(results).is_some_and(|share| share >= OVERRUN)
 }
 
-/// "42.2% of requests were still waiting for a response at the end of the run", if enough were.
+/// Describes a significant backlog: "42.2% of requests were still waiting for a response at the end of the run".
 pub(crate) fn backlog(results: &Results) -> Option<String> {
     let share = unfinished(results).filter(|share| *share >= REPORTED_MIN)?;
     Some(format!("{} of requests were still waiting for a response at the end of the run", format::percent(share)))
 }
 
-/// "p50 57.0 ms, p95 88.9 ms, p99 108 ms (successful requests)"
+/// Formats the run's latency percentiles: "p50 57.0 ms, p95 88.9 ms, p99 108 ms (successful requests)".
 pub(crate) fn latency(results: &Results) -> Option<String> {
     let percentiles = PERCENTILES.iter().zip(metrics::run(results)?.percentiles).take(3);
     let percentiles = percentiles.filter_map(|((_, name), metric)| Some(format!("{name} {}", percentile(metric?)?)));
@@ -158,7 +160,8 @@ pub(crate) fn latency(results: &Results) -> Option<String> {
     })
 }
 
-/// "p99 212 ms". `None` with several workloads, because their combined p99 describes none of them.
+/// Formats the run's tail latency: "p99 212 ms". Returns `None` with several workloads, because their combined p99
+/// describes none of them.
 fn tail(results: &Results) -> Option<String> {
     let metric = match &metrics::rows(results, "workload")[..] {
         [only] => only.percentiles[2]?,
@@ -169,7 +172,7 @@ fn tail(results: &Results) -> Option<String> {
     Some(format!("p99{scope} {}", percentile(metric)?))
 }
 
-/// A latency with its margin, or marked as unstable if it changed too much during the run to have one.
+/// Formats a latency with its margin of error, or with "(unstable)" instead if it varied too much during the run.
 fn percentile(metric: &MetricValue) -> Option<String> {
     let interval = metrics::interval(metric);
     let is_stable = interval.is_none_or(|(low, high)| high - low < UNSTABLE * metric.value);

@@ -8,7 +8,7 @@ use super::incident::Fact;
 use super::{LISTED_MAX, in_first};
 use crate::format;
 
-/// A cause that explains at least this fraction of the bad requests is stated without its share.
+/// If a root cause explains at least this fraction of the failed or slow requests, the summary omits the percentage.
 const NEARLY_ALL: f64 = 0.95;
 
 /// The chain of causes, root first. A chain that equals that of the `previous` incident is not repeated.
@@ -42,7 +42,7 @@ fn metastable(Metastable { from_s, first_attempts }: &Metastable) -> String {
     }
 }
 
-/// "first cause of failed or slow requests: error at stock (97%)", from the table of causes.
+/// Summarises the `causes` table: "first cause of failed or slow requests: error at stock (97%)".
 pub(super) fn first_causes(results: &Results) -> Option<String> {
     let mut causes: Vec<(String, f64)> = Vec::new();
     for [cause, at, failed, late] in results.entries("causes", ["cause", "at", "failed", "late"]) {
@@ -61,7 +61,7 @@ pub(super) fn first_causes(results: &Results) -> Option<String> {
     (!main.is_empty()).then(|| format!("first cause of failed or slow requests{scope}: {}", main.join(", ")))
 }
 
-/// "stock is saturated from 0:02:00: load 2,480 req/s, capacity 1,600 req/s"
+/// Describes a cause with its evidence: "stock is saturated from 0:02:00: load 2,480 req/s, capacity 1,600 req/s".
 fn cause(cause: &Cause) -> String {
     let from = cause.from_s.map_or_else(String::new, |from| format!(" from {}", format::clock(from)));
     let evidence: Vec<String> = cause.evidence.iter().map(evidence).collect();
@@ -71,7 +71,8 @@ fn cause(cause: &Cause) -> String {
 
 fn evidence(evidence: &Evidence) -> String {
     match evidence {
-        // Callers that wait for responses limit the load to the capacity.
+        // State only the capacity if the load equals it, which happens when callers wait for responses before sending
+        // more.
         Evidence::Load { capacity, demand } if (demand / capacity - 1.0).abs() < 0.01 => {
             format!("running at its capacity of {}", rate(*capacity))
         }
@@ -93,7 +94,7 @@ fn evidence(evidence: &Evidence) -> String {
     }
 }
 
-/// A whole percentage, unless that would show a small share as 0%.
+/// Formats a fraction as a whole percentage, adding decimals only if it would otherwise round to 0%.
 fn percent(share: f64) -> String {
     if share > 0.0 && share <= 0.005 { format::percent(100.0 * share) } else { format!("{:.0}%", 100.0 * share) }
 }
@@ -103,7 +104,8 @@ pub(super) fn rate(value: f64) -> String {
     format!("{} req/s", rough(value))
 }
 
-/// At most three significant digits, because these are means over a period whose ends are approximate.
+/// Formats a value with at most three significant digits, because evidence values are means over a period with
+/// approximate bounds.
 fn rough(value: f64) -> String {
     if value < 10.0 {
         return format::trimmed(value, if value < 1.0 { 2 } else { 1 });

@@ -6,7 +6,7 @@ use sim_core::trigger::{Attribution, Event, Role, Status};
 use super::incident::Fact;
 use crate::format;
 
-/// The most events that one line names.
+/// The maximum number of candidate trigger events listed on one line.
 const NAMED_MAX: usize = 4;
 
 /// Describes the trigger of the incident with this index in [`Results::troubles`], in labelled sentences such as
@@ -41,7 +41,8 @@ pub(crate) fn facts(results: &Results, index: usize) -> Vec<Fact> {
     facts.into_iter().flatten().collect()
 }
 
-/// What the counterfactual runs showed. `None` for an inferred trigger, which has its own line.
+/// Describes what rerunning the scenario without each suspected event showed. Returns `None` if the trigger is only
+/// inferred, because that case gets a separate line.
 fn conclusion(found: &Attribution) -> Option<String> {
     let causes: Vec<String> = found.with_role(Role::Cause).map(|event| event.description.clone()).collect();
     let all = if causes.len() == 2 { "both" } else { "all of them" };
@@ -77,7 +78,7 @@ fn conclusion(found: &Attribution) -> Option<String> {
     })
 }
 
-/// "fault Slow database (40% smaller without it)".
+/// Describes an event and how much the incident shrinks without it: "fault Slow database (40% smaller without it)".
 fn with_effect(event: &Event) -> String {
     let effect = event.reduction.map(|reduction| format!(" ({} smaller without it)", percent(reduction)));
     format!("{}{}", event.description, effect.unwrap_or_default())

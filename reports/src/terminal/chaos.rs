@@ -32,7 +32,8 @@ pub(super) fn sections(results: &Results, width: usize, pen: Pen) -> [Vec<String
     ]
 }
 
-/// A column: its heading, its importance, and the function that formats a cell.
+/// A table column: its heading, its priority when a narrow terminal drops columns, and the function that formats a
+/// cell.
 struct ColumnSpec(&'static str, u8, fn(&Subject<'_>) -> String);
 
 /// A fault or a steady-state check.

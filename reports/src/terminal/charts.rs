@@ -10,13 +10,13 @@ use crate::metrics::ranking::{Ranking, counted};
 use crate::plot::windows::{KINDS, Window, windows};
 use crate::summary::total_traffic;
 
-/// The most columns that a sparkline takes.
+/// The maximum width of a sparkline, in characters.
 const WIDTH_MAX: usize = 72;
-/// The most columns that a label takes.
+/// The maximum width of a sparkline's label, in characters.
 const LABEL_MAX: usize = 20;
 /// The columns reserved for the peak value after a sparkline.
 const PEAK_WIDTH: usize = 17;
-/// The most services whose replica count is shown.
+/// The maximum number of services that get a sparkline of their replica count.
 const FLEETS_MAX: usize = 3;
 
 /// A metric over time.
@@ -85,7 +85,7 @@ pub(super) fn section(results: &Results, width: usize, pen: Pen) -> Vec<String> 
     lines
 }
 
-/// The groups of a series: those in incidents first, then the busiest.
+/// Returns a time series' per-entity groups: entities involved in incidents first, then by descending traffic.
 fn ranked<'a>(results: &Results, series: &'a Series) -> Vec<&'a Group> {
     let mut groups: Vec<&Group> = series.groups.iter().collect();
     Ranking::new(results).sort_by_traffic(&series.kind, &mut groups);
@@ -114,7 +114,7 @@ fn line(curve: &Curve<'_>, names: usize, room: usize, pen: Pen) -> String {
     let peak = curve.peak();
     let blocks = blocks(curve.values, room, peak);
     let blocks = if curve.alarming { pen.paint(RED, &blocks) } else { blocks };
-    // The label already says "replicas".
+    // Omit the unit "replicas", because the label already includes that word.
     let unit = match curve.unit {
         "replicas" => "",
         "1/s" => "req/s",

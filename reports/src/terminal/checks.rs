@@ -6,7 +6,7 @@ use sim_core::results::{Results, Verdict};
 use super::{BOLD, DIM, GAP, Pen, ROWS_MAX, color_of, indented};
 use crate::checks;
 
-/// Failed checks come first, then inconclusive ones.
+/// Formats the CHECKS section, with failed checks first and inconclusive checks next.
 pub(super) fn section(results: &Results, width: usize, pen: Pen) -> Vec<String> {
     if results.checks.is_empty() {
         return Vec::new();

@@ -8,7 +8,8 @@ use crate::cluster::{self, FLEET, Fleet, HealingOutcomes};
 use crate::format;
 use crate::metrics::ranking::Ranking;
 
-/// The importance of each column of replica counts, in the order of [`FLEET`].
+/// The priority of each column of the replica table, in the order of [`FLEET`]. A narrow terminal drops the lowest
+/// first.
 const IMPORTANCE: [u8; FLEET.len()] = [7, 6, 2, 3, 5, 4, 4];
 
 /// The sections on replicas, self-healing and resources. Any of them may be empty.
@@ -48,7 +49,7 @@ fn healing(results: &Results, width: usize, pen: Pen) -> Vec<String> {
     table::lines("SELF-HEALING", &names, columns, width, pen)
 }
 
-/// One line for each resource. Those with a single value share the last line.
+/// Formats the RESOURCES section, with one line per resource. Resources with only one value share the last line.
 fn resources(results: &Results, width: usize, pen: Pen) -> Vec<String> {
     let facts = cluster::facts(results);
     let heading = (!facts.is_empty()).then(|| pen.paint(BOLD, "RESOURCES"));

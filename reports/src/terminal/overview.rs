@@ -58,7 +58,8 @@ fn verdict(results: &Results) -> (Verdict, String) {
     } else {
         let errors = requests::error_rate(results).filter(|rate| *rate > 0.0);
         let errors = errors.map_or_else(String::new, |rate| format!("{} error rate; ", format::percent(rate)));
-        // A system that is slow from start to end has no incident, because that may be intended.
+        // Mention slow requests in the verdict. Slowness that lasts the whole run is not detected as an incident,
+        // because it may be intended.
         let slow = requests::slow(results)
             .map(|share| format!("{} slower than {}; ", format::percent(share), format::duration(results.limit_s)));
         let color = if slow.is_some() { Verdict::Inconclusive } else { color };
@@ -66,14 +67,14 @@ fn verdict(results: &Results) -> (Verdict, String) {
     }
 }
 
-/// The warnings about faults that hit nothing, about what is not simulated, and about placeholder inputs.
+/// Formats the warnings about faults that matched no target, behaviour that is not simulated, and guessed input values.
 pub(super) fn warning(results: &Results, width: usize, pen: Pen) -> Vec<String> {
     let warnings =
         checks::misses(results).into_iter().chain(summary::caveats(results)).chain(summary::guesses(results));
     warnings.flat_map(|warning| wrapped(&warning, width)).map(|line| pen.paint(YELLOW, &line)).collect()
 }
 
-/// One section for each of the worst incidents, and the number of the others.
+/// Formats a section for each of the worst incidents, followed by a count of the remaining incidents.
 pub(super) fn incidents(results: &Results, width: usize, pen: Pen) -> Vec<Vec<String>> {
     let section = |Incident { period, impact, context, causes, alerts }| {
         let facts: Vec<_> = [("Impact", impact)].into_iter().chain(context).chain(causes).chain(alerts).collect();
@@ -146,7 +147,7 @@ mod tests {
     }
 
     #[test]
-    fn a_run_without_checks_never_passes() {
+    fn run_without_checks_is_labelled_no_incidents_or_degraded_instead_of_passed() {
         assert_eq!(text(&sample::quiet()), "NO INCIDENTS (no checks)");
         let errors = Results { troubles: Vec::new(), ..sample::outage() };
         assert_eq!(text(&errors), "NO INCIDENTS (2.70% error rate; no checks)");

@@ -6,10 +6,11 @@ use super::Pen;
 use super::table::{self, Column};
 use crate::release::{self, METRICS, Release};
 
-/// The importance of each column, in the order of [`METRICS`].
+/// The priority of each column of the release table, in the order of [`METRICS`]. A narrow terminal drops the lowest
+/// first.
 const IMPORTANCE: [u8; METRICS.len()] = [7, 4, 6, 5, 3, 2];
 
-/// One row for each release. Empty if there are none.
+/// Formats the release table, with one row per release. Empty if there are no releases.
 pub(super) fn section(results: &Results, width: usize, pen: Pen) -> Vec<String> {
     let releases = release::releases(results);
     let names: Vec<&str> = releases.iter().map(|release| release.name).collect();

@@ -1,11 +1,11 @@
-//! The resilience scorecard: for each principle its mark, the finding, and the change to try.
+//! Formats the resilience scorecard: each principle's result (such as PASS), the finding, and the suggested change.
 
 use sim_core::results::{Mark, Results};
 
 use super::{BOLD, DIM, GAP, GREEN, Pen, RED, YELLOW, cut, display_width, indented, wrapped};
 use crate::{checks, format};
 
-/// One or more lines for each principle. Empty if the run has no scorecard.
+/// Formats the SCORECARD section, with one or more lines per resilience principle. Empty if the run has no scorecard.
 pub(super) fn section(results: &Results, width: usize, pen: Pen) -> Vec<String> {
     let marks = results.scorecard.iter().map(|score| checks::mark(score.mark).len()).max().unwrap_or(0);
     let names = results.scorecard.iter().map(|score| display_width(&score.principle)).max().unwrap_or(0);

@@ -10,7 +10,7 @@ use super::{BOLD, DIM, GAP, GREEN, NAME_MAX, Pen, RED, WIDTH_MIN, cut, display_w
 use crate::format;
 use crate::study::{self as text, Constraint};
 
-/// The most rows of one table. The CSV files have all of them.
+/// The maximum number of rows in a table. The CSV files have all rows.
 const ROWS_MAX: usize = 40;
 /// The most tied configurations that are listed with their constrained metrics.
 const LEADERS_MAX: usize = 8;
@@ -20,8 +20,8 @@ pub fn study(results: &StudyResults, width: usize, color: bool) -> String {
     study_with_constraints(results, &[], width, color)
 }
 
-/// Like [`study`], but also shows the constrained metrics of the best configurations, and flags each confidence
-/// interval that includes its limit.
+/// Formats a study's summary like [`study`], and also shows the constrained metrics of the best configurations. Flags
+/// any metric whose confidence interval includes the constraint's limit.
 ///
 /// # Panics
 ///
@@ -47,7 +47,8 @@ pub fn study_with_constraints(results: &StudyResults, constraints: &[Constraint]
     ])
 }
 
-/// The best configurations of a group. With constraints, those that meet them with confidence come first.
+/// Describes the best configurations of a group. With constraints, lists first the configurations whose whole
+/// confidence interval meets them.
 fn best(results: &StudyResults, winner: &Winner, constraints: &[Constraint], width: usize) -> Vec<String> {
     let mut lines = wrapped(&format!("{}.", text::sentence(results, winner)), width);
     if constraints.is_empty() {
@@ -80,10 +81,10 @@ fn best(results: &StudyResults, winner: &Winner, constraints: &[Constraint], wid
     lines
 }
 
-/// A table with one row for each of `points`, which starts with one column for each parameter.
+/// Formats a table with one row per configuration in `points`. It has one column per parameter, followed by `columns`.
 ///
-/// If those columns would take more than half the width, the values are listed and the names go above the table.
-/// `colors` has the ANSI code of each row that has one.
+/// If the parameter columns would take more than half the width, their values are joined into a list and their names go
+/// above the table. `colors` holds each row's optional ANSI colour code.
 fn table(
     results: &StudyResults,
     points: &[usize],
@@ -125,7 +126,7 @@ fn table(
     lines
 }
 
-/// The values of a metric at `points`.
+/// Builds a table column with a metric's value for each configuration in `points`.
 fn column(results: &StudyResults, points: &[usize], metric: usize, importance: u8) -> Column {
     let cells = points.iter().map(|point| text::value(results, *point, metric)).collect();
     let label = results.metrics[metric].label();
@@ -134,7 +135,8 @@ fn column(results: &StudyResults, points: &[usize], metric: usize, importance: u
     Column::new(&heading, importance, cells)
 }
 
-/// Every metric at every point. The goal's metric and the constrained metrics come first, and are dropped last.
+/// Formats the table of all metrics for all configurations. The optimised and constrained metrics come first, and a
+/// narrow terminal drops them last.
 fn points(results: &StudyResults, constraints: &[Constraint], width: usize, pen: Pen) -> Vec<String> {
     let shown: Vec<usize> = (0..results.points.len().min(ROWS_MAX)).collect();
     let metrics = results.metrics.len();
@@ -156,7 +158,7 @@ fn points(results: &StudyResults, constraints: &[Constraint], width: usize, pen:
     lines
 }
 
-/// The differences from the baseline, metric by metric. Empty for a sweep that has several groups of points.
+/// Formats the table of each metric's difference from the baseline. Empty for a sweep with several baselines.
 fn differences(results: &StudyResults, width: usize, pen: Pen) -> Vec<String> {
     let all = &results.comparisons;
     let baselines: BTreeSet<usize> = all.iter().map(|comparison| comparison.baseline).collect();
@@ -190,7 +192,7 @@ fn differences(results: &StudyResults, width: usize, pen: Pen) -> Vec<String> {
     let (others, colors): (Vec<usize>, Vec<_>) =
         all.iter().map(|comparison| (comparison.other, color(comparison))).unzip();
     let mut lines = titled(&heading, table(results, &others, columns, &colors, width, pen), width, pen);
-    // A placeholder hides the size of a difference, so give the change that caused it.
+    // Where a latency difference is "n/a" because too many requests failed, show the change in error rate instead.
     let hidden = all.iter().filter(|comparison| text::placeholder_text(results, comparison).is_some());
     let notes = hidden.filter_map(|comparison| Some((comparison.other, text::failure_change(results, comparison)?)));
     for (point, change) in notes.collect::<BTreeSet<_>>() {
@@ -199,7 +201,8 @@ fn differences(results: &StudyResults, width: usize, pen: Pen) -> Vec<String> {
     lines
 }
 
-/// The points that no other point beats in all the frontier's metrics at once.
+/// Formats the Pareto frontier: the configurations that no other configuration beats in all the frontier's metrics at
+/// once.
 fn frontier(results: &StudyResults, width: usize, pen: Pen) -> Vec<String> {
     if results.frontier.is_empty() || results.points.len() < 3 {
         return Vec::new();
@@ -262,7 +265,7 @@ mod tests {
     }
 
     #[test]
-    fn an_interval_that_includes_the_limit_is_flagged() {
+    fn confidence_interval_that_includes_a_constraint_limit_is_flagged() {
         let text = study_with_constraints(&tied(), &[Constraint::new("good_share > 99%", 1, 99.0)], 100, false);
         insta::assert_snapshot!(text, @"
         Two balancers
@@ -285,7 +288,7 @@ mod tests {
     }
 
     #[test]
-    fn a_placeholder_is_replaced_by_the_change_in_error_rate() {
+    fn latency_made_unmeasurable_by_failures_is_replaced_by_the_error_rate_change() {
         insta::assert_snapshot!(study(&failing(), 100, false), @"
         Two balancers
         Does it matter?

@@ -1,5 +1,5 @@
-//! Tests that study charts name parameters, show ties, respect constraints and never plot the one-hour sentinel latency
-//! of failed requests.
+//! Tests that study charts name parameters, show ties, respect constraints and never plot the one-hour placeholder
+//! latency of failed requests.
 
 use sim_core::metric;
 
@@ -20,7 +20,7 @@ fn heat(results: &StudyResults) -> HeatChart {
 }
 
 /// Renames the first metric to `latency_all.p99`, and sets its first replication in each of `points` to the one-hour
-/// sentinel latency of failed requests.
+/// placeholder latency of failed requests.
 fn failing(mut results: StudyResults, points: &[usize]) -> StudyResults {
     results.metrics[0].name = metric::LATENCY_ALL_P99.to_owned();
     for &point in points {
@@ -92,7 +92,7 @@ fn a_heat_map_never_outlines_a_cell_that_misses_a_constraint() {
 }
 
 #[test]
-fn sentinel_latency_of_failed_requests_is_not_plotted_and_does_not_stretch_an_axis() {
+fn placeholder_latency_of_failed_requests_is_not_plotted_and_does_not_stretch_an_axis() {
     let mut scattered = grown(12, 12);
     scattered.points.retain(|point| point.levels[0] == (point.levels[1] * 5) % 12);
     (scattered.comparisons, scattered.winners, scattered.frontier) = (vec![], vec![], vec![0, 4, 7]);
