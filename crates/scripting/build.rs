@@ -1,4 +1,4 @@
-//! Hashes the sources that affect simulation results, so that stored runs of different simulators are not mixed.
+//! Hashes the sources that affect simulation results, so that runs stored by different gameday versions are not mixed.
 
 fn main() {
     build_support::export_source_hash(&["src"], &[]);

@@ -67,7 +67,8 @@ pub struct BurnAlert {
 }
 
 impl Burn {
-    /// The rate that uses up `share` of the budget within the long window.
+    /// Returns the burn rate threshold at which the fraction `share` of the error budget is spent within the `long`
+    /// window.
     pub fn of_budget(share: Ratio, period: SimDuration, short: SimDuration, long: SimDuration) -> Burn {
         let hours = |span: SimDuration| span.as_secs_f64() / 3_600.0;
         Burn { short: Some(short), long, factor: share.fraction() * hours(period) / hours(long) }
@@ -106,7 +107,8 @@ pub fn pyrra(period: SimDuration) -> [BurnAlert; 4] {
         let exact = period.as_nanos() / (28 * 24 * 60) * minutes;
         MINUTE * (exact.saturating_add(MINUTE.as_nanos() / 2) / MINUTE.as_nanos())
     };
-    // In a period of under three days, the shortest window would round to zero, which PromQL does not allow.
+    // Use at least one minute. For an SLO period under three days, the shortest window would round to zero, which
+    // PromQL rejects.
     let window = |minutes: u64| scaled(minutes).max(MINUTE);
     alerts.map(|(severity, hold, short, long, factor)| BurnAlert {
         severity: severity.to_owned(),
@@ -170,7 +172,7 @@ impl Objective {
     }
 }
 
-/// The series of the error ratio over a window.
+/// The name of the recorded metric for the error ratio over `window`.
 fn recorded(window: SimDuration) -> String {
     format!("slo:errors:ratio_rate{}", format_duration(window))
 }

@@ -66,7 +66,7 @@ fn traceparent(text: &str) -> Option<TraceContext> {
     let trace_id = hex(32)?;
     let parent_id = hex(16)? as u64;
     let flags = hex(2)?;
-    // Later versions may append further fields.
+    // Accept extra fields only for versions after 00, which may append them. Version ff is invalid.
     let is_known = version == 0 && fields.next().is_none() || (1..0xff).contains(&version);
     let sampled = flags & 1 != 0;
     let random = flags & 2 != 0;

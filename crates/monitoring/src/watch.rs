@@ -18,16 +18,16 @@ use crate::rules::history::Timings;
 use crate::rules::{Alert, Evaluability, Exported, Firings, History, Problem, Rules, Status};
 use crate::series::{Retention, Store};
 
-/// How often an alert is posted again.
+/// How often a firing alert is sent to Alertmanager again.
 const RESEND: SimDuration = SimDuration::from_secs(60);
-/// How long a post stays valid, in resend intervals or evaluation intervals, whichever are longer.
+/// An alert sent to Alertmanager expires after this many resend intervals or evaluation intervals, whichever is longer.
 const VALID_INTERVALS: u64 = 4;
 
-/// A part of a [`Watch`] that would take too much work in a run. See [`Watch::excesses`].
+/// A part of the monitoring configuration that would exceed a resource limit in a run. See [`Watch::excesses`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Excess {
-    /// The rules and groups of the rule file with this index.
+    /// The index of a rule file, and an error for each of its rules and groups that exceeds a limit.
     Rules(usize, Vec<Problem>),
     /// The anomaly detector of this name, and the limit that it exceeds.
     Detector(String, String),
@@ -47,11 +47,11 @@ pub struct Watch {
     next: Time,
     alertmanager: Alertmanager,
     notifications: Vec<Notification>,
-    /// The posting state of each rule file, followed by that of each detector.
+    /// Which alerts have been sent to Alertmanager, for each rule file and then for each anomaly detector.
     posted: Vec<Posts>,
-    /// The coverage and history of each detector, once the rules are [restricted](Watch::restrict).
+    /// For each anomaly detector, whether its query has data and how much history it needs. Set by [`Watch::restrict`].
     coverages: Option<Vec<(Coverage, History)>>,
-    /// See [`Watch::disregard`].
+    /// The alerts of another run. Matching alerts are not reported as new: see [`Watch::disregard`].
     disregarded: Firings,
     /// The end of the run, once it is [finished](Watch::finish).
     end: Option<Time>,
@@ -131,8 +131,8 @@ impl Watch {
         self.store.retention = Some(retention);
     }
 
-    /// Keeps [`Watch::evaluate`] from returning the alerts that coincide with one of `alerts`, which come from another
-    /// run. They still fire and notify.
+    /// Stops [`Watch::evaluate`] from returning alerts that also fired at about the same time in another run, whose
+    /// alerts are `alerts`. Such alerts still fire and send notifications.
     pub fn disregard(&mut self, alerts: Vec<Alert>) {
         self.disregarded = Firings::of(&alerts);
     }
@@ -244,8 +244,8 @@ impl Watch {
         }
     }
 
-    /// What did not work as written, each with the name of its rule or "alertmanager": settings that are not modelled,
-    /// evaluations that failed, and alerts without data.
+    /// Lists problems with the monitoring configuration: unmodelled settings, failed evaluations and alerts without
+    /// data. Each is a pair of the rule's name (or "alertmanager") and a message.
     ///
     /// Unless the rules were [restricted](Watch::restrict), a selector has data if the store has series for it.
     pub fn flaws(&self) -> Vec<(String, String)> {
@@ -292,7 +292,7 @@ impl Watch {
         !self.rules.is_empty() && self.names().next().is_none()
     }
 
-    /// The selectors of all rules and anomaly detectors, with duplicates. Some select what other rules record.
+    /// The selectors of all rules and anomaly detectors, including duplicates and selectors of recorded metrics.
     pub fn selectors(&self) -> impl Iterator<Item = &Selector> {
         let of_rules = self.rules.iter().flat_map(Rules::queries).map(|(_, query)| query);
         of_rules.chain(self.anomalies.iter().map(|detector| &detector.query)).flat_map(Query::selectors)
@@ -312,7 +312,7 @@ impl Watch {
 /// The alerts of one rule file or detector that may still need to be posted to Alertmanager.
 #[derive(Clone, Debug, Default)]
 struct Posts {
-    /// Each alert that has not ended, with the time of its last post if it fires.
+    /// The index of each unresolved alert and, if it is firing, when it was last sent to Alertmanager.
     open: Vec<(usize, Option<Time>)>,
     /// The number of alerts at the last evaluation.
     seen: usize,

@@ -1,7 +1,8 @@
 //! Identifies the service or component that limits capacity, by giving each suspect more capacity.
 //!
-//! The suspects are the causes of the incident above the limit, and the busiest services. A caller whose workers wait
-//! for a dependency looks as busy as that dependency, but relieving it raises the limit less.
+//! The suspects are the busiest services, and the causes of the incident that occurs above the maximum sustainable
+//! load. A caller whose workers wait for a dependency looks as busy as that dependency, but scaling up the caller
+//! raises the maximum load less.
 
 use language::layout::{Caller, each_call};
 use language::schema::{Scenario, split_reference};
@@ -13,20 +14,21 @@ use crate::runner::Halt;
 use crate::sizing::knobs::Knobs;
 use crate::system::{INITIAL_REPLICATIONS, Point, System};
 
-/// The multiple of the limit at which the incident is analysed.
+/// Root causes are analysed in a run at this multiple of the maximum sustainable load.
 const OVERLOAD: f64 = 1.25;
-/// The factor by which a suspect's capacity grows.
+/// The factor by which the capacity of a suspected bottleneck is increased to test it.
 pub(crate) const RELIEF: f64 = 4.0;
-/// The loads, as multiples of the limit, at which each suspect is tested with more capacity. Those that fail drop out.
+/// The loads, as multiples of the maximum sustainable load, at which each suspected bottleneck is tested with extra
+/// capacity. A suspect is eliminated if the checks still fail.
 const ROUNDS: [f64; 4] = [1.1, 1.3, 1.7, 2.5];
 const SUSPECTS_MAX: usize = 4;
-/// The utilisation, in percent, below which neither the workers nor the CPU of a bottleneck set the limit.
+/// A bottleneck below this utilisation, in percent, is limited by a setting instead of by its workers or CPU.
 const IDLE: f64 = 30.0;
-/// At most this many parts from the causal chain become suspects.
+/// At most this many services or components from the incident's causal chain are tested as bottlenecks.
 const CAUSES_MAX: usize = 2;
 
-/// Finds the bottleneck of a system with the overrides `set`. The parts in `relieved` have more capacity already.
-/// `rate` is that of today's load.
+/// Finds the service or component that causes the load `limit`. Those named in `relieved` have already been given extra
+/// capacity. `rate` is the scenario's current request rate.
 pub(crate) fn find(
     (system, knobs): (&System<'_>, &Knobs),
     limit: &Limit,
@@ -62,13 +64,15 @@ pub(crate) fn find(
             break;
         }
         (candidates, is_confirmed) = (passing, true);
-        // Scaling a pool's client also adds connections, but the pool is the more precise bottleneck.
+        // Stop if the first candidate is a component, such as a pool. Scaling the pool's client would pass too, by
+        // adding connections, but the pool is the more precise answer.
         if candidates.len() == 1 || scenario.components.contains_key(candidates[0]) {
             break;
         }
     }
     let name = if is_confirmed { candidates.first() } else { suspects.first() };
-    // A bottleneck that is not busy limits the load through a setting, such as a rate limit on its calls.
+    // For a bottleneck with low utilisation, report the incident's root cause, since a setting such as a rate limit
+    // must be capping the load.
     let is_idle = |name: &str| limit.below.trial.utilisation(name).is_some_and(|percent| percent < IDLE);
     let cause = |name: &str| if is_idle(name) { causes().next() } else { causes().find(|(at, _)| at == name) };
     Ok(name.map(|name| Bottleneck {

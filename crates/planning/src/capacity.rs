@@ -14,9 +14,10 @@ use crate::system::{INITIAL_REPLICATIONS, Point, PointOutcome, System};
 use crate::trial::Trial;
 use crate::{bottleneck, guesses, recovery, sizing};
 
-/// The loads of the curve, as multiples of the limit.
+/// The loads at which the load curve is sampled, as multiples of the maximum sustainable load.
 const CURVE: [f64; 11] = [0.1, 0.25, 0.4, 0.55, 0.7, 0.8, 0.9, 1.0, 1.1, 1.25, 1.5];
-/// A guess is decisive if it moves the limit by more than this fraction, and out of its interval.
+/// A guessed input is reported as decisive if varying it moves the maximum load by more than this fraction, and out of
+/// its confidence interval.
 const DECISIVE: f64 = 0.1;
 /// The utilisation, in percent, at which a queue can keep growing.
 const SATURATED: f64 = 98.0;
@@ -24,11 +25,11 @@ const SATURATED: f64 = 98.0;
 const NEXT_LIMIT_STRIDE: f64 = 1.3;
 
 impl Question {
-    /// Finds the capacity. If the runner is stopped, the answer has the parts that were known by then.
+    /// Runs the capacity analysis. If the runner is stopped early, returns the results found so far.
     ///
     /// # Errors
     ///
-    /// If the question does not fit the scenario, or if the store cannot be written.
+    /// If the analysis settings do not apply to the scenario, or the results store cannot be written.
     pub fn answer(&self, runner: &Runner<'_>) -> Result<Capacity, Error> {
         let scenario = &self.loaded.scenario;
         let trial_runner = TrialRunner::new(*runner);
@@ -70,7 +71,7 @@ fn unsuitable(load: &Load<'_>, today: &Trial) -> Option<String> {
         .or_else(|| (load.rate(1.0, today) <= 0.0).then(|| "today's load is zero, so it cannot be scaled".to_owned()))
 }
 
-/// Removes the losses that the scenario cannot express, with a note.
+/// Removes the pod, node or zone losses that would make the scenario invalid, and adds a note about them.
 fn drop_invalid_losses(system: &mut System<'_>, notes: &mut Vec<String>) -> Result<(), Error> {
     let mut valid = Vec::new();
     let mut reasons = Vec::new();
@@ -90,7 +91,7 @@ fn drop_invalid_losses(system: &mut System<'_>, notes: &mut Vec<String>) -> Resu
     Ok(())
 }
 
-/// What the user must know about how the scenario is varied.
+/// Returns notes for the user on the assumptions that the capacity analysis makes about the scenario.
 fn assumptions(system: &System<'_>) -> Vec<String> {
     let mut notes = Vec::new();
     if let names @ [_, ..] = &system.load.without_rate()[..] {
@@ -119,7 +120,7 @@ fn assumptions(system: &System<'_>) -> Vec<String> {
 
 struct CapacityAnalysis<'a> {
     system: &'a System<'a>,
-    /// The trial of the unchanged scenario.
+    /// The results of running the unchanged scenario at its current load.
     today: Rc<Trial>,
     grid: Grid,
     knobs: Knobs,
@@ -204,7 +205,8 @@ impl<'a> CapacityAnalysis<'a> {
         capacity.headroom = capacity.max_rate.map(|limit| rounded(limit / capacity.rate - 1.0));
     }
 
-    /// Lists each loss that fails at the `lowest` load, unless the checks fail there without any loss too.
+    /// Records each pod, node or zone loss under which the checks fail even at the `lowest` load, unless they also fail
+    /// without any loss.
     fn fatal_losses(&self, lowest: &PointOutcome, capacity: &mut Capacity) -> Result<(), Halt> {
         let point = [Point::new(lowest.factor, &[])];
         let intact = self.system.test_each(&point, &[Loss::Nothing], INITIAL_REPLICATIONS)?.remove(0);
@@ -242,7 +244,7 @@ impl<'a> CapacityAnalysis<'a> {
         }
         capacity.bottleneck = Some(first.name.clone());
         capacity.bottlenecks.push(first);
-        // Clone the system, so that this search does not change the active losses of the first limit.
+        // Search on a clone, so that the pod, node or zone losses selected for the first load limit stay unchanged.
         let system = self.system.clone();
         let search = Search { system: &system, grid: &self.grid, set: &self.knobs.relieve(&relieved) };
         if self.knobs.has(&relieved[0])

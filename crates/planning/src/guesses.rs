@@ -1,4 +1,4 @@
-//! Halves and doubles each value that is marked as a guess, to see whether the answer depends on it.
+//! Halves and doubles each value marked `// guess`, to see whether the capacity result depends on it.
 
 use gameday_analysis::Template;
 use language::Loaded;
@@ -10,16 +10,17 @@ use crate::runner::Halt;
 use crate::system::{Point, System};
 use crate::tree::Item;
 
-/// The most guesses that are varied.
+/// The maximum number of guessed values that the sensitivity analysis varies.
 const VARIED_MAX: usize = 100;
 /// The maximum number of replications for testing one varied guess.
 const REPLICATIONS_MAX: u32 = 8;
-/// The fields whose whole numbers are varied.
+/// The integer fields that are halved and doubled if they are marked as guesses.
 const COUNTS: [&str; 6] = ["workers", "cores", "replicas", "max", "queue", "partitions"];
-/// Lines with these fields describe the run, not the system.
+/// Guessed lines with these fields are not varied, because they configure the run instead of the system.
 const OF_RUN: [&str; 2] = ["duration:", "warm_up:"];
 
-/// Adds to `found` each guess that makes `passing` fail, or `failing` pass.
+/// Adds to `found` each guessed value that, when halved or doubled, makes the checks fail at the `passing` load or pass
+/// at the `failing` load.
 pub(crate) fn vary(
     system: &System<'_>,
     passing: &Point,
@@ -70,7 +71,7 @@ pub(crate) fn has_guessed_rate(loaded: &Loaded) -> bool {
     scenario.all("workloads").iter().any(|workload| workload.get("rate").is_some_and(Item::has_guess))
 }
 
-/// A line of a scenario in which durations and sizes are multiplied by `factor`.
+/// Returns a line of scenario text with its durations and capacity counts multiplied by `factor`.
 pub(crate) fn scaled(line: &str, factor: f64) -> String {
     if OF_RUN.iter().any(|field| line.contains(field)) {
         return line.to_owned();
@@ -104,7 +105,7 @@ mod tests {
     use super::scaled;
 
     #[test]
-    fn durations_and_sizes_are_scaled() {
+    fn scaling_a_line_changes_service_times_and_workers_but_not_rate_or_run_duration() {
         let work = r#""get": [Work(LogNormal(mean: "5ms", cv: 1)), Call(to: "db")], // guess"#;
         assert_eq!(scaled(work, 2.0), work.replace("5ms", "10ms"));
         assert_eq!(

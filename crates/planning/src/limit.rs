@@ -12,7 +12,7 @@ use crate::system::{INITIAL_REPLICATIONS, Point, PointOutcome, REPLICATION_GROWT
 
 /// The lowest and the highest multiple of today's load that are tried.
 const FACTORS: RangeInclusive<f64> = 1.0 / 1_024.0..=65_536.0;
-/// The load is not lowered to fewer requests in a run than this.
+/// The search never lowers the load so far that a run has fewer than this many requests.
 const REQUESTS_MIN: f64 = 50.0;
 /// The load is not raised beyond this many requests per run, or `FACTOR_MIN` times today's load if that is higher.
 const REQUESTS_MAX: f64 = 4e6;
@@ -32,7 +32,8 @@ pub(crate) struct Grid {
 }
 
 impl Grid {
-    /// A grid on which three steps are twice `precision`, for a scenario with this many `requests` in a run today.
+    /// Creates a grid of load factors in which three steps span twice the relative `precision`. `requests`, the request
+    /// count of a run at the current load, sets its range.
     pub(crate) fn new(precision: f64, requests: f64) -> Grid {
         let mut grid = Grid { log_ratio: libm::log1p(precision * 2.0 / 3.0), range: 0..=0 };
         let lowest = (REQUESTS_MIN / requests).clamp(*FACTORS.start(), LOWEST_FACTOR_MAX);
@@ -77,7 +78,7 @@ impl Grid {
     }
 }
 
-/// Which loads of a grid pass.
+/// The loads on the search grid at which the checks pass: none, those up to an index, or all.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Located {
     None,
@@ -85,29 +86,32 @@ pub(crate) enum Located {
     All,
 }
 
-/// The result of a search.
+/// The result of searching for the highest load at which the checks pass.
 #[derive(Clone)]
 pub(crate) enum Found {
     Limit(Limit),
-    /// The outcome at the lowest load.
+    /// The checks fail at every load. Holds the outcome at the lowest load tried.
     Fails(PointOutcome),
-    /// The outcome at the highest load, and why a higher one could not be simulated.
+    /// The checks pass at every load tried. Holds the outcome at the highest, and the reason if a higher load could not
+    /// be simulated.
     Passes(PointOutcome, Option<String>),
 }
 
 #[derive(Clone)]
 pub(crate) struct Limit {
-    /// The highest load that passes, and the next on the grid.
+    /// The outcome at the highest passing load. `above` is the outcome at the next higher load, which fails.
     pub(crate) below: PointOutcome,
     pub(crate) above: PointOutcome,
-    /// The multiples of today's load that certainly pass and certainly fail.
+    /// The limit's confidence interval: the multiples of the current load at which the checks pass (`low`) and fail
+    /// (`high`) with statistical significance.
     pub(crate) low: Option<f64>,
     pub(crate) high: Option<f64>,
     pub(crate) replications: u32,
 }
 
 impl Limit {
-    /// The multiple of today's load at which the margin is zero.
+    /// Estimates the multiple of the current load at which the checks only just pass, by interpolating between the
+    /// passing and failing loads.
     pub(crate) fn factor(&self) -> f64 {
         let left = self.below.trial.margin();
         let beyond = self.above.trial.margin();
@@ -116,7 +120,7 @@ impl Limit {
     }
 }
 
-/// A search with fixed overrides.
+/// A search for the highest passing load, with the overrides `set` applied to every run.
 pub(crate) struct Search<'a> {
     pub(crate) system: &'a System<'a>,
     pub(crate) grid: &'a Grid,
@@ -151,7 +155,8 @@ impl Search<'_> {
         })
     }
 
-    /// Finds the limit and its interval. `best` always has the latest result, in case the work is stopped.
+    /// Finds the highest passing load and its confidence interval. `best` always holds the latest result, in case the
+    /// search is interrupted.
     pub(crate) fn precisely(&self, best: &mut Option<Found>) -> Result<(), Halt> {
         let fixed = self.system.question.replications;
         let mut from = 1.0;
@@ -164,7 +169,8 @@ impl Search<'_> {
             let is_certain = last.trial.is_certain();
             from = last.factor;
             if let Found::Limit(limit) = found {
-                // Two replications can agree by chance.
+                // Do not look for a confidence interval with only the initial replications (-1 steps), because two can
+                // agree by chance.
                 let steps = if replications >= most {
                     INTERVAL_STEPS_MAX
                 } else if replications > INITIAL_REPLICATIONS {
@@ -208,7 +214,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_limit_is_located_from_every_start() {
+    fn search_finds_the_highest_passing_load_from_any_starting_point() {
         let grid = Grid::new(0.15, 1_000.0);
         let first = *grid.range.start();
         let last = *grid.range.end();

@@ -1,4 +1,4 @@
-//! Scales the load of workloads, as overrides.
+//! Builds the scenario overrides that scale the load of workloads.
 
 use language::schema::{Scenario, Workload};
 use language::text::{self, did_you_mean, key};
@@ -8,7 +8,7 @@ use sim_core::{Rate, Ratio, SimDuration, Time};
 use crate::runner::Error;
 use crate::trial::Trial;
 
-/// The workloads whose load changes.
+/// The workloads that a capacity analysis scales.
 pub(crate) struct Load<'a> {
     scenario: &'a Scenario,
     workloads: Vec<(&'a String, &'a Workload)>,
@@ -29,7 +29,8 @@ impl<'a> Load<'a> {
         }
     }
 
-    /// The kind and the name of the subject whose metrics describe these workloads.
+    /// The (kind, name) under which to look up metrics for these workloads: the workload if there is only one, or else
+    /// the whole run.
     pub(crate) fn subject(&self) -> (&'static str, &str) {
         if let [(name, _)] = self.workloads[..] { ("workload", name) } else { ("run", "") }
     }
@@ -53,8 +54,8 @@ impl<'a> Load<'a> {
         self.workloads.iter().filter_map(scale).collect()
     }
 
-    /// The overrides that hold each workload at `factor` times its peak rate. An `overload` raises that to another
-    /// multiple, from a time and for a duration. `None` unless every workload has a rate.
+    /// Returns overrides that give each workload a constant rate of `factor` times its peak. `overload` adds a spike,
+    /// given as (multiple of the peak, start, duration). `None` unless every workload has a `rate`.
     pub(crate) fn held(&self, factor: f64, overload: Option<(f64, SimDuration, SimDuration)>) -> Option<Vec<String>> {
         let hold = |(name, workload): (&String, &Workload)| {
             let peak = self.peak(workload.rate.as_ref()?);
@@ -119,7 +120,7 @@ fn scaled(profile: &Profile, factor: f64) -> Profile {
     profile
 }
 
-/// A profile as the value of an override.
+/// Formats a load profile on one line, for use as the value of an override.
 fn written(profile: &Profile) -> String {
     match profile {
         Profile::Constant(rate) => rate.to_string(),

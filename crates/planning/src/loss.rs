@@ -1,4 +1,4 @@
-//! The losses of a pod, node or zone that a system must survive, as overrides.
+//! Builds the scenario overrides that simulate losing a pod, node or zone during a capacity analysis.
 
 use language::schema::{During, Scenario};
 use language::text::key;
@@ -7,7 +7,8 @@ use sim_core::SimDuration;
 use crate::question::Survive;
 use crate::runner::Error;
 
-/// The time in which a lost node is detected and its pods leave the load balancers. It is not measured.
+/// The time allowed for a lost node to be detected and its pods to leave the load balancers. It is excluded from the
+/// metrics.
 pub(crate) const SETTLING: SimDuration = SimDuration::from_secs(90);
 /// The maximum measured time after [`SETTLING`]. Any later, Kubernetes would replace the pods of the lost nodes.
 pub(crate) const MEASURED_MAX: SimDuration = SimDuration::from_secs(180);
@@ -81,7 +82,8 @@ impl Loss {
     }
 }
 
-/// Whether nothing in a scenario is tied to a time, so that it can be lengthened by [`SETTLING`].
+/// Whether a scenario has no timed events or checks, so that it can be lengthened by [`SETTLING`] without changing its
+/// meaning.
 pub(crate) fn can_settle(scenario: &Scenario) -> bool {
     scenario.faults.is_empty()
         && scenario.actions.is_empty()
@@ -89,7 +91,7 @@ pub(crate) fn can_settle(scenario: &Scenario) -> bool {
         && scenario.expect.iter().all(|check| check.during == During::Whole)
 }
 
-/// The overrides that leave the detection of a loss out of the measured time.
+/// Returns overrides that extend the warm-up to cover the time taken to detect a lost node or zone.
 pub(crate) fn settling(scenario: &Scenario) -> Vec<String> {
     let warm_up = scenario.warm_up.max(SETTLING);
     let measured = scenario.duration - scenario.warm_up;

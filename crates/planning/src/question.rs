@@ -14,20 +14,20 @@ use sim_core::{Rate, Ratio};
 
 /// The relative precision of a load limit, unless another is requested.
 const DEFAULT_PRECISION: f64 = 0.03;
-/// The default of [`Question::cap`].
+/// The default maximum number of replications per load: see [`Question::cap`].
 const DEFAULT_CAP: u32 = 200;
 
 /// A scenario, and the settings of the search for its capacity.
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct Question {
-    /// The only workload whose load changes. By default all scale together.
+    /// The name of the only workload to scale. By default all workloads scale together.
     pub workload: Option<String>,
     /// The loss of a pod, node or zone under which the checks must still pass.
     pub survive: Option<Survive>,
     /// The load for which to size the system.
     pub target: Option<Target>,
-    /// The half-width of the limit's interval at which the search ends, relative to the limit.
+    /// The search ends once the confidence interval of the maximum load has this relative half-width.
     pub precision: Ratio,
     /// A fixed number of replications for each load. By default they are added until `precision` is reached.
     pub replications: Option<u32>,
@@ -38,19 +38,19 @@ pub struct Question {
     pub(crate) folder: PathBuf,
     pub(crate) loaded: Loaded,
     pub(crate) has_default_checks: bool,
-    /// The services whose CPU request the file states. The others have one only by default.
+    /// The services that set `pod.cpu` explicitly in the file, instead of using the default CPU request.
     pub(crate) with_requests: BTreeSet<String>,
 }
 
-/// What the system must survive.
+/// The kind of failure under which the checks must still pass in a capacity analysis.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Survive {
-    /// Any one replica.
+    /// The loss of any one replica.
     Pod,
-    /// One node of any service.
+    /// The loss of one node that hosts a replica of any service.
     Node,
-    /// Any one availability zone.
+    /// The loss of any one availability zone.
     Zone,
 }
 
@@ -79,7 +79,8 @@ impl FromStr for Target {
 }
 
 impl Question {
-    /// Reads a scenario file or a built-in scenario with `overrides`. One without checks gets a default SLO.
+    /// Reads a scenario file or a built-in scenario, and applies `overrides`. A scenario without checks gets a default
+    /// SLO.
     ///
     /// # Errors
     ///

@@ -18,7 +18,7 @@ use crate::trial::Trial;
 
 const WINDOW: SimDuration = SimDuration::from_secs(60);
 const OVERLOAD: SimDuration = SimDuration::from_secs(10);
-/// The time from the end of the overload to the second window.
+/// The time allowed for recovery: from the end of the overload until the system is measured again.
 const WITHIN: SimDuration = SimDuration::from_secs(300);
 /// The overload as a multiple of the load that saturates the busiest service.
 const OVERLOAD_FACTOR: f64 = 2.0;
@@ -28,18 +28,20 @@ const ERROR_POINTS_MAX: f64 = 5.0;
 const LATENCY_FACTOR_MAX: f64 = 4.0;
 /// A queue counts as draining if the final latency is below this fraction of the latency halfway through the recovery.
 const DRAINING: f64 = 0.95;
-/// A system is metastable if it recovers only below this fraction of its limit. Closer to the limit, even a stable
-/// system can fail these tests by chance.
+/// A system is reported as metastable if it recovers from overload only below this fraction of its maximum load. Closer
+/// to that maximum, even a stable system can fail the recovery test by chance.
 const METASTABLE: f64 = 0.9;
 const REPLICATIONS: u32 = 3;
-/// The overload is sized as if the busiest service had at least this utilisation at the limit.
+/// When sizing the test overload, the busiest service's utilisation is taken as at least this fraction. This caps the
+/// size of the overload.
 const UTILISATION_MIN: f64 = 0.25;
-/// The search for the recovery limit ends this factor below the load limit.
+/// The search for a load at which the system recovers goes no lower than the maximum load divided by this factor.
 const SEARCH_RANGE: f64 = 32.0;
 /// The search for the recovery limit first lowers the load by this factor.
 const FIRST_STRIDE: f64 = 1.2;
 
-/// Returns the recovery limit, or why it cannot be measured. `rate` is that of today's load.
+/// Finds the highest load at which the system recovers from a short overload, or the reason why it cannot be measured.
+/// `rate` is the scenario's current request rate.
 pub(crate) fn find(
     system: &System<'_>,
     grid: &Grid,
@@ -87,7 +89,8 @@ pub(crate) fn find(
     }))
 }
 
-/// The overrides that leave the overload as the only event, and measure the three windows. The first begins at `start`.
+/// Returns overrides that remove all other events and measure errors and latency in three windows: before the overload
+/// (from `start`), halfway through recovery, and after it.
 fn drill(start: SimDuration) -> Vec<String> {
     let later = start + WINDOW + OVERLOAD + WITHIN;
     let checks = [start, later - WITHIN / 2, later].map(|from| {

@@ -1,4 +1,5 @@
-//! The answer to a [`Question`](crate::Question). It is serialised as the output of `gameday capacity --format json`.
+//! The result of a capacity analysis (a [`Question`](crate::Question)), serialised as the output of `gameday capacity
+//! --format json`.
 //!
 //! Rates are in requests per second, at the peak of the load.
 
@@ -10,51 +11,52 @@ use serde::{Deserialize, Serialize};
 pub struct Capacity {
     /// The name of the scenario.
     pub scenario: String,
-    /// Whether a limit was found.
+    /// Whether a maximum load was found, or the checks pass or fail at every load.
     pub status: Status,
     /// The highest rate at which the checks pass. It is 0 if they fail at any load, and absent if no limit was found.
     pub max_rate: Option<f64>,
     /// The highest rate at which the checks pass beyond sampling error, if one was found.
     pub max_rate_low: Option<f64>,
-    /// The lowest rate at which they fail beyond sampling error, if one was found.
+    /// The lowest rate at which the checks fail beyond sampling error, if one was found.
     pub max_rate_high: Option<f64>,
     /// The name of the service or component that sets the limit.
     pub bottleneck: Option<String>,
-    /// Today's rate.
+    /// The scenario's current request rate, before scaling.
     pub rate: f64,
     /// `max_rate` divided by `rate`, minus 1.
     pub headroom: Option<f64>,
     /// The lowest and the highest rate that were tried.
     pub tried: (f64, f64),
-    /// The checks just above the limit or, without one, at the last load that was tried.
+    /// The check results just above the maximum load or, if no maximum was found, at the last load tried.
     pub checks: Vec<CheckValue>,
     /// Whether the scenario has no checks, so that a default SLO was used.
     pub default_checks: bool,
-    /// The loss that sets the limit, such as "zone 1 of europe". If no load passes, every loss that fails by itself.
+    /// The pod, node or zone loss that determines the maximum load, such as "zone 1 of europe". If no load passes,
+    /// every loss that alone makes the checks fail.
     pub worst_losses: Vec<String>,
     /// The first bottleneck, followed by the one that appears once the first has more capacity.
     pub bottlenecks: Vec<Bottleneck>,
-    /// The limit of recovery after an overload.
+    /// The highest load at which the system recovers by itself from a short overload.
     pub recovery: Option<Recovery>,
-    /// The cheapest sizes for the target load.
+    /// The cheapest replica counts and other capacity settings that handle the target load.
     pub sizing: Option<Sizing>,
-    /// How the answer depends on the values that are marked as guesses.
+    /// How the result depends on the values marked `// guess`.
     pub guesses: Option<Guesses>,
     /// The metrics at a range of loads, in ascending order.
     pub curve: Vec<CurvePoint>,
     /// Caveats about the result, as complete sentences.
     pub notes: Vec<String>,
-    /// The replications of each load around the limit.
+    /// The number of replications run for each load near the maximum.
     pub replications: u32,
-    /// The runs that were needed to find the limit.
+    /// The number of simulation runs needed to find the maximum load.
     pub limit_runs: u64,
     /// The total number of simulation runs.
     pub runs: u64,
-    /// Whether the work was stopped before all parts of the answer were known.
+    /// Whether the analysis was interrupted, so that these results are incomplete.
     pub stopped_early: bool,
 }
 
-/// The outcome of the search for a limit.
+/// The outcome of the search for the highest load at which the checks pass.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
@@ -65,16 +67,16 @@ pub enum Status {
     FailsAtAnyLoad,
     /// The checks pass even at the highest load that was tried.
     PassesAtEveryLoad,
-    /// The work was stopped too early.
+    /// The analysis was interrupted before the search had a result.
     #[default]
     Unknown,
 }
 
-/// A check at one load.
+/// The result of one check at one load level.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct CheckValue {
-    /// What it requires, such as "users SLO within 500ms at least 99%".
+    /// A description of the check, such as "users SLO within 500ms at least 99%".
     pub check: String,
     /// The observed value, if there is one.
     pub value: Option<f64>,
@@ -96,15 +98,18 @@ pub struct CheckValue {
 pub struct Bottleneck {
     /// The name of the service or component.
     pub name: String,
-    /// The rate at which it makes the checks fail, once the bottlenecks before it have more capacity.
+    /// The request rate at which this bottleneck makes the checks fail, after any earlier bottlenecks have been given
+    /// more capacity.
     pub rate: f64,
-    /// The root cause of the incident just above that rate, if it is at this part or this part is idle.
+    /// The root cause of the incident just above `rate`. Given only if it lies in this service or component, or if
+    /// `is_idle` is true.
     pub cause: Option<String>,
-    /// The percentage of its workers or CPU that is busy at that rate, whichever is higher.
+    /// The bottleneck's worker or CPU utilisation at `rate`, whichever is higher, in percent.
     pub utilisation: Option<f64>,
     /// Whether the utilisation is so low that something other than workers or CPU must be the limit.
     pub is_idle: bool,
-    /// Whether more replicas, connections or partitions of it raised the limit. Absent if it has no such setting.
+    /// Whether giving this bottleneck more replicas, connections or partitions raised the maximum load. Absent if it
+    /// has no such setting.
     pub is_confirmed: Option<bool>,
 }
 
@@ -126,7 +131,7 @@ pub struct Recovery {
     pub cause: Option<String>,
 }
 
-/// The cheapest sizes that were found for a target load.
+/// The cheapest capacity settings, such as replica and node counts, that were found to handle a target load.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct Sizing {
@@ -134,17 +139,19 @@ pub struct Sizing {
     pub rate: f64,
     /// Whether the checks pass with `set`, on seeds that the search did not use.
     pub is_confirmed: bool,
-    /// The settings to change. Empty if no size passes, or if today's are the cheapest.
+    /// The settings to change. Empty if no configuration passes the checks, or if the current one is already the
+    /// cheapest.
     pub changes: Vec<Change>,
     /// The changes as arguments of `--set`.
     pub set: Vec<String>,
     /// The arguments of `--set` that raise the load to the target.
     pub load: Vec<String>,
-    /// The cost before and after the changes. Absent if no size passes.
+    /// The cost before and after the changes. Absent if no configuration passes the checks.
     pub cost: Option<Cost>,
-    /// The checks on the fresh seeds or, if no size passes, with the largest sizes that were tried.
+    /// The check results on seeds that the search did not use or, if no configuration passes, for the largest one
+    /// tried.
     pub checks: Vec<CheckValue>,
-    /// If no size passes, the root cause that remains with the largest sizes.
+    /// If no configuration passes the checks, the root cause that remains in the largest one tried.
     pub obstacle: Option<String>,
 }
 
@@ -154,19 +161,20 @@ pub struct Sizing {
 pub struct Change {
     /// The path of the setting.
     pub path: String,
-    /// Today's value.
+    /// The setting's current value in the scenario.
     pub from: String,
     /// The new value.
     pub to: String,
 }
 
-/// What a system costs.
+/// The cost of a system before and after resizing.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct Cost {
-    /// The first of these that the scenario defines: "$/h", "nodes", "cores" that pods request, or "replicas".
+    /// The unit of cost. It is the first that the scenario supports of "$/h", "nodes", "cores" (requested by pods) and
+    /// "replicas".
     pub unit: &'static str,
-    /// The cost with today's sizes and load.
+    /// The cost of the unchanged scenario at its current load.
     pub today: f64,
     /// The cost with the new sizes, at the target load.
     pub sized: f64,
@@ -178,23 +186,24 @@ pub struct Cost {
 pub struct Guesses {
     /// The number of lines that are marked as guesses.
     pub count: usize,
-    /// How many of them were varied. The others have no time or size, or were beyond the budget.
+    /// The number of guessed lines that were varied. The others contain no duration or count, or exceeded the limit on
+    /// varied lines.
     pub varied: usize,
     /// The guesses that change the result.
     pub decisive: Vec<GuessEffect>,
 }
 
-/// A guess that changes the answer.
+/// A guessed value that changes the capacity result when it is halved or doubled.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct GuessEffect {
-    /// Its line in the scenario, from 1.
+    /// The line number of the guess in the scenario, counted from 1.
     pub line: usize,
-    /// The text of that line.
+    /// The text of the line that contains the guess.
     pub text: String,
-    /// Whether the effect appears when it is doubled. Otherwise it appears when it is halved.
+    /// True if doubling the guess changes the result, and false if halving it does.
     pub is_doubled: bool,
-    /// Whether the system then takes less load than the answer says. Otherwise it takes more.
+    /// True if varying the guess lowers the system's capacity, and false if it raises it.
     pub is_worse: bool,
 }
 

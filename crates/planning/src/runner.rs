@@ -1,4 +1,4 @@
-//! Runs trials through the store of a study, each at most once.
+//! Runs variants of a scenario, caching the results in a study's store so that each is simulated at most once.
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
@@ -27,7 +27,8 @@ pub struct Runner<'a> {
 }
 
 impl<'a> Runner<'a> {
-    /// Runs on rayon's current threads until `stop` is set. `()` is a store that keeps nothing, and ignores progress.
+    /// Creates a runner that uses the current rayon thread pool until `stop` is set. Pass `&()` as `store` to keep no
+    /// results, or as `progress` to report none.
     pub fn new(store: &'a dyn Store, progress: &'a dyn Progress, stop: &'a AtomicBool) -> Runner<'a> {
         Runner { store, progress, stop }
     }
@@ -37,7 +38,7 @@ impl<'a> Runner<'a> {
 #[derive(Debug)]
 #[non_exhaustive]
 pub enum Error {
-    /// The question does not fit the scenario. The text says why.
+    /// The requested analysis does not apply to the scenario. Holds the reason.
     Unsuitable(String),
     /// The store cannot be written.
     Store(io::Error),
@@ -63,7 +64,7 @@ impl fmt::Display for Error {
 
 impl std::error::Error for Error {}
 
-/// Why the work ends early.
+/// Why an analysis ended early: it was interrupted, or the results store failed.
 pub(crate) enum Halt {
     Stopped,
     Store(io::Error),
@@ -85,7 +86,7 @@ impl<'a> TrialRunner<'a> {
         self.runs.get()
     }
 
-    /// Fails if the work has been stopped.
+    /// Returns `Halt::Stopped` if the stop flag is set.
     pub(crate) fn check_stop(&self) -> Result<(), Halt> {
         if self.runner.stop.load(Ordering::Relaxed) { Err(Halt::Stopped) } else { Ok(()) }
     }

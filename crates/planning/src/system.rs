@@ -1,6 +1,8 @@
-//! Tests a scenario at a given load and with given overrides, under the worst of the losses that it must survive.
+//! Tests a scenario at a given load and with given overrides, under the worst pod, node or zone loss that it must
+//! survive.
 //!
-//! A search uses only the losses that have proved to matter, and [tests the others](System::add_worst_loss) at its result.
+//! To save runs, a search simulates only the losses found to matter so far, and [checks the remaining
+//! losses](System::add_worst_loss) once it has a result.
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -14,11 +16,11 @@ use crate::question::Question;
 use crate::runner::{Halt, TrialRunner};
 use crate::trial::Trial;
 
-/// The number of replications in the first trial of a point.
+/// The number of replications with which each load and configuration is first tested.
 pub(crate) const INITIAL_REPLICATIONS: u32 = 2;
 /// The limit on replications × (services + workloads), because all replications of a trial are in memory together.
 const SIZE_MAX: usize = 2_000;
-/// The number of requests beyond which a trial gets no more replications.
+/// Replications are added to a test only until they total this many requests.
 const REQUESTS_MAX: f64 = 3e6;
 /// An uncertain test is repeated with this many times the replications.
 pub(crate) const REPLICATION_GROWTH: u32 = 4;
@@ -36,7 +38,7 @@ impl Point {
     }
 }
 
-/// The trial of a point under its worst loss.
+/// The result of testing one load and configuration under its worst pod, node or zone loss.
 #[derive(Clone)]
 pub(crate) struct PointOutcome {
     pub(crate) factor: f64,
@@ -51,7 +53,7 @@ pub(crate) struct System<'a> {
     pub(crate) runner: &'a TrialRunner<'a>,
     pub(crate) load: &'a Load<'a>,
     pub(crate) losses: Vec<Loss>,
-    /// The losses that searches use.
+    /// The pod, node or zone losses found to matter so far. Searches simulate only these.
     pub(crate) active: RefCell<Vec<Loss>>,
 }
 
@@ -60,7 +62,8 @@ impl<'a> System<'a> {
         &self.question.loaded.scenario
     }
 
-    /// Whether the detection of a lost node or zone is left out, with every workload held at its peak rate.
+    /// Whether runs measure only the steady state after a lost node or zone has been detected, with every workload held
+    /// at its peak rate.
     pub(crate) fn settles(&self) -> bool {
         self.losses.iter().any(Loss::is_fault)
             && loss::can_settle(self.scenario())
@@ -77,20 +80,21 @@ impl<'a> System<'a> {
             .unwrap_or(by_size.min(by_requests).max(*replications).min(self.question.cap).max(INITIAL_REPLICATIONS))
     }
 
-    /// The overrides of a point under a loss.
+    /// Returns the scenario overrides for the load and settings of `point`, combined with a pod, node or zone `loss`.
     pub(crate) fn overrides(&self, point: &Point, loss: &Loss) -> Vec<String> {
         let mut all = match self.load.held(point.factor, None).filter(|_| self.settles()) {
             Some(held) => [held, loss::settling(self.scenario())].concat(),
             None => self.load.scaled(point.factor),
         };
         all.extend(point.set.iter().cloned());
-        // The point may change the number of replicas, of which one is lost.
+        // Apply the point's overrides before removing a replica, because they may change the replica count.
         let resized = matches!(loss, Loss::Pod(..)).then(|| self.template.load(&point.set).ok()).flatten();
         all.extend(loss.overrides(resized.as_ref().map_or(self.scenario(), |loaded| &loaded.scenario)));
         all
     }
 
-    /// The outcome of each point under each of `losses`, point by point.
+    /// Simulates each configuration in `points` under each of `losses`. The outcomes are ordered by point, then by
+    /// loss.
     pub(crate) fn test_each(
         &self,
         points: &[Point],
@@ -108,7 +112,8 @@ impl<'a> System<'a> {
         Ok(cases().zip(trials).map(outcome).collect())
     }
 
-    /// The outcome of each point under the worst of the active losses.
+    /// Simulates each configuration in `points` under the active pod, node or zone losses, and returns its worst
+    /// outcome.
     pub(crate) fn test_all(&self, points: &[Point], replications: u32) -> Result<Vec<PointOutcome>, Halt> {
         let active = self.active.borrow();
         Ok(self.test_each(points, &active, replications)?.chunks(active.len()).map(worst).collect())
@@ -118,7 +123,8 @@ impl<'a> System<'a> {
         Ok(self.test_all(std::slice::from_ref(point), replications)?.remove(0))
     }
 
-    /// Tests a point with more and more replications, up to `most`, until its verdict is certain.
+    /// Tests the configuration `point` with increasing replications, up to `most`, until its pass or failure is
+    /// statistically significant.
     pub(crate) fn decide(&self, point: &Point, most: u32) -> Result<PointOutcome, Halt> {
         let mut replications = INITIAL_REPLICATIONS;
         loop {
@@ -131,8 +137,8 @@ impl<'a> System<'a> {
         }
     }
 
-    /// Tests `point` under the losses that are not active. If the worst of them fails, or if none is active yet, it
-    /// becomes active. Returns whether it did.
+    /// Tests `point` under the pod, node or zone losses that searches do not yet simulate. Adds the worst to `active`
+    /// if it fails the checks or `active` is empty. Returns whether a loss was added.
     pub(crate) fn add_worst_loss(&self, point: &Point, replications: u32) -> Result<bool, Halt> {
         let others: Vec<Loss> =
             self.losses.iter().filter(|loss| !self.active.borrow().contains(loss)).cloned().collect();
@@ -146,7 +152,8 @@ impl<'a> System<'a> {
     }
 }
 
-/// A certain failure is worst, then any failure, then an uncertain pass. The margin decides between equals.
+/// Returns the worst outcome: a statistically significant failure, then any failure, then an uncertain pass. Ties go to
+/// the smallest margin.
 fn worst(outcomes: &[PointOutcome]) -> PointOutcome {
     let rank = |PointOutcome { trial, .. }: &PointOutcome| (trial.passes(), trial.passes() == trial.is_certain());
     let order = |a: &&PointOutcome, b: &&PointOutcome| {

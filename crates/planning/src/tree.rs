@@ -9,25 +9,25 @@ const INDENT: &str = "    ";
 /// A value, with its key if it is a field or a map entry.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Item {
-    /// The key without quotes. Empty for an element.
+    /// The field name or map key, without quotes. Empty for a list element.
     pub(crate) name: String,
-    /// The line on which it starts, from 1.
+    /// The line on which this value starts, counted from 1.
     pub(crate) line: usize,
     /// The key as it is written.
     key: String,
     /// The comment lines above the item. `mark` is the comment at the end of its last line.
     comments: Vec<String>,
     mark: String,
-    /// Whether it or a value around it is marked as a guess.
+    /// Whether this value, or one that contains it, is marked `// guess`.
     is_guess: bool,
     /// The value as it is written. `None` once a member has been edited.
     text: Option<String>,
-    /// Up to and including the opening bracket. Empty for a value without brackets.
+    /// The text up to and including the opening bracket, such as `Hpa(`. Empty for a value without brackets.
     opening: String,
     members: Vec<Item>,
 }
 
-/// A text, with the end and the trailing comment of each line.
+/// A source text, with the end offset and the trailing comment of each line.
 struct Lines<'a>(&'a str, Vec<(usize, &'a str)>);
 
 impl<'a> Lines<'a> {
@@ -45,7 +45,7 @@ impl<'a> Lines<'a> {
         self.1.partition_point(|(end, _)| *end <= offset)
     }
 
-    /// The value at `span`, which is valid RON.
+    /// Parses the value at `span`, which must be valid RON, into a tree node.
     fn item(&self, span: Range<usize>, is_in_guess: bool) -> Item {
         let text = &self.0[span.clone()];
         let [first, last] = [span.start, span.end - 1].map(|offset| self.at(offset));
@@ -97,7 +97,7 @@ impl Item {
         Ok(Item { comments, ..Lines::new(source.text()).item(whole, false) })
     }
 
-    /// The value that is written as `text`, which must be RON.
+    /// Parses `text`, which must be a valid RON value.
     pub(crate) fn new(text: &str) -> Item {
         Lines::new(text).item(0..text.len(), false)
     }
@@ -106,12 +106,12 @@ impl Item {
         Item::new(&format!("{text:?}"))
     }
 
-    /// The same value, marked as a guess.
+    /// Returns this value with a `// guess` comment.
     pub(crate) fn guessed(self) -> Item {
         Item { mark: GUESS.to_owned(), is_guess: true, ..self }
     }
 
-    /// The same key and brackets, without members.
+    /// Returns an empty container with this item's key and brackets.
     pub(crate) fn emptied(&self) -> Item {
         let name = self.name.clone();
         let key = self.key.clone();
@@ -123,7 +123,7 @@ impl Item {
         self.is_guess
     }
 
-    /// Whether it or any part of it is a guess.
+    /// Whether this value, or any value nested in it, is marked `// guess`.
     pub(crate) fn has_guess(&self) -> bool {
         self.is_guess || self.members.iter().any(Item::has_guess)
     }
@@ -133,12 +133,12 @@ impl Item {
         &self.opening
     }
 
-    /// Whether it is a struct or a map.
+    /// Whether this value is a struct or a map.
     pub(crate) fn has_keys(&self) -> bool {
         self.opening.ends_with(['(', '{']) && self.members.iter().all(|member| !member.key.is_empty())
     }
 
-    /// The content of a string, with its escapes.
+    /// If this value is a string literal, returns the text between its quotes, without unescaping it.
     pub(crate) fn as_str(&self) -> Option<&str> {
         self.text.as_deref()?.strip_prefix('"')?.strip_suffix('"')
     }
@@ -153,7 +153,8 @@ impl Item {
 
     pub(crate) fn members_mut(&mut self) -> &mut Vec<Item> {
         if !self.opening.is_empty() && self.text.take().is_some() {
-            // The members on its last line have the mark of that line too.
+            // Drop the trailing comment if the last member has the same one, from the shared line, so that it is not
+            // written twice.
             if self.members.last().is_some_and(|last| last.mark == self.mark) {
                 self.mark.clear();
             }
@@ -169,7 +170,7 @@ impl Item {
         path.iter().try_fold(self, |item, name| item.get(name))
     }
 
-    /// The members of the member `name`; none if it is missing.
+    /// Returns the children of the field `name`, or an empty slice if it is missing.
     pub(crate) fn all(&self, name: &str) -> &[Item] {
         self.get(name).map_or(&[], Item::members)
     }
@@ -179,7 +180,7 @@ impl Item {
         path.iter().try_fold(self, |item, name| item.members_mut().iter_mut().find(|member| member.name == *name))
     }
 
-    /// The member `name`, which is added as `empty` if it is missing.
+    /// Returns the field `name`, first setting it to the RON text `empty` if it is missing or `None`.
     pub(crate) fn entry(&mut self, name: &str, empty: &str) -> &mut Item {
         if self.get(name).is_none_or(|member| member.is("None")) {
             self.set(name, Item::new(empty));
@@ -201,7 +202,7 @@ impl Item {
         }
     }
 
-    /// Gives the member `name` the value that it has in `other`, or removes it if that has none.
+    /// Copies the field `name` from `other`, or removes it here if `other` does not have it.
     pub(crate) fn copy(&mut self, name: &str, other: &Item) {
         match other.get(name) {
             Some(value) => self.set(name, value.clone()),
@@ -220,8 +221,8 @@ impl Item {
         (self.name, self.key) = (name.to_owned(), format!("{name:?}"));
     }
 
-    /// Replaces each string and each key of a map for which `renamed` has another text. The names of endpoints and
-    /// workloads stay, and so does the metadata.
+    /// Replaces every string and map key for which `renamed` returns a new name. Endpoint names, workload names and
+    /// `metadata` are left unchanged.
     pub(crate) fn replace_names(&mut self, renamed: &dyn Fn(&str) -> Option<String>) {
         let is_renamed =
             |item: &Item| item.as_str().into_iter().chain([&*item.name]).any(|name| renamed(name).is_some());
@@ -298,7 +299,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_edit_keeps_comments_and_marks() {
+    fn editing_a_value_preserves_comments_and_guess_markers() {
         let text = "// Top.\nScenario(\n    // Above.\n    a: (b: 1, c: \"x // y\"), // guess\n    d: [1,  2],\n)\n";
         let mut root = Item::parse(&Source::new("", text)).unwrap();
         assert_eq!(root.file(), text);

@@ -10,7 +10,8 @@ use sim_core::results::{Check, Results, Verdict};
 use crate::load;
 use crate::results::CheckValue;
 
-/// The metrics that are kept, by the kind of their subject, besides the harm of the run.
+/// The metrics that a trial stores for the run, each workload, each service and the cluster. The run's harm metrics are
+/// stored too.
 const KEPT: [(&str, &[&str]); 4] = [
     ("run", &["requests", "rate", "unfinished", "good_share", "latency.mean", "latency.p50", "latency.p99"]),
     ("workload", &["requests", "unfinished", "rate", "good_share", "latency.p50", "latency.p99"]),
@@ -23,9 +24,11 @@ const SATURATED: f64 = 90.0;
 const GROWTH: f64 = 1.5;
 /// The number of intervals into which a run is split. The busiest interval gives the peak CPU use.
 const PARTS: usize = 10;
-/// Excess requests in flight are noise up to the square root of all requests, divided by this.
+/// Excess in-flight requests at the end of a run count as noise up to the square root of the total request count,
+/// divided by this value.
 const BACKLOG_NOISE_DIVISOR: f64 = 2.0;
-/// A growing backlog is certain above this multiple of the noise.
+/// A growing backlog is statistically significant if the excess in-flight requests exceed this multiple of the noise
+/// level.
 const CERTAIN_BACKLOG: f64 = 2.0;
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -33,9 +36,9 @@ pub(crate) struct Trial {
     pub(crate) checks: Vec<CheckValue>,
     /// Why the variant is invalid, or exceeded a limit of the simulator.
     pub(crate) error: Option<String>,
-    /// The part and the description of each cause of the worst incident, root cause first.
+    /// The causes of the worst incident, root cause first, as (where it occurred, description).
     pub(crate) causes: Vec<(String, String)>,
-    /// Kind, subject, name and value.
+    /// The stored metrics, as (kind of owner such as "service", owner's name, metric name, value).
     metrics: Vec<(String, String, String, f64)>,
 }
 
@@ -48,7 +51,8 @@ impl Trial {
         if let Some(error) = overload {
             return Trial::failed(error);
         }
-        // The violated guarantees of stores come before the scenario's own checks.
+        // The results begin with implicit checks for violated data store guarantees. Pair those with `None`, so that
+        // the rest line up with `expect`.
         let implicit = results.checks.len().saturating_sub(scenario.expect.len());
         let expectations = std::iter::repeat_n(None, implicit).chain(scenario.expect.iter().map(Some));
         let checks = results.checks.iter().zip(expectations).map(|(check, expect)| judge(check, expect)).collect();
@@ -74,8 +78,8 @@ impl Trial {
         ["utilisation", "cpu"].iter().filter_map(|name| self.metric("service", service, name)).reduce(f64::max)
     }
 
-    /// The services with their utilisation, the busiest first. Workers also wait for other services, so on a tie CPU
-    /// counts for more.
+    /// The services with their utilisation, busiest first. In a tie, CPU utilisation ranks above worker utilisation,
+    /// because workers may only be waiting for other services.
     pub(crate) fn busiest(&self) -> Vec<(&str, f64)> {
         let loads =
             self.metrics.iter().filter(|entry| entry.0 == "service" && ["utilisation", "cpu"].contains(&&*entry.2));
@@ -106,7 +110,8 @@ impl Trial {
         if self.error.is_some() { f64::MIN } else { self.checks.iter().map(own).fold(1.0, f64::min) }
     }
 
-    /// A failed check if the system falls behind. A short run can end before that violates any other check.
+    /// Returns a failed check if requests are piling up. A short run can end before the backlog violates any other
+    /// check.
     fn growing_backlog(&self) -> Option<CheckValue> {
         let of_run = |name| self.metric("run", "", name);
         // By Little's law, a steady system ends with about this many requests in flight.
@@ -124,7 +129,7 @@ impl Trial {
     }
 }
 
-/// Whether the requests in all services still increase late in the first replication.
+/// Whether the total number of requests in the services is still growing late in the first replication.
 fn piles_up(results: &Results) -> bool {
     let columns =
         || results.series("queue").into_iter().flat_map(|series| &series.groups).flat_map(|group| &group.values);
@@ -142,7 +147,8 @@ fn judge(check: &Check, expect: Option<&Expect>) -> CheckValue {
     let margin = margin_of(check.value);
     let passes =
         check.verdict == Verdict::Pass || check.verdict != Verdict::Fail && margin.is_some_and(|margin| margin > 0.0);
-    // A run with an incident fails by its observed value, even if the interval includes the limit.
+    // Treat a failure as uncertain if part of its confidence interval would pass. A run with an incident is failed on
+    // its observed value alone.
     let could_pass = [check.low, check.high].into_iter().filter_map(margin_of).any(|margin| margin > 0.0);
     let is_certain = match check.verdict {
         Verdict::Pass => true,

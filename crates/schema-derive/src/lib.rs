@@ -53,7 +53,8 @@ pub fn json_schema(input: TokenStream) -> TokenStream {
     expanded.into()
 }
 
-/// The type with an unused const parameter, and with the schema name and the defaults of the original.
+/// Copies a type definition and makes it generic by adding an unused const parameter. The copy keeps the original's
+/// schema name and defaults.
 fn generic_copy(mut copy: DeriveInput) -> syn::Result<DeriveInput> {
     if !copy.generics.params.is_empty() {
         return Err(syn::Error::new_spanned(copy.generics, "use schemars::JsonSchema for a generic type"));

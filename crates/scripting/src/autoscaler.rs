@@ -18,7 +18,7 @@ pub(crate) struct Scaling {
     script: Instance,
     bounds: Bounds,
     period: SimDuration,
-    /// The variable of each signal.
+    /// The name of the script variable that receives each scaling signal.
     signals: Vec<String>,
     looks_at_pods: bool,
     rng: RequestRng,
@@ -36,7 +36,7 @@ impl Scaling {
         }
     }
 
-    /// Sets the inputs, or says which kind of metric is missing.
+    /// Sets the script's input variables from `reading`. Fails if a metric that the script needs is unavailable.
     fn set_inputs(&mut self, now: Time, reading: &Reading<'_>) -> Result<(), Reason> {
         let resources: [Named<Resources, u64>; 2] =
             [("cpu", |resources| resources.cpu.as_milli()), ("memory", |resources| resources.memory.count())];
@@ -60,7 +60,8 @@ impl Scaling {
     fn evaluate(&mut self, desired: u32) -> u32 {
         let result = self.script.evaluate(Some(&mut self.rng));
         match number(&result) {
-            // The margin keeps a product such as 10 * 1.1 from needing a twelfth replica.
+            // Subtract a tiny margin before rounding up, so that floating-point error in a result such as 10 * 1.1
+            // gives 11 replicas, not 12.
             Ok(count) if count.is_finite() => libm::ceil(count - 1e-9) as u32,
             _ if result.is_unit() => desired,
             _ => self.script.reject(&result, "a finite number of replicas, or () for no change"),

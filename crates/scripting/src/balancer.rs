@@ -1,7 +1,7 @@
 //! A balancer whose script returns the replica for each call.
 //!
-//! Copying all backends into the script for each call would take time in proportion to their number. The script asks
-//! for them through functions instead. Those cannot borrow the pool, so they read a copy that is kept up to date.
+//! Passing all backends to the script on every call would take linear time, so the script queries them through
+//! functions instead. Those functions cannot borrow the backend pool, so they read a copy that is kept up to date.
 
 use std::cell::RefCell;
 
@@ -21,7 +21,7 @@ pub(crate) const INPUTS: [&str; 2] = ["now", "key"];
 struct View {
     backends: Vec<Backend>,
     open: Vec<BackendId>,
-    /// The open backends that the call may use, if it must avoid some.
+    /// The available backends that this call may use, if it must avoid some of them. `None` allows all.
     allowed: Option<Vec<BackendId>>,
     region: RegionId,
 }
@@ -33,13 +33,13 @@ struct Backend {
     cpu: f64,
     memory: f64,
     region: RegionId,
-    /// The duration of its last call in seconds, and how many calls have failed in a row.
+    /// The duration of this backend's last call in seconds, and (`failures`) its number of consecutive failed calls.
     latency: f64,
     failures: u32,
 }
 
 thread_local! {
-    /// The view of the balancer whose script is running.
+    /// The backend state of the balancer whose script is currently running on this thread.
     static VIEW: RefCell<Option<Box<View>>> = const { RefCell::new(None) };
 }
 
@@ -48,7 +48,7 @@ impl View {
         self.allowed.as_ref().unwrap_or(&self.open)
     }
 
-    /// A random candidate that is not `other`, unless that is the only one.
+    /// Picks a random eligible backend, avoiding `other` unless it is the only one.
     fn sample(&self, other: i64) -> Fallible<i64> {
         let all = self.candidates();
         let skipped = all.binary_search_by_key(&other, |id| i64::from(id.0)).ok().filter(|_| all.len() > 1);
@@ -88,7 +88,7 @@ pub(crate) fn add_functions(engine: &mut Engine) {
     }
 }
 
-/// The names of the functions that only a balancer has.
+/// The names of the functions that are available only in balancer scripts.
 pub(crate) fn function_names() -> Vec<String> {
     let mut engine = Engine::new_raw();
     add_functions(&mut engine);
@@ -98,11 +98,11 @@ pub(crate) fn function_names() -> Vec<String> {
 #[derive(Clone)]
 pub(crate) struct Balancing {
     script: Instance,
-    /// Absent only while the script runs.
+    /// The backend state that the script can query. It is `None` while the script runs, when `VIEW` holds it.
     view: Option<Box<View>>,
 }
 
-/// Moves the view from `VIEW` back to its balancer when dropped, even if the script fails.
+/// When dropped, moves the backend state from the thread-local `VIEW` back to its balancer, even if the script fails.
 struct ViewGuard<'a>(&'a mut Option<Box<View>>);
 
 impl Drop for ViewGuard<'_> {

@@ -34,13 +34,13 @@ pub(crate) const DISABLED: [(&str, &str); 6] = [
 
 pub(crate) type Fallible<T> = Result<T, Box<EvalAltResult>>;
 
-/// A function with its name in scripts.
+/// A Rust function, paired with the name that scripts use for it.
 pub(crate) type Named<A, B> = (&'static str, fn(A) -> B);
 
 thread_local! {
     /// Rhai's values are not `Send`, so each thread has its own interpreter.
     pub(crate) static ENGINE: Engine = engine();
-    /// The interpreter whose comparisons are [strict](crate::operators), and slower.
+    /// A slower interpreter with [strict comparison operators](crate::operators).
     pub(crate) static STRICT_ENGINE: Engine = crate::operators::strict(engine());
     /// The random number generator of the running script, if it has one.
     pub(crate) static DRAWS: Cell<Option<RequestRng>> = const { Cell::new(None) };
@@ -48,7 +48,7 @@ thread_local! {
 
 fn engine() -> Engine {
     let mut engine = Engine::new_raw();
-    // Functions are looked up in the reverse order of their packages.
+    // The order of registration matters: Rhai searches the last registered package first.
     BasicFnPackage::new().register_into_engine(&mut engine);
     BasicStringPackage::new().register_into_engine(&mut engine);
     BasicIteratorPackage::new().register_into_engine(&mut engine);
@@ -70,7 +70,8 @@ fn engine() -> Engine {
     engine
 }
 
-/// Replaces the array functions that ignore the errors of their callback, or panic if it is not a total order.
+/// Overrides Rhai's array functions, such as `sort`, that ignore errors from their callback or panic if it is not a
+/// total order.
 fn add_sorting(engine: &mut Engine) {
     for name in ["sort", "sort_by"] {
         engine.register_fn(name, |context: NativeCallContext<'_>, array: &mut Array, compare: FnPtr| -> Fallible<()> {
@@ -125,13 +126,13 @@ fn add_mathematics(engine: &mut Engine) {
     });
 }
 
-/// The value of a whole or a floating-point number.
+/// Converts a script value that is an integer or a float to `f64`.
 pub(crate) fn number(value: &Dynamic) -> Fallible<f64> {
     let number = value.as_float().or_else(|_| value.as_int().map(|whole| whole as f64));
     number.map_err(|found| format!("expected a number, found {found}").into())
 }
 
-/// Uses the generator of the running script.
+/// Calls `with` with the running script's random number generator. Fails if this kind of script has none.
 pub(crate) fn draw<T>(with: impl FnOnce(&mut RequestRng) -> T) -> Fallible<T> {
     let mut rng = DRAWS.get().ok_or("this kind of script has no random numbers")?;
     let value = with(&mut rng);

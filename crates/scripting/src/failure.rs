@@ -8,11 +8,11 @@ use std::panic::{self, AssertUnwindSafe};
 pub struct Failure(pub(crate) String);
 
 impl Failure {
-    /// Does `work`, which may run simulations on any number of threads.
+    /// Runs `work` and catches any script failure in it. `work` may run simulations on any number of threads.
     ///
     /// # Errors
     ///
-    /// The failure of a script that has ended the work.
+    /// If a script failed or exceeded a limit, which aborts `work`.
     pub fn catch<T>(work: impl FnOnce() -> T) -> Result<T, Failure> {
         panic::catch_unwind(AssertUnwindSafe(work))
             .map_err(|payload| payload.downcast().map_or_else(|other| panic::resume_unwind(other), |failure| *failure))

@@ -11,7 +11,7 @@ use crate::engine::{CALLS_MAX, DRAWS, ELEMENTS_MAX, ENGINE, OPERATIONS_MAX, STRI
 use crate::failure::Failure;
 use crate::program::{Checked, lower_first};
 
-/// The variables of every script.
+/// The names of the variables that are available in every kind of script.
 pub(crate) const COMMON: [&str; 2] = [STATE, FIRST];
 pub(crate) const STATE: &str = "state";
 pub(crate) const FIRST: &str = "first";
@@ -125,7 +125,8 @@ impl Instance {
     }
 }
 
-/// The value of a parameter in a script. Every number is a float, so that no value of a sweep divides as an integer.
+/// Converts a parameter to a script value. Every number becomes a float, so that a whole value in a parameter sweep
+/// does not cause integer division.
 pub(crate) fn constant(parameter: &Parameter) -> Dynamic {
     let quantity = |text: &str| {
         let seconds = text.parse().ok().map(SimDuration::as_secs_f64);

@@ -170,7 +170,7 @@ fn aggregations_keep_their_grouping_labels() {
 }
 
 #[test]
-fn quantiles_lie_between_the_bounds_of_a_bucket() {
+fn histogram_quantile_interpolates_within_a_bucket() {
     let bucket = |le, value| ("seconds_bucket", le, value);
     let buckets = [bucket([("le", "0.1")], "50"), bucket([("le", "1")], "90"), bucket([("le", "+Inf")], "100")];
     let buckets = buckets.each_ref().map(|(name, labels, value)| (*name, &labels[..], *value));

@@ -1,7 +1,7 @@
 //! Finds out how much history a query reads, and whether it depends on the date or the time of day.
 //!
-//! A run has no samples before time zero, and its clock stands for no real date. Only the difference between two
-//! timestamps means the same as in production.
+//! A run has no samples before time zero, and its clock corresponds to no real date. So only differences between
+//! timestamps, not absolute times, behave as in production.
 
 use super::binary::Operator;
 use super::expression::Expression;
@@ -16,22 +16,23 @@ const NEWEST_ONLY: [&str; 3] = ["irate", "idelta", "last_over_time"];
 /// How an expression depends on time. Times are in milliseconds.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Timing {
-    /// The shortest and longest time that its selectors look back. `None` without selectors.
+    /// The shortest and longest time that the expression's selectors look back. `None` if it has no selectors.
     pub(crate) lookback: Option<(i64, i64)>,
     pub(crate) has_offset: bool,
     /// The earliest evaluation time at which the expression reads nothing from before the start of the run.
     pub(crate) complete_from: i64,
-    /// The number of timestamps that are added in its value, minus the number that are subtracted.
+    /// The number of timestamps added in the expression, minus the number subtracted. If it is non-zero, the value is
+    /// an absolute time.
     pub(crate) timestamps: i32,
-    /// The function through which it depends on the date or the time of day.
+    /// The name of the function, such as `hour`, that makes the expression depend on the date or the time of day.
     pub(crate) clock: Option<&'static str>,
 }
 
-/// Returns the timing of the series that a selector reads.
+/// A callback that returns the time dependence (lookback and use of the clock) of the series that a selector reads.
 pub(crate) type Lookup<'a> = &'a mut dyn FnMut(&Selector) -> Timing;
 
 impl Timing {
-    /// The timing of a scraped series.
+    /// The time dependence of a directly scraped series: it needs no history.
     pub(crate) fn scraped() -> Timing {
         Timing { lookback: Some((0, 0)), ..Timing::default() }
     }
@@ -48,7 +49,7 @@ impl Timing {
         }
     }
 
-    /// The timing of a range of `length` over this expression, which ends `offset` earlier.
+    /// Extends the lookback for a range of `length` over this expression, with an `offset` into the past.
     fn earlier(self, length: i64, offset: i64) -> Timing {
         let by = length.saturating_add(offset.max(0));
         let Some((shortest, longest)) = self.lookback else { return self };

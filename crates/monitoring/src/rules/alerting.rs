@@ -17,14 +17,14 @@ pub(super) struct Alerting {
     pub(super) hold: SimDuration,
     keep: SimDuration,
     annotations: Vec<(String, Template)>,
-    /// In the order of their labels.
+    /// The pending and firing alerts, sorted by their labels.
     active: Vec<Active>,
-    /// For each result of the query, the bits of the value for which the rule's labels were last expanded, and the
-    /// labels of the alert then.
+    /// Caches the alert's expanded labels for each result series, with the sample value (as bits) for which they were
+    /// expanded.
     labelled: Memo<Identity, Option<(u64, Identity)>>,
     /// The position of each alert among the [`Triggered`] alerts of this evaluation.
     triggered: Positions<Identity>,
-    /// `alertstate`, `pending`, `firing`, `ALERTS` and `ALERTS_FOR_STATE`.
+    /// The interned strings `alertstate`, `pending`, `firing`, `ALERTS` and `ALERTS_FOR_STATE`.
     symbols: Option<[Symbol; 5]>,
 }
 
@@ -34,11 +34,11 @@ struct Active {
     /// The alert's index in the list of all alerts.
     number: usize,
     labels: Identity,
-    /// The result for which its annotations were expanded.
+    /// The query result with which this alert's annotations were last expanded.
     result: Item,
-    /// The first tick at which its condition no longer held, while it still fires.
+    /// When the alert's condition stopped holding, if `keep_firing_for` is keeping it firing.
     over_since: Option<Time>,
-    /// Whether it fired when it was last written, and its series of `ALERTS` then.
+    /// The `ALERTS` series last written for this alert, and whether the alert was firing then.
     written: Option<(bool, Identity)>,
 }
 
@@ -49,7 +49,7 @@ pub(super) struct Triggered {
     result: Item,
 }
 
-/// The alerts of a rule file during one tick.
+/// The context for one round of rule evaluation: the time, and the rule file's alerts.
 pub(super) struct Tick<'a> {
     pub(super) now: Time,
     /// The interval of the group that is being evaluated.
@@ -64,7 +64,7 @@ impl Alerting {
         Alerting { hold, keep, annotations, ..Alerting::default() }
     }
 
-    /// The alerts for the `results` of the rule `name`, which sets `labels`.
+    /// Turns the query `results` of the rule `name` into alerts, applying the rule's `labels`.
     pub(super) fn triggered(
         &mut self,
         (name, labels): (&str, &[(String, Template)]),
@@ -201,7 +201,7 @@ fn expanded(templates: &[(String, Template)], result: Item, store: &Store) -> BT
     templates.iter().map(|(name, template)| (name.clone(), template.expand(&words, result.value))).collect()
 }
 
-/// The labels of `result`, if one of the `templates` can read them.
+/// Returns the labels of `result` as strings for template expansion, or an empty map if all `templates` are plain text.
 fn template_labels(templates: &[(String, Template)], result: Item, store: &Store) -> BTreeMap<String, String> {
     let are_plain = templates.iter().all(|(_, template)| template.is_plain());
     if are_plain { BTreeMap::new() } else { store.label_strings_of(result.identity) }

@@ -18,17 +18,17 @@ use crate::promql::{Query, Selector};
 pub(super) const DEPTH_MAX: usize = 16;
 const SELECTORS_MAX: usize = 200_000;
 
-/// Returns why no series of the simulation can match a selector, if that is so.
+/// A callback that returns the reason why no simulated series can match a selector, or `None` if one can.
 pub type Exported<'a> = &'a dyn Fn(&Selector) -> Option<String>;
 
-/// How far an alerting rule can be evaluated.
+/// Whether the simulation has the data to evaluate an alerting rule fully, partly or not at all.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Evaluability {
     /// The rule has all the data that could make it fire.
     Full,
-    /// The real alert could fire where this does not: an alternative has no data, a part never worked, some evaluations
-    /// failed, or it depends on the date.
+    /// The alert could fire in production without firing in the simulation: one side of an `or` has no data, a
+    /// subexpression never produced a result, some evaluations failed, or the rule depends on the date.
     Partial,
     /// The rule can never fire in the simulation.
     NotEvaluable,
@@ -60,26 +60,26 @@ pub struct Status {
     pub severity: String,
     /// The rule's `for` duration.
     pub hold: SimDuration,
-    /// How far the rule can be evaluated.
+    /// Whether the rule can be evaluated fully, partly or not at all.
     pub evaluability: Evaluability,
-    /// Why it, or a part of it, cannot be evaluated.
+    /// The reasons why the rule, or part of it, cannot be evaluated.
     pub reasons: Vec<String>,
-    /// Its alerts, as indices in [`Watch::alerts`](crate::watch::Watch::alerts).
+    /// The rule's alerts, as indices in [`Watch::alerts`](crate::watch::Watch::alerts).
     pub alerts: Vec<usize>,
-    /// Whether it could fire where the real alert does not, for one of the `reasons`.
+    /// Whether the rule could fire in the simulation when it would not in production. `reasons` says why.
     pub is_excessive: bool,
     /// How much past data the rule reads.
     pub history: History,
-    /// The labels that its selectors require, each with the value.
+    /// The (label, value) pairs that the rule's selectors require.
     pub selected: Vec<(String, String)>,
-    /// Why one of its alerts could send a notification in production that the run lacks.
+    /// A reason why one of the rule's alerts could send a notification in production that the simulation did not send.
     pub may_notify: Option<String>,
-    /// Why its notifications could be muted in production.
+    /// A reason why the rule's notifications could be muted in production.
     pub may_be_muted: Option<String>,
 }
 
 impl Status {
-    /// The status of a query with this coverage, whose evaluations failed with `errors`.
+    /// Derives a rule's status from the data available to its query (`coverage`) and from its evaluation `errors`.
     pub(crate) fn new(
         name: &str,
         query: &Query,
@@ -114,7 +114,7 @@ impl Status {
     }
 }
 
-/// Resolves selectors against the exported series and the rules.
+/// Determines whether a selector has data, either from simulated series or from the rules that write its metric.
 pub(crate) struct Resolver<'a> {
     exported: Exported<'a>,
     /// The recording rules, by metric.
@@ -137,7 +137,7 @@ impl<'a> Resolver<'a> {
         Resolver { exported, recordings, alerts, known: BTreeMap::new(), depth: 0 }
     }
 
-    /// Returns the coverage of `query`, and removes its parts that have no data.
+    /// Returns how much of `query` has simulated data, and removes the subexpressions that have none.
     pub(crate) fn restrict(&mut self, query: &mut Query) -> Coverage {
         let coverage = self.query(query, &[]);
         query.prune(&mut |selector| self.selector(selector));
@@ -187,11 +187,12 @@ impl<'a> Resolver<'a> {
         });
         let mut all = coverages.reduce(Coverage::or);
         all.iter_mut().for_each(|all| all.gaps.truncate(1));
-        // Anomaly detectors do not write `ALERTS`.
+        // Report no data if no alerting rule matches. Anomaly detectors do not count, because they do not write
+        // `ALERTS`.
         all.unwrap_or_else(|| Coverage::missing(format!("no alerting rule matches {selector}")))
     }
 
-    /// The coverage of a selector of recorded series. `None` if no rule records its metric.
+    /// Checks whether the recording rules for `selector` have simulated data. `None` if no rule records its metric.
     fn recorded(&mut self, selector: &Selector) -> Option<Coverage> {
         let metrics: Vec<_> = match selector.metric() {
             Some(metric) => vec![self.recordings.get_mut(metric)?.for_selector(selector)],
@@ -220,7 +221,7 @@ impl<'a> Resolver<'a> {
     }
 }
 
-/// One selector for each metric, if `selector` lists several in the form `{__name__=~"a|b"}`.
+/// Splits a selector of the form `{__name__=~"a|b"}` into one selector per metric. Empty for any other selector.
 fn alternatives(selector: &Selector) -> Vec<Selector> {
     let is_list = |matcher: &&Matcher| matcher.label == "__name__" && matcher.comparison == Comparison::Like;
     let Some(list) = selector.matchers().iter().find(is_list) else { return Vec::new() };
@@ -273,12 +274,14 @@ impl Rules {
             let mut coverage = rule.coverage.clone();
             let mut obstacles =
                 Vec::from_iter(rule.state.obstacles.blocked().into_iter().chain(inherited(&recordings.blocked)));
-            // The cap does not matter to a threshold that was reached.
+            // Warn that a quantile was capped at the highest bucket only if the rule never alerted. Otherwise its
+            // threshold was reached anyway.
             if rule.alerts.is_empty() {
                 obstacles.extend(rule.state.obstacles.capped().into_iter().chain(inherited(&recordings.capped)));
             }
             coverage.is_partial |= !obstacles.is_empty();
-            // A rule that a limit has stopped keeps its alerts, even if the real ones would have ended.
+            // A rule stopped by a resource limit never resolves its alerts, so it may fire when the real rule would
+            // not.
             coverage.is_excessive |=
                 rule.state.usage.exceeded().is_some() || !inherited(&recordings.stopped).is_empty();
             coverage.gaps.extend(obstacles);

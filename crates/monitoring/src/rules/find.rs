@@ -4,7 +4,7 @@
 use super::Problem;
 use super::yaml::{self, Node};
 
-/// What a stream contains.
+/// The rule files, other objects and errors found in a YAML stream.
 #[derive(Default)]
 pub(super) struct Found {
     /// The value of each `groups` field. Each is a rule file of its own, so group names may repeat between them.
@@ -20,7 +20,7 @@ pub(super) fn find(stream: &str) -> Found {
     found
 }
 
-/// Whether `text` can be a rule file. This spares parsing thousands of other manifests.
+/// A cheap keyword test for whether `text` might contain rules. It avoids parsing thousands of unrelated manifests.
 fn may_have_rules(text: &str) -> bool {
     ["groups", "expr", "PrometheusRule"].iter().any(|word| text.contains(word))
 }
@@ -73,7 +73,8 @@ impl Found {
                     self.problems.extend(read.err());
                 }
             }
-            // Other operators copy the layout of a PrometheusRule, as VMRule does. Loki's rules are not PromQL.
+            // Accept other kinds with the layout of a PrometheusRule, such as VMRule. Exclude Loki's rules, which are
+            // not PromQL.
             _ if has_rules(document.key("spec").key("groups"))
                 && !document.key("apiVersion").text()?.contains("loki") =>
             {
@@ -89,7 +90,8 @@ impl Found {
         file.only(fields)
     }
 
-    /// Reads a value of a ConfigMap if it is a rule file. Values such as dashboards also mention groups and queries.
+    /// Reads a ConfigMap value if it is a rule file. Its structure is checked, because other values, such as
+    /// dashboards, use the same keywords.
     fn embedded(&mut self, value: &Node) {
         let Some(text) = value.text().ok().filter(|text| looks_like_rules(text)) else { return };
         for (before, document) in yaml::documents(text) {

@@ -1,4 +1,5 @@
-//! Finds out whether an alert coincides with any of the alerts of another run, without comparing it with each.
+//! An index of when a run's alerts fired, to check quickly whether an alert also fired at about the same time in that
+//! run.
 
 use std::collections::BTreeMap;
 
@@ -15,7 +16,7 @@ pub struct Firings {
 }
 
 impl Firings {
-    /// The firings of `alerts`. Those that stayed pending do not count.
+    /// Indexes the periods in which `alerts` fired. Alerts that only became pending are skipped.
     pub fn of(alerts: &[Alert]) -> Firings {
         let mut periods: BTreeMap<Vec<u8>, Vec<(Time, Time)>> = BTreeMap::new();
         for (alert, start) in alerts.iter().filter_map(|alert| Some((alert, alert.firing_since?))) {
@@ -37,7 +38,7 @@ impl Firings {
     }
 }
 
-/// The stable labels of an alert, separated by a byte that occurs in no text.
+/// Builds an index key from the alert's labels, excluding pod and node names. The separator 0xff never occurs in UTF-8.
 fn key(alert: &Alert) -> Vec<u8> {
     let mut key = Vec::new();
     for word in alert.stable_labels().flat_map(|(label, value)| [label, value]) {

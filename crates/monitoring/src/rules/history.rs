@@ -1,4 +1,4 @@
-//! Computes how much history each rule needs, through the rules whose series it reads.
+//! Computes how much past data each rule needs, including the needs of the recording rules that it reads.
 
 use std::collections::BTreeMap;
 
@@ -14,15 +14,16 @@ use crate::series::millis;
 /// The longest duration that is reported, in milliseconds: 100 years. Sums of such durations do not overflow.
 const MILLIS_MAX: i64 = 100 * 365 * 86_400_000;
 
-/// The samples from earlier times that a rule reads. A run has none from before its start.
+/// How much past data a rule reads. This matters because a run has no samples from before its start.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct History {
-    /// The longest time that it looks back, with ranges, offsets and recording rules.
+    /// The longest time that the rule looks back, including ranges, offsets and the recording rules that it reads.
     pub lookback: SimDuration,
-    /// The time of its first evaluation that reads nothing from before the start of the run.
+    /// The time of the rule's first evaluation that needs no data from before the start of the run.
     pub complete_from: Time,
-    /// Whether it combines different periods, so that a later evaluation cannot make up for an incomplete one.
+    /// Whether the rule combines different time windows, so that a later evaluation cannot make up for one that lacked
+    /// history.
     pub compares_periods: bool,
 }
 
@@ -38,7 +39,7 @@ impl History {
     }
 }
 
-/// Resolves the timing of selectors against the rules.
+/// Computes how far back each selector reads, following it through the rules that write its series.
 pub(crate) struct Timings<'a> {
     /// The rules that write each metric.
     writers: BTreeMap<&'a str, Writers<'a, &'a Group>>,
@@ -62,7 +63,7 @@ impl<'a> Timings<'a> {
         Timings { writers, first_scrape: millis(first_scrape), known: BTreeMap::new(), depth: 0 }
     }
 
-    /// The timing of a query that is evaluated every `interval`, for a time that is `query_offset` earlier.
+    /// Computes the history needed by a query that is evaluated every `interval`, `query_offset` in the past.
     pub(crate) fn query(&mut self, query: &Query, interval: SimDuration, query_offset: SimDuration) -> Timing {
         let timing = query.timing(&mut |selector| self.selector(selector));
         if timing.lookback.is_none() {
@@ -102,7 +103,7 @@ impl<'a> Timings<'a> {
         timing
     }
 
-    /// The timing of the series of `rule` that `selector` reads.
+    /// Computes the history needed by the series that `rule` writes and `selector` reads.
     fn written(&mut self, group: &Group, rule: &Rule, selector: &Selector) -> Timing {
         let timing = self.query(&rule.query, group.interval, group.query_offset);
         let Kind::Alerting(alerting) = &rule.kind else { return timing };

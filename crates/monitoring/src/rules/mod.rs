@@ -81,7 +81,7 @@ impl TryFrom<String> for Duration {
     fn try_from(text: String) -> Result<Duration, DurationError> {
         let millis = if text == "0" { Some(0) } else { lex::duration(&text) };
         let millis = millis.ok_or_else(|| DurationError::Invalid { text: text.clone() })?;
-        // Prometheus counts nanoseconds in an i64.
+        // Reject a duration that overflows an i64 of nanoseconds, as Prometheus does.
         let nanos = millis.checked_mul(1_000_000).ok_or(DurationError::TooLong { text })?;
         Ok(Duration(SimDuration::from_nanos(nanos.unsigned_abs())))
     }
@@ -113,7 +113,7 @@ impl fmt::Debug for Line {
 #[derive(Clone, Debug)]
 struct Group {
     name: String,
-    /// Its line in the file.
+    /// The line of the group in the rule file.
     line: Line,
     interval: SimDuration,
     next: Time,
@@ -126,12 +126,12 @@ struct Group {
 #[derive(Clone, Debug)]
 struct Rule {
     name: String,
-    /// The line of its expression in the file.
+    /// The line of the rule's expression in the rule file.
     line: Line,
     query: Query,
     labels: Vec<(String, Template)>,
     kind: Kind,
-    /// Unused in an alerting rule.
+    /// The state for labelling a recording rule's results. Unused in an alerting rule.
     recording: Recording,
     writer: Writer,
     state: QueryState,
@@ -139,7 +139,7 @@ struct Rule {
     last_error: Option<String>,
     coverage: Coverage,
     history: History,
-    /// Its alerts, as indices in [`Rules::alerts`].
+    /// The alerts that this rule has produced, as indices in [`Rules::alerts`].
     alerts: Vec<usize>,
 }
 
@@ -156,7 +156,7 @@ pub struct Alert {
     pub labels: BTreeMap<String, String>,
     /// The annotations, expanded with the latest value.
     pub annotations: BTreeMap<String, String>,
-    /// The latest value of its expression.
+    /// The latest value of the alerting rule's expression for this alert.
     pub value: f64,
     /// When the alert became pending.
     pub pending_since: Time,
@@ -169,8 +169,8 @@ pub struct Alert {
 }
 
 impl Alert {
-    /// Whether `other`, an alert of another run, is about the same thing and was firing around the time at which this
-    /// one started to. Pods and nodes are replaced under new names, so the labels that name them do not count.
+    /// Whether `other`, an alert from another run, has the same labels and was firing around the time when this alert
+    /// began to fire. Labels that name pods and nodes are ignored, because replacements get new names.
     pub fn coincides_with(&self, other: &Alert) -> bool {
         let (Some(fired), Some(other_fired)) = (self.firing_since, other.firing_since) else { return false };
         other_fired <= fired + COINCIDENCE
@@ -190,7 +190,7 @@ impl Rules {
     ///
     /// # Errors
     ///
-    /// Everything for which Prometheus would reject the rules.
+    /// Every error that would make Prometheus reject the rules.
     pub fn parse(text: &str, settings: Settings) -> Result<Rules, Vec<Problem>> {
         Ok(Rules { settings, groups: read::groups(text, &settings)?, alerts: Vec::new(), first_scrape: Time::ZERO })
     }
@@ -242,7 +242,8 @@ impl Rules {
             group.next = Time::from_nanos((now.as_nanos() / interval).saturating_add(1).saturating_mul(interval));
             let Some(at) = now.as_nanos().checked_sub(group.query_offset.as_nanos()) else { continue };
             tick.interval = group.interval;
-            // Before the first scrape, every series is absent only because the run has just started.
+            // Skip rules that need series until the first scrape. Otherwise `absent()` would fire merely because the
+            // run has just started.
             let has_samples = now >= self.first_scrape + group.query_offset;
             for rule in group.rules.iter_mut().filter(|rule| rule.is_evaluated(has_samples)) {
                 if let Err(error) = rule.evaluate(store, &self.settings, (Time::from_nanos(at), group.limit), &mut tick)
@@ -254,7 +255,8 @@ impl Rules {
         tick.changed.into_iter().map(|number| &self.alerts[number]).collect()
     }
 
-    /// The groups and rules that would take too much work in a run of `duration`.
+    /// Returns an error for each group or rule that would exceed the limits on evaluations or subquery steps in a run
+    /// of `duration`.
     pub(crate) fn excesses(&self, duration: SimDuration) -> Vec<Problem> {
         let mut problems = Vec::new();
         for group in &self.groups {
@@ -275,7 +277,7 @@ impl Rules {
         problems
     }
 
-    /// Extends `retention` to all that the rules read.
+    /// Extends `retention` to cover every sample that these rules can read.
     pub(crate) fn retain(&self, retention: &mut Retention) {
         for group in &self.groups {
             let delay = millis(Time::ZERO + group.query_offset) + 1;
@@ -321,7 +323,7 @@ impl Rule {
         self.labels.iter().find(|(label, _)| label == name).map(|(_, value)| value.text())
     }
 
-    /// The labels that all its series have, whatever its query returns.
+    /// The labels on every series that this rule produces, whatever its query returns.
     fn fixed_labels(&self) -> impl Iterator<Item = (&str, &str)> {
         let is_recording = matches!(self.kind, Kind::Recording);
         let own = self.labels.iter().map(|(label, value)| (&**label, value.text()));
@@ -329,7 +331,7 @@ impl Rule {
         own.filter(move |(_, value)| is_recording || !value.contains("{{")).chain(name)
     }
 
-    /// Whether its fixed labels satisfy `selector`.
+    /// Whether this rule could produce a series that matches `selector`, judging by the constant labels that it sets.
     fn may_write(&self, selector: &Selector) -> bool {
         self.fixed_labels()
             .all(|(label, value)| selector.labels().all(|matcher| matcher.label != label || matcher.matches(value)))
@@ -345,7 +347,8 @@ impl Rule {
         }
     }
 
-    /// Evaluates the rule for the time `at`, and writes its series. `limit` is that of its group.
+    /// Evaluates the rule for the time `at`, and writes its series. `limit` is the group's limit on alerts or series
+    /// per rule.
     fn evaluate(
         &mut self,
         store: &mut Store,
@@ -432,8 +435,8 @@ groups:
     }
 
     #[test]
-    fn a_file_and_its_extract_have_the_same_debug_text() {
-        // An unsupported function is stored with its offset in the query.
+    fn rules_parsed_from_a_file_and_its_stripped_copy_have_equal_debug_output() {
+        // Include an unsupported function, because its stored offset in the query could differ in the stripped copy.
         let unsupported =
             "  - alert: Wave\n    expr: >\n      1 +\n        sin(up)\n    labels: {tier: 1.0, page: no}\n";
         let file = format!("# A comment\n{FILE}{unsupported}---\nkind: Service\n---{FILE}");

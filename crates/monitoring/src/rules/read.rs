@@ -11,11 +11,12 @@ use super::{Alerting, Duration, Group, Kind, Line, Problem, Rule, find};
 use crate::promql::{Query, Settings};
 use crate::template::Template;
 
-/// `partial_response_strategy` is a field of PrometheusRule that only Thanos uses.
+/// The allowed fields of a rule group. `partial_response_strategy` is valid in a PrometheusRule, but only Thanos uses
+/// it.
 const GROUP_FIELDS: &str = "name, interval, query_offset, limit, labels, rules, partial_response_strategy";
 const RULE_FIELDS: &str = "record, alert, expr, for, keep_firing_for, labels, annotations";
 
-/// The groups of all rule files in `text`, or every problem with them.
+/// Parses the groups of all rule files in `text`. On failure, returns every error found.
 pub(super) fn groups(text: &str, settings: &Settings) -> Result<Vec<Group>, Vec<Problem>> {
     let found = find::find(text);
     let mut reader = Reader { text, settings, problems: found.problems };
@@ -120,7 +121,7 @@ impl Reader<'_> {
     }
 }
 
-/// A duration; zero if it is omitted.
+/// Parses a Prometheus duration. An omitted value gives zero.
 fn duration(node: &Node) -> Result<SimDuration, Problem> {
     match node.text()? {
         "" => Ok(SimDuration::ZERO),

@@ -14,7 +14,7 @@ use crate::template::Template;
 pub(super) struct Recording {
     /// The rule's name and labels, once they are interned.
     changes: Vec<(Symbol, Symbol)>,
-    /// The series for each result.
+    /// Caches the output labels for each series that the query returns.
     labelled: Memo<Identity, Identity>,
     distinct: Positions<Identity>,
 }
@@ -49,7 +49,7 @@ impl Recording {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Writer {
     series: Memo<Identity, SeriesId>,
-    /// The series that it wrote at the last tick.
+    /// The series that the rule wrote in its previous evaluation.
     written: Vec<SeriesId>,
 }
 
@@ -64,7 +64,8 @@ impl Writer {
         }
         let (old, new) = self.written.split_at(before);
         if old != new {
-            // Mark all old series: the store ignores the marker if a series already has a sample at this time.
+            // Mark all previous series as stale. This is safe for those just written, because the store ignores a
+            // second sample at the same time.
             old.iter().for_each(|series| store.end(*series, at));
         }
         self.written.drain(..before);

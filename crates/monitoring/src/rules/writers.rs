@@ -1,6 +1,7 @@
-//! Finds the rules that can write the series of a selector, without examining every rule of its metric.
+//! An index of the rules that can produce series matching a selector.
 //!
-//! Rule generators record one metric for each service, with rules that differ only in the value of a label.
+//! It avoids scanning every rule for a metric. Rule generators often emit one rule per service, all recording the same
+//! metric with a different label value.
 
 use std::collections::BTreeMap;
 
@@ -8,14 +9,15 @@ use super::Rule;
 use crate::matcher::Comparison;
 use crate::promql::Selector;
 
-/// The rules that write one metric, each with a `T`.
+/// The rules that write one metric, each with associated data of type `T`.
 pub(super) struct Writers<'a, T> {
     rules: Vec<(&'a Rule, T)>,
     /// An index for each label that a selector has matched on, built on demand.
     by_label: BTreeMap<String, ByValue>,
 }
 
-/// The indices of rules, by the only value of a label that they can write.
+/// An index of rules for one label: `fixed` groups the rules that always write the same value, and `any` lists the
+/// rest.
 #[derive(Default)]
 struct ByValue {
     fixed: BTreeMap<String, Vec<usize>>,

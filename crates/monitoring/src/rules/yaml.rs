@@ -53,7 +53,8 @@ pub(super) fn documents(stream: &str) -> Vec<(usize, &str)> {
 
 /// Parses one document, which follows `lines_before` lines of its file.
 pub(crate) fn parse(document: &str, lines_before: usize) -> Result<Node, Problem> {
-    // One anchor for the labels of hundreds of rules is normal. The limits on the expanded size remain.
+    // Disable the alias-to-anchor ratio limit, since hundreds of rules often share one anchor for their labels. The
+    // limits on expanded size still apply.
     let mut budget = Budget::default();
     budget.enforce_alias_anchor_ratio = false;
     let mut options = Options::default();

@@ -74,7 +74,7 @@ pub struct Trace {
     pub from: Time,
     /// When the last call ended.
     pub to: Time,
-    /// How many calls there are.
+    /// The number of spans received for the trace.
     pub calls: u32,
     /// Whether any call failed.
     pub has_error: bool,
@@ -210,7 +210,7 @@ mod tests {
         assert!(kept(&mut collector, 10_999).is_empty());
         assert_eq!(kept(&mut collector, 11_000), [1, 2]);
         assert!(collector.receive(at(12_000), &call(1, 0, 12_000, false)));
-        // An error that comes too late changes nothing.
+        // An error span that arrives after the decision to drop its trace does not cause the trace to be kept.
         assert!(!collector.receive(at(12_000), &call(3, 0, 12_000, true)));
         assert!(kept(&mut collector, 60_000).is_empty());
     }
@@ -228,7 +228,7 @@ mod tests {
     }
 
     #[test]
-    fn rate_limit_counts_spans_and_share_samples_by_trace_id() {
+    fn rate_limit_policy_counts_spans_and_probabilistic_policy_keeps_its_percentage() {
         let mut limited = collector(vec![Policy::AtMost(AtMost(Rate::per_second(2.0)))], 1_000);
         (0..6).for_each(|id| _ = limited.receive(at(500), &call(id, 0, 500, false)));
         (6..9).for_each(|id| _ = limited.receive(at(1_500), &call(id, 0, 1_500, false)));

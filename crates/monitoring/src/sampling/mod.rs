@@ -59,7 +59,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn errors_have_the_path_of_their_field() {
+    fn validation_errors_give_the_path_of_the_invalid_field() {
         let policies = vec![Policy::Errors(Errors {}), Policy::Share(Share(Ratio::new(1.5)))];
         let tail = Tail { policies, decision_wait: sim_core::SimDuration::from_secs(30), num_traces: 1 };
         let tracing = Tracing { head: Ratio::ONE, tail: Some(tail) };

@@ -19,9 +19,9 @@ pub(crate) struct Block {
     decreases: Vec<usize>,
     /// The times of the staleness markers.
     ends: Vec<i64>,
-    /// The time of the first row or marker that it has ever had.
+    /// The time of the first sample or staleness marker ever added, even if it has since expired.
     first: i64,
-    /// The time of the latest row or marker.
+    /// The time of the latest sample or staleness marker.
     last: i64,
     /// Rows that are at least this much older than the latest one can be dropped.
     retention: i64,
@@ -33,7 +33,7 @@ impl Block {
         Block { width, times, values, decreases, ends, first: i64::MAX, last: i64::MIN, retention }
     }
 
-    /// The number of values and timestamps that it holds.
+    /// The number of values and timestamps stored in this block.
     pub(super) fn size(&self) -> usize {
         self.times.len() + self.values.len()
     }
@@ -42,7 +42,8 @@ impl Block {
         self.width
     }
 
-    /// Moves on to `time`, unless that is out of order.
+    /// Records `time` as the latest timestamp. Returns false if it is not later than the previous one, so that the
+    /// sample must be dropped.
     fn advance(&mut self, time: i64) -> bool {
         let is_later = self.last < time;
         (self.first, self.last) = (self.first.min(if is_later { time } else { i64::MAX }), self.last.max(time));
@@ -72,7 +73,8 @@ impl Block {
         }
     }
 
-    /// Drops the rows up to `time`, if they are enough to be worth moving the others.
+    /// Drops the rows up to `time`, but only if they are over a quarter of the block, to amortise the cost of shifting
+    /// the rest.
     fn expire(&mut self, time: i64) {
         let count = self.rows_until(time);
         if count > self.times.len() / 4 {
@@ -100,7 +102,8 @@ impl Block {
             [.., last] if last <= time => self.times.len(),
             [first, ..] if time < first => 0,
             [.., before, last] => {
-                // Samples are usually evenly spaced.
+                // Guess the index by assuming evenly spaced samples, and fall back to a binary search if the guess is
+                // wrong.
                 let later = ((last - time - 1) / (last - before)) as usize + 1;
                 let guess = self.times.len().saturating_sub(later).max(1);
                 let is_right = self.times[guess - 1] <= time && time < self.times[guess];
@@ -129,7 +132,7 @@ impl Block {
         (self.times[row] > from && self.ends_between(self.times[row], to) == 0).then_some(row)
     }
 
-    /// Whether it has ever had a row or a marker at or before `time`.
+    /// Whether the block's first sample or staleness marker was at or before `time`.
     pub(crate) fn began_by(&self, time: i64) -> bool {
         self.first <= time
     }
@@ -144,7 +147,7 @@ impl Block {
         &self.values[row * self.width..][..self.width]
     }
 
-    /// The `rows` after the first in which some value has decreased.
+    /// The rows within `rows`, excluding the first, in which a value decreased (a counter reset).
     #[inline]
     pub(crate) fn decreases(&self, rows: &Range<usize>) -> &[usize] {
         let later = &self.decreases[self.decreases.partition_point(|row| *row <= rows.start)..];
@@ -162,7 +165,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn windows_agree_with_a_linear_search() {
+    fn row_lookup_by_time_agrees_with_a_linear_search() {
         let times = [10, 20, 30, 31, 45, 60, 75, 90, 92];
         for count in 0..=times.len() {
             let mut block = Block::new(1, i64::MAX);
@@ -174,7 +177,7 @@ mod tests {
     }
 
     #[test]
-    fn old_rows_are_dropped_and_resets_keep_their_place() {
+    fn counter_reset_indices_stay_correct_when_old_rows_expire() {
         let mut block = Block::new(2, 20);
         for time in 0..10_000 {
             block.push(time, &[time as f64, (time % 7) as f64]);

@@ -7,7 +7,7 @@ use indexmap::IndexSet;
 
 use crate::memo::Mixed;
 
-/// The name or the value of a label.
+/// An interned string: the name or the value of a label.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Symbol(u32);
 
@@ -18,7 +18,7 @@ impl Symbol {
     pub(crate) const EMPTY: Symbol = Symbol(1);
 }
 
-/// Labels with their values, in the order of their symbols.
+/// A label set, as interned (name, value) pairs sorted by the name's symbol.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Labels(Vec<(Symbol, Symbol)>);
 
@@ -136,14 +136,14 @@ impl Symbols {
         pairs.binary_search_by_key(&label, |(name, _)| *name).map_or(Symbol::EMPTY, |at| pairs[at].1)
     }
 
-    /// `of` with these labels set. The empty string removes a label.
+    /// Returns the label set `of` with `changes` applied. An empty value removes a label.
     pub(crate) fn with(&mut self, of: Identity, changes: &[(Symbol, Symbol)]) -> Identity {
         let mut labels = self.labels(of);
         changes.iter().for_each(|(label, value)| labels.set(*label, *value));
         self.identify(&labels)
     }
 
-    /// `of` with only the labels in `listed` if `keeps_listed`, and otherwise with only the others.
+    /// Filters the label set `of`: keeps only the `listed` labels if `keeps_listed` is true, and otherwise drops them.
     pub(crate) fn filtered(&mut self, of: Identity, listed: &[Symbol], keeps_listed: bool) -> Identity {
         let keeps = |label: Symbol| listed.contains(&label) == keeps_listed;
         let all = &self.sets[of.set as usize];

@@ -43,17 +43,17 @@ pub struct SeriesId(u32);
 #[derive(Clone, Debug)]
 pub struct SeriesGroup {
     series: Vec<SeriesId>,
-    /// The table that has exactly these series, if there is one.
+    /// The index of the storage table that holds exactly these series, if there is one.
     table: Option<usize>,
 }
 
-/// Consecutive series that differ only in the label `le`.
+/// The shared storage of series with consecutive IDs that differ only in the label `le`.
 #[derive(Clone, Debug)]
 struct Table {
-    /// The number of its first series.
+    /// The ID of the table's first series.
     first: usize,
     block: Block,
-    /// Once a series has had a sample without the others, each has its own block here, and `block` is empty.
+    /// One block per series, used instead of `block` once any series has been appended to individually.
     split: Vec<Block>,
 }
 
@@ -61,7 +61,7 @@ struct Table {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Retention {
     pub(crate) all: i64,
-    /// Longer times for some metrics.
+    /// Longer retention times for individual metrics, by name.
     pub(crate) by_metric: BTreeMap<String, i64>,
 }
 
@@ -71,7 +71,7 @@ pub struct Store {
     pub(crate) symbols: Symbols,
     /// The labels of each series, by its number.
     identities: Vec<Identity>,
-    /// The table of each series, in the same order.
+    /// Maps each series to the index of its table. Entries are in order of series ID.
     series: IndexMap<Identity, usize, Mixed>,
     tables: Vec<Table>,
     selections: Selections,
@@ -82,15 +82,15 @@ pub struct Store {
 }
 
 impl Store {
-    /// The series of `metric` with these labels; a new one if there is none.
+    /// Returns the series of `metric` with these labels, creating it if necessary.
     pub fn series(&mut self, metric: &str, labels: &[(&str, &str)]) -> SeriesId {
         let labels = self.intern(metric, labels);
         let identity = self.symbols.identify(&labels);
         self.find(identity)
     }
 
-    /// The series of `metric` with these labels: one for each of the `bounds`, which become its label `le`, or a single
-    /// one if there are no bounds. Those that do not exist are created.
+    /// Returns the series of `metric` with these labels, creating them if necessary. There is one series per `le` value
+    /// in `bounds`, or a single series if `bounds` is empty.
     pub fn group(&mut self, metric: &str, labels: &[(&str, &str)], bounds: &[&str]) -> SeriesGroup {
         let mut labels = self.intern(metric, labels);
         let mut identities = Vec::with_capacity(bounds.len().max(1));
@@ -116,7 +116,7 @@ impl Store {
         own
     }
 
-    /// The series with this identity; a new one if there is none.
+    /// Returns the series with these interned labels, creating it if necessary.
     pub(crate) fn find(&mut self, identity: Identity) -> SeriesId {
         let number = self.series.get_index_of(&identity).unwrap_or_else(|| {
             self.add_table(&[identity]);
@@ -210,7 +210,7 @@ impl Store {
         self.label_strings(&self.symbols.labels(identity))
     }
 
-    /// Whether it has exceeded its size limit. It then takes no more samples, and queries fail.
+    /// Whether the store has exceeded its size limit. It then accepts no more samples, and queries fail.
     pub(crate) fn is_full(&self) -> bool {
         self.stored > STORED_MAX
     }

@@ -9,7 +9,7 @@ use super::{Block, Identity, Store, Symbol};
 use crate::matcher::{Comparison, Matcher};
 use crate::memo::Mixed;
 
-/// The label by which the series of a table differ.
+/// The label that holds a histogram bucket's upper bound. Series that differ only in this label are stored together.
 pub(super) const BOUND: &str = "le";
 
 /// A handle to a cached selection in a [`Store`].
@@ -19,7 +19,7 @@ pub(crate) struct SelectionId(usize);
 /// The series that match a selector, among the tables examined so far.
 #[derive(Clone, Debug, Default)]
 struct Selection {
-    /// Tables with a range of their columns, in the order of their creation.
+    /// The matching series, as (table index, column range), in order of creation.
     found: Vec<(usize, Range<usize>)>,
     /// The number of series in `found`.
     count: usize,
@@ -31,7 +31,7 @@ struct Selection {
 #[derive(Clone, Debug, Default)]
 struct Index {
     tables: IndexMap<Vec<Symbol>, Vec<usize>, Mixed>,
-    /// The number of tables that it covers.
+    /// The number of tables indexed so far.
     seen: usize,
 }
 
@@ -42,7 +42,7 @@ pub(super) struct Selections {
     indexes: BTreeMap<Vec<Symbol>, Index>,
 }
 
-/// Adjacent series of a block.
+/// A run of series that match a selector and are stored in adjacent columns of one block.
 pub(crate) struct Found<'a> {
     pub(crate) block: &'a Block,
     pub(crate) columns: Range<usize>,
@@ -51,7 +51,8 @@ pub(crate) struct Found<'a> {
 }
 
 impl Store {
-    /// The selection of the selectors that have this `key`.
+    /// Returns the handle of the cached matching series for the selector identified by `key`, creating an empty entry
+    /// if needed.
     pub(crate) fn selection(&mut self, key: &str) -> SelectionId {
         let entry = self.selections.by_key.entry(key.to_owned());
         let id = SelectionId(entry.index());
@@ -59,7 +60,8 @@ impl Store {
         id
     }
 
-    /// Adds the new series that match to a selection. Returns the number of its series.
+    /// Updates a selector's cached matches with any series created since the last call. Returns the number of matching
+    /// series.
     #[inline]
     pub(crate) fn select(&mut self, id: SelectionId, matchers: &[Matcher]) -> usize {
         if self.selections.by_key[id.0].seen < self.tables.len() {

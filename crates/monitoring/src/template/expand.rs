@@ -1,4 +1,4 @@
-//! Expands a parsed template for one alert. `None` means that the template uses something that is not evaluated.
+//! Expands a parsed template for one alert. The functions return `None` if the template uses an unsupported feature.
 
 use std::collections::BTreeMap;
 
@@ -20,7 +20,7 @@ enum Value<'a> {
     Number(f64),
     Bool(bool),
     Labels(&'a BTreeMap<String, String>),
-    /// The initial dot, with the fields `Labels` and `Value`.
+    /// The template's root context (`.` in Go templates), with the fields `Labels` and `Value`.
     Alert,
 }
 
@@ -48,7 +48,7 @@ impl Value<'_> {
         })
     }
 
-    /// Prometheus' functions also accept a number as text.
+    /// Converts the value to a number. Strings are parsed, as Prometheus' template functions do.
     fn number(&self) -> Option<f64> {
         if let Value::Number(value) = self { Some(*value) } else { self.text()?.parse().ok() }
     }

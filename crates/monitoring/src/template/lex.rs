@@ -69,7 +69,7 @@ fn action<'a>(mut rest: &'a str, tokens: &mut Vec<Token<'a>>) -> Result<&'a str,
     }
 }
 
-/// The token that `text` starts with, and its length.
+/// Reads the token at the start of `text`, and returns its length in bytes and the token.
 fn token(text: &str, first: char) -> Result<(usize, Token<'_>), TemplateError> {
     if matches!(first, '"' | '`' | '\'') {
         let (length, value) = string(text)?;

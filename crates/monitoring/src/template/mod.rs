@@ -37,7 +37,7 @@ impl Template {
         Template { text: text.to_owned(), nodes: vec![Node::Text(text.to_owned())] }
     }
 
-    /// Whether it expands to the same text for every alert.
+    /// Whether this template is plain text, and so is the same for every alert.
     pub(crate) fn is_plain(&self) -> bool {
         self.nodes.iter().all(|node| matches!(node, Node::Text(_)))
     }
@@ -47,7 +47,8 @@ impl Template {
         &self.text
     }
 
-    /// The text for an alert with these labels and this value.
+    /// Expands the template for an alert with these labels and this value. Returns it unexpanded if it uses an
+    /// unsupported feature.
     pub(crate) fn expand(&self, labels: &BTreeMap<String, String>, value: f64) -> String {
         expand::expand(&self.nodes, labels, value).unwrap_or_else(|| self.text.clone())
     }

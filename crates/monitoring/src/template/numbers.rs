@@ -53,7 +53,7 @@ fn small(mut value: f64) -> String {
     general(value, Some(4)) + prefix
 }
 
-/// `1d 2h 3m 4s`, from days down to whole seconds.
+/// Formats seconds as Prometheus' `humanizeDuration` does, such as `1d 2h 3m 4s`.
 pub(super) fn duration(seconds: f64) -> String {
     if !seconds.is_finite() {
         return format_number(seconds);

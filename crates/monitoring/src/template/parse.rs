@@ -36,7 +36,7 @@ pub(super) enum Block {
     Range,
 }
 
-/// `$name := command | command`
+/// A Go template pipeline with optional variables, such as `$name := command | command`.
 #[derive(Clone, Debug)]
 pub(super) struct Pipeline {
     pub(super) variables: Vec<String>,
@@ -57,7 +57,7 @@ pub(super) enum Operand {
     Group(Pipeline, Vec<String>),
 }
 
-/// What ends a list of nodes.
+/// The token that ended a sequence of template nodes: the end of the input, `{{ end }}` or `{{ else }}`.
 #[derive(PartialEq)]
 enum Ending {
     Input,
@@ -139,7 +139,7 @@ impl<'a> Parser<'a> {
         }
     }
 
-    /// The rest of a block, after its keyword.
+    /// Parses an `if`, `with` or `range` block whose keyword has been consumed.
     fn block(&mut self, kind: Block) -> Result<Node, TemplateError> {
         self.descend()?;
         let scope = self.variables.len();
@@ -150,7 +150,7 @@ impl<'a> Parser<'a> {
         self.loops -= usize::from(kind == Block::Range);
         let (otherwise, ending) = match ending {
             Ending::Else if self.takes(&Token::Close) => self.nodes()?,
-            // `else if` shares the `end` of its block.
+            // Parse `else if` as a nested block, which also consumes the `end` that the two blocks share.
             Ending::Else if matches!(self.tokens.peek(), Some(Token::Word("if" | "with"))) => {
                 (vec![self.action()?], Ending::End)
             }
@@ -164,7 +164,7 @@ impl<'a> Parser<'a> {
         Ok(Node::Block { kind, pipeline, body, otherwise })
     }
 
-    /// A pipeline that can declare up to `variables_max` variables.
+    /// Parses a pipeline that may declare up to `variables_max` variables.
     fn pipeline(&mut self, variables_max: usize) -> Result<Pipeline, TemplateError> {
         let mut words = Vec::new();
         while let Some(Token::Word(word)) =
@@ -243,7 +243,7 @@ impl<'a> Parser<'a> {
     }
 }
 
-/// The names after the dots of `word`.
+/// Splits a word such as `$labels.job` at its dots, and returns the field names.
 fn fields(word: &str) -> Vec<String> {
     word.split('.').skip(1).filter(|field| !field.is_empty()).map(str::to_owned).collect()
 }

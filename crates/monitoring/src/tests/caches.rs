@@ -1,4 +1,5 @@
-//! Cached evaluation on grouped series with retention must equal a fresh evaluation on single series without it.
+//! Tests that the optimisations (query caches, grouped storage and limited retention) give the same results as plain
+//! evaluation.
 
 use std::collections::BTreeMap;
 
@@ -35,7 +36,7 @@ fn results(query: &Query, store: &mut Store, seconds: u64, state: &mut QueryStat
 }
 
 #[test]
-fn caches_groups_and_retention_do_not_change_results() {
+fn caching_grouped_storage_and_retention_do_not_change_query_results() {
     let mut watch = watch(&QUERIES.map(|query| rule("alert", "A", query)));
     watch.limit_retention();
     let mut grouped = watch.store;
@@ -83,7 +84,7 @@ fn caches_groups_and_retention_do_not_change_results() {
 }
 
 #[test]
-fn the_store_keeps_only_what_rules_read() {
+fn store_drops_samples_older_than_the_rules_need() {
     let mut watch = watch(&[rule("alert", "A", "rate(short[5m]) > rate(long[1h])")]);
     watch.limit_retention();
     let series = ["short", "long"].map(|metric| watch.store.series(metric, &[]));
@@ -98,7 +99,7 @@ fn the_store_keeps_only_what_rules_read() {
 }
 
 #[test]
-fn a_rate_over_a_long_window_reads_no_more_than_over_a_short_one() {
+fn samples_read_by_rate_depend_on_counter_resets_and_not_on_window_length() {
     let mut store = Store::default();
     let series = store.series("total", &[]);
     (0..10_000).for_each(|seconds| store.append(series, at(seconds), (seconds % 4_000) as f64));
@@ -108,6 +109,6 @@ fn a_rate_over_a_long_window_reads_no_more_than_over_a_short_one() {
         assert_eq!(results(&query, &mut store, 10_000, &mut state).unwrap().len(), 1);
         state.usage.samples()
     });
-    // The long window has two resets.
+    // The long window reads two more samples, one for each counter reset in it.
     assert_eq!(read, [1, 3]);
 }

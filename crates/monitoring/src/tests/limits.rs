@@ -9,7 +9,8 @@ use crate::rules::{Evaluability, Rules};
 use crate::template::Template;
 use crate::watch::Excess;
 
-/// Why the last of `rules` is not fully evaluable after 10 minutes of one series, `up{job="shop"}`.
+/// Evaluates `rules` for 10 minutes on the single series `up{job="shop"}`, and returns why the last rule is not fully
+/// evaluable.
 fn reason(rules: &[String]) -> String {
     let mut watch = watch(rules);
     let up = watch.store.series("up", &[("job", "shop")]);
@@ -38,19 +39,19 @@ fn label_value_length_is_limited() {
 }
 
 #[test]
-fn an_evaluation_reads_a_limited_number_of_samples() {
+fn evaluation_fails_if_it_exceeds_the_sample_limit() {
     let mut watch = watch(&[]);
     let counters: Vec<_> = (0..1_000).map(|bound| bound.to_string()).collect();
     let group = watch.store.group("t", &[], &counters.iter().map(String::as_str).collect::<Vec<_>>());
     watch.store.append_group(&group, at(0), &[1.0; 1_000]);
-    // Each step looks at all series, although only the first few minutes have a sample.
+    // Every subquery step counts all 1,000 series towards the limit, even if they have no sample at that time.
     let query = Query::parse("count_over_time(t[1d:1s])").unwrap();
     let error = query.evaluate(&mut watch.store, &Settings::default(), at(90_000)).unwrap_err();
     assert_eq!(error, "the rule exceeded the limit of 50,000,000 samples per evaluation");
 }
 
 #[test]
-fn subquery_steps_multiply_when_nested_and_add_up_side_by_side() {
+fn step_limit_multiplies_nested_subqueries_and_adds_sibling_subqueries() {
     let excess = |expression: &str, hours: u64| match &watch(&[rule("alert", "A", expression)])
         .excesses(SimDuration::from_secs(3_600 * hours))[..]
     {
@@ -69,7 +70,7 @@ fn subquery_steps_multiply_when_nested_and_add_up_side_by_side() {
 }
 
 #[test]
-fn durations_and_regular_expressions_are_limited() {
+fn oversized_durations_and_regular_expressions_are_rejected() {
     let problem = |rule: &str| {
         let file = format!("groups: [{{ name: test, rules: [{{ alert: A, {rule} }}] }}]");
         Rules::parse(&file, Settings::default()).unwrap_err()[0].message.clone()

@@ -13,7 +13,7 @@ fn at(seconds: u64) -> Time {
     Time::ZERO + SimDuration::from_secs(seconds)
 }
 
-/// Watches one group of `rules`, which are YAML flow mappings, every 15 s.
+/// Builds a monitoring stack with one rule group, evaluated every 15 s. `rules` are YAML flow mappings.
 fn watch(rules: &[String]) -> Watch {
     let file = format!("groups: [{{ name: test, interval: 15s, rules: [{}] }}]", rules.join(", "));
     let rules = Rules::parse(&file, Settings::default()).unwrap();

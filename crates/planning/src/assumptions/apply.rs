@@ -1,4 +1,4 @@
-//! Merges assumptions into a scenario.
+//! Merges an assumptions file (known rates, service times and calls) into an imported scenario.
 
 use std::collections::BTreeSet;
 
@@ -7,7 +7,8 @@ use language::text::key;
 use super::{Assumed, Assumptions, TRAFFIC, calls, match_workloads, rename_workloads};
 use crate::tree::Item;
 
-/// The fields that are replaced even if the configuration gives them, besides [`TRAFFIC`].
+/// The fields, besides [`TRAFFIC`], for which the assumptions file overrides even a value from the imported
+/// configuration.
 const ALWAYS: [&str; 5] = ["to", "mix", "duration", "warm_up", "calibration"];
 /// Pairs of mutually exclusive fields. Setting the first removes the second.
 const EXCLUSIVE: [(&str, &str); 4] = [("to", "mix"), ("mix", "to"), ("users", "rate"), ("clients", "rate")];
@@ -58,7 +59,7 @@ impl Merge<'_> {
         }
     }
 
-    /// Merges one member into `target`, which is at `parent`.
+    /// Merges the field or map entry `assumed` into `target`, whose path in the scenario is `parent`.
     fn member(&mut self, target: &mut Item, assumed: &Item, parent: &str) {
         let name = assumed.name.as_str();
         let path = if parent.is_empty() { name.to_owned() } else { format!("{parent}.{}", key(name)) };
@@ -81,7 +82,8 @@ impl Merge<'_> {
         }
     }
 
-    /// Removes the assumed services and components that nothing refers to, and the placeholders that they replace.
+    /// Removes the services and components that the assumptions added but nothing uses, and the guessed entries that
+    /// the assumptions replace.
     fn remove_unused(&mut self, scenario: &mut Item, before: &Item, assumed: &Item) {
         for section in ["services", "components", "services"] {
             let used = references(scenario);
@@ -148,7 +150,8 @@ fn checks(scenario: &mut Item, assumed: &[Item]) {
     checks.extend(assumed.iter().cloned());
 }
 
-/// Replaces the guessed node pools. On nodes, a pod without a CPU request would reserve a core for each worker.
+/// Replaces the guessed node pools with `pools`. Pods without CPU settings get a request of 0, since they would
+/// otherwise reserve a core per worker.
 fn replace_nodes(scenario: &mut Item, pools: &Item) {
     scenario.set("nodes", pools.clone());
     for service in scenario.entry("services", "{}").members_mut() {

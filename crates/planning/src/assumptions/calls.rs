@@ -1,4 +1,4 @@
-//! Keeps the timeouts and retries of the configuration when assumed endpoints replace the imported ones.
+//! Preserves imported timeouts and retries when endpoints from an assumptions file replace the imported endpoints.
 
 use std::collections::BTreeMap;
 
@@ -6,12 +6,13 @@ use language::schema::split_reference;
 
 use crate::tree::Item;
 
-/// The service that a call goes to, if `item` is one.
+/// If `item` is a call, returns the name of the called service.
 fn callee(item: &Item) -> Option<&str> {
     item.get("to")?.as_str().map(|to| split_reference(to).0)
 }
 
-/// The policies of the first call to each service in the endpoint `name` or else in any of `endpoints`.
+/// Maps each called service to the policies of the first call to it, searching the endpoint `name` before the other
+/// `endpoints`.
 fn policies<'a>(endpoints: &'a Item, name: &str) -> BTreeMap<&'a str, &'a [Item]> {
     let mut found = BTreeMap::new();
     for steps in endpoints.get(name).into_iter().chain(endpoints.members()) {
@@ -37,7 +38,8 @@ fn edit(item: &mut Item, configured: &BTreeMap<&str, &[Item]>, change: fn(&mut V
     }
 }
 
-/// Puts the `assumed` endpoints into `endpoints`. Their own policies go around those of the configuration.
+/// Writes the `assumed` endpoints into `endpoints`. Each call keeps its imported policies, nested inside any policies
+/// from the assumptions.
 pub(super) fn replace_endpoints(endpoints: &mut Item, assumed: &Item) {
     let imported = endpoints.clone();
     for steps in assumed.members() {

@@ -26,7 +26,7 @@ pub(super) fn extract(imported: &Item, calibrated: &Item) -> String {
     HEADER.to_owned() + &root.file()
 }
 
-/// Whether a value is as it was, and has not been confirmed by a measurement.
+/// Whether calibration left a value unchanged. Confirming a guess by measurement counts as a change.
 fn is_unchanged(old: &Item, new: &Item) -> bool {
     old.compact() == new.compact() && old.has_guess() == new.has_guess()
 }

@@ -1,4 +1,5 @@
-//! Assumptions: what is known about a system beyond its configuration, in a file that outlives each import.
+//! Assumptions files, which hold facts that configuration lacks, such as rates and service times, for reuse in every
+//! import.
 //!
 //! The file has the fields of a scenario, all optional. Its traffic, endpoints and checks always apply. Any other value
 //! applies only where the scenario has a guess or nothing, so that a change to the configuration still has its effect.
@@ -12,7 +13,7 @@ use language::text::{Code, Diagnostic, Diagnostics, Source, did_you_mean};
 pub(crate) use self::apply::references_in;
 use crate::tree::Item;
 
-/// The fields that the file can have.
+/// The allowed top-level fields of an assumptions file.
 const SECTIONS: [&str; 12] = [
     "workloads",
     "services",
@@ -30,14 +31,14 @@ const SECTIONS: [&str; 12] = [
 /// The fields of a workload that describe its traffic.
 pub(crate) const TRAFFIC: [&str; 8] = ["rate", "arrivals", "users", "clients", "visit", "keys", "from", "origins"];
 
-/// A file of rates, service times, calls and SLOs.
+/// A parsed assumptions file: the rates, service times, calls and SLOs to apply to an imported scenario.
 #[derive(Clone, Debug)]
 pub struct Assumptions {
     name: String,
     root: Item,
 }
 
-/// A scenario with assumptions.
+/// The result of applying an assumptions file to a scenario.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Assumed {
@@ -45,7 +46,7 @@ pub struct Assumed {
     pub text: String,
     /// The services that only the assumptions define.
     pub added: Vec<String>,
-    /// Each assumption that has no effect, and why, in a sentence without its full stop.
+    /// A message for each assumption that had no effect, giving the reason. It has no final full stop.
     pub unused: Vec<String>,
 }
 
@@ -54,16 +55,17 @@ impl Assumptions {
     ///
     /// # Errors
     ///
-    /// If it cannot be read, is not RON, or has an unknown section. Its values are checked with the scenario.
+    /// If the file cannot be read, is not RON, or has an unknown section. Values are validated later, as part of the
+    /// scenario.
     pub fn read(path: &str) -> Result<Assumptions, Diagnostics> {
         Assumptions::parse(&Source::read_or_built_in(path, &[])?)
     }
 
-    /// As [`read`](Assumptions::read), from a text.
+    /// Parses an assumptions file from text.
     ///
     /// # Errors
     ///
-    /// As [`read`](Assumptions::read).
+    /// If the text is not RON, or has an unknown section.
     pub fn parse(source: &Source) -> Result<Assumptions, Diagnostics> {
         let root = Item::parse(source)?;
         let error = |item: &Item, message: String, help: String| {
@@ -109,11 +111,11 @@ impl Assumptions {
         ["services", "components"].iter().any(|section| self.root.at(&[section, name]).is_some())
     }
 
-    /// The text of the assumptions that turn the scenario `imported` into `calibrated`.
+    /// Generates an assumptions file that turns the scenario `imported` into `calibrated`.
     ///
     /// # Errors
     ///
-    /// If either is not RON.
+    /// If either scenario is not valid RON.
     pub fn extract(imported: &Source, calibrated: &Source) -> Result<String, Diagnostics> {
         Ok(extract::extract(&Item::parse(imported)?, &Item::parse(calibrated)?))
     }
@@ -125,7 +127,7 @@ pub(crate) fn entry_services(workload: &Item) -> std::collections::BTreeSet<&str
     mix.chain(workload.get("to").and_then(Item::as_str)).map(|to| language::schema::split_reference(to).0).collect()
 }
 
-/// Renames a workload, also in the checks.
+/// Renames workloads by the (old, new) pairs in `names`, and updates the SLO checks that refer to them.
 pub(crate) fn rename_workloads(scenario: &mut Item, names: &[(String, String)]) {
     let renamed = |old: &str| names.iter().find(|(from, to)| from == old && from != to).map(|(_, to)| to);
     for workload in scenario.entry("workloads", "{}").members_mut() {
@@ -139,7 +141,7 @@ pub(crate) fn rename_workloads(scenario: &mut Item, names: &[(String, String)]) 
     }
 }
 
-/// Whether two workloads correspond.
+/// A predicate that decides whether two workloads from different files describe the same traffic.
 type Rule<'a> = &'a dyn Fn(&Item, &Item) -> bool;
 
 /// Pairs the names of corresponding workloads in `own` and `other`. The names can differ: an import calls a single

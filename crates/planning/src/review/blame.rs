@@ -1,4 +1,4 @@
-//! Finds out which changes are modelled, and which are responsible for a difference.
+//! Finds which configuration changes affect the simulation, and which of them cause each regression or improvement.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -14,11 +14,11 @@ use super::scope::Scope;
 use super::versions::{Versions, new_flaws};
 use crate::runner::{Halt, TrialRunner};
 
-/// The fractions of a difference that a change must account for to be blamed: when it is reverted, and when it is
-/// applied alone.
+/// The fraction of a regression or improvement that a change must explain to be held responsible: (when reverted from
+/// the new version, when applied alone to the old one).
 const SHARES: (f64, f64) = (0.25, 0.5);
 const LEVEL: f64 = 0.9;
-/// The most seeds with which a change is tested.
+/// The maximum number of seeds used to test whether a change is responsible for a difference.
 const SEEDS_MAX: usize = 30;
 
 /// Builds and caches the intermediate versions, which have only some of the changes.
@@ -68,8 +68,8 @@ impl<'a> IntermediateVersions<'a> {
         Ok([self.modelled(runner, first)?, self.modelled(runner, second)?].concat())
     }
 
-    /// The new version without the changes at `indices`. `None` if it is invalid, or has a mistake that neither version
-    /// has.
+    /// Builds the new version with the changes at `indices` reverted. `None` if the result is invalid, or has a
+    /// configuration mistake that neither the old nor the new version has.
     pub(super) fn valid_without(&self, indices: &[usize]) -> Option<Rc<Candidate>> {
         let known = [&self.versions.base.mistakes[..], &self.head.mistakes].concat();
         self.without(indices)
@@ -113,7 +113,8 @@ impl<'a> IntermediateVersions<'a> {
     }
 }
 
-/// Whether `version` removes enough of `difference` from the new version, or adds enough of it to the old one.
+/// Tests whether a change explains enough of `difference`. Depending on `way`, `version` is the new version with that
+/// change reverted, or the old version with only that change applied.
 fn explains(
     comparison: &DrillComparison<'_>,
     version: &Candidate,

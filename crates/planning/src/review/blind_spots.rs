@@ -1,19 +1,23 @@
-//! Detects changed fields that can affect traffic in ways that no drill shows, which make a review inconclusive.
+//! Detects configuration changes that can affect traffic in ways that no fault drill would reveal. They make a review
+//! inconclusive.
 
 use import::changes::{Action, Change};
 
 use super::renames::Rename;
 
-/// The kinds of objects through which requests enter.
+/// The kinds of Kubernetes objects that receive or route incoming traffic.
 const ENTRANCES: [&str; 7] = ["Service", "Ingress", "Gateway", "HTTPRoute", "GRPCRoute", "Route", "VirtualService"];
-/// The kinds of objects that hold no data, and whose names only other imported settings refer to.
+/// The Kubernetes kinds that are safe to rename: they hold no data, and only other imported settings refer to their
+/// names.
 const RENAMEABLE: &str = "Deployment Rollout DaemonSet PodDisruptionBudget HorizontalPodAutoscaler Ingress HTTPRoute \
                           VirtualService DestinationRule";
-/// The endings of the names of variables that only describe a release or set its logging.
+/// Suffixes of environment variables that only identify a release or configure logging, so that changing them is
+/// harmless.
 const DESCRIPTIVE: &str = "LOG_LEVEL LOGLEVEL LOG_FORMAT RUST_LOG APP_VERSION SERVICE_VERSION DD_VERSION \
                            SENTRY_RELEASE GIT_SHA GIT_COMMIT COMMIT_SHA BUILD_NUMBER OTEL_RESOURCE_ATTRIBUTES";
 
-/// Explains why the drills cannot show the effect of a change. `None` if they can, or if the change is harmless.
+/// Explains why the simulated fault drills cannot show the effect of a change. `None` if they can, or if the change is
+/// harmless.
 pub(super) fn of_change(change: &Change, is_modelled: bool, renames: &[Rename]) -> Option<&'static str> {
     let kind = change.object.split(' ').next()?;
     let section = change.field.split(['.', '[']).next()?;
@@ -40,12 +44,13 @@ pub(super) fn of_change(change: &Change, is_modelled: bool, renames: &[Rename]) 
     }
 }
 
-/// Whether a change is one of a label, an image or the logging, or follows from a renaming.
+/// Whether a change is cosmetic: it affects only labels, annotations, an image or logging, or is part of a rename.
 fn is_cosmetic(change: &Change, renames: &[Rename]) -> bool {
     let field = change.field.as_str();
     let variable = field.split_once(".env[").or(field.split_once(".environment.")).map(|(_, rest)| rest);
     let variable = variable.and_then(|rest| rest.split(']').next());
-    // The import reports a selector or a target that matches nothing.
+    // Changed references can count as part of a rename, because the importer reports any selector or target that no
+    // longer matches.
     let is_reference = ["spec.selector", "spec.scaleTargetRef.name"].iter().any(|path| field.starts_with(path))
         || field.ends_with("].name") && field.contains(".containers[") && field.matches('[').count() == 1;
     let is_renaming =

@@ -1,4 +1,5 @@
-//! Runs drills on two versions with the same seeds, and adds seeds until each measure is decided.
+//! Runs fault drills on the old and new versions with the same seeds, adding seeds until each harm metric clearly
+//! differs or clearly does not.
 
 use std::rc::Rc;
 
@@ -17,7 +18,8 @@ const CONFIRMING: u32 = 10;
 /// An undecided comparison is repeated with this many times the seeds.
 const SEED_GROWTH: u32 = 3;
 
-/// The trials of one version in one drill, indexed by seed and then by the part of the drill.
+/// The results of one version in one fault drill, indexed by seed and then by variant of the drill (such as each lost
+/// zone).
 pub(super) struct Runs(Vec<Vec<Rc<Trial>>>);
 
 impl Runs {
@@ -30,31 +32,31 @@ impl Runs {
         self.0.iter().flatten().find_map(|trial| trial.error.as_deref())
     }
 
-    /// For each seed, the mean of `value` over the parts.
+    /// For each seed, the mean of `value` over the variants of the fault drill, such as each lost zone.
     fn values(&self, value: &dyn Fn(&Trial) -> f64) -> Vec<f64> {
         self.0.iter().map(|parts| mean(parts.iter().map(|trial| value(trial)))).collect()
     }
 }
 
-/// A measure that differs in a drill.
+/// A harm metric that differs between the old and new versions in one fault drill.
 #[derive(Clone)]
 pub(super) struct Difference {
     pub(super) drill: Drill,
     pub(super) measure: Measure,
     pub(super) effect: Effect,
-    /// The value for each seed.
+    /// The metric's value for each seed in the old version. `head` has the values for the new version.
     pub(super) base: Vec<f64>,
     pub(super) head: Vec<f64>,
 }
 
 impl Difference {
-    /// The mean increase.
+    /// The mean increase of the metric from the old version to the new one.
     pub(super) fn size(&self) -> f64 {
         mean(self.head.iter().zip(&self.base).map(|(head, base)| head - base))
     }
 }
 
-/// Compares two versions in drills, with the settings that all comparisons of a review share.
+/// Compares two versions of a system under fault drills. It holds the settings shared by all comparisons in a review.
 #[derive(Clone)]
 pub(super) struct DrillComparison<'a> {
     pub(super) runner: &'a TrialRunner<'a>,
@@ -64,12 +66,12 @@ pub(super) struct DrillComparison<'a> {
     pub(super) is_imported: bool,
     /// The workloads that both versions have.
     pub(super) workloads: Vec<String>,
-    /// The fraction of the old version's requests that are bad without a fault.
+    /// The fraction of the old version's requests that fail or are too slow even without a fault.
     pub(super) background: f64,
 }
 
 impl DrillComparison<'_> {
-    /// The overrides of each part of a drill, with the seed of this number.
+    /// Adds the seed with index `number`, and a single replication, to the overrides of each variant of a fault drill.
     fn overrides(&self, parts: &[Vec<String>], number: u32) -> Vec<Vec<String>> {
         // Keep the seed short enough to read and type.
         let seed = format!("seed={}", mix(mix(self.seed) ^ u64::from(number)) % 1_000_000_000);
@@ -86,7 +88,8 @@ impl DrillComparison<'_> {
         Ok(Runs(self.runner.run(&version.template, &variants, 1)?.chunks(parts.len()).map(<[_]>::to_vec).collect()))
     }
 
-    /// Runs the first seeds of many drills together, which keeps all threads busy.
+    /// Runs the first seeds of many fault drills in one batch, to keep all threads busy. Later comparisons reuse the
+    /// cached results.
     pub(super) fn warm(&self, version: &Candidate, drills: &[(&Drill, u32)]) -> Result<(), Halt> {
         let variants = drills.iter().flat_map(|(drill, seeds)| {
             let parts = self.parts(version, drill);
@@ -99,14 +102,15 @@ impl DrillComparison<'_> {
         runs.values(&|trial| measure.value_in(trial, &self.workloads))
     }
 
-    /// The mean number of all requests in a run, and of the bad ones.
+    /// The mean number of requests per run, and the mean number that failed or were too slow.
     pub(super) fn traffic(&self, runs: &Runs) -> (f64, f64) {
         let all =
             |trial: &Trial| self.workloads.iter().filter_map(|name| trial.metric("workload", name, "requests")).sum();
         (mean(runs.values(&all)), mean(self.values(runs, &Measure::Requests)))
     }
 
-    /// Returns the measures that differ in a drill, or why it cannot be run. The first round uses `seeds` seeds.
+    /// Returns the harm metrics that differ between the two versions in a fault drill, or the reason why it cannot run.
+    /// The first round uses `seeds` seeds.
     pub(super) fn compare(
         &self,
         sides: [&Candidate; 2],
@@ -138,7 +142,8 @@ impl DrillComparison<'_> {
                 false
             });
             if measures.is_empty() {
-                // A blocked drain or rollout harms no requests, but that must not count as an improvement.
+                // Drop improvements if the new version blocks a drain or rollout: it harms fewer requests only because
+                // the operation never completes.
                 if found.iter().any(|difference| difference.effect == Effect::Worse && difference.measure.is_blockage())
                 {
                     found.retain(|difference| difference.effect != Effect::Better);
@@ -152,7 +157,8 @@ impl DrillComparison<'_> {
         }
     }
 
-    /// Describes a difference, with the run that shows it best. No change is held responsible yet.
+    /// Builds the review finding for a difference, including the run in which it is largest. The responsible changes
+    /// are filled in later.
     pub(super) fn finding(&self, sides: [&Candidate; 2], difference: &Difference) -> Result<Finding, Halt> {
         let Difference { drill, measure, effect, base, head } = difference;
         let seeds = base.len() as u32;
@@ -188,7 +194,7 @@ impl DrillComparison<'_> {
     }
 }
 
-/// The fraction of the requests that reach the subject of a drill.
+/// The fraction of all requests that reach the service targeted by a fault drill.
 fn reach(trial: &Trial, drill: &Drill) -> f64 {
     let own = drill.subject.as_ref().and_then(|subject| trial.metric("service", subject.name(), "rate"));
     own.zip(trial.metric("run", "", "rate")).map_or(1.0, |(own, all)| (own / all).min(1.0))

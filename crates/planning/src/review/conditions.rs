@@ -1,7 +1,7 @@
 //! Gives every version the same traffic, checks and guesses, so that only the configuration differs.
 //!
-//! An import fits its guesses to the configuration: it lowers the rate to pass a rate limit, and the start-up time to
-//! pass a probe. That would hide a harmful change, so the guesses of the old version hold for all.
+//! The importer adapts its guesses to the configuration: it lowers the request rate to fit a rate limit, and the
+//! start-up time to fit a probe. That would hide a harmful change, so every version uses the old version's guesses.
 
 use std::path::Path;
 
@@ -26,13 +26,13 @@ const NODES_PER_POD: u32 = 2;
 /// A guessed cluster has this many nodes beyond those for its pods.
 const SPARE_NODES: u32 = 6;
 
-/// A version that is ready for drills.
+/// One version of the system, prepared with the review's shared traffic and checks and ready to simulate.
 pub(super) struct Candidate {
     pub(super) template: Template,
     /// The scenario, or why it is invalid.
     pub(super) loaded: Result<Loaded, Diagnostics>,
     pub(super) mistakes: Vec<Flaw>,
-    /// Whether it has a node pool that is not a guess.
+    /// Whether this version has a node pool that is configured instead of guessed.
     pub(super) has_real_nodes: bool,
     /// The services that only the assumptions define, and the assumptions without effect.
     pub(super) added: Vec<String>,
@@ -80,7 +80,7 @@ impl Candidate {
 
 pub(super) struct Conditions<'a> {
     proposal: &'a Proposal,
-    /// Whether the assumptions apply.
+    /// Whether to apply the user's assumptions file to each version.
     is_assumed: bool,
     base: Item,
     /// The guessed regions of whichever version has more zones.
@@ -91,7 +91,7 @@ pub(super) struct Conditions<'a> {
 }
 
 impl<'a> Conditions<'a> {
-    /// The conditions for two versions.
+    /// Derives the shared traffic, checks and cluster size from the old and new versions.
     ///
     /// # Errors
     ///
@@ -112,7 +112,8 @@ impl<'a> Conditions<'a> {
         for (name, tree, side) in sides {
             let scenario = Candidate::new(name, tree.file(), side.folder())?.loaded?.scenario;
             let is_known = |check: &Expect| {
-                // An import derives its SLO from the timeouts, so a second guess adds nothing.
+                // Keep only one SLO per workload for imported versions. Each import merely guesses its SLO from the
+                // timeouts, so a second adds nothing.
                 let is_alike = |own: &Expect| side.snapshot().is_some() && own.slo.is_some() && own.slo == check.slo;
                 conditions.checks.iter().any(|own| own == check || is_alike(own))
             };
@@ -130,7 +131,8 @@ impl<'a> Conditions<'a> {
         Ok(conditions)
     }
 
-    /// The scenario of a version with the assumptions and the overrides, the added services and the unused assumptions.
+    /// Applies the assumptions file and the overrides to a version. Returns the scenario, the services that the
+    /// assumptions added, and the assumptions that had no effect.
     fn assumed(&self, version: &Version, name: &str) -> Result<(Item, Vec<String>, Vec<String>), Diagnostics> {
         let mut scenario = version.scenario.clone();
         ["description", "not_modelled", "task", "search", "scorecard"].iter().for_each(|name| scenario.remove(name));
@@ -164,7 +166,8 @@ impl<'a> Conditions<'a> {
         let own = scenario.clone();
         ["duration", "warm_up", "seed", "faults"].iter().for_each(|name| scenario.copy(name, &self.base));
         let mut candidate = Candidate::new(name, scenario.file(), folder)?;
-        // The old faults can name a service that is gone.
+        // Fall back to this version's own run settings if the old version's are invalid here, for example if a fault
+        // targets a removed service.
         if candidate.loaded.is_err() {
             candidate = Candidate::new(name, own.file(), folder)?;
             scenario = own;
@@ -183,7 +186,8 @@ impl<'a> Conditions<'a> {
         rename_workloads(scenario, &names);
         for old in self.base.all("workloads") {
             let Some(workload) = scenario.at_mut(&["workloads", &old.name]) else { continue };
-            // A new cache or hash needs keys, which do not change the traffic otherwise.
+            // Copy the old version's traffic settings, but keep `keys` if the old version has none. A new cache or hash
+            // balancer needs them, and they change nothing else.
             let shared = TRAFFIC.iter().filter(|name| **name != "keys" || old.get(name).is_some());
             shared.for_each(|name| workload.copy(name, old));
         }
@@ -210,7 +214,8 @@ impl<'a> Conditions<'a> {
         }
     }
 
-    /// Gives each pod a guessed node of its own, so that a fault hits only the service under test.
+    /// Enlarges guessed node pools until each pod can have its own node, so that a node fault hits only the service
+    /// under test.
     fn spacious_cluster(&self, scenario: &mut Item) {
         if let Some(regions) = self.regions.as_ref().filter(|_| scenario.get("regions").is_none_or(Item::has_guess)) {
             scenario.set("regions", regions.clone());

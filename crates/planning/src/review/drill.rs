@@ -1,4 +1,4 @@
-//! The standard drills, as overrides of a scenario.
+//! The standard fault drills of a review, such as a pod kill, node drain or zone loss, expressed as scenario overrides.
 
 use std::collections::BTreeSet;
 
@@ -13,10 +13,11 @@ use super::scope::{Part, Scope};
 use super::surge::Surge;
 use crate::tree::Item;
 
-/// When a drill starts. With a surplus of replicas it waits until the autoscaler has removed them.
+/// When a drill injects its fault. `SETTLED` applies instead if the service starts above its autoscaler's minimum, to
+/// let it scale down first.
 const START: SimDuration = SimDuration::from_secs(20);
 const SETTLED: SimDuration = SimDuration::from_secs(420);
-/// How long a fault of a dependency lasts.
+/// How long a fault injected into a dependency lasts.
 pub(super) const FAULT: SimDuration = SimDuration::from_secs(60);
 /// How long all pods of a service are paused, as in a long garbage collection.
 const STALL: SimDuration = SimDuration::from_secs(3);
@@ -24,12 +25,12 @@ const STALL: SimDuration = SimDuration::from_secs(3);
 const DELAY: f64 = 0.3;
 /// The number of zones given to a scenario that declares none.
 const ZONES: u16 = 3;
-/// The most zones that are lost in turn.
+/// The maximum number of zones that the zone loss drill tests, one per run.
 const ZONES_MAX: usize = 6;
 
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Kind {
-    /// The scenario's own load, faults and checks.
+    /// Runs the scenario with its own load, faults and checks.
     AsWritten,
     NoFault,
     PodKill,
@@ -38,7 +39,7 @@ pub(super) enum Kind {
     PodErrors,
     Stall,
     Drain,
-    /// A drain at a load that the surge of its service defines.
+    /// A node drain under raised load. The load is derived from the service's traffic surge.
     BusyDrain(Surge),
     Zone,
     Rollout,
@@ -46,7 +47,7 @@ pub(super) enum Kind {
     Crashes,
     Fails,
     Surge(Surge),
-    /// Holds the callers whose calls to the dependency are delayed.
+    /// Adds latency to a dependency. Holds the callers whose calls to it are delayed.
     SlowDependency(BTreeSet<Part>),
     FailingDependency,
     LostDependency,
@@ -57,7 +58,7 @@ pub(super) enum Kind {
 pub(super) struct Drill {
     pub(super) kind: Kind,
     pub(super) subject: Option<Part>,
-    /// Whether its subject is only a caller of a changed service.
+    /// Whether the drill targets a service that is unchanged itself, but calls a changed service.
     pub(super) is_of_caller: bool,
     start: SimDuration,
     delay: SimDuration,
@@ -93,7 +94,8 @@ impl Drill {
         };
         let of_service = |name: &String, is_of_caller: bool| {
             let mut kinds = vec![Kind::PodKill, Kind::Rollout, Kind::NeverStarts];
-            // Outside a cluster nothing need restart a process, and failover hides the loss of one.
+            // Without a cluster, kill all replicas instead of draining. This reveals a process that is never restarted,
+            // which failover would hide if only one were killed.
             kinds.push(if has_cluster { Kind::Drain } else { Kind::AllKilled });
             kinds.extend((has_cluster && zones.len() > 1).then_some(Kind::Zone));
             kinds.extend(
@@ -107,7 +109,8 @@ impl Drill {
         all.extend(
             surges.iter().map(|surge| drill(Kind::Surge(surge.clone()), Part::Service(surge.service.clone()), false)),
         );
-        // A single pod can handle a guessed load, so also drain at a higher one.
+        // Also drain under a higher load: a guessed load is so low that one pod can handle it, which would hide lost
+        // capacity.
         for surge in surges.iter().filter(|surge| has_cluster && surge.is_guessed && !surge.is_scaled) {
             all.push(drill(Kind::BusyDrain(surge.clone()), Part::Service(surge.service.clone()), false));
         }
@@ -117,7 +120,8 @@ impl Drill {
                 _ if is_remote(head, dependency.name()) => vec![Kind::SlowDependency(BTreeSet::new())],
                 _ => continue,
             };
-            // A killed pod refuses calls, which a caller can treat differently from errors and timeouts.
+            // Also kill one of the dependency's pods, unless another drill does. A caller may handle refused
+            // connections differently from errors and timeouts.
             let is_killed = |name: &String| scope.changed.contains(name) || scope.callers.contains(name);
             let kill = matches!(dependency, Part::Service(name) if !is_killed(name)).then_some(Kind::PodKill);
             let kinds = kinds.into_iter().chain(kill).chain([Kind::LostDependency, Kind::RestoredDependency]);
@@ -183,8 +187,8 @@ impl Drill {
         matches!(self.kind, Kind::NeverStarts | Kind::Crashes | Kind::Fails)
     }
 
-    /// The overrides for each part of the drill, such as each lost zone. A version that lacks the subject runs without
-    /// the fault.
+    /// Returns the overrides for each variant of the drill, such as each lost zone. A version that lacks the targeted
+    /// service or component runs without the fault.
     pub(super) fn overrides(&self, loaded: &Loaded, is_imported: bool) -> Vec<Vec<String>> {
         let scenario = &loaded.scenario;
         if self.kind == Kind::AsWritten {
@@ -279,7 +283,7 @@ fn has_surplus(scenario: &Scenario, name: &str) -> bool {
     service.is_some_and(|own| own.autoscaler.limits().is_some_and(|limits| limits.min < own.replica_count()))
 }
 
-/// The mean of each rate that a workload of `scenario` has, by the workload's path.
+/// The path and mean request rate of each workload that has a `rate`.
 pub(super) fn mean_rates(scenario: &Scenario) -> impl Iterator<Item = (String, f64)> {
     let mean = |profile: &Profile| profile.rate_mean(Time::ZERO, Time::ZERO + scenario.duration);
     scenario
@@ -288,7 +292,8 @@ pub(super) fn mean_rates(scenario: &Scenario) -> impl Iterator<Item = (String, f
         .filter_map(move |(name, own)| Some((format!("workloads.{}", key(name)), mean(own.rate.as_ref()?))))
 }
 
-/// The overrides that remove all events, and hold the load at its mean. Only SLOs stay, unless it `keeps_checks`.
+/// Returns overrides that remove all faults, actions and releases, and hold the load at its mean. Checks other than
+/// SLOs are removed unless `keeps_checks` is true.
 pub(super) fn baseline_overrides(scenario: &Scenario, keeps_checks: bool) -> Vec<String> {
     let cleared =
         ["faults=[]", "actions=[]", "releases=[]", "pipelines={}", "guard=false", "monitoring=None", "sample_every=5s"];

@@ -1,5 +1,5 @@
-//! Finds new limits that the load of the drills does not reach but real traffic could, which make a review
-//! inconclusive.
+//! Finds new rate or connection limits that real traffic could reach but the simulated load does not. They make a
+//! review inconclusive.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -43,7 +43,7 @@ pub(super) fn doubts(base: &Candidate, head: &Candidate) -> Vec<String> {
     doubts
 }
 
-/// The target and the settings of each rate limit per key.
+/// The called endpoint and the settings of each per-client (`per_key`) rate limit.
 fn limits_per_client(scenario: &Scenario) -> BTreeSet<(String, String)> {
     let mut found = BTreeSet::new();
     each_call(scenario, &mut |_, to, policies| {
@@ -57,7 +57,8 @@ fn connections(service: &Service) -> Option<u32> {
     service.connections.into_iter().chain(service.server.worker_connections).min()
 }
 
-/// The servers whose pools can open more connections than they accept, with both numbers.
+/// Finds the services to which client pools can open more connections than the service accepts. Returns both connection
+/// counts for each.
 fn oversubscribed(scenario: &Scenario) -> BTreeMap<&str, (u64, u64)> {
     let mut users: BTreeMap<&str, u64> = BTreeMap::new();
     for service in scenario.services.values() {

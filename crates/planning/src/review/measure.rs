@@ -1,4 +1,4 @@
-//! The measures of harm in a drill, and the rule by which two versions differ in one.
+//! The harm metrics measured in each fault drill, and the statistical test for whether two versions differ in a metric.
 
 use sim_core::harm::Harm;
 use sim_core::stats::{Interval, mean};
@@ -7,7 +7,7 @@ use super::drill::{Drill, FAULT, Kind};
 use super::results::Effect;
 use crate::trial::Trial;
 
-/// The kinds of harm that count, besides requests.
+/// The kinds of harm that a review compares, in addition to failed or slow requests.
 const HARMS: [Harm; 7] = [
     Harm::Backlog,
     Harm::DeadLetters,
@@ -20,20 +20,21 @@ const HARMS: [Harm; 7] = [
 /// The smallest relative increase that counts as a difference. For scale, a third replica cuts the impact of a crash by
 /// a third.
 const MARGIN: f64 = 0.25;
-/// The smallest increase in bad requests that counts: per run, and as a fraction of the requests that reach the drill's
-/// subject.
+/// The smallest increase in failed or slow requests that counts as a difference: (requests per run, fraction of the
+/// requests to the targeted service).
 const REQUESTS_MIN: (f64, f64) = (0.25, 2e-4);
-/// The larger fraction that applies in a zone loss. Until the loss is detected, a balancer that avoids busy pods loses
-/// some calls to each lost pod, so more replicas would otherwise count as worse.
+/// In a zone loss, the smallest increase in failed or slow requests that counts, as a fraction of requests. It is
+/// higher than in other drills because a least-busy balancer loses some calls to each dead pod until the loss is
+/// detected, so more replicas would otherwise look worse.
 const ZONE_MIN: f64 = 0.03;
-/// The least increase of the time that requests hang, in seconds.
+/// The smallest increase in the time that requests hang, in seconds, that counts as a difference.
 const HANGING_MIN: f64 = 5.0;
 const BACKLOG_MIN: f64 = 10.0;
-/// The confidence with which a difference must exceed the margin, and that with which it is ruled out.
+/// The confidence levels needed to conclude that two versions (differ, do not differ).
 const LEVELS: (f64, f64) = (0.99, 0.8);
 /// The smallest increase per run that counts for a check, or for harm other than a backlog.
 const HARM_MIN: f64 = 0.25;
-/// In the first round, a difference is certain only beyond this factor.
+/// In the first round of seeds, a difference is accepted only if one version's harm exceeds the other's by this factor.
 const FIRST_ROUND_FACTOR: f64 = 3.0;
 
 #[derive(Clone, Debug, PartialEq)]
@@ -43,11 +44,11 @@ pub(super) enum Measure {
     /// Requests that still wait for a response at the end.
     Hanging,
     Harm(Harm),
-    /// Whether this check fails.
+    /// Whether the scenario check with this description fails.
     Check(String),
 }
 
-/// What a comparison on some seeds shows.
+/// The result of comparing one harm metric between two versions on the seeds run so far.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Judgement {
     Same,
@@ -57,7 +58,7 @@ pub(super) enum Judgement {
 }
 
 impl Measure {
-    /// The measures that apply to a drill. `trial` is a run of the old version in that drill.
+    /// The harm metrics to compare in a fault drill. `trial` is a run of the old version in that drill.
     pub(super) fn all(drill: &Drill, trial: &Trial) -> Vec<Measure> {
         let mut all = vec![Measure::Requests];
         all.extend((drill.kind == Kind::LostDependency).then_some(Measure::Hanging));
@@ -81,7 +82,7 @@ impl Measure {
         }
     }
 
-    /// Whether its value in a run is 0 or 1.
+    /// Whether this metric is 0 or 1 in each run, so that its mean is a fraction of the runs.
     pub(super) fn is_share(&self) -> bool {
         matches!(self, Measure::Check(_)) || self.is_blockage()
     }
@@ -104,8 +105,9 @@ impl Measure {
         if self.is_share() { value.min(1.0) } else { value }
     }
 
-    /// The smallest absolute increase that counts in a drill. In a run of the old version, `reached` requests reach the
-    /// subject and `bad` requests miss their SLO. `background` requests miss it even without a fault.
+    /// The smallest absolute increase in this metric that counts as a difference. In a run of the old version,
+    /// `reached` requests reach the targeted service and `bad` requests miss their SLO. `background` requests miss it
+    /// even without a fault.
     pub(super) fn floor(&self, drill: &Drill, (reached, bad): (f64, f64), background: f64) -> f64 {
         let share = if drill.kind == Kind::Zone { ZONE_MIN } else { REQUESTS_MIN.1 };
         match self {
@@ -117,7 +119,8 @@ impl Measure {
     }
 }
 
-/// Compares the values of a measure on the same seeds. With `is_first`, only a large difference is certain.
+/// Compares a metric's per-seed values in the old and new versions. In the first round (`is_first`), only a large
+/// difference is accepted.
 pub(super) fn judge(base: &[f64], head: &[f64], floor: f64, is_first: bool) -> Judgement {
     if base == head {
         return Judgement::Same;
@@ -149,7 +152,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_difference_must_be_both_large_and_certain() {
+    fn versions_differ_only_if_the_change_is_large_and_statistically_significant() {
         let base = [10.0, 12.0, 9.0, 11.0];
         let times = |factor: f64| base.map(|value| value * factor);
         assert_eq!(judge(&base, &times(1.1), 0.25, true), Judgement::Same);

@@ -1,4 +1,5 @@
-//! Reviews a change to a system: runs the same drills on the old and the new version, and names the responsible lines.
+//! Reviews a configuration change: runs the same fault drills on the old and new versions, and finds the changed lines
+//! that cause any regression.
 //!
 //! ```text
 //! versions ──▶ conditions ──▶ scope ──▶ drill, surge ──▶ comparison (measure) ──▶ blame ──▶ sensitivity ──▶ results
@@ -49,11 +50,11 @@ pub struct Proposal {
     pub head: Side,
     /// The assumptions to apply to both versions.
     pub assumptions: Option<Assumptions>,
-    /// Overrides of both, each written "path=value".
+    /// Overrides to apply to both versions, each written "path=value".
     pub overrides: Vec<String>,
     /// The base seed from which each run's seed is derived. It defaults to the seed of the old version.
     pub seed: Option<u64>,
-    /// The most seeds on which a drill is run.
+    /// The maximum number of seeds with which each fault drill is run.
     pub cap: u32,
 }
 
@@ -63,7 +64,7 @@ impl Proposal {
         Proposal { base, head, assumptions: None, overrides: Vec::new(), seed: None, cap: DEFAULT_CAP }
     }
 
-    /// Compares the versions. If the runner is stopped, the review has the parts that were known by then.
+    /// Compares the two versions. If the runner is stopped early, returns the results found so far.
     ///
     /// # Errors
     ///
@@ -99,7 +100,7 @@ impl Proposal {
         Ok(conclude(Review { runs: trial_runner.runs(), ..review }))
     }
 
-    /// Adds the doubts and notes that follow from the versions themselves.
+    /// Adds the warnings and notes that need no simulation, such as unreadable files and unmodelled settings.
     fn qualify(&self, base: &Candidate, intermediates: &IntermediateVersions<'_>, review: &mut Review) {
         let versions = intermediates.versions;
         let unread = self.head.unread();
@@ -107,9 +108,10 @@ impl Proposal {
             let place = self.head.position(flaw).map(|position| position.to_string()).unwrap_or_default();
             review.doubts.push(format!("{place} cannot be read, so changes to it were not reviewed."));
         }
-        // A change can also cut off an object that has not changed, such as a disruption budget.
+        // Warn about unmodelled settings that only the new version has. A change can detach an unchanged object, such
+        // as a disruption budget.
         if review.changes.iter().all(|change| change.reason.is_none()) {
-            // The messages have the names of objects, which can change.
+            // Pair old and new omissions by kind, because their messages contain object names, which may have changed.
             let mut old: Vec<&str> = versions.base.omissions.iter().map(|flaw| flaw.kind.as_str()).collect();
             let known: BTreeSet<&String> = versions.base.omissions.iter().map(|flaw| &flaw.message).collect();
             let (same, others): (Vec<&Flaw>, Vec<&Flaw>) =
@@ -218,7 +220,8 @@ impl Proposal {
 }
 
 fn conclude(mut review: Review) -> Review {
-    // A broken system can seem to gain, as when a placeholder stands for a service that is gone.
+    // Drop improvements if the new configuration has mistakes. They may be spurious, as when a guessed stub replaces a
+    // deleted service.
     let is_broken = !review.mistakes.is_empty();
     review.findings.retain(|finding| !is_broken || finding.effect != Effect::Better);
     let count = |effect: Effect| review.findings.iter().filter(|finding| finding.effect == effect).count();

@@ -1,7 +1,7 @@
 //! Recognises renamed services and components, and gives them the same name in all versions.
 //!
-//! A part that only the new version has replaces one that only the old version has, if both have the same callers.
-//! Drills select their subject by name, and random streams are keyed by it, so both must have one name.
+//! An added service or component counts as a rename of a removed one if both have the same callers. They must share one
+//! name, because fault drills select their target by name, and random streams are keyed by name.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,17 +12,17 @@ use crate::tree::Item;
 
 const SECTIONS: [&str; 2] = ["services", "components"];
 
-/// A part with its old and its new name.
+/// A renamed service or component, with its old and new names.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Rename {
     pub(super) old: String,
     pub(super) new: String,
-    /// Whether the review uses the old name, because the assumptions do.
+    /// Whether the review uses the old name, because the assumptions file refers to that name.
     keeps_old: bool,
 }
 
 impl Rename {
-    /// The name that is replaced, and the one that the review uses.
+    /// Returns (the name to replace, the name that the review uses).
     pub(super) fn direction(&self) -> (&str, &str) {
         if self.keeps_old { (&self.new, &self.old) } else { (&self.old, &self.new) }
     }
@@ -41,7 +41,7 @@ pub(super) fn find(base: &Item, head: &Item, assumptions: Option<&Assumptions>) 
             scenario.all(section).iter().filter(|part| !common.contains(&part.name)).collect::<Vec<_>>()
         });
         let mut open: Vec<&Item> = gone;
-        // A name that contains the other decides between parts that are otherwise alike.
+        // Match pairs in which one name contains the other first, to break ties between otherwise similar candidates.
         for needs_related_name in [true, false] {
             open.retain(|old| {
                 let fits = |at: &usize| {
@@ -64,8 +64,8 @@ pub(super) fn find(base: &Item, head: &Item, assumptions: Option<&Assumptions>) 
     renames
 }
 
-/// The callers of each part. Workloads, and parts that are not `common` to both versions, are listed under the empty
-/// name.
+/// Maps each service and component to its callers. Workloads, and callers that are not `common` to both versions,
+/// appear as the empty name.
 fn callers(scenario: &Item, common: &BTreeSet<String>) -> BTreeMap<String, BTreeSet<String>> {
     let mut callers: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
     for section in ["services", "components", "workloads"] {
@@ -79,18 +79,20 @@ fn callers(scenario: &Item, common: &BTreeSet<String>) -> BTreeMap<String, BTree
     callers
 }
 
-/// The number of equal fields, and then how close the names are in length.
+/// Scores how likely `new` is to be `old` renamed: by the number of equal fields, and then by the similarity of the
+/// names' lengths.
 fn likeness(old: &Item, new: &Item) -> (usize, std::cmp::Reverse<usize>) {
     let is_equal = |field: &&Item| new.get(&field.name).is_some_and(|other| other.compact() == field.compact());
     (old.members().iter().filter(is_equal).count(), std::cmp::Reverse(old.name.len().abs_diff(new.name.len())))
 }
 
-/// Gives the parts of `scenario` the names that the review uses. A version that has both names keeps them.
+/// Renames the services and components in `scenario` to the names that the review uses. A rename is skipped if the
+/// scenario has both names.
 pub(super) fn apply(renames: &[Rename], scenario: &mut Item) {
     let has = |name: &str| SECTIONS.iter().any(|section| scenario.at(&[section, name]).is_some());
     let names: BTreeMap<&str, &str> =
         renames.iter().map(Rename::direction).filter(|(from, to)| has(from) && !has(to)).collect();
-    // An endpoint follows a slash, and a metric a dot.
+    // Also rename the prefix of references such as "service/endpoint" and "service.metric".
     let renamed = |text: &str| {
         let ends = text.match_indices(['/', '.']).map(|(at, _)| at).chain([text.len()]);
         ends.rev().find_map(|end| Some(format!("{}{}", names.get(&text[..end])?, &text[end..])))

@@ -8,27 +8,27 @@ use serde::Serialize;
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct Review {
-    /// The conclusion.
+    /// The review's overall result: a regression, no regression, or inconclusive.
     pub verdict: Verdict,
     /// The differences between the two versions.
     pub changes: Vec<ReviewedChange>,
     /// The mistakes in the configuration that only the new version has.
     pub mistakes: Vec<Mistake>,
-    /// The differences that the drills have shown, the worst first.
+    /// The regressions and improvements found by the fault drills, worst first.
     pub findings: Vec<Finding>,
-    /// Each drill that was run.
+    /// The fault drills that were run.
     pub drills: Vec<DrillName>,
     /// What the old and the new version cost without a fault. Absent if nothing was simulated.
     pub cost: Option<[Resources; 2]>,
     /// How the verdict depends on guessed values.
     pub guesses: Option<GuessReport>,
-    /// Why the verdict can be a false pass, in sentences.
+    /// The reasons why the review may have missed a regression, as complete sentences.
     pub doubts: Vec<String>,
     /// Other caveats about the result, as complete sentences.
     pub notes: Vec<String>,
     /// The number of simulations.
     pub runs: u64,
-    /// Whether the work was stopped before all parts of the answer were known.
+    /// Whether the review was interrupted, so that these results are incomplete.
     pub stopped_early: bool,
 }
 
@@ -37,7 +37,7 @@ pub struct Review {
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum Verdict {
-    /// A drill is worse, or the configuration has a new mistake.
+    /// The new version does worse in a fault drill, or its configuration has a new mistake.
     Regression,
     /// No regression was found, but there are [doubts](Review::doubts).
     Inconclusive,
@@ -46,16 +46,16 @@ pub enum Verdict {
     NoRegression,
 }
 
-/// A change, and what the review could do with it.
+/// A configuration change, and whether the simulation models it.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct ReviewedChange {
-    /// The change.
+    /// The change to the configuration.
     #[serde(flatten)]
     pub change: Change,
-    /// Whether it changes the simulated system.
+    /// Whether this change affects the simulated system.
     pub is_modelled: bool,
-    /// Why all or a part of it is not modelled, if that is known.
+    /// Why the change, or part of it, is not modelled, if that is known.
     pub reason: Option<String>,
 }
 
@@ -65,40 +65,40 @@ pub struct ReviewedChange {
 pub struct Mistake {
     /// The file and line of the mistake, if known.
     pub position: Option<Position>,
-    /// What is wrong.
+    /// A description of the configuration mistake.
     pub message: String,
     /// The indices of the changes that cause the mistake. Reverting any one of them removes it.
     pub changes: Vec<usize>,
 }
 
-/// A drill and its subject.
+/// Identifies a fault drill by its kind and its target.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct DrillName {
-    /// The kind, such as "zone loss".
+    /// The kind of fault drill, such as "zone loss".
     pub drill: &'static str,
-    /// The service or component that it hits. Absent for a drill of the whole system.
+    /// The service or component that the drill targets. Absent for a drill of the whole system.
     pub subject: Option<String>,
 }
 
-/// A measure of harm that differs in a drill.
+/// A harm metric that differs between the old and new versions in one fault drill.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct Finding {
-    /// The drill.
+    /// The fault drill in which the difference appeared.
     #[serde(flatten)]
     pub drill: DrillName,
-    /// What happens in the drill, as a clause.
+    /// What the fault drill does, as a clause for use in a sentence, such as "traffic doubles".
     pub description: String,
-    /// What differs, such as "failed or slow requests".
+    /// The name of the metric that differs, such as "failed or slow requests".
     pub measure: String,
-    /// Whether the measure is the share of the runs in which something happens. Otherwise it is a count.
+    /// True if the metric is the fraction of runs in which something happens, and false if it is a count.
     pub is_share: bool,
-    /// Its mean in the old version.
+    /// The metric's mean in the old version.
     pub base: f64,
-    /// Its mean in the new version.
+    /// The metric's mean in the new version.
     pub head: f64,
-    /// The conclusion.
+    /// Whether the new version is worse, better, a trade-off or undecided in this metric.
     pub effect: Effect,
     /// The number of seeds on which both versions were run.
     pub seeds: u32,
@@ -106,14 +106,14 @@ pub struct Finding {
     pub changes: Vec<usize>,
     /// How the responsible changes were confirmed. Absent if no single change is responsible.
     pub confirmed_by: Option<Confirmation>,
-    /// The root cause of the worst incident on the worse side.
+    /// The root cause of the worst incident in whichever version did worse.
     pub cause: Option<String>,
-    /// The old and the new version in the run that differs most, as scenario files.
+    /// Scenario files for the old and new versions that reproduce the run with the largest difference.
     #[serde(skip)]
     pub scenarios: [String; 2],
 }
 
-/// How a measure differs.
+/// How the new version compares with the old one in a harm metric.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
@@ -133,9 +133,10 @@ pub enum Effect {
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum Confirmation {
-    /// Reverting it alone removes at least a quarter of the difference.
+    /// Reverting only this change removes at least a quarter of the difference.
     Reverting,
-    /// Applying it alone to the old version gives at least half of the difference, or a regression of its own.
+    /// Applying only this change to the old version gives at least half of the difference, or causes a regression by
+    /// itself.
     Applying,
 }
 
@@ -159,19 +160,19 @@ pub struct Resources {
 pub struct GuessReport {
     /// The number of lines that are marked as guesses.
     pub count: usize,
-    /// The kinds that were varied, such as "start-up times".
+    /// The kinds of guessed value that were varied, such as "start-up times".
     pub varied: Vec<&'static str>,
     /// The kinds of guess that change the verdict.
     pub decisive: Vec<DecisiveGuess>,
 }
 
-/// A kind of guess with which a regression appears or disappears.
+/// A kind of guessed value that makes a regression appear or disappear when it is halved or doubled.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct DecisiveGuess {
     /// The kind of guess, such as "start-up times".
     pub guess: &'static str,
-    /// Whether it is doubled, which for a start-up time means at least 30 s. Otherwise it is halved.
+    /// True if the guess was doubled, and false if it was halved. A doubled start-up time is at least 30 s.
     pub is_doubled: bool,
     /// The drill that becomes worse with the varied guess. Absent if the regression of `change` disappears instead.
     pub worse: Option<DrillName>,

@@ -22,7 +22,8 @@ impl Part {
         name
     }
 
-    /// The field that selects this part in a fault's `target`.
+    /// Returns the field that selects this service, workload or component in a fault's `target`, such as `service:
+    /// "web"`.
     pub(super) fn selector(&self) -> String {
         match self {
             Part::Service(name) => format!("service: {name:?}"),
@@ -36,13 +37,14 @@ impl Part {
 pub(super) struct Scope {
     /// The services of the new version whose own settings, or the policies of the calls to them, have changed.
     pub(super) changed: Vec<String>,
-    /// The other services that call these directly.
+    /// The unchanged services that directly call a changed service.
     pub(super) callers: Vec<String>,
-    /// The changed services and what they depend on, each with the parts whose calls to it are tested.
+    /// The targets of dependency faults (the changed services and their dependencies), each with the callers whose
+    /// calls to it are tested.
     pub(super) dependencies: BTreeMap<Part, BTreeSet<Part>>,
 }
 
-/// The policies of the calls from one part to another.
+/// The call graph: maps each (caller, callee) pair to the policies of its calls.
 type Edges = BTreeMap<(Part, Part), BTreeSet<String>>;
 
 fn edges(scenario: &Scenario) -> Edges {
@@ -84,7 +86,7 @@ fn is_same(old: &Service, new: &Service) -> bool {
 }
 
 impl Scope {
-    /// The scope of the differences between two versions. It is empty if either version is invalid.
+    /// Finds the services to test, from the differences between two versions. Empty if either version is invalid.
     pub(super) fn between(base: &Candidate, head: &Candidate) -> Scope {
         let has_real_nodes = base.has_real_nodes || head.has_real_nodes;
         let extensions = base.changed_extensions(head);
@@ -117,7 +119,7 @@ impl Scope {
         Scope { changed: head.services.keys().filter(|name| changed.contains(*name)).cloned().collect(), ..scope }
     }
 
-    /// Whether a drill of `subject` tests any of the changed services.
+    /// Whether the service or component named `subject` is a changed service, or a caller or dependency of one.
     pub(super) fn includes(&self, subject: &str) -> bool {
         self.changed.iter().chain(&self.callers).any(|name| name == subject)
             || self.dependencies.keys().any(|part| part.name() == subject)
@@ -148,7 +150,8 @@ fn changed(base: &Scenario, head: &Scenario, [old, new]: [&Edges; 2], has_real_n
         }
     }
     let is_shared = base.cluster != head.cluster || base.network != head.network || base.regions != head.regions;
-    // Guessed nodes follow from the pods, so they count only if no service differs.
+    // A cluster-wide change affects every service. Guessed node pools are derived from the pods, so their differences
+    // count only if no service changed.
     if is_shared || (has_real_nodes || changed.is_empty()) && base.nodes != head.nodes {
         changed.extend(head.services.keys().cloned());
     }

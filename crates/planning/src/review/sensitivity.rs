@@ -1,4 +1,4 @@
-//! Halves and doubles each kind of guess on both sides, to see whether the verdict depends on it.
+//! Halves and doubles each kind of guessed value in both versions, to see whether the review's verdict depends on it.
 
 use std::path::Path;
 
@@ -12,15 +12,15 @@ use super::results::{DecisiveGuess, Effect, GuessReport};
 use crate::guesses::{has_word, scaled};
 use crate::runner::Halt;
 
-/// A drill that was worse originally starts with this many seeds.
+/// The initial number of seeds for rerunning, with a varied guess, a fault drill that showed a regression.
 const SEEDS_IF_WORSE: u32 = 3;
 
-/// A kind of guess.
+/// A category of guessed values that are varied together, such as request rates or service times.
 struct Guess {
     name: &'static str,
     /// The keywords that identify a line with this kind of guess.
     words: &'static [&'static str],
-    /// Multiplies its values in a line.
+    /// Multiplies the values of this kind in a line of scenario text by a factor.
     scale: fn(&str, f64) -> String,
 }
 
@@ -36,9 +36,10 @@ const GUESSES: [Guess; 5] = [
 const SLOW_STARTUP: SimDuration = SimDuration::from_secs(30);
 /// The fraction of bad requests without a fault, above which the old version is too broken to compare with.
 pub(super) const BROKEN: f64 = 0.2;
-/// The most seeds of a drill with a varied guess.
+/// The maximum number of seeds per fault drill when a guess is varied.
 const SEEDS_MAX: u32 = 10;
-/// The seeds on which such a drill must be worse to cast doubt on a pass.
+/// The number of seeds used to confirm a regression that appears only with a varied guess, before the review is called
+/// inconclusive.
 const SEEDS_CONFIRMING: u32 = 40;
 
 /// The review's result so far, with the drills in which a varied guess could reverse it.
@@ -96,7 +97,8 @@ pub(super) fn vary(
                 }
             }
         }
-        // A guess with which the old version breaks says nothing about the change.
+        // Report the guess as varied only if both the halved and doubled values could be compared. A value that breaks
+        // the old version says nothing about the change.
         report.varied.extend((compared == 2).then_some(guess));
     }
     Ok(())
@@ -107,7 +109,7 @@ struct Variation<'a> {
     comparison: &'a DrillComparison<'a>,
     sides: [&'a Candidate; 2],
     is_of_rates: bool,
-    /// The seeds that confirm a drill that seems worse.
+    /// The number of seeds used to confirm an apparent regression.
     most_seeds: u32,
 }
 
@@ -139,7 +141,8 @@ impl Variation<'_> {
                 Ok(found.iter().any(|difference| effects.contains(&difference.effect)))
             };
             let seemingly = [Effect::Worse, Effect::Undecided];
-            // Among hundreds of comparisons, one is often worse by chance.
+            // Confirm a new regression with more seeds, because among hundreds of comparisons one is often worse by
+            // chance.
             let confirming = DrillComparison { cap: self.most_seeds, ..self.comparison.clone() };
             let is_confirmed = match were_worse {
                 true => is_worse(self.comparison, seeds, &seemingly)?,
@@ -156,14 +159,14 @@ impl Variation<'_> {
     }
 }
 
-/// A version in which the guesses of one kind are multiplied.
+/// Returns a copy of `version` with all guessed values of one `kind` multiplied by `factor`.
 fn varied(version: &Candidate, folder: &Path, kind: &Guess, factor: f64) -> Option<Candidate> {
     let is_own = |line: &str| line.trim_end().ends_with(GUESS) && kind.words.iter().any(|word| has_word(line, word));
     let line = |line: &str| if is_own(line) { (kind.scale)(line, factor) } else { line.to_owned() };
     Candidate::new("", version.template.source().text().split_inclusive('\n').map(line).collect(), folder).ok()
 }
 
-/// A line in which rates and amounts of memory are multiplied.
+/// Multiplies the request rates and memory sizes in a line of scenario text by `factor`.
 fn scaled_amounts(line: &str, factor: f64) -> String {
     let part = |(index, text): (usize, &str)| match (index % 2 == 1, text.parse::<Rate>(), text.parse::<Bytes>()) {
         (true, Ok(rate), _) => Rate::per_second(rate.as_per_second() * factor).to_string(),

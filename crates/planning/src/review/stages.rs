@@ -22,7 +22,7 @@ use crate::trial::Trial;
 
 /// The number of seeds in the first round of a drill: for a changed service, and for one of its callers.
 const FIRST_SEEDS: (u32, u32) = (3, 2);
-/// The number of drills that are started together.
+/// The number of fault drills that are run in one parallel batch.
 const BATCH: usize = 8;
 /// A regression counts as a trade-off if the same change saves this many times as many requests in other drills.
 const TRADE: f64 = 3.0;
@@ -37,7 +37,8 @@ pub(super) struct ReviewStages<'a> {
 }
 
 impl<'a> ReviewStages<'a> {
-    /// `None` if there is nothing to simulate, because the versions are alike or the new one is invalid.
+    /// Prepares the review's simulations. Returns `None` if the two versions simulate the same system, or the new one
+    /// is invalid.
     pub(super) fn new(
         proposal: &'a Proposal,
         runner: &'a TrialRunner<'a>,
@@ -83,7 +84,8 @@ impl<'a> ReviewStages<'a> {
         self.guesses(&drills, &differences, review)
     }
 
-    /// Applies each change that has not been blamed to the old version alone, since a larger regression can mask it.
+    /// Looks for regressions hidden by a larger one, by applying each change that has not been blamed to the old
+    /// version on its own.
     fn masked(&self, differences: &mut Vec<Difference>, review: &mut Review) -> Result<(), Halt> {
         let mut drills: Vec<Drill> = Vec::new();
         for difference in differences.iter().filter(|difference| difference.effect == Effect::Worse) {
@@ -111,7 +113,7 @@ impl<'a> ReviewStages<'a> {
         Ok(())
     }
 
-    /// Runs both versions without a fault, and returns the drills.
+    /// Runs both versions without a fault as a baseline, and returns the fault drills to run.
     fn plan(&mut self, review: &mut Review) -> Result<Vec<Drill>, Halt> {
         let [old, new] = self.scenarios;
         let no_fault = Drill::of_system(Kind::NoFault);
@@ -146,7 +148,8 @@ impl<'a> ReviewStages<'a> {
         let own = (!self.comparison.is_imported).then(|| Drill::of_system(Kind::AsWritten));
         let has_cluster = self.proposal.base.has_cluster() && self.proposal.head.has_cluster();
         let mut drills = Drill::all(&scope, self.scenarios, has_cluster, &surges);
-        // A fault of a service that replaces another would hit nothing in the old version.
+        // Skip drills on a new service that may replace a removed one. The fault would hit nothing in the old version,
+        // so the comparison would be unfair.
         if let Some(gone) = old.services.keys().find(|name| !new.services.contains_key(*name)) {
             for name in new.services.keys().filter(|name| !old.services.contains_key(*name)) {
                 drills.retain(|drill| drill.subject.as_ref().is_none_or(|subject| subject.name() != name));
@@ -156,7 +159,8 @@ impl<'a> ReviewStages<'a> {
         Ok([no_fault].into_iter().chain(own).chain(drills).collect())
     }
 
-    /// Adds each difference to `differences`, and its description to the findings.
+    /// Runs the fault `drills` on both versions. Each difference is added to `differences` and to the review's
+    /// findings.
     fn search(&self, drills: &[Drill], differences: &mut Vec<Difference>, review: &mut Review) -> Result<(), Halt> {
         let seeds = |drill: &Drill| if drill.is_of_caller { FIRST_SEEDS.1 } else { FIRST_SEEDS.0 };
         for batch in drills.chunks(BATCH) {
@@ -190,7 +194,8 @@ impl<'a> ReviewStages<'a> {
         Ok(())
     }
 
-    /// Whether a difference without a fault is so large that every drill would repeat it.
+    /// Whether the new version fails so many more requests, even without a fault, that every drill would show the same
+    /// regression.
     fn is_outage(&self, difference: &Difference) -> bool {
         let runs = self.comparison.run(self.sides[0], &difference.drill, 1).ok();
         let requests = runs.map_or(f64::MAX, |runs| self.comparison.traffic(&runs).0);

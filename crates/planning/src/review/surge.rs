@@ -1,7 +1,8 @@
-//! Sizes the traffic surge of a service.
+//! Chooses the size of the traffic surge with which a review tests a service's capacity.
 //!
-//! With a measured load and service time, the surge doubles the load. Guessed ones leave a system almost idle, so no loss
-//! of capacity would show. The old version is then taken to be sized for its peak, which makes it 70% busy.
+//! If the load and service time are measured, the surge doubles the load. Guessed values leave a system almost idle, so
+//! doubling would not reveal lost capacity. In that case the surge is sized to bring the old version to 70%
+//! utilisation.
 
 use language::Loaded;
 use language::schema::{Scenario, Step, walk};
@@ -14,44 +15,47 @@ use crate::load::rounded;
 use crate::runner::{Halt, TrialRunner};
 use crate::trial::Trial;
 
-/// The utilisation of a service at its peak, with all the replicas that it can have.
+/// The utilisation that a surge aims for in the old version of a service, at its maximum replica count.
 const PEAK: f64 = 0.7;
 /// The load multiplier of a surge when the load is measured.
 const FACTOR: f64 = 2.0;
 const FACTOR_MAX: f64 = 100.0;
-/// A guessed service time is stretched until a replica can take this many requests per second, which keeps runs short.
+/// A guessed service time is lengthened until a replica's capacity falls to this many requests per second, so that a
+/// surge needs fewer requests.
 const REPLICA_RATE: f64 = 20.0;
-/// The most that a guessed service time is stretched.
+/// The maximum factor by which a guessed service time is lengthened.
 const STRETCH_MAX: f64 = 100.0;
 /// The maximum number of trial runs for tuning the surge to the peak utilisation.
 const PROBES: usize = 3;
 /// A surge is sized for at most this multiple of the current replicas.
 const SCALE_OUT_MAX: f64 = 10.0;
-/// [`SCALE_OUT_MAX`] applies to at least this many replicas.
+/// When applying [`SCALE_OUT_MAX`], the current replica count is taken as at least this value.
 const SCALE_OUT_BASE_MIN: f64 = 3.0;
 /// A surge is large enough once the utilisation is within this fraction of [`PEAK`].
 const PEAK_TOLERANCE: f64 = 0.1;
-/// A higher utilisation understates the load.
+/// Above this utilisation a service counts as saturated, so its utilisation understates the offered load.
 const SATURATED: f64 = 0.95;
 /// The load on a saturated service is taken as this multiple of its utilisation.
 const SATURATED_LOAD_FACTOR: f64 = 2.0;
-/// The smallest factor on a guessed service time.
+/// The minimum factor by which a guessed service time may be multiplied.
 const STRETCH_MIN: f64 = 0.01;
 
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Surge {
     pub(super) service: String,
-    /// The peak as a multiple of the usual load.
+    /// The surge's peak rate, as a multiple of the normal load.
     factor: f64,
-    /// The factor for the guessed CPU time of the service. That of the others shrinks as the load grows.
+    /// The multiplier on this service's guessed CPU time. The guessed CPU times of other services shrink as the load
+    /// grows.
     stretch: f64,
     pub(super) is_scaled: bool,
-    /// Whether the peak is a guess.
+    /// Whether the surge is sized to a target utilisation, because the load or service time is guessed.
     pub(super) is_guessed: bool,
 }
 
 impl Surge {
-    /// The surge for a service of `base`. `idle` is the trial of `base` without a fault.
+    /// Sizes the traffic surge for the service `name` of the old version, `base`. `idle` is a run of `base` without a
+    /// fault.
     pub(super) fn size(
         runner: &TrialRunner<'_>,
         base: &Candidate,
@@ -96,7 +100,8 @@ impl Surge {
         Ok(Some(surge))
     }
 
-    /// Multiplies the utilisation by `ratio`, with the guessed rate or the guessed service time.
+    /// Multiplies the surge's utilisation by `ratio`, by scaling the request rate or the service time, whichever is
+    /// guessed.
     fn grow(&mut self, ratio: f64, [is_rate_guessed, is_work_guessed]: [bool; 2], stretch_wanted: f64) {
         let total = self.factor * self.stretch * ratio;
         let most = if is_rate_guessed { stretch_wanted.clamp(1.0, STRETCH_MAX) } else { STRETCH_MAX };
@@ -111,7 +116,8 @@ impl Surge {
         }
     }
 
-    /// With an autoscaler, the load rises slowly enough for it to follow, once it has settled.
+    /// Returns the overrides that ramp the load up to the surge's peak. With an autoscaler, the ramp starts later and
+    /// is slower, so that the autoscaler can settle and then keep up.
     pub(super) fn overrides(&self, loaded: &Loaded) -> Vec<String> {
         let [start, top, end] = if self.is_scaled { [360, 600, 720] } else { [10, 40, 100] };
         let ramp = |(path, rate): (String, f64)| {
@@ -124,14 +130,14 @@ impl Surge {
         mean_rates(&loaded.scenario).map(ramp).chain(times).chain(self.work(loaded)).collect()
     }
 
-    /// The overrides of a constant load at which the old version is half busy.
+    /// Returns the overrides for a constant load at which the old version of the service has 50% utilisation.
     pub(super) fn half_busy(&self, loaded: &Loaded) -> Vec<String> {
         let constant =
             |(path, rate): (String, f64)| format!("{path}.rate={}/s", rounded(rate * self.factor * 0.5 / PEAK));
         mean_rates(&loaded.scenario).map(constant).chain(self.work(loaded)).collect()
     }
 
-    /// The overrides of the guessed CPU times.
+    /// Returns the overrides that rescale the guessed `Work` steps for this surge.
     fn work(&self, loaded: &Loaded) -> Vec<String> {
         let change = |(service, path, text): (String, String, &str)| {
             let factor = if service == self.service { self.stretch } else { 1.0 / self.factor.max(1.0) };

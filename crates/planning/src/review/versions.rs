@@ -15,7 +15,7 @@ use crate::tree::Item;
 /// The [`Flaw`] kind of a file or object that cannot be read.
 pub(super) const UNREADABLE: &str = "error";
 
-/// One side of a review.
+/// The input for the old or the new version in a review.
 #[derive(Debug)]
 #[non_exhaustive]
 pub enum Side {
@@ -30,7 +30,7 @@ pub enum Side {
 pub(super) struct Version {
     pub(super) scenario: Item,
     pub(super) mistakes: Vec<Flaw>,
-    /// The other settings that can affect traffic, but are left out.
+    /// The settings, other than mistakes, that can affect traffic but are not modelled in the scenario.
     pub(super) omissions: Vec<Flaw>,
 }
 
@@ -39,7 +39,7 @@ pub(super) struct Version {
 pub(super) struct Flaw {
     /// The kind of object and the field, which identify similar mistakes regardless of object names.
     pub(super) kind: String,
-    /// The name of its object.
+    /// The name of the configuration object that has the mistake.
     name: String,
     pub(super) message: String,
     pub(super) location: Location,
@@ -66,7 +66,7 @@ impl Flaw {
 
 /// The flaws in `own` that are not in `other`.
 pub(super) fn new_flaws<'a>(own: &'a [Flaw], other: &[Flaw]) -> Vec<&'a Flaw> {
-    // A renamed object keeps its line, and an edited one its name.
+    // Match by name or by line number: a renamed object stays on its line, and an edited object keeps its name.
     let is_same = |new: &Flaw, old: &Flaw| {
         new.message == old.message
             || new.kind == old.kind && (new.name == old.name || new.location.line() == old.location.line())
@@ -90,7 +90,7 @@ impl Side {
         }
     }
 
-    /// Whether it has nodes and zones, which containers and proxies on one host do not.
+    /// Whether this version runs on a cluster with nodes and zones, as opposed to containers and proxies on one host.
     pub(super) fn has_cluster(&self) -> bool {
         let is_pod = |kind: &str| !["Container", "Proxy", "Server"].contains(&kind);
         self.snapshot()
@@ -126,7 +126,8 @@ impl Side {
 fn imported(system: &System) -> Result<Version, Diagnostics> {
     let draft = system.draft("review", &[]);
     let text = draft.text();
-    // The comment at the top names files, and no drill evaluates alert rules or runs the user's experiments.
+    // Drop the header comment, which names the input files. Also drop `monitoring` and `faults`, since a review uses
+    // neither alert rules nor imported chaos experiments.
     let mut scenario = Item::parse(&Source::new("", &text[text.find("\nScenario(").map_or(0, |at| at + 1)..]))?;
     ["monitoring", "faults"].iter().for_each(|name| scenario.remove(name));
     scenario.set("duration", Item::string("10min"));
@@ -149,7 +150,7 @@ pub(super) struct Versions<'a> {
 
 enum Undo<'a> {
     Configuration(Box<Comparison<'a>>),
-    /// For each change, the path of its value by positions or names, and the old value.
+    /// For each change, the path to the changed value (as names and indices) and its old value.
     Scenario(Vec<(Vec<Step>, Option<Item>)>),
 }
 
@@ -168,7 +169,8 @@ impl<'a> Versions<'a> {
         let mut base = old.version()?;
         let mut head = new.version()?;
         let mut renames = renames::find(&base.scenario, &head.scenario, assumptions);
-        // A name inside another text, such as the path of an operator's setting, is not replaced.
+        // Apply the renames only if both versions stay valid. A name embedded in other text, such as the path in a
+        // `Set` action, is not replaced.
         let stays_valid = |side: &Side, version: &Version| {
             let mut scenario = version.scenario.clone();
             renames::apply(&renames, &mut scenario);
@@ -194,7 +196,7 @@ impl<'a> Versions<'a> {
         Ok(Versions { base, head, changes, renames, undo })
     }
 
-    /// The new version without the changes at `indices`. `None` if that cannot be read.
+    /// Returns the new version with the changes at `indices` reverted, or `None` if the result cannot be imported.
     pub(super) fn without(&self, indices: &[usize]) -> Option<Version> {
         match &self.undo {
             Undo::Configuration(comparison) => {

@@ -9,7 +9,8 @@ use crate::trial::Trial;
 /// The cost of a connection, a partition or an unused replica of an autoscaler, relative to a replica with one core.
 const SLOT: f64 = 1e-4;
 
-/// The cost of the pods with the knob `values`, in cores or replicas. Autoscaled services count as in `trial`.
+/// The cost of the pods, in cores or replicas, if the capacity settings have these `values`. Autoscaled services use
+/// their mean replica count in `trial`.
 pub(super) fn of_pods(question: &Question, knobs: &Knobs, values: &[u32], trial: &Trial) -> f64 {
     let scenario = &question.loaded.scenario;
     let has_requests = has_requests(question);
@@ -29,7 +30,8 @@ pub(super) fn of_pods(question: &Question, knobs: &Knobs, values: &[u32], trial:
     knobs.0.iter().zip(values).enumerate().map(cost).sum()
 }
 
-/// The cost of the nodes with the knob `values`, in dollars per hour or nodes. Autoscaled pools count as in `trial`.
+/// The cost of the nodes, in dollars per hour or nodes, if the capacity settings have these `values`. With autoscaled
+/// pools, the cost measured in `trial` is used.
 pub(super) fn of_nodes(question: &Question, knobs: &Knobs, values: &[u32], trial: &Trial) -> f64 {
     let scenario = &question.loaded.scenario;
     let is_priced = is_priced(scenario);
@@ -46,7 +48,7 @@ pub(super) fn of_nodes(question: &Question, knobs: &Knobs, values: &[u32], trial
     }
 }
 
-/// The unit and the amount of what `scenario`, a variant of the question's, costs in `trial`.
+/// Returns the cost of `scenario` as (unit, amount), using the metrics of its run, `trial`.
 pub(super) fn total(question: &Question, scenario: &Scenario, trial: &Trial) -> (&'static str, f64) {
     let of_cluster = |name| trial.metric("cluster", "", name).unwrap_or(0.0);
     if is_priced(scenario) {

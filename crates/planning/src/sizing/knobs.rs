@@ -9,16 +9,16 @@ use crate::bottleneck::RELIEF;
 use crate::results::Change;
 use crate::trial::Trial;
 
-/// The highest CPU target of an HPA that is proposed, unless today's is higher, and the lowest. In percent.
+/// The highest and lowest HPA CPU targets to propose, in percent. A current target above the maximum is still allowed.
 pub(super) const TARGET_MAX: u32 = 80;
 const TARGET_MIN: u32 = 40;
-/// The points by which a CPU target changes.
+/// The step, in percentage points, by which the search changes an HPA's CPU target.
 const TARGET_STEP: u32 = 10;
 
 /// A setting whose higher values give more capacity.
 #[derive(Clone, Debug)]
 pub(crate) struct Knob {
-    /// The service, component or node pool that it belongs to.
+    /// The name of the service, component or node pool that has this setting.
     pub(super) part: String,
     pub(super) path: String,
     pub(super) kind: Kind,
@@ -30,12 +30,13 @@ pub(crate) struct Knob {
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Kind {
     Replicas,
-    /// The minimum of an autoscaler. `starts` has the path and current value of each initial replica count that follows
-    /// it.
+    /// An autoscaler's minimum replica count. `starts` has the path and current value of each initial replica count
+    /// that must change with it.
     Minimum {
         starts: Vec<(String, u32)>,
     },
-    /// The maximum of an autoscaler, which is at least the value of the knob before it.
+    /// An autoscaler's maximum. It is never set below the preceding setting in the list: the minimum replica count or
+    /// the initial node count.
     Maximum,
     /// The CPU target of an HPA. The value is the number of steps below `highest`, which is in percent.
     Target {
@@ -50,7 +51,8 @@ pub(super) enum Kind {
 pub(crate) struct Knobs(pub(super) Vec<Knob>);
 
 impl Knobs {
-    /// `today` shows which services get requests. The others, and those that keep data, are not resized.
+    /// Collects the scenario's capacity settings. Services that store data, or get no requests in the baseline run
+    /// `today`, are not resized.
     pub(crate) fn new(scenario: &Scenario, today: &Trial) -> Knobs {
         let mut knobs = Knobs(Vec::new());
         for (name, service) in &scenario.services {
@@ -95,7 +97,8 @@ impl Knobs {
         self.add_replicas(name, &path, &service.autoscaler, shared);
     }
 
-    /// Adds the knobs of `groups`, each a path with its replicas, whose autoscaler is below `path`.
+    /// Adds the replica or autoscaler settings for `groups`, given as (path, replica count). Their autoscaler is at
+    /// `{path}.autoscaler`.
     fn add_replicas(&mut self, name: &str, path: &str, autoscaler: &Autoscaler, groups: Vec<(String, u32)>) {
         let starts: Vec<_> = groups.into_iter().map(|(path, count)| (format!("{path}.replicas"), count)).collect();
         let Some(limits) = autoscaler.limits().filter(|_| !starts.is_empty()) else {
@@ -121,7 +124,7 @@ impl Knobs {
         }
     }
 
-    /// Whether a service or component has knobs.
+    /// Whether the service or component named `part` has any capacity setting that can be changed.
     pub(crate) fn has(&self, part: &str) -> bool {
         self.0.iter().any(|knob| knob.part == part)
     }
@@ -131,7 +134,8 @@ impl Knobs {
         self.0[index].path.starts_with("nodes.")
     }
 
-    /// Today's values with the sizes multiplied by `factor`, where `is_chosen` holds for the index of their knob.
+    /// Returns the current value of every capacity setting, multiplied by `factor` for the indices that `is_chosen`
+    /// accepts. CPU targets stay unchanged.
     pub(super) fn multiplied(&self, factor: f64, is_chosen: &dyn Fn(usize) -> bool) -> Vec<u32> {
         let times = |count: u32| (f64::from(count.max(1)) * factor).ceil() as u32;
         let value = |(index, knob): (usize, &Knob)| match &knob.kind {
@@ -143,14 +147,14 @@ impl Knobs {
         self.0.iter().enumerate().map(value).collect()
     }
 
-    /// The overrides that give `parts` more capacity, and the nodes room for it.
+    /// Returns the overrides that give the services and components in `parts` more capacity, and add nodes to fit them.
     pub(crate) fn relieve(&self, parts: &[String]) -> Vec<String> {
         let is_chosen =
             |at: usize| if self.is_of_nodes(at) { !parts.is_empty() } else { parts.contains(&self.0[at].part) };
         self.overrides(&self.multiplied(RELIEF, &is_chosen))
     }
 
-    /// The settings that `values` change.
+    /// Lists the changes to the scenario that give the capacity settings these `values`.
     pub(super) fn changes(&self, values: &[u32]) -> Vec<Change> {
         let mut changes = Vec::new();
         for (index, (knob, &value)) in self.0.iter().zip(values).enumerate() {
@@ -178,12 +182,13 @@ impl Knobs {
 }
 
 impl Knob {
-    /// The CPU target that `value` stands for, if the knob is one.
+    /// If this setting is an HPA's CPU target, converts the step count `value` to that target in percent.
     pub(super) fn percent(&self, value: u32) -> Option<u32> {
         if let Kind::Target { highest } = self.kind { Some(highest - value * TARGET_STEP) } else { None }
     }
 
-    /// The highest value that may be proposed, given the `generous` one that is known to be enough.
+    /// The highest value to propose for this setting, given an overprovisioned value, `generous`, that is known to
+    /// pass.
     pub(super) fn ceiling(&self, generous: u32) -> u32 {
         match self.kind {
             Kind::Target { highest } => (highest.saturating_sub(TARGET_MIN) / TARGET_STEP).max(generous),

@@ -1,4 +1,4 @@
-//! Finds the cheapest sizes at which the checks pass under a target load.
+//! Finds the cheapest replica counts, pool sizes and node counts with which the checks pass under a target load.
 //!
 //! Pods are sized first, on ample nodes. Their CPU requests are then fitted, and the nodes are sized for those. The result
 //! is confirmed on a fresh seed, and raised if it fails there.
@@ -18,14 +18,15 @@ use crate::trial::Trial;
 
 /// The multiples of the load-proportional size that are tried in order to find an overprovisioned starting point.
 const GENEROUS: [f64; 6] = [1.0, 2.0, 4.0, 8.0, 16.0, 32.0];
-/// The most fresh seeds on which a result is tested.
+/// The maximum number of attempts to confirm a sizing result, each on a seed that the search did not use.
 const CONFIRMATIONS_MAX: u64 = 3;
-/// The nodes lack room from this mean number of pending pods.
+/// The cluster counts as too small if the mean number of pending pods reaches this value.
 const PENDING_MAX: f64 = 0.5;
-/// Overprovisioning grows the nodes by this multiple of the factor for pods.
+/// In the overprovisioned starting point, node counts are scaled up this many times more than pod counts.
 const NODE_HEADROOM: f64 = 2.0;
 
-/// Sizes a system for `factor` times today's load, which is `rate`. `today` is its trial without any loss.
+/// Sizes a system for `factor` times its current request `rate`. `today` is the baseline run, with no pod, node or zone
+/// lost.
 pub(crate) fn size(
     system: &System<'_>,
     knobs: &Knobs,
@@ -84,14 +85,14 @@ pub(crate) fn size(
     Ok(Sizing { is_confirmed, checks: confirmed.outcome.trial.checks.clone(), ..sizing })
 }
 
-/// Whether the nodes have room for all pods. After a loss, it is enough that the checks pass.
+/// Whether the nodes have room for all pods. After a node or zone loss, pending pods are acceptable.
 fn has_room(outcome: &PointOutcome) -> bool {
     outcome.loss.is_fault()
         || outcome.trial.metric("cluster", "", "pods.pending").is_none_or(|pending| pending < PENDING_MAX)
 }
 
-/// Returns overprovisioned knob values and the cheapest ones that pass under every loss. If no size passes, returns the
-/// outcome of the largest valid size.
+/// Returns overprovisioned capacity settings, and the cheapest settings that pass the checks under every pod, node or
+/// zone loss. If none pass, returns the outcome of the largest valid configuration.
 fn size_pods(pods: &Optimiser<'_>) -> Result<Result<(Vec<u32>, Tried), PointOutcome>, Halt> {
     loop {
         let generous = generous(pods)?;
@@ -105,8 +106,8 @@ fn size_pods(pods: &Optimiser<'_>) -> Result<Result<(Vec<u32>, Tried), PointOutc
     }
 }
 
-/// Grows all sizes until the checks pass, and once more if that passes too. Too many replicas can also fail them, for
-/// example by exhausting the connections of a database.
+/// Finds an overprovisioned starting point: doubles all capacity settings until the checks pass, then once more if they
+/// still pass. Too many replicas can also fail the checks, for example by exhausting a database's connections.
 fn generous(pods: &Optimiser<'_>) -> Result<Tried, Halt> {
     let mut best: Option<Tried> = None;
     for multiple in GENEROUS {
@@ -146,7 +147,7 @@ fn confirm(mut all: Optimiser<'_>, mut values: Vec<u32>, generous: &[u32]) -> Re
     }
 }
 
-/// The cost today, and that of `sizing` at the target load without any loss.
+/// Returns the current cost, and the cost of the resized system at the target load with no pod, node or zone lost.
 fn cost(system: &System<'_>, factor: f64, sizing: &Sizing, today: &Trial) -> Result<Option<Cost>, Halt> {
     let Ok(sized) = system.template.load(&sizing.set) else { return Ok(None) };
     let overrides = [system.load.scaled(factor), sizing.set.clone()].concat();

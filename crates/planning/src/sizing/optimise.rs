@@ -1,22 +1,23 @@
-//! Finds the cheapest values of some knobs at which the checks pass.
+//! Finds the cheapest values of capacity settings (knobs), such as replica counts, at which the checks pass.
 //!
-//! Each knob is first lowered alone, while the others stay generous, which gives a lower bound for it. From these bounds,
-//! the knob that gains the most margin for its cost is raised until the checks pass (marginal allocation; Fox, Management
-//! Science 13, 1966). Last, single steps down and exchanges between two knobs are tried.
+//! Each knob is first lowered alone, while the others stay overprovisioned, which gives its lower bound. Starting from
+//! these bounds, the knob that improves the checks most per unit of cost is raised until they pass (marginal
+//! allocation; Fox, Management Science 13, 1966). Finally, the search tries lowering each knob by one step, alone or
+//! while raising another.
 
 use super::knobs::Knobs;
 use crate::runner::Halt;
 use crate::system::{INITIAL_REPLICATIONS, Point, PointOutcome, System};
 
-/// The most replications that decide whether a size passes.
+/// The maximum number of replications used to decide whether a configuration passes the checks.
 pub(super) const REPLICATIONS_MAX: u32 = 32;
-/// The most knobs between which exchanges are tried.
+/// Lowering one setting while raising another is tried only if there are at most this many settings.
 const EXCHANGED_MAX: usize = 6;
-/// When steps are ranked, each costs at least this fraction of the total.
+/// When ranking capacity increases by gain per cost, each is taken to cost at least this fraction of the total cost.
 const STEP_COST_MIN: f64 = 0.01;
-/// One step raises a size by its value divided by this, and by at least 1.
+/// One search step raises a setting by its current value divided by this constant, and by at least 1.
 const STEP_DIVISOR: u32 = 25;
-/// A larger margin does not improve the score.
+/// When scoring a configuration, the margin by which its checks pass is capped at this fraction.
 const MARGIN_MAX: f64 = 0.5;
 
 pub(super) struct Optimiser<'a> {
@@ -24,14 +25,14 @@ pub(super) struct Optimiser<'a> {
     pub(super) knobs: &'a Knobs,
     /// The indices of the knobs that may change.
     pub(super) free: Vec<usize>,
-    /// The load, and overrides that follow those of the knobs.
+    /// The load to test, and further overrides that are applied after the capacity settings.
     pub(super) point: Point,
     pub(super) cost: &'a dyn Fn(&[u32], &PointOutcome) -> f64,
-    /// What must hold besides the checks.
+    /// An additional condition that an outcome must meet, besides passing the checks.
     pub(super) is_acceptable: &'a dyn Fn(&PointOutcome) -> bool,
 }
 
-/// The value of each knob, and its outcome.
+/// A tested configuration: the value of each capacity setting, and the simulation's outcome.
 #[derive(Clone)]
 pub(super) struct Tried {
     pub(super) values: Vec<u32>,
@@ -55,7 +56,8 @@ impl Optimiser<'_> {
         (self.cost)(&tried.values, &tried.outcome)
     }
 
-    /// The cheapest passing values, given `generous` ones that pass.
+    /// Finds the cheapest capacity settings that pass the checks, starting from the overprovisioned, passing
+    /// configuration `generous`.
     pub(super) fn minimise(&self, generous: &Tried) -> Result<Tried, Halt> {
         let mut bounds = generous.values.clone();
         for &index in &self.free {
@@ -77,7 +79,8 @@ impl Optimiser<'_> {
         self.improve(if self.passes(&raised) { raised } else { generous.clone() }, &generous.values)
     }
 
-    /// Raises the knobs until the checks pass, or all have reached their `generous` values.
+    /// Raises the capacity settings step by step until the checks pass, or all have reached their overprovisioned
+    /// values in `generous`.
     pub(super) fn raise(&self, mut current: Tried, generous: &[u32]) -> Result<Tried, Halt> {
         while !self.passes(&current) {
             let steps: Vec<(usize, u32)> =
@@ -108,7 +111,8 @@ impl Optimiser<'_> {
         (value < ceiling).then(|| (index, ceiling.min(value + (value / STEP_DIVISOR).max(1))))
     }
 
-    /// Moves to cheaper neighbours as long as they pass.
+    /// Local search: repeatedly lowers one setting, possibly raising another, while the result is cheaper and still
+    /// passes the checks.
     fn improve(&self, mut best: Tried, generous: &[u32]) -> Result<Tried, Halt> {
         let others = if self.free.len() <= EXCHANGED_MAX { &self.free[..] } else { &[] };
         let mut is_improved = true;
@@ -124,7 +128,7 @@ impl Optimiser<'_> {
                     if let Some((at, value)) = up.and_then(|up| self.step_up(&values, *up, generous)) {
                         values[at] = value;
                     }
-                    // Sizes that are no cheaper by themselves need no run.
+                    // Skip the simulation if the estimated cost of this exchange is no lower than the best so far.
                     if up.is_some() && (self.cost)(&values, &best.outcome) >= self.cost(&best) {
                         continue;
                     }
@@ -145,7 +149,8 @@ fn with(values: &[u32], index: usize, value: u32) -> Vec<u32> {
     values
 }
 
-/// The margin on a logarithmic scale, so that halving the use of a limit always gains the same.
+/// Scores how comfortably the checks pass. The scale is logarithmic, so that halving the used fraction of a threshold
+/// always adds the same amount.
 fn score_of(outcome: &PointOutcome) -> f64 {
     -libm::log(1.0 - outcome.trial.margin().min(MARGIN_MAX))
 }

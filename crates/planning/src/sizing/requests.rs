@@ -1,7 +1,8 @@
 //! Fits CPU requests to the measured use.
 //!
-//! A smaller request changes nothing in a run with idle nodes, so it is derived from the use and not searched for. An
-//! HPA's target is a percentage of the request, and is changed with it, so that it never scales later than it would have.
+//! Requests are derived from CPU usage instead of by search, because a smaller request has no effect while nodes are
+//! idle. An HPA's target is a percentage of the request, so it is adjusted too, and the HPA never scales up later than
+//! before.
 
 use language::text::key;
 use sim_core::Cores;
@@ -13,7 +14,7 @@ use crate::system::{INITIAL_REPLICATIONS, Point, System};
 
 /// The target peak CPU usage of a pod, as a fraction of its request.
 const USED: f64 = 0.7;
-/// Requests are multiples of this many millicores.
+/// Proposed CPU requests are rounded to multiples of this many millicores.
 const GRAIN: f64 = 10.0;
 /// A CPU request is changed only if it differs by more than this fraction.
 const CHANGE_MIN: f64 = 0.1;
@@ -21,7 +22,8 @@ const CHANGE_MIN: f64 = 0.1;
 /// measurement.
 const UNLIMITED: u32 = 1_024;
 
-/// The changes to the requests and CPU targets of a system that has the knob `values` at `point`.
+/// Proposes CPU requests and HPA targets from the usage measured with the capacity settings `values` at the load
+/// `point`.
 pub(super) fn fit(system: &System<'_>, knobs: &Knobs, values: &[u32], point: &Point) -> Result<Vec<Change>, Halt> {
     let services = system
         .scenario()
