@@ -32,7 +32,7 @@ const MESSAGES: &str = "messages";
 const FIRED: &str = "rang";
 const FIRING_TIME: &str = "rang_for";
 
-/// The metrics of the pager, of each SLO and of each alert. Those of an alert that cannot be evaluated are NaN.
+/// Computes the metrics of the pager, of each SLO and of each alert. An alert that cannot be evaluated gets NaN values.
 pub(super) fn metrics(
     settings: &Monitoring,
     replication: &Replication,
@@ -84,7 +84,7 @@ fn alert_metrics(name: &str, [fired, false_alarms, seconds, without_fault]: [f64
     ]
 }
 
-/// The metrics of the alerts with these names, without values.
+/// Lists the metrics that the named alerts would report, with NaN values.
 pub(super) fn unmeasured(mut names: Vec<&str>) -> Vec<MetricValue> {
     names.order_by(Ord::cmp);
     names.dedup();

@@ -183,7 +183,7 @@ fn check(
 const FEW_BUSY_PERIODS_FOR_SLO: &str = "latency is near the threshold, and the run has too few independent busy periods \
                                         to show how often it is exceeded; use a longer run or more replications";
 
-/// Why a range that includes the limit leaves a check undecided, and what would decide it.
+/// Explains why a check whose estimated range includes its limit is inconclusive, and how to get a verdict.
 fn doubt(support: Support) -> &'static str {
     match support {
         Support::Interval | Support::Value => {

@@ -1,4 +1,4 @@
-//! Metrics of each container, for services whose pods have several.
+//! Per-container metrics, for services whose pods have more than one container.
 
 use language::schema::{Scenario, Service};
 use models::service::ServiceId;

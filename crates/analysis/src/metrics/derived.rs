@@ -40,7 +40,8 @@ impl Totals {
     }
 }
 
-/// The derived metrics of `subjects` in the window `during`, always the same ones in the same order.
+/// Computes the derived metrics of `subjects` in the window `during`. Every replication gives the same metrics in the
+/// same order.
 pub(super) fn metrics(
     layout: &Layout<'_>,
     (replication, totals): (&Replication, &Totals),

@@ -72,13 +72,14 @@ impl State {
     }
 }
 
-/// An observation in a step: the state that it implies, its severity within that state, and its description.
+/// A health observation in one step: the state that it implies, its severity within that state, and its description.
 type Finding = (State, f64, String);
 
 /// The findings of one health signal, indexed by step. The list may end before the run does.
 type Track = Vec<Option<Finding>>;
 
-/// The periods in which each part had one state, with the evidence of their worst step.
+/// Builds the health table: one row per period in which a part of the system stayed in one state, with the evidence
+/// from its worst step.
 pub(super) fn table(layout: &Layout<'_>, replication: &Replication) -> Table {
     let scenario = layout.scenario;
     let measure = &replication.measure;
@@ -157,7 +158,7 @@ fn combine(mut found: Vec<Finding>) -> Finding {
     (state, weight, found.into_iter().map(|(.., evidence)| evidence).collect::<Vec<_>>().join("; "))
 }
 
-/// The periods in which many requests of a stream failed or were slow.
+/// Marks the periods in which many of the requests in `stream` failed or were slow.
 fn bad(what: &str, stream: &Stream<'_>) -> Track {
     let mut track = vec![None; stream.counts.len()];
     for period in stream.periods() {

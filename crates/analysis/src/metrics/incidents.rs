@@ -34,7 +34,7 @@ fn detect(layout: &Layout<'_>, replication: &Replication) -> Vec<DegradedPeriod>
     let mut others = signals::incidents(layout, &replication.measure);
     others.extend(blocked::drains(layout, replication).into_iter().map(|(incident, _)| incident));
     others.extend(blocked::rollouts(layout, replication).into_iter().map(|(incident, _)| incident));
-    // The sorts are stable, so the incidents of requests keep their own order.
+    // Both sorts are stable, so incidents of failed or slow requests stay in their worst-first order.
     others.order_by(|a, b| b.size().cmp(&a.size()));
     others.extend(minor);
     others.order_by_key(rank);

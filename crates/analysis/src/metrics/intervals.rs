@@ -65,7 +65,7 @@ pub(super) fn estimate(
     values: &[f64],
 ) -> Option<Estimate> {
     let plain = from_values(values, &metric.sections, replications.len(), &metric.metric.unit)?;
-    // An infinite value stands for a replication in which nothing succeeded. Pooling would hide it.
+    // Do not pool latencies if the mean is infinite, because that would hide a replication in which nothing succeeded.
     let pooled = plain.value.is_finite().then(|| latency::estimate(layout, replications, during, &metric.metric));
     Some(pooled.flatten().unwrap_or(plain))
 }
@@ -127,7 +127,8 @@ fn autocorrelation(rows: &[Vec<f64>]) -> f64 {
     if squares > 0.0 { products / squares } else { 0.0 }
 }
 
-/// How much a correlation of neighbours raises the variance of a sum, as in a first-order autoregressive process.
+/// The factor by which lag-1 autocorrelation raises the variance of a sum, assuming a first-order autoregressive
+/// process.
 fn variance_factor(correlation: f64) -> f64 {
     let correlation = correlation.clamp(0.0, CORRELATION_MAX);
     (1.0 + correlation) / (1.0 - correlation)

@@ -57,7 +57,7 @@ const LEVEL: f64 = 0.95;
 /// The unit of a yes-or-no outcome, which is 1 or 0 in each replication.
 pub const PROBABILITY: &str = "of 1";
 
-/// The latency that stands for a failed request.
+/// The latency assigned to a failed request in percentiles that include failures.
 const FAILURE_LATENCY: SimDuration = SimDuration::from_millis(metric::FAILURE_MS as u64);
 
 /// The percentiles of the latency of successful requests.

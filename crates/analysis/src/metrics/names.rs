@@ -18,7 +18,7 @@ use sim_core::metric_value::{Attention, Metric};
 
 use crate::derived_metrics::{AVAILABILITY, is_derived};
 
-/// The most metrics that a message lists.
+/// An error message lists at most this many known metrics.
 const LISTED_MAX: usize = 32;
 
 /// The error for a name that matches no metric, or more than one.
@@ -39,7 +39,7 @@ pub struct Catalogue {
     metrics: Vec<Metric>,
     /// Each alias, as a renamed copy of its metric, with the index of that metric.
     aliases: Vec<(Metric, usize)>,
-    /// The positions of each subject's names, among the metrics followed by the aliases.
+    /// Maps each subject to the positions of its entries in `metrics` followed by `aliases`.
     by_subject: BTreeMap<String, Vec<usize>>,
 }
 

@@ -14,7 +14,7 @@ use sim_core::results::{DegradedPeriod, Group, Series, Table};
 
 use super::{PROBABILITY, Replication, detect_incidents, explain, triggers};
 
-/// The causes through which a rollout fails requests although its version is healthy and enough pods are ready.
+/// The root causes by which a rollout fails requests although its version is healthy and enough pods are ready.
 const UNTRACED: [&str; 5] = ["warm-up", "stale addresses", "pinned connections", "uneven load", "cold cache"];
 
 /// The metrics of each release that no pipeline deploys.
@@ -26,7 +26,7 @@ pub(super) fn metrics(layout: &Layout<'_>, replication: &Replication) -> Vec<Met
         let own = blamed.iter().filter(|(release, _)| release == name);
         release_metrics(name, &meter, &own.map(|(_, incident)| incident).collect::<Vec<_>>())
     };
-    // A pipeline can deploy a release repeatedly, so those outcomes are metrics of the pipeline.
+    // Skip releases that a pipeline deploys. They can run repeatedly, so the pipeline's metrics report their outcomes.
     let alone = layout.releases.iter().enumerate().filter(|(_, name)| !layout.scenario.is_pushed(name));
     alone.flat_map(metrics_for).collect()
 }

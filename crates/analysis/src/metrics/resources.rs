@@ -53,7 +53,7 @@ fn errors(stats: &ConnectionStats) -> u64 {
     stats.connect_failures + stats.connect_timeouts + stats.worker_refusals + stats.resets + stats.idle_resets
 }
 
-/// One row for each interval that ends at one of `ends`. `row` gets its start and end.
+/// Builds the time series of `subject` by calling `row` with the start and end of each sampling interval.
 fn group<const COLUMNS: usize>(subject: String, ends: &[Time], row: &dyn Fn(Time, Time) -> [f64; COLUMNS]) -> Group {
     let starts = std::iter::once(&Time::ZERO).chain(ends);
     let rows: Vec<[f64; COLUMNS]> = starts.zip(ends).map(|(from, to)| row(*from, *to)).collect();

@@ -119,9 +119,10 @@ struct Analysis<'a> {
     replication: &'a Replication,
     measure: &'a Measure,
     during: Range<usize>,
-    /// The steps before this one are the baseline.
+    /// The step at which the problem began. Earlier steps form the baseline.
     onset: usize,
-    /// The service whose pod terminations an earlier link of the chain has counted.
+    /// The service whose pod terminations are already reported earlier in the causal chain, so that they are not
+    /// repeated.
     counted: Option<ServiceId>,
 }
 
@@ -158,7 +159,8 @@ fn ranked<K: Ord>(counts: impl IntoIterator<Item = (K, f64)>) -> Vec<(K, f64)> {
     sums
 }
 
-/// Groups counted observations by subject, the most frequent first. An observation without a cause only adds to the total.
+/// Groups observed causes that have the same fix, the most frequent group first. An observation without a cause only
+/// adds to the total.
 fn links(seen: impl Iterator<Item = (Option<DegradationCause>, f64)>) -> Vec<Link> {
     let seen = ranked(seen);
     let all: f64 = seen.iter().map(|(_, count)| count).sum();

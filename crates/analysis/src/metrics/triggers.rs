@@ -30,7 +30,7 @@ use super::Replication;
 use super::incidents::requests::pools::Pool;
 use super::incidents::requests::{PAUSE, StepCounts, step_counts};
 
-/// A fault that was injected this often without an incident is not the trigger of one.
+/// A fault is ruled out as a trigger if it was injected at least this many times without an incident.
 const HARMLESS: usize = 5;
 
 /// Sets the trigger of each incident and, for one that did not end, the operator actions that are still in effect. The

@@ -131,7 +131,8 @@ pub struct Measure {
     containers: containers::ContainerHistory,
 }
 
-/// Counts and latencies of one stream of requests, cut into steps and sections.
+/// The request counts and latencies of a workload, region, service or the whole run, per sampling step and per batch
+/// (section).
 #[derive(Clone, Debug, Default)]
 #[doc(hidden)]
 pub struct Meter {
@@ -139,7 +140,8 @@ pub struct Meter {
     pub sections: Vec<Tally>,
     /// The request outcomes of each step. This field and `threshold` are set when the run ends.
     pub outcomes: Vec<Outcomes>,
-    /// The latency threshold of `outcomes`; the longest one if the stream mixes workloads.
+    /// The latency threshold used for `outcomes`. If the meter covers several workloads, it is the longest of their
+    /// thresholds.
     pub threshold: SimDuration,
 }
 
@@ -184,14 +186,14 @@ pub struct StepMetrics {
     pub quantiles: Option<[u64; 3]>,
 }
 
-/// The step that is being closed.
+/// The sampling step that has just ended, and whose counts are being recorded.
 struct Step {
     end: Time,
     length: SimDuration,
     section: usize,
 }
 
-/// A service's stream of calls and its gauges.
+/// The call statistics and gauges of one service.
 #[derive(Clone, Debug)]
 #[doc(hidden)]
 pub struct ServiceMeter {
@@ -554,7 +556,7 @@ impl Measure {
         self.stepped = now;
         if self.measured_from.is_none() && now >= self.warm_up {
             self.measured_from = Some(now);
-            // Some requests of this instant have already been skipped, so all of them count as warm-up.
+            // Treat all requests of this instant as warm-up, because some of them have already been skipped.
             self.counted_from = self.counted_from.min(now + SimDuration::from_nanos(1));
         }
     }

@@ -16,10 +16,11 @@ use super::subject::possible_names;
 /// The latency percentiles whose checks set a threshold, each with the fraction of requests that may exceed it.
 const TAILS: [(&str, f64); 3] = [("p95", 0.05), ("p99", 0.01), ("p999", 0.001)];
 
-/// Many healthy requests exceed a limit on the mean or the median, so the threshold is this multiple of it.
+/// A check on mean or median latency sets the slow-request threshold to this multiple of its limit, because many
+/// healthy requests exceed the limit itself.
 const ABOVE_TYPICAL: u64 = 4;
 
-/// The requirements on one stream of requests.
+/// The latency threshold and error budgets of a workload or service.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Objective {
     /// A request is slow once it has waited this long.
@@ -32,7 +33,7 @@ pub struct Objective {
 /// The fraction of requests that may be slow.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum SlowBudget {
-    /// The scenario states none, and the threshold is only a default.
+    /// The scenario states no budget for slow requests, and the latency threshold is only a default.
     Unstated,
     /// The budget of a latency percentile, which ignores failed requests.
     Percentile(f64),

@@ -18,7 +18,7 @@ use super::objective::{Objective, SlowBudget};
 
 /// A request that takes 2³ times its threshold is severely slow.
 const SEVERE_DOUBLINGS: u32 = 3;
-/// A threshold suits a stream if less than this fraction of its successful requests exceeds it.
+/// A default latency threshold is kept if less than this fraction of successful requests exceeds it.
 const USUALLY_SLOW_MAX: f64 = 0.02;
 /// A period without slow requests is significant if the run's average rate predicts at least this many in it.
 const EXPECTED_MIN: f64 = 7.0;
@@ -26,7 +26,8 @@ const EXPECTED_MIN: f64 = 7.0;
 const QUIET_STEPS_MIN: usize = 3;
 /// A backlog grows without limit if its delay rises by this factor whenever the elapsed time doubles.
 const GROWTH_MIN: f64 = 1.3;
-/// A stable queue fluctuates by about the square root of its arrivals. Growth must be this many times as large.
+/// Backlog growth is significant if it reaches this multiple of the square root of the arrivals, which is about how
+/// much a stable queue fluctuates.
 const SIGNIFICANT: f64 = 4.0;
 /// If at least this fraction of requests fails, queueing is not treated as normal: the queue may be steady only because
 /// it is full.
@@ -160,7 +161,8 @@ impl SlowLog {
         SimDuration::from_nanos(base.as_nanos().saturating_mul(1 << self.usual_doublings(steps).min(63)))
     }
 
-    /// Assigns a step to each group that ended in step `first` or later, given a [threshold](SlowLog::threshold).
+    /// Assigns each group of slow requests that ended in step `first` or later to the step in which it exceeded the
+    /// effective [threshold](SlowLog::threshold).
     pub(super) fn place(&self, steps: &[StepMetrics], threshold: SimDuration, first: usize) -> Vec<Placed> {
         let Some(length) = steps.first().map(|step| step.length) else { return Vec::new() };
         let base = self.objective.threshold;
@@ -175,7 +177,7 @@ impl SlowLog {
         self.counted(steps).rev().take_while(|(slow, _)| slow.ended >= first).map(place).collect()
     }
 
-    /// How often the threshold must be doubled until the stream usually meets it.
+    /// How many times the default latency threshold must be doubled for requests to meet it in normal operation.
     fn usual_doublings(&self, steps: &[StepMetrics]) -> u32 {
         let last = steps.len() - 1;
         let quarter = steps.len() / 4;

@@ -52,7 +52,7 @@ pub struct Covered {
     pub span: SimDuration,
 }
 
-/// Where a request is counted.
+/// The traffic that a request is counted under: a workload's client requests, or the calls to a service.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Stream {
     /// The client requests of a workload from a region.
@@ -92,7 +92,7 @@ struct Span {
     from: Time,
     /// The exclusive end of the span, or [`Time::MAX`] until it is known.
     to: Time,
-    /// The length of the window before this span.
+    /// The total duration of the window's earlier spans.
     offset: SimDuration,
 }
 
@@ -283,7 +283,8 @@ impl Window {
         self.subjects.binary_search(&subject).ok()
     }
 
-    /// Sets the end of the span that reaches `from`, or starts a new one.
+    /// Extends the window to cover `from..to`, by moving the end of the last span if it reaches `from`, or else by
+    /// adding a span.
     fn extend(&mut self, from: Time, to: Time) {
         match self.spans.last_mut() {
             Some(last) if last.to >= from => last.to = to.max(last.from),
@@ -294,7 +295,7 @@ impl Window {
         }
     }
 
-    /// Discards what was counted, and starts again at `from` if that is known.
+    /// Discards the window's counts and spans, and reopens it at `from` if that is given.
     fn restart(&mut self, from: Option<Time>, step: SimDuration) {
         self.requests.fill_with(WindowRequests::default);
         self.spans.clear();

@@ -1,7 +1,7 @@
 //! Assigns an index to each series that the rules select.
 //!
-//! The buckets of a histogram form one group, and any other series is a group by itself. Labels are worked out once,
-//! when an exporter first offers a sample with new fields.
+//! The buckets of a histogram form one group, and any other series is a group by itself. Labels are computed once, when
+//! an exporter first reports a sample with new label values.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -37,7 +37,7 @@ impl PackedNames {
 pub(super) struct Names<'a> {
     pub(super) metric: &'a str,
     pub(super) labels: Vec<(&'a str, &'a str)>,
-    /// The label `le` of each series. Empty if the group is a single series that has all its labels above.
+    /// The `le` label of each bucket series. Empty if the group is a single series, fully described by `labels`.
     pub(super) bounds: Vec<&'a str>,
 }
 
@@ -54,7 +54,7 @@ pub(super) struct Target {
 #[derive(Clone)]
 pub(super) struct Registry {
     pub(super) demand: Arc<Demand>,
-    /// The labeller for each output and service.
+    /// The cached label builder for each pair of exported metric and service.
     labellers: IndexMap<(usize, Option<usize>), Option<Labeller>, Mixed>,
     /// All groups of series, indexed by group number. For a group of histogram buckets, the value is the index of its
     /// first entry in `targets`.
@@ -76,7 +76,7 @@ impl Registry {
         Registry { is_grouped: is_grouped.collect(), demand, labellers, groups, targets }
     }
 
-    /// The number of groups so far.
+    /// The number of groups of series registered so far.
     pub(super) fn len(&self) -> usize {
         self.groups.len()
     }

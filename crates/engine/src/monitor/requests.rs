@@ -274,7 +274,7 @@ impl Cuts {
         Cuts(demand.outputs().iter().map(|output| output.bounds.iter().map(cut).collect()).collect())
     }
 
-    /// Exports a counter of the meter.
+    /// Exports one set of request counts as histogram and counter samples.
     fn observe(&self, scrape: &mut Scrape, targets: Targets, counts: &LatencyCounts, is_proxy: bool) {
         // Keep a running sum: a histogram's bounds ascend, so each cumulative count extends the previous one.
         let mut summed = 0;

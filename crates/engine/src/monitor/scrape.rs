@@ -15,7 +15,7 @@ use super::pods::PodKey;
 use super::registry::Registry;
 use super::samples::{Collector, Samples};
 
-/// Named values from which the catalogue takes the labels of a sample.
+/// Named values, such as the pod or node name, from which the metric catalogue builds a sample's labels.
 pub(super) type Fields<'a> = [(&'a str, &'a str)];
 
 /// The object, such as a pod or a node, that a set of samples describes.
@@ -56,7 +56,8 @@ pub(super) struct Targets(Range<usize>);
 
 /// The observations of a histogram.
 pub(super) struct Observations<F> {
-    /// Returns the number of observations up to a bound, given the index of an output and that of the bound in it.
+    /// Returns the number of observations up to a bucket bound, given the indices of the exported metric and of the
+    /// bound.
     pub(super) within: F,
     pub(super) count: u64,
     pub(super) sum_s: f64,
@@ -68,7 +69,7 @@ pub(super) struct Observations<F> {
 #[derive(Clone)]
 pub(super) struct Scrape {
     registry: Registry,
-    /// The families that rules ask for, with their sources.
+    /// The metric families that rules select, each with the exporter that provides it.
     families: IndexSet<(&'static str, u8), Mixed>,
     by_key: Memo<Key, Targets>,
     /// Cached targets, keyed by metric family, service and field values.

@@ -17,7 +17,7 @@ const GONE: f64 = 0.1;
 const SHRUNK: f64 = 0.75;
 /// The number of events that are removed one at a time before bisection takes over.
 const SINGLES_MAX: usize = 12;
-/// The number of further replications in which a cause is checked for a chance effect.
+/// A suspected cause is retested in this many further replications, to rule out a chance effect.
 const REPEATS: u32 = 2;
 /// An incident recurs in another replication if at least this fraction of it appears there.
 const RECURS: f64 = 0.5;
@@ -41,7 +41,8 @@ struct Search<'a, 'b> {
     incident: usize,
     /// The events that began before the incident ended, the most likely first.
     candidates: Vec<usize>,
-    /// The events without which the incident disappears in this replication, but occurs in another.
+    /// The events whose removal prevents the incident only by chance: without them, it still occurs in another
+    /// replication.
     by_chance: Vec<usize>,
     /// The events whose removal prevents the incident, but for which the run budget did not allow ruling out chance.
     unverified: Vec<usize>,
@@ -96,7 +97,8 @@ impl Search<'_, '_> {
         self.candidates.iter().copied().filter(leaves).collect()
     }
 
-    /// Drops the events whose effect may only be that removing them also removes another one of `events`.
+    /// Drops each event whose removal also removes a more specific one of `events`, such as a pipeline's pushes and a
+    /// defective version.
     fn most_precise(&self, events: Vec<usize>) -> Vec<usize> {
         let includes = |a: usize, b: usize| self.trials.events[a].includes(&self.trials.events[b]);
         let is_broader = |a: usize| events.iter().any(|b| includes(a, *b));
@@ -154,7 +156,8 @@ impl Search<'_, '_> {
         Some(self.remaining(removed)? <= target)
     }
 
-    /// Whether the incident disappears without `set`, although the separate effects of its events add up to little.
+    /// Whether the events in `set` are redundant causes: removing all prevents the incident, but removing them singly
+    /// has little effect.
     fn are_redundant(&self, set: &[usize]) -> bool {
         let separately: Option<f64> = set.iter().map(|event| Some(1.0 - self.remaining(&[*event])?)).sum();
         self.remaining(set).is_some_and(|remaining| remaining <= GONE) && separately.is_some_and(|sum| sum <= 0.5)

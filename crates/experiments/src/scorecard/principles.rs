@@ -22,11 +22,12 @@ const WAIT_LIMITS: [f64; 2] = [1.0, 10.0];
 /// Goodput counts as fully maintained at this fraction of the expected value, because some requests are always slow
 /// under high load.
 const ALL_SERVED: f64 = 0.95;
-/// Limits on load amplification relative to the baseline: what a 20% retry budget allows, and one retry per request.
+/// The load amplification up to which the retry budget principle is fully and partly met: what a 20% retry budget
+/// allows, and one retry per request.
 const AMPLIFIED: [f64; 2] = [1.25, 2.0];
-/// A shorter mean gap between two attempts, in seconds, counts as no backoff.
+/// Retries count as having no backoff if the mean gap between two attempts is below this many seconds.
 const NO_WAIT: f64 = 0.01;
-/// Retry delays with a lower coefficient of variation count as having no jitter, so the retries stay synchronised.
+/// Retry delays count as having no jitter if their coefficient of variation is below this value.
 const JITTER_MIN: f64 = 0.1;
 
 /// The result for one principle.
@@ -63,7 +64,8 @@ pub(super) fn scores(trials: &Trials<'_>, run: &Results) -> Vec<Score> {
         trials.client_sites().map(baseline_calls).any(|calls| 100.0 * share(calls.good, calls.begun) < MOST);
     let score = |(principle, judge): (&str, Judge)| {
         let PrincipleResult { mark, mut finding, advice } = match judge(trials, run) {
-            // A fault cannot do much more harm to such a system, which is no sign of resilience.
+            // Give no credit if the baseline is already broken: a fault can add little harm, which is no sign of
+            // resilience.
             PrincipleResult { mark: Mark::Kept | Mark::InPart, .. } if is_broken => PrincipleResult::new(
                 Mark::Unmeasured,
                 "most requests of a workload are failed or late even without a fault",
@@ -71,7 +73,8 @@ pub(super) fn scores(trials: &Trials<'_>, run: &Results) -> Vec<Score> {
             ),
             result => result,
         };
-        // Every finding starts with an English word, never with a name from the scenario.
+        // Capitalising the first byte is safe: every finding starts with an English word, never with a name from the
+        // scenario.
         finding[..1].make_ascii_uppercase();
         let advice = if matches!(mark, Mark::Not | Mark::InPart) { advice } else { String::new() };
         Score { principle: principle.to_owned(), mark, finding, advice }
@@ -108,7 +111,7 @@ fn of_places(kept: usize, all: usize) -> Mark {
     }
 }
 
-/// "12%" or "0.4%". Never rounds to 0% or 100%.
+/// Formats a percentage, such as "12%" or "0.4%", without ever rounding to 0% or 100%.
 fn percent(share: f64) -> String {
     match share {
         0.0 | 100.0 | 10.0..99.0 => format!("{share:.0}%"),
@@ -123,7 +126,8 @@ fn plural(count: u64, what: &str) -> String {
     if count == 1 { format!("one {what}") } else { format!("{count} {what}s") }
 }
 
-/// Whether the fault hits something other than the service that `site` calls directly, which no client can do without.
+/// Whether the fault hits a dependency rather than the service that `site` calls directly, whose loss no client could
+/// tolerate.
 fn is_dependency(trials: &Trials<'_>, fault: &TrialFault, site: usize) -> bool {
     !matches!(fault, TrialFault::Down(service) | TrialFault::Paused(service) if *service == trials.called(site))
 }
@@ -486,7 +490,8 @@ fn rate_limiting(trials: &Trials<'_>, _: &Results) -> PrincipleResult {
             "",
         );
     };
-    // The extra load consists of copies of these workloads, so they have the same goodput.
+    // Multiply by the overload factor, because the extra load consists of copies of these workloads with the same
+    // goodput.
     let served = OVERLOAD_FACTOR as f64 * good(stats) as f64 / good(&trials.baseline).max(1) as f64;
     if served >= ALL_SERVED * OVERLOAD_FACTOR as f64 {
         return PrincipleResult::not_applicable(&format!(

@@ -58,18 +58,19 @@ const FIRST_MAX: u64 = 10;
 pub const INDIFFERENCE: f64 = 0.05;
 
 impl Request {
-    /// As [`candidates`](Request::candidates), but loads all of them and leaves out those that are rejected.
+    /// Lists the [`candidates`](Request::candidates), loads them all, and omits those that are rejected.
     ///
     /// # Errors
     ///
-    /// As [`candidates`](Request::candidates).
+    /// Returns the same errors as [`candidates`](Request::candidates).
     pub fn advisable(&mut self, own: &[Factor], stop: &AtomicBool) -> Result<Prepared, Diagnostics> {
         let mut candidates = self.candidates(own, stop)?;
         candidates.load_all(stop);
         Ok(Study { plan: candidates.configs.plan, configurations: candidates.configs.configurations }.into())
     }
 
-    /// As [`recommend`](Request::recommend), but asks for the budget of `runs` once and returns only the ranking.
+    /// Tests and ranks the candidates like [`recommend`](Request::recommend), but calls `runs` only once for the budget
+    /// and returns only the ranking.
     ///
     /// # Errors
     ///
@@ -110,7 +111,8 @@ impl Request {
         let mut runner = Runner::new(configs, work);
         let own = base.scenario.replications;
         runner.extend(&[0], each.max(own.min((planned / 4).try_into().unwrap_or(u32::MAX))))?;
-        // Harm that occurs in only some of the scenario's own replications must not be missed, whatever the budget.
+        // If the baseline has had no incident yet, run all of the scenario's replications, even over budget, so that
+        // rare harm is not missed.
         let extra = if criteria.first_incident(&runner).is_none() { runner.missing(&[0], own) } else { 0 };
         if extra > 0 && !runner.extend(&[0], own)? {
             return Ok(None);
@@ -119,7 +121,7 @@ impl Request {
         let diagnosis = if needed > 1 { simulate(&base, needed, work.stop) } else { Some(first) };
         let Some(Run { results: mut baseline, overload, .. }) = diagnosis else { return Ok(None) };
         if overload.is_none() {
-            // If it is stopped, the triggers remain marked as inferred.
+            // Ignore the result: if confirmation is interrupted, the triggers simply remain marked as inferred.
             crate::confirm::confirm(&base.scenario, &base.inputs, &mut baseline, work.progress, work.stop);
         }
         let is_default = self.goal.as_deref() == Some(goal::DEFAULT);
@@ -153,7 +155,7 @@ impl CandidateSearch<'_> {
         let advice = Advice {
             metric: ranking.metric,
             results: ranking.results,
-            // The selection says nothing about a ranking that a later run has overturned.
+            // Drop the selection probability if later runs rejected every mitigation.
             probability: probability.filter(|_| !ranking.mitigations.is_empty()),
             cures: ranking.mitigations,
             trouble: baseline.troubles.first().cloned(),
@@ -177,8 +179,8 @@ impl CandidateSearch<'_> {
     }
 }
 
-/// Runs the first replications of a scenario in full, because cells keep no incidents or causes. `None` if it was
-/// stopped.
+/// Runs a scenario's first replications with full results, because stored replications have no incidents or causes.
+/// `None` if the run was stopped.
 fn simulate(loaded: &Loaded, replications: u32, stop: &AtomicBool) -> Option<Run> {
     let scenario = Scenario { replications, ..loaded.scenario.clone() };
     let run =

@@ -31,7 +31,8 @@ pub fn analyse(plan: &Plan, samples: &[Vec<Sample>]) -> StudyResults {
     analyse_with_summaries(plan, samples, &[])
 }
 
-/// As [`analyse`], but the points at the given indices have a [`Summary`] in place of samples.
+/// Computes a study's results like [`analyse`], using a [`Summary`] in place of samples for the points at the given
+/// indices.
 ///
 /// # Panics
 ///
@@ -63,7 +64,8 @@ pub fn analyse_with_summaries(plan: &Plan, samples: &[Vec<Sample>], summaries: &
         }
         None => Vec::new(),
     };
-    // Between groups, such as loads, there is no choice.
+    // Omit the Pareto frontier if there are several groups, because they differ in conditions that the user cannot
+    // choose, such as load.
     let frontier_metrics = if plan.groups.len() <= 1 { frontier_metrics(plan) } else { Vec::new() };
     let is_infeasible = |group: &Vec<usize>| feasible(plan, &points, group).is_empty();
     let is_unmet = winners.is_empty() && (plan.goal.is_some() || plan.groups.iter().all(is_infeasible));
@@ -109,11 +111,12 @@ pub fn across(studies: &[(String, StudyResults)], margin: f64) -> Result<StudyRe
     across_metrics(studies, &[], margin)
 }
 
-/// As [`across`], for the metrics called `names`, or for all that the studies share if it is empty.
+/// Compares each study with the first like [`across`], on the metrics in `names`. If `names` is empty, it uses all
+/// shared metrics.
 ///
 /// # Errors
 ///
-/// Why they cannot be compared, or a name that not every study recorded.
+/// If the studies cannot be compared, or one of them did not record a metric in `names`.
 pub fn across_metrics(
     studies: &[(String, StudyResults)],
     names: &[String],
@@ -138,7 +141,8 @@ pub fn across_metrics(
             |error| format!("sweeps are compared by the metrics that all of them recorded: {}", String::from(error));
         metrics = names.iter().map(|name| shared.find(name).cloned().map_err(missing)).collect::<Result<_, _>>()?;
     }
-    // An earlier release may not have known which direction is better, and could then never show a regression.
+    // Take a missing direction from another study: an older gameday version may not have recorded whether higher or
+    // lower is better, which would hide regressions.
     for metric in metrics.iter_mut().filter(|metric| metric.better == Better::Neither) {
         let same = studies.iter().flat_map(|(_, study)| &study.metrics).filter(|known| known.measures_same(metric));
         let direction = same.map(|known| known.better).find(|better| *better != Better::Neither);
@@ -146,7 +150,7 @@ pub fn across_metrics(
     }
     let mut points = Vec::new();
     let mut pairs = Vec::new();
-    // In reverse, so that the first of two equal labels wins.
+    // Insert in reverse, so that the first of two equal labels stays in the map.
     let baselines: BTreeMap<_, _> =
         base.points.iter().enumerate().rev().map(|(at, point)| (&point.label, at)).collect();
     for (index, (name, study)) in studies.iter().enumerate() {
@@ -204,7 +208,7 @@ fn factors(plan: &Plan) -> Vec<Factor> {
     plan.factors.iter().enumerate().map(factor).collect()
 }
 
-/// `levels` has the position of each setting of each factor, by label.
+/// Computes the estimates of one point from its samples. For each factor, `levels` maps a value's label to its index.
 fn point(plan: &Plan, levels: &[BTreeMap<&str, usize>], index: usize, samples: &[Sample]) -> Point {
     let planned = &plan.points[index];
     let level = |(positions, level): (&BTreeMap<&str, usize>, &Level)| positions[level.label.as_str()];

@@ -15,9 +15,10 @@ use language::text::Diagnostics;
 use rayon::iter::{IntoParallelIterator, ParallelIterator};
 use sim_core::SimDuration;
 
-/// The total size of the texts of the scenarios that stay in memory, in bytes. A scenario takes some ten times as much.
+/// The limit on the total text size of the scenarios that stay in memory, in bytes. A loaded scenario takes about ten
+/// times its text size.
 const KEPT_BYTES: usize = 2 << 20;
-/// What each data file adds to the size of a scenario, in bytes.
+/// The number of bytes that each of a scenario's data files counts towards the memory limit.
 const FILE_BYTES: usize = 64 << 10;
 
 /// The valid scenario of each point of a study.
@@ -30,7 +31,7 @@ pub struct Configurations {
     warm_up: Option<SimDuration>,
 }
 
-/// A point has an origin, a scenario in memory, or both.
+/// The scenario of one study point, held as a template with overrides, as a loaded scenario, or as both.
 #[derive(Clone, Debug)]
 struct Configuration {
     origin: Option<(Arc<Template>, Vec<String>)>,
@@ -38,7 +39,7 @@ struct Configuration {
 }
 
 impl Configuration {
-    /// The point number `point`, whose scenario has been `loaded` from `template` with `overrides`.
+    /// Records the template and overrides of a study point, and keeps its `loaded` scenario if the memory limit allows.
     fn new(point: usize, template: &Arc<Template>, overrides: Vec<String>, loaded: Loaded) -> Configuration {
         let bytes = loaded.text.len() + FILE_BYTES * loaded.inputs.files.len();
         let kept = (point.saturating_mul(bytes) <= KEPT_BYTES).then(|| Box::new(loaded));
@@ -83,14 +84,14 @@ impl Configurations {
     ///
     /// # Errors
     ///
-    /// As [`load`](gameday_analysis::load).
+    /// Returns the syntax and validation errors of [`load`](gameday_analysis::load).
     pub fn add_file(&mut self, file: &str, common: &[String], own: &[String]) -> Result<(), Diagnostics> {
         let key = (file.to_owned(), common.to_vec());
         let template = match self.templates.get(&key) {
             Some(known) => known.clone(),
             None => match Template::read(file, common) {
                 Ok(template) => self.templates.entry(key).or_insert(Arc::new(template)).clone(),
-                // The point's own overrides may correct the error.
+                // Retry with the point's own overrides included, because they may correct the error.
                 Err(_) if !own.is_empty() => return self.add_file(file, &[common, own].concat(), &[]),
                 Err(errors) => return Err(errors),
             },
@@ -173,7 +174,8 @@ pub(super) fn in_parallel<T: Send + Sync>(
     results.into_iter().map(OnceLock::into_inner).collect()
 }
 
-/// Not generic, so that rayon's code is compiled once.
+/// Calls `work` in parallel for each index below `count`, until `stop` is set. It is not generic, so rayon's code is
+/// compiled once.
 #[inline(never)]
 fn for_each(count: usize, stop: &AtomicBool, work: &(dyn Fn(usize) + Sync)) {
     (0..count).into_par_iter().filter(|_| !stop.load(Ordering::Relaxed)).for_each(work);

@@ -79,7 +79,7 @@ impl Constraint {
         }
         let left = self.left.amount(point)?;
         let right = self.right.amount(point)?;
-        // 3 * 0.1 is meant to equal 0.3.
+        // Compare with a tolerance, so that 3 * 0.1 equals 0.3.
         let close = (left - right).abs() <= 1e-9 * left.abs().max(right.abs());
         Ok(match self.sign {
             "<" => left < right && !close,

@@ -1,4 +1,4 @@
-//! Runs the cells of a plan in parallel, each at most once.
+//! Runs the cells of a plan in parallel, each at most once. A cell is one replication of one configuration (a point).
 //!
 //! Stored cells are reused, and several processes may share a store. The number of replications of a point depends only
 //! on that point's own results, so the output is identical for any number of threads or processes.
@@ -44,7 +44,7 @@ pub struct Work<'a> {
     pub plan: &'a Plan,
     /// The scenarios of the points for [`run`](Work::run). If empty, only stored results are used.
     pub scenarios: &'a [Loaded],
-    /// The store for finished cells.
+    /// The store for finished replications.
     pub store: &'a dyn Store,
     /// The receiver of progress reports.
     pub progress: &'a dyn Progress,
@@ -67,7 +67,7 @@ pub struct Sample {
 pub enum Finished {
     /// The study is complete. Holds the samples of each point, in order.
     Whole(Vec<Vec<Sample>>),
-    /// This many cells are missing, and this process is not the one to run them.
+    /// This many replications are missing, and another process must run them.
     Missing(usize),
     /// The stop flag was set before the study was complete.
     Stopped,
@@ -103,7 +103,7 @@ impl Work<'_> {
         self.run_on(&self.scenarios.to_vec().into())
     }
 
-    /// As [`run`](Work::run), with `configurations` in place of [`scenarios`](Work::scenarios).
+    /// Runs this process's shard of the plan, using `configurations` in place of [`scenarios`](Work::scenarios).
     ///
     /// # Errors
     ///
@@ -138,8 +138,8 @@ impl Work<'_> {
         samples.len() as u32 >= precision.cap || metrics.iter().all(narrow)
     }
 
-    /// Runs each of `points` up to `replications`, and returns the number of missing cells that belong to other shards.
-    /// Returns `None` if it was stopped; `samples` then holds the finished replications, without gaps.
+    /// Runs each of `points` up to `replications`, and returns the number of missing replications that belong to other
+    /// shards. Returns `None` if it was stopped; `samples` then holds the finished replications, without gaps.
     pub(super) fn extend(
         &self,
         configurations: &Configurations,
@@ -151,7 +151,7 @@ impl Work<'_> {
         let mut wanted: Vec<(usize, u32)> = points.iter().flat_map(left).collect();
         let is_fixed = matches!(self.plan.repeat, Repeat::Times(_));
         if is_fixed {
-            // Replication by replication, so that shards get a part of every point.
+            // Sort by replication, so that each shard gets some runs of every point.
             wanted.order_by_key(|(_, replication)| *replication);
         }
         self.progress.planned(wanted.len());
@@ -179,7 +179,8 @@ impl Work<'_> {
         Ok(stopped.is_empty().then_some(missing))
     }
 
-    /// Loads or runs `cells`. A batch of one cell is stored with all its metrics, so that other studies can reuse it.
+    /// Loads or runs a batch of (point, replication) pairs. A batch of one is stored with all its metrics, so that
+    /// other studies can reuse it.
     fn batch(
         &self,
         configurations: &Configurations,
@@ -196,7 +197,8 @@ impl Work<'_> {
         };
         if let [cell] = cells {
             let mut got = once(shared, name(cell), reused, is_mine.then_some(|| self.cell(configurations, *cell)))?;
-            // A cell from another study may lack replica counts. `merge` has no scenarios, so they must be stored.
+            // Add and store the replica counts if a replication reused from another study lacks them. `merge` has no
+            // scenarios to derive them from.
             if let ClaimResult::Done(found) = &mut got
                 && is_reused.get()
                 && !configurations.is_empty()
@@ -215,13 +217,14 @@ impl Work<'_> {
         once(shared, CellName { point: Fingerprint(all), replication: cells[0].1 }, reused, is_mine.then_some(run))
     }
 
-    /// Runs a cell. Returns `None` if it was stopped.
+    /// Simulates one replication of one point. Returns `None` if it was stopped.
     fn cell(&self, configurations: &Configurations, (point, replication): (usize, u32)) -> Option<Cell> {
         let loaded = &configurations.get(point);
         if self.plan.metrics.iter().all(|metric| metric.kind != CHECK) {
             return self.simulate(loaded, replication, false);
         }
-        // `advise` chooses its own candidates, so one that panics must not end it. That cell has no metrics or events.
+        // Catch panics, so that a candidate that `advise` generated cannot abort the search. Such a run is recorded
+        // without metrics or events.
         let panicked = |_| Some(Cell { figures: Vec::new(), digest: 0, events: 0, requests: 0, timeline: Vec::new() });
         catch_unwind(AssertUnwindSafe(|| self.simulate(loaded, replication, true))).unwrap_or_else(panicked)
     }

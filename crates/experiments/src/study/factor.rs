@@ -28,7 +28,7 @@ pub(crate) enum Domain {
 pub struct Level {
     /// The display name of the value.
     pub label: String,
-    /// The overrides that it stands for, as `--set` takes them.
+    /// The overrides that apply this value, in the form that `--set` takes.
     pub settings: Vec<String>,
 }
 

@@ -27,10 +27,10 @@ use super::configurations::Configurations;
 use super::store::{Record, Store};
 use super::summary::LEVEL;
 
-/// The most replications from which checks and harm are judged. They are all in memory at once.
+/// The maximum number of replications used to compare checks and harm. It is limited because all are in memory at once.
 pub const REPLICATIONS_MAX: u32 = 200;
 
-/// The checks of all `configurations` without duplicates, those of the first one first.
+/// Collects the checks of all `configurations` in order, without duplicates.
 pub fn all_checks(configurations: &Configurations) -> Vec<Expect> {
     let (mut all, mut previous): (Vec<Expect>, Vec<Expect>) = Default::default();
     for loaded in configurations.iter() {
@@ -46,12 +46,14 @@ pub fn all_checks(configurations: &Configurations) -> Vec<Expect> {
     all
 }
 
-/// Those of `checks` whose workload or metric exists in `scenario`, apart from other scenarios' checks of alerts.
+/// Keeps the `checks` whose workload or metric exists in `scenario`. Checks on alerts are kept only if they are the
+/// scenario's own.
 pub fn applicable(scenario: &Scenario, checks: &[Expect]) -> Vec<Expect> {
     applicable_with(scenario, &Inputs::default(), checks)
 }
 
-/// Those of `checks` whose workload or metric exists in `scenario`, including those of the alerts in its `inputs`.
+/// Keeps the `checks` whose workload or metric exists in `scenario`, including checks on the alerts defined in
+/// `inputs`.
 pub fn applicable_with(scenario: &Scenario, inputs: &Inputs, checks: &[Expect]) -> Vec<Expect> {
     if scenario.expect == checks {
         return checks.to_vec();
@@ -72,9 +74,9 @@ pub fn applicable_with(scenario: &Scenario, inputs: &Inputs, checks: &[Expect]) 
 #[derive(Clone, Debug, Default, PartialEq)]
 #[non_exhaustive]
 pub struct Observed {
-    /// The results of its checks.
+    /// The results of the variant's checks.
     pub checks: Vec<Check>,
-    /// Its replications, in order. Empty if they were not kept.
+    /// The metrics of each of the variant's replications, in order. Empty if they were not kept.
     pub cells: Vec<Cell>,
 }
 
@@ -86,7 +88,8 @@ impl Observed {
 
     /// Simulates `loaded`, whose fingerprint is `point`, with `checks` in place of its own. `None` if it was stopped.
     ///
-    /// If those are its own checks, the cells are shared with `store`, so that a study does not simulate them again.
+    /// If `checks` equals the scenario's own checks, the replications are shared with `store`, so that a study does not
+    /// simulate them again.
     ///
     /// # Errors
     ///
@@ -103,7 +106,8 @@ impl Observed {
             Scenario { expect: applicable_with(&loaded.scenario, &loaded.inputs, checks), ..loaded.scenario.clone() };
         let layout = Layout::of(&scenario);
         let store = if scenario.expect == loaded.scenario.expect { store } else { &() };
-        // Checks need more than a cell holds. The guarantees of a consensus group are checks too.
+        // Stored replications lack the data to evaluate checks, so reuse them only if there are none. Consensus
+        // guarantees count as checks too.
         let has_consensus = scenario.components.values().any(|component| component.group().is_some());
         let has_checks = !scenario.expect.is_empty() || has_consensus || scenario.raft_group().is_some();
         let replications = replications.min(REPLICATIONS_MAX);
@@ -150,7 +154,7 @@ impl Observed {
         Missed::among(&mut metrics.map(|(key, value)| (key.each_ref().map(String::as_str), value / count)))
     }
 
-    /// Whether the release that produced the cells measured harm.
+    /// Whether the replications include harm metrics, which older gameday versions did not record.
     pub fn has_harm(&self) -> bool {
         self.values(["run", "", metric::INCIDENTS]).iter().any(Option::is_some)
     }
@@ -191,9 +195,9 @@ pub enum Change {
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct CheckChange {
-    /// Its result in the baseline.
+    /// The check's result in the baseline.
     pub baseline: Option<Check>,
-    /// Its result in the variant.
+    /// The check's result in the variant.
     pub other: Option<Check>,
     /// How the check changed.
     pub change: Change,
@@ -221,19 +225,20 @@ pub fn checks(baseline: &Observed, other: &Observed) -> Vec<CheckChange> {
     fn key(check: &Check) -> [&str; 3] {
         [&check.figure, &check.demand, &check.during]
     }
-    // In reverse, so that the first of two equal checks wins.
+    // Insert in reverse, so that the first of two equal checks stays in the map.
     let [before, after] = [baseline, other]
         .map(|side| side.checks.iter().rev().map(|check| (key(check), check)).collect::<BTreeMap<_, _>>());
     let added = other.checks.iter().filter(|check| !before.contains_key(&key(check)));
     let compare = |check: &Check| {
         let [baseline, other] = [&before, &after].map(|side| side.get(&key(check)).map(|found| (*found).clone()));
-        // A consistency guarantee is listed only when it is violated.
+        // Treat an absent consistency check as passed, because it is listed only when violated.
         let absent = check.guarantees_of().map(|_| Verdict::Pass);
         let verdict = |side: &Option<Check>| side.as_ref().map(|check| check.verdict).or(absent);
         let value = |side: &Option<Check>| side.as_ref().and_then(|check| check.value);
         let change = match (verdict(&baseline), verdict(&other)) {
             (_, Some(_)) if check.figure == metric::RESILIENCE_SCORE && value(&other).is_none() => Change::Inconclusive,
-            // Any fall of a score that is too low is a regression. The margin is for its rounding in a results folder.
+            // If the resilience score already fails, any further drop is a regression. The 0.01 allows for rounding in
+            // stored results.
             (Some(Verdict::Fail), Some(Verdict::Fail))
                 if check.figure == metric::RESILIENCE_SCORE
                     && value(&other).map(|score| score + 0.01) < value(&baseline) =>
@@ -241,7 +246,7 @@ pub fn checks(baseline: &Observed, other: &Observed) -> Vec<CheckChange> {
                 Change::Regression
             }
             (before, after) if before == after => Change::Unchanged,
-            // An earlier release may have judged the same value differently.
+            // An identical value is unchanged, even if an older gameday version gave it another verdict.
             (Some(Verdict::Inconclusive), _) if value(&baseline).is_some() && value(&baseline) == value(&other) => {
                 Change::Unchanged
             }
@@ -264,7 +269,7 @@ pub fn harm(baseline: &Observed, other: &Observed, margin: f64) -> Vec<HarmChang
         let (a, b): (Vec<f64>, Vec<f64>) = pairs.unzip();
         let [before, after] = [&a, &b].map(|values| values.iter().sum::<f64>() / values.len().max(1) as f64);
         let interval = Interval::paired(&b, &a, LEVEL);
-        // One pair has no interval, so only a doubling counts.
+        // A single pair of replications gives no confidence interval, so require a doubling instead.
         let is_more = interval.map_or(after >= 2.0 * before, |interval| interval.low > 0.0);
         let is_less = interval.map_or(before >= 2.0 * after, |interval| interval.high < 0.0);
         let change = if before == 0.0 || (is_more && after > before * (1.0 + margin)) {

@@ -1,7 +1,7 @@
 //! A plan: a fully resolved study, which determines what is run and reported.
 //!
-//! It holds the fingerprints of scenarios rather than the scenarios. It is stored with the cells, so results can be
-//! merged without the scenario files.
+//! A plan holds the fingerprints of scenarios rather than the scenarios. It is stored with the replications, so results
+//! can be merged without the scenario files.
 
 use gameday_analysis::cell::Fingerprint;
 use gameday_analysis::derived_metrics;
@@ -63,7 +63,8 @@ impl Plan {
 
     /// Whether the user asked for a metric that counts replicas.
     pub(super) fn counts_replicas(&self) -> bool {
-        // `advise`, whose points have settings but no factors, adds `replica_hours` for its own use.
+        // For `advise`, look only at the goal and limits, because it adds `replica_hours` for its own use. Its plan has
+        // settings but no factors.
         let is_advice = self.factors.is_empty() && self.points.iter().any(|point| !point.levels.is_empty());
         let mut objectives =
             self.goal.iter().map(|goal| &goal.metric).chain(self.limits.iter().map(|limit| &limit.metric));

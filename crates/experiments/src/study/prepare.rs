@@ -77,9 +77,9 @@ impl PointInfo {
 /// The flags that end the preparation of a study early.
 #[derive(Clone, Copy)]
 struct Stops<'a> {
-    /// Ends the runs that look for the warm-up.
+    /// Stops only the runs that detect the warm-up period.
     runs: &'a AtomicBool,
-    /// Ends everything, without a plan.
+    /// Stops the whole preparation, so that no plan is produced.
     all: &'a AtomicBool,
 }
 
@@ -94,23 +94,26 @@ impl Request {
         self.study_until(Stops { runs: stop, all: stop })
     }
 
-    /// As [`study`](Request::study), but keeps every scenario in memory. `stop` only ends the search for the warm-up.
+    /// Prepares the study like [`study`](Request::study), but keeps every scenario in memory. `stop` interrupts only
+    /// warm-up detection.
     ///
     /// # Errors
     ///
-    /// As [`study`](Request::study).
+    /// Returns every error in the study or in the scenario of one of its points.
     pub fn prepare(&self, stop: &AtomicBool) -> Result<Prepared, Diagnostics> {
         self.whole_study(stop).map(Prepared::from)
     }
 
-    /// As [`study`](Request::study), but `stop` only ends the search for the warm-up.
+    /// Prepares the study like [`study`](Request::study), but always completes. `stop` interrupts only warm-up
+    /// detection.
     pub(super) fn whole_study(&self, stop: &AtomicBool) -> Result<Study, Diagnostics> {
         Ok(self
             .study_until(Stops { runs: stop, all: &AtomicBool::new(false) })?
             .expect("the flag that stops the study is never set"))
     }
 
-    /// As [`study`](Request::study), with the scenario of each of the `variants` already loaded.
+    /// Prepares a study of the request's `variants`, whose scenarios are already in `loaded`. Returns `None` if it was
+    /// stopped.
     ///
     /// # Errors
     ///
@@ -224,7 +227,8 @@ impl Request {
         Err(self.error_at(Code::InvalidValue, "scenario", message))
     }
 
-    /// The description of the study. It defines a good request, or else removes `good_share` from the defaults.
+    /// Returns the study's description, with a note that defines a good request. If the points' latency thresholds
+    /// differ, it removes `good_share` from the default `metrics` instead.
     fn describe(&self, infos: &[PointInfo], metrics: &mut Vec<Metric>) -> String {
         let thresholds = &infos[0].thresholds;
         let note = match thresholds.first() {
@@ -258,7 +262,8 @@ impl Request {
         Ok(kept)
     }
 
-    /// Sets the warm-up of all points. Returns the longest, and the points that never settle if it had to be found.
+    /// Sets the warm-up of all points. Returns the longest warm-up and, with automatic detection, the points that never
+    /// reach a steady state.
     fn warm_up(
         &self,
         configurations: &mut Configurations,
@@ -274,7 +279,7 @@ impl Request {
                     mser(&run::requests_in_system(scenario, inputs, stops.runs))
                         .map(|steps| scenario.step() * steps as u64)
                 };
-                // A run that was cut short would give the wrong warm-up.
+                // Discard the results after a stop request, because an interrupted run would give the wrong warm-up.
                 let cuts = in_parallel(infos.len(), stops.all, &cut).filter(|_| !stops.all.load(Ordering::Relaxed));
                 let Some(cuts) = cuts else { return Ok(None) };
                 let unsettled = (0..cuts.len()).filter(|&point| cuts[point].is_none()).collect();

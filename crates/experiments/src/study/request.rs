@@ -119,7 +119,7 @@ impl Request {
         factor::name(&mut study.factors);
         let beside = gameday_analysis::folder_of(path).join(&study.scenario);
         let scenario = match built_in::text(&study.scenario) {
-            // A copy beside the study wins over the built-in scenario.
+            // Prefer a file in the study's folder to the built-in scenario of the same name.
             Some(_) => [beside.clone(), beside.with_extension("ron")]
                 .into_iter()
                 .find(|copy| copy.is_file() && copy != Path::new(path))
@@ -130,7 +130,7 @@ impl Request {
         Ok(Request { scenario, margin: MARGIN, source: Some(source), ..study })
     }
 
-    /// Whether it was read from a study file.
+    /// Whether this request was read from a study file.
     pub fn is_study(&self) -> bool {
         self.source.is_some()
     }

@@ -31,7 +31,7 @@ pub trait Store: Sync {
     ///
     /// # Errors
     ///
-    /// If it cannot be written.
+    /// If the record cannot be written.
     fn save(&self, name: CellName, record: &dyn Record) -> io::Result<()>;
 }
 
@@ -109,7 +109,7 @@ pub fn once<T: Record>(
     reused: impl Fn(),
     make: Option<impl FnOnce() -> Option<T>>,
 ) -> io::Result<ClaimResult<T>> {
-    // Check before loading, because reading thousands of stored records is slow too.
+    // Check the stop flag before loading, because reading thousands of stored records is slow too.
     if stop.load(Ordering::Relaxed) {
         return Ok(ClaimResult::Stopped);
     }
@@ -119,7 +119,7 @@ pub fn once<T: Record>(
     }
     let Some(make) = make else { return Ok(ClaimResult::Missing) };
     let Some(_claim) = store.claim(name)? else { return Ok(ClaimResult::Claimed) };
-    // Another process may have finished the record between the load and the claim.
+    // Load again, because another process may have finished the record between the first load and the claim.
     if let Some(record) = load() {
         return Ok(ClaimResult::Done(record));
     }

@@ -20,14 +20,15 @@ pub struct Summary {
 }
 
 impl Summary {
-    /// `means` has the mean and the half-width of the 95% interval for each metric of the plan, in its order.
+    /// Creates a summary of a recorded run. `means` has the mean and the half-width of the 95% interval for each
+    /// metric, in the plan's order.
     pub fn new(replications: u32, digest: u64, means: Vec<(f64, Option<f64>)>) -> Summary {
         Summary { replications, digest, means }
     }
 
     pub(super) fn fill(&self, point: &mut Point) {
         let estimate = |&(mean, half_width): &(f64, Option<f64>)| match self.replications {
-            // The mean of one replication is that replication, and can be paired.
+            // With one replication, the mean is the only sample, so keep it for a paired comparison.
             1 => Estimate { mean, half_width: None, median: None, samples: vec![mean] },
             _ => Estimate { mean, half_width, median: None, samples: Vec::new() },
         };
@@ -56,7 +57,7 @@ pub(super) fn unpaired(
         pairs: 0,
         difference,
         interval,
-        // Relative to the recorded baseline, whose own uncertainty is already in the difference.
+        // Divide by the baseline mean as if it were exact, because its uncertainty is already in the difference.
         relative: interval.filter(|_| a > 0.0).map(|(low, high)| (difference / a, low / a, high / a)),
         p: test.map(|(_, p)| p),
         gain: None,
@@ -73,7 +74,8 @@ fn variance_of_mean(point: &Point, metric: usize, unit: &str) -> Option<(f64, f6
     }
     let freedom = f64::from(point.replications) - 1.0;
     let error = estimate.half_width? / student(freedom, LEVEL);
-    // A probability was recorded with Wilson's interval, but its variance follows from its mean.
+    // For a probability, derive the variance from the mean, because its recorded half-width is Wilson's rather than
+    // Student's.
     Some((if unit == PROBABILITY { estimate.mean * (1.0 - estimate.mean) / freedom } else { error * error }, freedom))
 }
 
@@ -92,7 +94,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn recorded_intervals_give_the_tabulated_t_test() {
+    fn an_unpaired_comparison_of_recorded_means_matches_the_t_table() {
         // Six replications each with a standard error of 1. From tables, t(5) = 2.5706 and t(10) = 2.2281.
         let half_width = 2.2281 * 2_f64.sqrt();
         let points = [10.0, 10.0 + half_width].map(|mean| {

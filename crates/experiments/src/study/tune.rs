@@ -60,7 +60,7 @@ pub struct Tuned {
 }
 
 /// Finds the point that is best by the plan's goal and meets its limits. Returns `None` if the work was stopped or
-/// cells are missing.
+/// replications are missing.
 ///
 /// # Errors
 ///
@@ -73,7 +73,7 @@ pub fn tune(work: &Work<'_>, search: &Search) -> io::Result<Option<Tuned>> {
     tune_on(work, &work.scenarios.to_vec().into(), search)
 }
 
-/// As [`tune`], with `configurations` in place of [`Work::scenarios`].
+/// Finds the best point like [`tune`], using `configurations` in place of [`Work::scenarios`].
 ///
 /// # Errors
 ///
@@ -106,7 +106,8 @@ pub fn tune_on(work: &Work<'_>, configurations: &Configurations, search: &Search
     candidates.order_by(Ord::cmp);
     let selected = if candidates.is_empty() { Some((None, Vec::new())) } else { race.select(&candidates, search)? };
     let Some((best, mut rivals)) = selected else { return Ok(None) };
-    // The indifference zone is relative to the best value. Near zero, it is too narrow for the selection to drop any.
+    // Drop rivals that are significantly worse. The selection may not have, because its indifference zone is relative
+    // to the best value and vanishes near zero.
     let level = 1.0 - (1.0 - search.probability) / rivals.len().max(1) as f64;
     rivals.retain(|rival| best.is_some_and(|best| !race.is_clearly_better(best, *rival, level)));
     let runs = race.samples.iter().map(|samples| samples.len() as u64).sum();
@@ -122,7 +123,7 @@ pub(super) struct Race<'a> {
 }
 
 impl Race<'_> {
-    /// Runs each of `points` up to `replications`. Returns false if the work was stopped or cells are missing.
+    /// Runs each of `points` up to `replications`. Returns false if the work was stopped or replications are missing.
     pub(super) fn extend(&mut self, points: &[usize], replications: u32) -> io::Result<bool> {
         Ok(self.work.extend(self.configurations, &mut self.samples, points, replications)? == Some(0))
     }
@@ -169,7 +170,7 @@ impl Race<'_> {
         candidates: &[usize],
         search: &Search,
     ) -> io::Result<Option<(Option<usize>, Vec<usize>)>> {
-        // All were run equally often when the first stage ended.
+        // Use the replications that all candidates have as the selection's first stage.
         let first = candidates.iter().map(|&point| self.samples[point].len()).min().unwrap_or(0);
         let stage: Vec<Vec<f64>> = candidates.iter().map(|&point| self.scores(point)[..first].to_vec()).collect();
         let means = stage.iter().map(|list| list.iter().sum::<f64>() / first as f64);

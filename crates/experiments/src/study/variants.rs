@@ -1,5 +1,5 @@
 //! Time series for overlaying the points of a study, from the first replication of each. They are read from stored
-//! cells, so nothing is simulated.
+//! results, so nothing is simulated.
 
 use gameday_analysis::cell::{Cell, CellName};
 use gameday_analysis::metrics::timeline::{self, TIMELINES_MAX};

@@ -29,7 +29,7 @@ fn parse(text: &str) -> Loaded {
     loaded.unwrap_or_else(|diagnostics| panic!("{}", diagnostics.render(false)))
 }
 
-/// The shop at 30 req/s.
+/// Loads the shop scenario at 30 req/s, with the additional fields in `more`.
 fn shop(more: &str) -> Loaded {
     parse(&text("\"30/s\"", more))
 }
@@ -76,14 +76,14 @@ fn a_trigger_is_confirmed_and_a_simultaneous_decoy_is_not() {
 }
 
 #[test]
-fn two_events_can_be_needed_together() {
+fn two_faults_that_harm_only_in_combination_are_confirmed_together() {
     let results =
         confirmed(&shop(&faults(&[fault("a", "Slow(2.1)", "store", 55), fault("b", "Slow(2.1)", "store", 60)])));
     assert_causes(&results, Status::Together, &["fault a", "fault b"], "together (confirmed)");
 }
 
 #[test]
-fn either_of_two_events_can_suffice() {
+fn two_faults_that_each_suffice_are_reported_as_alternative_causes() {
     let both = [fault("a", "Errors(\"100%\")", "store", 60), fault("b", "ExpiredCertificate", "store", 60)];
     let results = confirmed(&shop(&faults(&both)));
     assert_causes(&results, Status::Either, &["fault a", "fault b"], "disappears only if both are removed");
@@ -138,7 +138,7 @@ fn more_traffic_is_not_a_cause_of_errors_that_do_not_depend_on_load() {
 }
 
 #[test]
-fn a_fault_that_is_scheduled_after_a_harmless_one_keeps_its_time() {
+fn a_harmless_fault_is_not_blamed_for_the_harmful_fault_scheduled_after_it() {
     let chained = r#"(name: "b", what: Errors("50%"), target: (service: "store"), when: On(fact: Ends("a")))"#;
     let results = confirmed(&shop(&faults(&[fault("a", "Slow(2.0)", "mail", 10), chained.to_owned()])));
     assert_causes(&results, Status::Confirmed, &["fault b"], "fault b (confirmed)");
@@ -165,7 +165,7 @@ fn a_defective_push_is_distinguished_from_the_other_pushes() {
 }
 
 #[test]
-fn harm_that_is_not_to_requests_is_confirmed_too() {
+fn triggers_of_blocked_drains_and_redeliveries_are_confirmed() {
     for (name, cause) in [("blocked-drain", "actions[0]"), ("visibility", "workloads.users")] {
         let all = confirmed(&incidents::load(name, &["duration=30min"])).triggers();
         assert!(!all.is_empty(), "{name}");
@@ -294,7 +294,7 @@ fn a_harmless_fault_is_not_confirmed_for_incidents_that_arise_by_chance() {
 }
 
 #[test]
-fn an_interruption_leaves_the_inferred_triggers() {
+fn an_interrupted_confirmation_leaves_the_inferred_triggers_unchanged() {
     let loaded = shop(&faults(&[fault("a", "Errors(\"50%\")", "store", 60)]));
     let inferred = simulate(&loaded);
     for limit in [0, 1, 2] {
@@ -306,7 +306,7 @@ fn an_interruption_leaves_the_inferred_triggers() {
 }
 
 #[test]
-fn the_described_replication_is_the_one_that_is_confirmed() {
+fn confirmation_reruns_the_replication_that_had_the_incident() {
     let rare =
         r#"faults: [(name: "rare", what: Errors("50%"), target: (service: "store"), when: Random(mean: "10min"))],"#;
     let later = (1..20)
@@ -316,7 +316,8 @@ fn the_described_replication_is_the_one_that_is_confirmed() {
     assert_causes(&results, Status::Confirmed, &["fault rare"], "fault rare (confirmed)");
 }
 
-/// The path of a generated system's decoy. It is the only event of the healthy twin, and the last of its list.
+/// The scenario path of a generated system's harmless decoy event. The decoy is the only event in the healthy version,
+/// and the last of its list in the harmed one.
 fn decoy(case: &Case) -> String {
     let [harmed, healthy] = [&case.harmed, &case.healthy].map(|text| case.load(text).scenario);
     match (healthy.faults.len(), healthy.releases.len()) {
@@ -347,14 +348,14 @@ fn an_event_that_only_postpones_an_incident_is_not_confirmed() {
 }
 
 #[test]
-fn a_remainder_below_the_detection_threshold_still_counts() {
+fn a_fault_only_contributes_if_errors_below_the_incident_threshold_remain_without_it() {
     let list = [fault("a", "Errors(\"1.2%\")", "shop", 60), fault("b", "Errors(\"0.6%\")", "shop", 60)];
     let found = worst(&confirmed(&parse(&text("\"300/s\"", &faults(&list)).replace("20ms", "1ms"))));
     assert_eq!(found.status, Status::Contributes, "{found:?}");
 }
 
 #[test]
-fn a_run_without_traffic_confirms_nothing() {
+fn confirmation_is_inconclusive_if_removing_the_event_removes_all_traffic() {
     let system = text(r#"Steps([("0s", "0/s"), ("30s", "20/s")])"#, "").replace("queue: 10", "down: true");
     assert_eq!(worst(&confirmed(&parse(&system))).status, Status::Inconclusive);
 }

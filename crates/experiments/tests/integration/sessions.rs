@@ -6,7 +6,7 @@ use serde_json::Value;
 use crate::support::incidents::path;
 
 #[test]
-fn a_session_counts_a_request_when_it_passes_the_threshold() {
+fn a_session_counts_a_hanging_request_as_late_once_it_exceeds_the_latency_threshold() {
     let view = |stops: &[f64]| {
         let mut session = Session::open(&path("zone.ron"), &[]).unwrap();
         for seconds in stops {
@@ -29,7 +29,7 @@ fn a_session_counts_a_request_when_it_passes_the_threshold() {
 }
 
 #[test]
-fn a_session_does_not_mark_a_system_that_is_slow_by_design() {
+fn a_session_shows_no_failed_or_overdue_requests_for_a_system_that_is_slow_by_design() {
     let slow = r#"services.orders.endpoints.request=[Sleep("3s")]"#;
     let mut session = Session::open(&path("zone.ron"), &[slow, "expect=[]", "faults=[]"].map(str::to_owned)).unwrap();
     session.apply(Command::GoTo(60.0), &|| false).unwrap();

@@ -35,7 +35,7 @@ fn prepared(test: &str, more: &str) -> Prepared {
     request(test, more).and_then(|request| request.prepare(&AtomicBool::new(false))).unwrap_or_else(|e| panic!("{e}"))
 }
 
-/// Keeps cells in memory and counts how many were run.
+/// A store that keeps replication results in memory and counts how many were saved.
 #[derive(Default)]
 struct Memory {
     cells: Mutex<BTreeMap<CellName, String>>,
@@ -99,7 +99,7 @@ fn a_study_finds_the_same_winners_with_any_thread_count() {
 }
 
 #[test]
-fn a_resumed_study_reuses_finished_cells() {
+fn a_resumed_study_reuses_finished_replications() {
     static STOP: AtomicBool = AtomicBool::new(false);
     let prepared = prepared("resume", SMALL);
     let whole = run_on(&prepared, &Memory::default(), 2);
@@ -108,7 +108,7 @@ fn a_resumed_study_reuses_finished_cells() {
     assert_eq!(stopped, Finished::Stopped);
     let kept = store.cells.lock().unwrap().len();
     assert!((10..24).contains(&kept), "{kept}");
-    // Truncate one stored cell, as an interrupted write would.
+    // Truncate one stored replication, as an interrupted write would.
     store.cells.lock().unwrap().first_entry().unwrap().get_mut().truncate(40);
     let store = Memory { cells: Mutex::new(store.cells.into_inner().unwrap()), ..Memory::default() };
     assert_eq!(run_on(&prepared, &store, 2), whole);
@@ -134,7 +134,7 @@ fn merged_shards_equal_an_unsharded_study() {
 }
 
 #[test]
-fn derived_metrics_work_with_cells_that_another_study_stored() {
+fn derived_metrics_work_with_replications_that_another_study_stored() {
     let common =
         r#"replications: 3, factors: { "services.web.replicas": [3, 2] }, set: ["services.web.error_rate=20%"],"#;
     let store = Memory::default();
@@ -151,7 +151,7 @@ fn derived_metrics_work_with_cells_that_another_study_stored() {
     for ((point, counts), replicas) in results.points.iter().zip(&counts.points).zip([3.0, 2.0]) {
         for replication in 0..3 {
             let [ok, failed] = [0, 1].map(|metric| counts.estimates[metric].samples[replication]);
-            // 18 s are measured.
+            // The measured period is 18 s: a duration of 20 s minus 2 s of warm-up.
             let hours = replicas * 18.0 / 3_600.0;
             let expected = [100.0 * failed / (ok + failed), ok / 18.0, replicas, replicas, hours, hours];
             for (metric, expected) in [0, 1, 2, 3, 5, 6].into_iter().zip(expected) {
@@ -258,7 +258,7 @@ fn tuning_meets_its_limits_with_few_runs() {
     let search = Search { cap: 40, ..Search::default() };
     let tuned = tune(&work(&prepared, &store, &stop, Share::ALL), &search).unwrap().unwrap();
     let best = &tuned.results.points[tuned.best.unwrap()];
-    // One of the smallest fleets; all others were dropped early.
+    // The winner must meet the p99 limit with one of the smallest fleets, and the others must be dropped early.
     assert!(best.estimates[0].mean < 60.0, "{best:?}");
     let replicas: u32 = best.label.parse().unwrap();
     assert!((3..=5).contains(&replicas), "{replicas}");

@@ -47,19 +47,20 @@ const ENDINGS: [(ClientOption, &str); 8] = [
          POOL_CONNECTION_TIMEOUT POOL_CHECKOUT_TIMEOUT CONNECTION_POOL_TIMEOUT WAIT_QUEUE_TIMEOUT",
     ),
 ];
-/// A larger number is not taken for a pool size or a retry count.
+/// A value above this is too large to be read as a pool size or a retry count.
 const PLAUSIBLE_COUNT_MAX: u32 = 1_000_000;
-/// The last word of each ending.
+/// The last word of each suffix in `ENDINGS`, for quickly rejecting unrelated variables.
 static LAST_WORDS: LazyLock<BTreeSet<&str>> = LazyLock::new(|| {
     ENDINGS.iter().flat_map(|(_, all)| all.split(' ')).filter_map(|ending| ending.rsplit('_').next()).collect()
 });
-/// Words that stand for all the services that a process calls.
+/// Words in a variable's name that make it apply to all the services that a process calls.
 const GENERAL: &str = "DEPENDENCY DOWNSTREAM OUTBOUND OUTGOING UPSTREAM";
 /// Up to these values, a timeout and a wait between attempts without a unit are taken as seconds.
 const BARE_TIMEOUT_SECONDS_MAX: f64 = 120.0;
 const BARE_BACKOFF_SECONDS_MAX: f64 = 10.0;
 
-/// The client settings among the variables that the product itself does not read.
+/// Extracts client timeouts, retries and pool sizes from the environment variables that the server product does not use
+/// itself.
 pub(super) fn clients(settings: &mut Settings) -> Clients {
     let mut found = Vec::new();
     for at in 0..settings.inputs.len() {
@@ -70,7 +71,7 @@ pub(super) fn clients(settings: &mut Settings) -> Clients {
         let Some((value, assumption)) = parse_value(option, unit, &input.name, &text) else { continue };
         let origins = [input.origin.clone(), settings.inputs[holder].origin.clone()];
         let origins = origins.into_iter().chain(assumption.map(Origin::Guess)).collect();
-        // `UPSTREAM_TIMEOUT` beside `UPSTREAM_URL` is about that one address.
+        // If `UPSTREAM_URL` exists, apply `UPSTREAM_TIMEOUT` only to that address rather than to all calls.
         let has_address = || settings.inputs.iter().any(|other| address_prefix(&other.name).as_ref() == Some(&prefix));
         let is_general = is_general(&prefix) && !has_address();
         found.push(ClientSetting { option, prefix, is_general, value, origins });
@@ -105,7 +106,7 @@ fn split_name(name: &str) -> Option<(ClientOption, Vec<String>, Option<f64>)> {
 
 fn is_general(prefix: &[String]) -> bool {
     let has = |terms| prefix.iter().any(|word| is_one_of(word, terms));
-    // `HTTP_READ_TIMEOUT` is usually the server's.
+    // Exclude names such as `HTTP_READ_TIMEOUT`, which usually configure the server rather than a client.
     let is_client = has(GENERAL) || has("CLIENT") || (has("HTTP") && !has("READ RESPONSE SOCKET"));
     is_client && !has("GRPC") && subject(prefix).all(|word| is_one_of(word, GENERAL))
 }
@@ -130,6 +131,6 @@ fn parse_value(option: ClientOption, unit: Option<f64>, name: &str, text: &str) 
         None if number <= seconds_max => (number, assumed("seconds")),
         None => (number / 1e3, assumed("milliseconds")),
     };
-    // For a pool, 0 means no wait in some libraries and no limit in others.
+    // Ignore a pool timeout of 0, which means no wait in some libraries and no limit in others.
     (seconds >= 1e-6 || (seconds == 0.0 && option != ClientOption::PoolTimeout)).then_some((seconds, assumption))
 }

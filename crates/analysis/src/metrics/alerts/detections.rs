@@ -57,9 +57,10 @@ impl<'a> Detections<'a> {
         incident.harm() == Harm::Requests || !self.has_outage
     }
 
-    /// The alerts of an incident: those that were already firing when it started, and the new ones.
+    /// Finds the alerts that belong to `incident`, split into those already firing when it started and those that fired
+    /// later.
     ///
-    /// An alert whose condition first held after a later incident had started is no late detection of this one.
+    /// An alert is excluded if its condition first held after the next incident had started.
     pub(super) fn alerts_of(&self, incident: &DegradedPeriod) -> (Vec<&Firing<'a>>, Vec<&Firing<'a>>) {
         let from = incident.from_s.unwrap_or(0.0);
         let to = incident.to_s.unwrap_or(f64::INFINITY);
@@ -72,7 +73,7 @@ impl<'a> Detections<'a> {
         self.firings.iter().filter(detects).partition(|firing| self.alerts.span(firing.alert).0 < from)
     }
 
-    /// The first notification of any of `fired`.
+    /// The earliest notification that contains any of the alerts in `fired`.
     pub(super) fn first_page(&self, fired: &[&Firing<'_>]) -> Option<&'a Notification> {
         fired.iter().filter_map(|firing| firing.page).min().map(|index| &self.alerts.seen.notifications[index])
     }

@@ -103,7 +103,8 @@ fn too_few(metric: &Metric, runs: &[AlertRun<'_>], least: f64) -> Option<(Verdic
     first_doubt.filter(|_| certain / runs.len() as f64 <= least).map(|doubt| (Verdict::Inconclusive, doubt))
 }
 
-/// The value of a metric that counts firings or notifications, if only `fired` had fired. `None` for other metrics.
+/// Recomputes a metric that counts firings or notifications as if only the alerts in `fired` had fired. `None` for
+/// other metrics.
 fn value(metric: &Metric, alerts: &Alerting, fired: &[&Alert]) -> Option<f64> {
     match metric.name.as_str() {
         FIRED => Some(fired.len() as f64),
@@ -113,7 +114,8 @@ fn value(metric: &Metric, alerts: &Alerting, fired: &[&Alert]) -> Option<f64> {
     }
 }
 
-/// Whether a notification contains one of `fired` while it fires. Later alerts can have the same labels.
+/// Whether the notification `sent` contains one of the alerts in `fired`. The time must match too, because later alerts
+/// can have the same labels.
 fn announces(alerts: &Alerting, sent: &Notification, fired: &[&Alert]) -> bool {
     let is_during = |(from, to): (f64, f64)| (from..=to).contains(&sent.at.as_secs_f64());
     fired.iter().any(|alert| is_during(alerts.span(alert)) && sent.firing.binary_search(&alert.labels).is_ok())

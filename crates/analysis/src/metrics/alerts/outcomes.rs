@@ -46,7 +46,7 @@ fn rule(alerts: &Alerting, status: &Status, incidents: &[DegradedPeriod]) -> Ale
     rule
 }
 
-/// How close a silent rule came to firing, given its alerts, which were only `pending`.
+/// Describes how close a rule came to firing, from the longest time that one of its alerts was pending.
 fn closest(pending: &[&Alert], status: &Status) -> Option<String> {
     let longest = pending.iter().filter_map(|alert| Some(alert.ended?.since(alert.pending_since))).max()?;
     Some(format!("pending for {longest} of the required {}", status.hold))

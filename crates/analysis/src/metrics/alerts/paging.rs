@@ -1,4 +1,5 @@
-//! Checks that every incident paged within a limit. The metric `pager.delay` has only the incidents that paged.
+//! Checks that every incident paged within a time limit. The metric `pager.delay` cannot show this, because it omits
+//! incidents that never paged.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -51,7 +52,7 @@ fn never_paged(statuses: &[Status]) -> (Verdict, String) {
     (verdict, format!("never paged; {} is not evaluable", blind.name))
 }
 
-/// The rule of an alert with its index, and the services that the alert names.
+/// The rule that produced an alert, with the rule's index, and the services that the alert's labels refer to.
 struct Source<'a> {
     rule: (usize, &'a Status),
     services: BTreeSet<usize>,
@@ -86,7 +87,7 @@ struct PagingCheck<'a> {
 }
 
 impl PagingCheck<'_> {
-    /// What is wrong with the paging for one incident, as the end of a sentence about it.
+    /// Returns a verdict and a phrase, such as "never paged", if `incident` did not clearly page in time.
     fn incident(&self, incident: &DegradedPeriod) -> Option<(Verdict, String)> {
         let detections @ Detections { alerts, incidents, .. } = &self.detections;
         let start = incident.from_s.unwrap_or(0.0);
@@ -121,7 +122,7 @@ impl PagingCheck<'_> {
         })
     }
 
-    /// Why none of the alerts in `new` is certain to page for `incident` within the limit.
+    /// Returns a reason for doubt if none of the alerts in `new` is certain to page for `incident` within the limit.
     fn doubt(&self, incident: &DegradedPeriod, new: &[&Firing<'_>]) -> Option<String> {
         let alerts = self.detections.alerts;
         let deadline = incident.from_s.unwrap_or(0.0) + self.limit_s;

@@ -74,12 +74,13 @@ impl<'a> Incidents<'a> {
         workload.map_or_else(|| self.track("run", ""), |name| self.track("workload", name))
     }
 
-    /// The incidents of a component's messages or data.
+    /// Marks the steps in which a component had an incident involving its messages or data.
     pub(super) fn of_component(&self, name: &str) -> Track {
         self.track("component", name)
     }
 
-    /// The incidents of the messages that a service consumes, and of its drains and rollouts.
+    /// Marks the steps in which a service had a blocked drain or rollout, or an incident involving the messages that it
+    /// consumes.
     pub(super) fn of_service(&self, name: &str) -> Track {
         self.track("service", name)
     }

@@ -10,17 +10,20 @@ use std::ops::Range;
 use sim_core::harm::Harm;
 use sim_core::results::DegradedPeriod;
 
-/// The normal delay is the lowest mean of this many consecutive messages.
+/// A queue's normal delay is the lowest mean delay over any group of this many consecutive messages.
 const SAMPLES_MIN: f64 = 20.0;
 /// A backlog of fewer messages than this is never an incident.
 const MESSAGES_MIN: f64 = 10.0;
 /// A wait is harmful once it reaches twice the normal delay plus this many seconds.
 const WAIT: f64 = 30.0;
-/// Replaces [`WAIT`] for a backlog that has been growing for at least that long when the run ends.
+/// The margin in seconds that replaces [`WAIT`] if a backlog is still growing when the run ends and has lasted at least
+/// that long.
 const WAIT_GROWING: f64 = 5.0;
-/// A stable queue fluctuates by about the square root of its arrivals. A backlog must be this many times as large.
+/// A backlog is significant if it reaches this multiple of the square root of its arrivals, which is about how much a
+/// stable queue fluctuates.
 const SIGNIFICANT: f64 = 4.0;
-/// Messages bypass a backlog whose wait is this many times their delay. By Little's law, the two are normally equal.
+/// Processed messages count as bypassing the backlog if the backlog's wait exceeds this multiple of their delay. By
+/// Little's law, the two are normally equal.
 const BYPASSED: f64 = 4.0;
 /// A backlog counts as a harmless batch only if it arrives within this fraction of its drain time, and drains within
 /// this many seconds.
@@ -34,7 +37,7 @@ const UNPROCESSED_SHARE: f64 = 0.8;
 /// A backlog counts as a batch only if the arrival rate while it grows exceeds this multiple of the arrival rate while
 /// it drains.
 const BURST_FACTOR: f64 = 3.0;
-/// A batch must be draining from this many steps after its peak.
+/// To count as a harmless batch, a backlog must keep shrinking from this many steps after its peak.
 const DRAIN_DELAY_STEPS: usize = 2;
 /// A batch may take this many extra steps to arrive, because it is not aligned with step boundaries.
 const BATCH_MARGIN_STEPS: f64 = 2.0;
@@ -123,7 +126,7 @@ impl Backlog<'_> {
         // noticeable.
         let began = self.middle(steps.start) - waits[steps.start];
         let first = self.times.partition_point(|(_, end)| *end <= began);
-        // A backlog may stay at a limit, so its growth is measured until it is close to its peak.
+        // Measure growth only until the backlog is near its peak, because it may then plateau at a size limit.
         let grown = steps.clone().find(|at| self.waiting[*at] >= NEAR_PEAK * size)?;
         let arrived: f64 = self.arrivals[first..=grown].iter().sum();
         let is_bypassed = self.is_bypassed(steps.start..grown + 1, waits);
@@ -223,7 +226,7 @@ impl Backlog<'_> {
         self.arrivals.iter().scan(0.0, add).collect()
     }
 
-    /// The wait in the middle of each step, in seconds.
+    /// Estimates the age of the oldest waiting message at the middle of each step, in seconds.
     fn waits(&self) -> Vec<f64> {
         let arrived = self.arrived();
         let rate = arrived[arrived.len() - 1] / (self.times[self.times.len() - 1].1 - self.times[0].0);

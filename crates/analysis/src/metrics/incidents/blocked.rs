@@ -21,7 +21,8 @@ use sim_core::{Distribution, Time};
 pub(in crate::metrics) use self::rollouts::{Obstacle, rollouts};
 use crate::metrics::Replication;
 
-/// A drain is blocked after this many seconds if the budget would refuse even with all pods ready.
+/// A drain counts as blocked after this many seconds if the disruption budget would refuse evictions even with all pods
+/// ready.
 const NEVER_ALLOWED: f64 = 30.0;
 /// A drain or rollout that never continues is blocked after this many seconds, plus the startup time of a pod.
 const UNRESOLVED: f64 = 120.0;
@@ -107,7 +108,7 @@ struct Wait {
     nodes: BTreeSet<NodeId>,
 }
 
-/// Joins the `delayed` commands that wait at the same time. Returns the periods that are long or do not end.
+/// Merges the overlapping waits of the `delayed` commands into periods, and returns those that are long or never end.
 fn long_waits(mut delayed: Vec<&DelayedCommand>) -> Vec<Wait> {
     delayed.order_by_key(|command| command.issued);
     let mut found: Vec<Wait> = Vec::new();

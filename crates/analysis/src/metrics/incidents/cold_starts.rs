@@ -26,7 +26,8 @@ enum Phase {
     Draining,
 }
 
-/// The steps in which the consumer `id` of `queue` is scaled to zero, starts in time, or drains what has waited.
+/// The steps in which the consumer `id` of `queue` is scaled to zero, is starting within the expected time, or is
+/// draining the resulting backlog.
 pub(super) fn steps(layout: &Layout<'_>, measure: &Measure, id: ServiceId, queue: &Backlog<'_>) -> Vec<usize> {
     let service = &layout.scenario.services[usize::from(id.0)];
     let Autoscaler::QueueLength(scaler) = &service.autoscaler else { return Vec::new() };

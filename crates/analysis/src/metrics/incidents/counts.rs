@@ -8,13 +8,13 @@ use std::ops::Range;
 use sim_core::harm::Harm;
 use sim_core::results::DegradedPeriod;
 
-/// A pause ends an incident if it is longer than this fraction of the run, or this many seconds.
+/// A gap without harmful events ends an incident if it exceeds this fraction of the run, or this many seconds.
 const PAUSE: (f64, f64) = (0.05, 60.0);
-/// The number of operations that it takes to estimate a rate.
+/// An event rate is estimated only from at least this many operations.
 const SAMPLES_MIN: f64 = 20.0;
 /// More separate groups of events than this are reported as one intermittent incident.
 const GROUPS_MAX: usize = 3;
-/// The normal rate is the lowest of this many equal parts of the run.
+/// The run is split into this many equal parts, and the lowest event rate among them is taken as normal.
 const PARTS: usize = 8;
 /// An event rate counts as raised if it is at least this multiple of the normal rate.
 const RAISED: f64 = 2.0;
@@ -27,7 +27,8 @@ const PAUSE_STEPS_MIN: f64 = 2.0;
 /// A gap without events ends an incident if it exceeds this multiple of the pause limit, however few operations ran in
 /// the gap.
 const IDLE_PAUSES: f64 = 10.0;
-/// Events are frequent if their rate in the rest of the run exceeds the floor divided by this.
+/// Events count as frequent if their rate in the rest of the run exceeds the minimum harmful rate divided by this
+/// number.
 const FREQUENT_DIVISOR: f64 = 10.0;
 /// Multiplies [`SIGNIFICANT`] where events are frequent.
 const FREQUENT_MARGIN_FACTOR: f64 = 1.5;
@@ -42,7 +43,7 @@ const QUIET_RUN_DIVISOR: usize = 4;
 
 /// The thresholds that decide whether the rate of an event is harmful.
 struct RateThresholds {
-    /// The fewest events in an incident.
+    /// An incident needs at least this many harmful events.
     events: f64,
     /// An event rate below this value is never an incident.
     floor: f64,

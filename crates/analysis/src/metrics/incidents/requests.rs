@@ -27,13 +27,13 @@ use crate::metrics::Replication;
 pub(in crate::metrics) const BAD: f64 = 0.01;
 /// The fraction of slow requests that is harmful if the scenario states no latency threshold.
 const SLOW: f64 = 0.05;
-/// An incident starts and ends with steps that are at least this fraction as bad as its worst.
+/// An incident's first and last steps must have at least this fraction of the bad request rate of its worst step.
 const OF_WORST: f64 = 0.1;
 /// The weight of a region's incident against a workload's, so that a region is named only if it is much worse off.
 const OF_REGION: f64 = 0.6;
-/// A pause does not end an incident if it is within this fraction of the run and this many seconds.
+/// A gap without bad requests does not end an incident if it is at most this fraction of the run and this many seconds.
 pub(in crate::metrics) const PAUSE: (f64, f64) = (0.05, 60.0);
-/// The fewest bad requests of an incident, unless it is an outage.
+/// An incident needs at least this many bad requests, unless it is an outage.
 const FEW: f64 = 10.0;
 /// An outage has at least this fraction and this number of bad requests, and lasts this many seconds.
 const OUTAGE: (f64, f64, f64) = (0.5, 3.0, 30.0);
@@ -69,7 +69,7 @@ impl StepCounts {
     }
 }
 
-/// The requests of each step of a stream.
+/// Extracts the request counts of each sampling step from `meter`.
 pub(in crate::metrics) fn step_counts(meter: &Meter) -> Vec<StepCounts> {
     let step = |(step, outcomes): (&StepMetrics, &Outcomes)| StepCounts {
         from: step.start().as_secs_f64(),
@@ -145,7 +145,7 @@ pub(in crate::metrics) struct Stream<'a> {
     pub(in crate::metrics) counts: Vec<Count>,
     /// The number of slow requests among the bad requests of each step.
     late: Vec<u64>,
-    /// For each step in which the rate is elevated, the first step of its segment.
+    /// For each step with an elevated rate of bad requests, the first step of its constant-rate segment.
     segments: Vec<Option<usize>>,
     /// The smallest harmful fraction of bad requests.
     floor: f64,
@@ -188,7 +188,7 @@ impl<'a> Stream<'a> {
         Stream { meter, counts, late, segments, floor: of_failures.floor.min(of_slow.floor) }
     }
 
-    /// The steps of each incident.
+    /// Finds the incidents in these requests, and returns the range of steps of each.
     pub(in crate::metrics) fn periods(&self) -> Vec<Range<usize>> {
         let is_bad = |at: &usize| {
             self.segments[*at].is_some() && self.counts[*at].bad > 0.0 && self.counts[*at].rate() >= self.floor
@@ -227,7 +227,7 @@ impl<'a> Stream<'a> {
         move |at| self.counts[*at].rate() >= OF_WORST * count.rate()
     }
 
-    /// The step with the highest rate, preferring those with enough bad requests to prove it.
+    /// The step with the highest rate of bad requests, preferring steps with enough bad requests for a reliable rate.
     fn worst(&self, steps: &mut dyn Iterator<Item = usize>) -> Option<usize> {
         let weight = |at: &usize| (self.counts[*at].bad >= FEW, self.counts[*at].rate());
         steps.max_by(|a, b| weight(a).partial_cmp(&weight(b)).expect("rates are never NaN"))
@@ -314,7 +314,7 @@ impl<'a> Stream<'a> {
     }
 }
 
-/// For each step, the requests that were not sent because all clients were blocked, up to one.
+/// Estimates how many requests were not sent in each step because all clients were blocked, capped at one per step.
 ///
 /// Clients that wait for each response send nothing while their requests hang, so an outage of any length leaves only
 /// a few bad requests behind.

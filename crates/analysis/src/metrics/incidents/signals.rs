@@ -110,7 +110,8 @@ pub(super) fn incidents(layout: &Layout<'_>, measure: &Measure) -> Vec<DegradedP
     found
 }
 
-/// The incidents of degraded responses. `by_design` has the series of those that caches serve on purpose.
+/// Detects incidents of degraded responses. `by_design` has the per-step counts of stale responses that caches serve on
+/// purpose.
 fn degraded_responses(
     layout: &Layout<'_>,
     measure: &Measure,

@@ -21,7 +21,8 @@ use super::{Estimate, SamplingError, Support};
 use crate::metrics::checks::tallies;
 use crate::metrics::{PERCENTILES, PERCENTILES_OF_ALL, Replication};
 
-/// The fewest independent observations for an interval. Strongly correlated requests need twice as many.
+/// A confidence interval needs at least this many independent observations, or twice as many if requests are strongly
+/// correlated.
 const OBSERVATIONS_MIN: f64 = 100.0;
 /// A percentile gets a confidence interval only if at least this many independent observations lie above it.
 const TAIL_MIN: f64 = 4.0;
@@ -31,7 +32,8 @@ const MEAN_EXTENSION: f64 = 7.0;
 /// Scales the extension of a percentile interval's upper end. It is multiplied by the negative logarithm of the tail's
 /// probability.
 const TAIL_EXTENSION: f64 = 1.5;
-/// A range within this fraction of the value is an interval even with few observations: they all agree.
+/// A range within this fraction of the value is reported as a confidence interval even with few observations, because
+/// they all agree.
 const NARROW: f64 = 0.05;
 /// The upper end of an interval is capped at this multiple of the slowest request's latency.
 const BEYOND_MAX: f64 = 3.0;
@@ -44,7 +46,8 @@ const CLUSTERED: f64 = 5.0;
 const ROUNDING: f64 = 1.0 / 256.0;
 const NANOS_PER_MS: f64 = 1e6;
 
-/// The estimate of `metric`, if it is the mean or a percentile of durations whose histograms are kept.
+/// Estimates `metric` from pooled histograms. `None` unless it is the mean or a percentile of a duration with a
+/// histogram.
 pub(super) fn estimate(
     layout: &Layout<'_>,
     replications: &[Replication],
@@ -133,7 +136,7 @@ struct Sample<'a> {
 
 /// How much independent evidence a sample has.
 struct Evidence {
-    /// From 0 for independent requests to 1 for long busy periods.
+    /// How correlated the latencies are, from 0 for independent requests to 1 for long busy periods.
     correlation: f64,
     /// The observations that an interval needs, divided by those that the sample has.
     shortage: f64,
@@ -222,7 +225,8 @@ impl<'a> Sample<'a> {
         let low = self.quantile(q / (q + tail * odds_factor(own)));
         let high_tail = tail / (tail + q * odds_factor(evidence.design_effect));
         let observed = self.quantile(1.0 - high_tail);
-        // A sample ends at its slowest request, so a thin tail is continued with the exponential slope just below it.
+        // Extrapolate the tail exponentially from the slope just below the percentile, because the sample has no data
+        // beyond its slowest request.
         let inner = (4.0 * tail).min(0.5 + tail / 2.0);
         let step = (value - self.quantile(1.0 - inner)) * libm::log(tail / high_tail) / libm::log(inner / tail);
         let shortage = evidence.shortage.min(1.0);

@@ -89,7 +89,7 @@ impl Analysis<'_> {
         chain.push(self.finding("failover lag limit", at, claim, vec![Evidence::Seen(seen)]), at)
     }
 
-    /// Replaces the claim that a database has no available replica if only its primary is missing.
+    /// If a database lacks only its primary, replaces the root cause "no available replica" with "no primary".
     fn narrow_to_primary(&self, chain: &mut Chain, id: ServiceId) -> bool {
         let at = Part::Service(id);
         let is_too_wide = chain.part() == at
@@ -252,7 +252,8 @@ impl Analysis<'_> {
         true
     }
 
-    /// Adds why requests piled up in a service, if they filled its memory before the OOM kill in step `first`.
+    /// Extends `chain` with the reason why requests piled up in a service, if they filled its memory before the OOM
+    /// kill in step `first`.
     fn explain_memory(&self, chain: &mut Chain, id: ServiceId, first: usize) {
         let Some(memory) = self.service(id).memory else { return };
         chain.root().evidence.push(Evidence::Seen(format!("the memory limit is {}", memory.limit)));

@@ -61,7 +61,7 @@ pub(super) fn explain(mut analysis: Analysis<'_>, replication: &Replication, inc
     }
 }
 
-/// A link of a chain that is not yet connected to its own cause.
+/// A cause in a causal chain, before any deeper cause has been attached to it.
 struct Finding {
     cause: Cause,
     at: Option<Part>,
@@ -82,7 +82,7 @@ impl Finding {
         self
     }
 
-    /// The chain that has this link as its root.
+    /// Creates a causal chain whose only entry, and so its root cause, is this finding.
     fn root(self) -> Chain {
         (Why { chain: vec![self.cause], share: 1.0, ..Why::default() }, self.at)
     }

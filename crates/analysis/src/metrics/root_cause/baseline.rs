@@ -62,8 +62,8 @@ impl<'a> Analysis<'a> {
         step.saturating_sub(self.opening_steps())..(step + 1).min(self.measure.run.steps.len())
     }
 
-    /// Three increasingly long periods at the start of `steps`. A trigger shows in the shortest, before its effects can
-    /// be mistaken for it.
+    /// Returns analyses of three increasingly long periods from the start of `steps`. The shortest shows the trigger
+    /// before its effects can be mistaken for it.
     pub(super) fn earliest_first(&self, steps: &Range<usize>) -> [Analysis<'a>; 3] {
         let end = |length: usize| steps.start.saturating_add(length).min(steps.end);
         [steps.start.saturating_sub(1)..end(ONSET_STEPS), steps.start..end(self.opening_steps()), steps.clone()]

@@ -12,7 +12,7 @@ use super::baseline::{CHANGED, DROP_POINTS_MIN, change};
 use super::chain::Chain;
 use super::{Analysis, CERTAIN, name, ranked};
 
-/// Below this hit ratio, in percent, a cache is to blame for the load behind it even if it never did better.
+/// A cache with a hit ratio below this percentage is blamed for the load behind it, even if the ratio has not fallen.
 const HIT_RATIO_MIN: f64 = 60.0;
 /// A cache is full if it evicts at least one entry per this many misses.
 const MISSES_PER_EVICTION_MAX: f64 = 2.0;
@@ -26,8 +26,9 @@ impl Analysis<'_> {
         })
     }
 
-    /// Adds a cache in front of `sites` whose miss ratio has just jumped, by more than the calls through `inbound` did.
-    /// The comparison is with the last steps, because traffic that has grown for hours is far above its baseline.
+    /// Extends `chain` with a cache in front of `sites` whose miss ratio has just risen by more than the `inbound`
+    /// traffic did. It compares with the preceding steps, because traffic that has grown for hours is far above its
+    /// baseline.
     pub(super) fn explain_sudden_misses(&self, chain: &mut Chain, sites: &[SiteId], inbound: &[SiteId]) -> bool {
         let recent = self.over(self.lead_up(self.during.start).start..self.during.start);
         let load = (self.calls(inbound, &self.during) / self.calls(inbound, &recent.during)).max(1.0);
@@ -69,7 +70,7 @@ impl Analysis<'_> {
         chain.push(Cause { is_certain: false, ..self.finding(kind, at, claim, evidence) }, at)
     }
 
-    /// The caches that enclose any of `sites`, each with its share of their calls. The largest comes first.
+    /// Finds the caches in front of any of the call `sites`, each with its fraction of those calls, largest first.
     fn caches(&self, sites: &[SiteId]) -> Vec<(ComponentId, f64)> {
         let all = self.calls(sites, &self.during);
         let each = sites.iter().flat_map(|site| {

@@ -10,7 +10,7 @@ use sim_core::root_cause::{Cause, Evidence, Why};
 
 use super::{Analysis, CERTAIN, LIKELY, Link, MENTIONED, evidence, is_overload, name, ranked};
 
-/// At most this many first causes of an incident are followed.
+/// The analysis traces at most this many of an incident's immediate causes to their roots.
 const FOLLOWED: usize = 12;
 /// The search for deeper causes stops after this many attempts to extend one chain.
 const QUESTIONS: u32 = 40;
@@ -18,7 +18,7 @@ const QUESTIONS: u32 = 40;
 /// A causal chain under construction, from the symptom towards the root.
 pub(super) struct Chain {
     causes: Vec<(Cause, Part)>,
-    /// The workload whose requests suffer, if there is only one.
+    /// The affected workload, if the incident affects only one.
     workload: Option<WorkloadId>,
     /// By service: whether the affected requests depend on it.
     pub(super) reached: Vec<bool>,
@@ -73,7 +73,8 @@ impl Chain {
 }
 
 impl<'a> Analysis<'a> {
-    /// Follows each of the first causes `met` to its root, and returns the chain whose root explains the most.
+    /// Traces each immediate cause in `met` to its root cause, and returns the chain whose root explains the most
+    /// requests.
     pub(super) fn explain_links(
         &self,
         met: Vec<Link>,
@@ -106,7 +107,8 @@ impl<'a> Analysis<'a> {
         (Why { chain: causes, until_s: None, share, besides, metastable }, Some(chains[at].part()))
     }
 
-    /// Adds `first` and its deeper causes. Returns false if they only lead back into the chain.
+    /// Extends `chain` with `first` and its deeper causes. Returns false if they end at a cause that the chain already
+    /// has.
     pub(super) fn extend(&self, chain: &mut Chain, first: Link) -> bool {
         let links = self.follow(first);
         let analysis = self.since_saturation(&links);
@@ -123,7 +125,7 @@ impl<'a> Analysis<'a> {
         true
     }
 
-    /// Extends the chain by the most frequent of `links` that leads somewhere new.
+    /// Extends `chain` with the most frequent cause in `links` that leads to a new root cause.
     pub(super) fn extend_by_any(&self, chain: &mut Chain, links: Vec<Link>) -> bool {
         links.into_iter().take_while(|link| link.share >= LIKELY).any(|link| self.extend(chain, link))
     }
@@ -135,7 +137,7 @@ impl<'a> Analysis<'a> {
         self.extend(chain, Link { cause, share: 1.0, is_certain: true })
     }
 
-    /// The same analysis with a baseline that ends when the first service in `links` became saturated, which is
+    /// Returns a copy of this analysis whose baseline ends when the first service in `links` became saturated, which is
     /// usually before clients notice.
     fn since_saturation(&self, links: &[Link]) -> Analysis<'a> {
         let saturated = links.iter().filter_map(|link| match link.cause.at {
@@ -145,7 +147,7 @@ impl<'a> Analysis<'a> {
         Analysis { onset: saturated.fold(self.onset, usize::min), ..self.clone() }
     }
 
-    /// Asks what brought about the last thing that requests waited for or failed on.
+    /// Extends `chain` with the deeper cause of `last`, the final thing that requests waited for or failed on.
     fn ask(&self, chain: &mut Chain, last: &DegradationCause) {
         match (last.kind, last.at) {
             // A connection mechanism already explains this, so do not look for a fault in the replicas or the network.

@@ -104,7 +104,7 @@ impl Analysis<'_> {
         })
     }
 
-    /// Adds a deadlock if the holders of a pool or lock are waiting to acquire it again.
+    /// Extends `chain` with a deadlock if the holders of a pool or lock are waiting to acquire it again.
     fn explain_deadlock(&self, chain: &mut Chain, id: ComponentId) -> bool {
         let at = Part::Component(id);
         let pool = name(self.layout, Part::Component(id));
@@ -119,7 +119,7 @@ impl Analysis<'_> {
         chain.push(self.finding("deadlock", at, format!("{pool} is deadlocked by nested use"), evidence), at)
     }
 
-    /// Adds why a pool cannot open connections to the service `to`, if it cannot.
+    /// If a pool cannot open connections to the service `to`, extends `chain` with the reason.
     fn explain_connecting(&self, chain: &mut Chain, id: ComponentId, to: ServiceId) -> bool {
         let server = Part::Service(to);
         if self.explain_no_primary(chain, to) {

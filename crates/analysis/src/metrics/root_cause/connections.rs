@@ -44,7 +44,7 @@ impl<'a> Analysis<'a> {
         2.0 * count as f64 >= failures.map(|(_, count)| count).sum::<f64>()
     }
 
-    /// `count` as a share of the attempts to a service.
+    /// Builds evidence that gives `count` as a fraction of all attempts to the service.
     fn of_attempts(&self, id: ServiceId, count: u64, what: &str) -> Evidence {
         let sent = self.demand(id, &self.during) * self.seconds(&self.during);
         let all = sent.max(self.connection_counts(id).calls.max(count) as f64);

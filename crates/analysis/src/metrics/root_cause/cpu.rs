@@ -17,7 +17,8 @@ use crate::metrics::cpu::{starved_share, throttled_share};
 
 /// Throttling, a saturated node or warm-up is blamed if the time lost to it exceeds this fraction of the CPU time used.
 const SIGNIFICANT: f64 = 0.25;
-/// Without a baseline, a neighbour is noisy only if its victim's load is at most this multiple of its own.
+/// Without a baseline, a service counts as a noisy neighbour only if the affected service's CPU demand is at most this
+/// multiple of its own.
 const VICTIM_DEMAND_RATIO_MAX: f64 = 2.0;
 
 impl Analysis<'_> {
@@ -61,7 +62,7 @@ impl Analysis<'_> {
         })
     }
 
-    /// Adds the warm-up of a service's new pods, if that takes much of its CPU.
+    /// Extends `chain` with the warm-up of a service's new pods, if warm-up takes much of the service's CPU time.
     pub(super) fn explain_warm_up(&self, chain: &mut Chain, id: ServiceId) -> bool {
         let at = Part::Service(id);
         // Read CPU usage from the gauge, because pods without a cgroup have no other record of it.
@@ -73,7 +74,7 @@ impl Analysis<'_> {
         share > SIGNIFICANT && chain.push(self.finding("warm-up", at, claim, vec![evidence]), at)
     }
 
-    /// Adds the saturated nodes of a service and the other service that has saturated them, if there is one.
+    /// Extends `chain` with a service's saturated nodes and the noisy neighbour that saturated them, if there is one.
     pub(super) fn explain_neighbour(&self, chain: &mut Chain, id: ServiceId) -> bool {
         let (Some(starvation), Some(other)) = (self.starvation(id), self.cpu_usage(id, &self.during).neighbour) else {
             return false;

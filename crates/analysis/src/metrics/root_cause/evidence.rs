@@ -31,7 +31,8 @@ const DRAINING_ONE_IN: usize = 3;
 /// An error rate or a fraction of downtime below this value is not reported as evidence.
 const SHARE_MIN: f64 = 0.01;
 
-/// Removes repeated evidence. A measurement of a part stays with its last link, and a share with the first link.
+/// Removes repeated evidence from a causal chain. A measurement stays with the deepest cause at its service or
+/// component, and a percentage with the first.
 pub(super) fn deduplicate(chain: &mut [Cause]) {
     for at in (1..chain.len()).rev() {
         let [upper, lower] = chain.get_disjoint_mut([at - 1, at]).expect("both causes are in the chain");
@@ -185,7 +186,7 @@ impl Analysis<'_> {
         let some = (servers < running)
             .then(|| Evidence::Seen(format!("queues are at {servers} of {running} replicas{place}")));
         let share = self.utilisation(id, &self.during);
-        // The utilisation is that of the main container, so it says nothing about requests that wait in a proxy.
+        // Omit the utilisation if requests wait in a sidecar proxy, because it covers only the main container.
         let is_in_proxy =
             queues.is_empty() && self.service(id).pod.containers.iter().any(|container| container.work.is_some());
         let busy = (share.is_finite() && !is_in_proxy)

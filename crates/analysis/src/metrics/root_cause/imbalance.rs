@@ -16,7 +16,8 @@ use crate::metrics::mean;
 
 /// Load is uneven if, on average, this fraction of the replicas is idle.
 const UNEVEN: f64 = 0.25;
-/// A replica with a mean queue of this length is saturated. Below 90% utilisation, random arrivals queue fewer.
+/// A replica counts as saturated if its mean queue reaches this length, which random arrivals do not cause below 90%
+/// utilisation.
 const LONG_QUEUE: f64 = 10.0;
 
 impl Analysis<'_> {
@@ -68,7 +69,7 @@ impl Analysis<'_> {
         is_uneven.then(|| self.finding("uneven load", at, claim, Vec::new()))
     }
 
-    /// The setting that keeps a service's main caller on some of its replicas.
+    /// Finds the setting that restricts a service's main caller to only some of the service's replicas.
     fn restriction(&self, id: ServiceId) -> Option<Cause> {
         let service = self.service(id);
         let at = Part::Service(id);

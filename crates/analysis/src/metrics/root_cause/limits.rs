@@ -20,7 +20,7 @@ impl<'a> Analysis<'a> {
         &self.layout.scenario.services[usize::from(id.0)]
     }
 
-    /// Adds the limit that keeps a service from getting more capacity, if there is one.
+    /// Extends `chain` with the limit that keeps a service from getting more capacity, if there is one.
     pub(super) fn explain_limit(&self, chain: &mut Chain, id: ServiceId) -> bool {
         let is_limited = self.limit(id).is_some_and(|limit| chain.push(limit, Part::Service(id)));
         self.blocked_hpa(id).is_some_and(|cause| chain.push(cause, Part::Service(id))) || is_limited
@@ -79,7 +79,7 @@ impl<'a> Analysis<'a> {
         self.service(id).connections.map(|most| Evidence::Seen(format!("the limit is {most} per replica")))
     }
 
-    /// The size of a pool or lock, if requests held it while others waited.
+    /// Reports the size of a pool or lock as evidence, if enough of it was in use for the size to matter.
     pub(super) fn size_limit(&self, id: ComponentId) -> Option<Evidence> {
         let (size, is_shared) = match &self.layout.scenario.components[usize::from(id.0)] {
             Component::Pool(pool) => (pool.max as usize, pool.shared),

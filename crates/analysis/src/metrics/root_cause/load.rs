@@ -20,9 +20,9 @@ use sim_core::root_cause::Metastable;
 
 use super::{Analysis, name, ranked, subject};
 
-/// A service is saturated from this utilisation of its workers or cores.
+/// A service counts as saturated if the utilisation of its workers or cores is at least this fraction.
 pub(super) const FULL: f64 = 0.9;
-/// Load amplification is reported from this many attempts per request.
+/// Load amplification is reported if there are at least this many attempts per request.
 pub(super) const AMPLIFIED: f64 = 1.15;
 /// A metastable failure must sustain itself for at least this many steps, and this fraction of the incident.
 const SUSTAINED: (usize, f64) = (5, 0.2);
@@ -34,7 +34,7 @@ const SATURATED_ONE_IN: usize = 4;
 const AMPLIFIER_SHARE_MIN: f64 = 0.05;
 /// A service is in a load-induced crash loop if it has more than this many pod kills per replica.
 const CRASH_LOOP_KILLS: f64 = 2.0;
-/// Load that is back to normal may exceed its limit by this many standard deviations.
+/// Offered load counts as back to normal if it is within this many standard deviations of its normal range.
 const USUAL_LOAD_SIGMAS: f64 = 3.0;
 
 impl Analysis<'_> {

@@ -26,12 +26,12 @@ use crate::metrics::reading::over_time;
 const BACKLOG_MIN: f64 = 10.0;
 
 impl Analysis<'_> {
-    /// Adds the source of a rise in attempts through `sites`. Returns false if none is found.
+    /// Extends `chain` with the source of a rise in attempts through the call `sites`. Returns false if none is found.
     pub(super) fn explain_load(&self, chain: &mut Chain, sites: &[SiteId]) -> bool {
         self.explain_callers(chain, sites) || self.explain_repeats(chain, sites)
     }
 
-    /// Adds the source of a rise in calls through `sites`, not counting retries and hedges.
+    /// Extends `chain` with the source of a rise in calls through the call `sites`, not counting retries and hedges.
     pub(super) fn explain_callers(&self, chain: &mut Chain, sites: &[SiteId]) -> bool {
         if self.risen(&|steps| self.calls(sites, steps)).is_none() || !chain.may_ask() {
             return false;
@@ -58,7 +58,8 @@ impl Analysis<'_> {
                     return true;
                 }
                 let received = self.risen(&|steps| self.attempts(&inbound, steps));
-                // The caller only passes the load on if its own load rose by more than its calls per request did.
+                // Follow the load further upstream only if the caller's own traffic rose by a larger factor than its
+                // calls per request.
                 let passes_on = received.is_some_and(|(before, during)| {
                     let times = during / before;
                     times * times >= rates.1 / rates.0
@@ -85,7 +86,8 @@ impl Analysis<'_> {
         chain.push(Cause { kind: kind.to_owned(), at, claim, from_s: None, is_certain: true, evidence }, chain.part())
     }
 
-    /// Adds why a service makes more calls than before, although it receives no more requests.
+    /// Extends `chain` with the reason why a service makes more calls than before, although it receives no more
+    /// requests.
     fn blame_caller(&self, chain: &mut Chain, id: ServiceId, site: SiteId, rates: (f64, f64)) -> bool {
         let at = Part::Service(id);
         let callee = name(self.layout, Part::Service(self.callee(site)));
@@ -103,7 +105,8 @@ impl Analysis<'_> {
         chain.push(Cause { is_certain: version.is_some(), ..self.finding("more calls", at, claim, evidence) }, at)
     }
 
-    /// Adds why a queue or stream delivers more messages than before: it has a backlog, or more are published.
+    /// Extends `chain` with the reason why a queue or stream delivers more messages than before: a backlog, or more
+    /// publishing.
     fn explain_deliveries(&self, chain: &mut Chain, id: ComponentId, sites: &[SiteId], rates: (f64, f64)) -> bool {
         let mut meters = self.measure.components[usize::from(id.0)].iter();
         let level = meters.find(|meter| {
@@ -135,7 +138,8 @@ impl Analysis<'_> {
         true
     }
 
-    /// Adds the retries or hedges at `sites` and what provoked them, unless that is in the chain already.
+    /// Extends `chain` with the retries or hedges at the call `sites` and their cause, unless the chain already has
+    /// that cause.
     fn explain_repeats(&self, chain: &mut Chain, sites: &[SiteId]) -> bool {
         let all = self.steps().iter().flat_map(|step| &step.repeats).filter(|((site, _), _)| sites.contains(site));
         let Some(&((site, how), _)) = ranked(all.map(|(key, count)| (*key, *count as f64))).first() else {

@@ -18,7 +18,7 @@ use super::{Analysis, is_overload, ranked};
 /// A service whose baseline utilisation is below this value does not become saturated by chance.
 const MOSTLY_IDLE: f64 = 0.6;
 
-/// A factor of utilisation.
+/// One of the three quantities that determine a service's utilisation.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Factor {
     Load,
@@ -27,7 +27,7 @@ enum Factor {
 }
 
 impl Analysis<'_> {
-    /// Adds what has overloaded a service, or else the limit that has been too low all along.
+    /// Extends `chain` with the change that overloaded a service, or else with a limit that was always too low.
     pub(super) fn explain_overload(&self, chain: &mut Chain, id: ServiceId) {
         let steps = self.overloaded(id).unwrap_or_else(|| self.during.clone());
         let sites = self.sites_to(id);
@@ -70,14 +70,15 @@ impl Analysis<'_> {
         Some(first..onset)
     }
 
-    /// Whether a service has a capacity that it does not reach and, on average, less than one request waits for it.
+    /// Whether a service has a finite capacity, is not saturated, and has a mean queue of less than one request.
     pub(super) fn has_headroom(&self, id: ServiceId) -> bool {
         self.utilisation(id, &self.during).is_finite()
             && self.overloaded(id).is_none()
             && self.gauge(id, Gauge::Waiting, &self.during) < 1.0
     }
 
-    /// The factors that have clearly changed for the worse, and by how many times. The largest comes first.
+    /// Finds which of load, service time and replica count have clearly worsened, each with its ratio to the baseline,
+    /// largest first.
     fn factors(&self, id: ServiceId) -> Vec<(Factor, f64)> {
         let load = self.risen(&|steps| self.first_attempts(id, steps)).map(|(before, during)| during / before);
         let time = match self.service_time_evidence(id, &self.during) {
@@ -93,7 +94,7 @@ impl Analysis<'_> {
         ranked(all.into_iter().filter_map(|(factor, times)| Some((factor, times?))))
     }
 
-    /// Adds why requests stay longer in a service: a dependency, or its own replicas.
+    /// Extends `chain` with the reason for a service's longer service time: a dependency, or its own replicas.
     fn explain_service_time(&self, chain: &mut Chain, id: ServiceId) -> bool {
         let at = Part::Service(id);
         let blocked = self

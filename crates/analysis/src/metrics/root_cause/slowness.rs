@@ -20,7 +20,8 @@ use super::{Analysis, Link, MENTIONED, ranked, versioned};
 const RISE_RATIO_MAX: f64 = 2.0;
 
 impl Analysis<'_> {
-    /// Adds what is behind slow replicas, long work, distance or an expired time limit at a service.
+    /// Extends `chain` with the deeper cause of slow replicas, long processing, network distance or an expired time
+    /// limit at a service.
     pub(super) fn explain_slowness(&self, chain: &mut Chain, id: ServiceId, last: &DegradationCause) {
         if last.kind == Kind::LongWork && self.explain_cold_cache(chain, &self.sites_to(id)) {
             return;

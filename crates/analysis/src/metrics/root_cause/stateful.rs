@@ -13,7 +13,7 @@ use crate::metrics::pod_stalls::{describe, kind};
 
 /// A failover in this many last steps of an outage is taken to have ended it.
 const FAILOVER_STEPS: usize = 2;
-/// The wait for a predecessor is divided by this when stalls are ranked.
+/// When pod stalls are ranked, time spent waiting for a preceding StatefulSet pod is divided by this number.
 const PREDECESSOR_DISCOUNT: f64 = 2.0;
 
 impl Analysis<'_> {

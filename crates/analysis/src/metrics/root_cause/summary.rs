@@ -11,7 +11,7 @@ use sim_core::results::{Group, Series, Table};
 
 use super::{caller, name, ranked, versioned};
 
-/// The number of causes in the time series.
+/// The time series shows at most this many of the most frequent causes.
 const CURVES: usize = 6;
 
 /// The failed and slow requests by first cause, the most frequent first.

@@ -38,7 +38,7 @@ impl Analysis<'_> {
         }
     }
 
-    /// What delayed most of the requests that held the resource for which others waited.
+    /// If `cause` is a wait for a resource, finds what delayed most of the requests that held that resource.
     pub(super) fn behind(&self, cause: &DegradationCause) -> Option<Link> {
         let held = match cause.kind {
             Kind::OpenBreaker => Held::Failure(cause.site?),
@@ -80,7 +80,7 @@ impl Analysis<'_> {
         self.layout.scenario.components.values().any(|guest| guest.on() == Some(name(self.layout, part)))
     }
 
-    /// Whether a site limits concurrent calls, so that their duration decides how many pass.
+    /// Whether a call site has a policy that limits concurrent calls, so that call duration determines its throughput.
     fn limits_concurrency(&self, site: SiteId) -> bool {
         let mut next = 0;
         let mut limits = false;

@@ -30,7 +30,7 @@ const FIT_POINTS: u8 = 2;
 const SURGE_LOOKAHEAD_STEPS: f64 = 2.0;
 /// A loss of replicas is attributed to an event if it shows within this many steps.
 const REPLICA_LOSS_STEPS: usize = 3;
-/// A smaller drop in the mean number of running replicas is not a loss.
+/// A service counts as having lost replicas only if its mean running count drops by more than this amount.
 const REPLICA_LOSS_MIN: f64 = 0.01;
 
 /// Breaks ties between candidate triggers; later variants win. Faults outrank operator actions, which often respond to
@@ -79,7 +79,7 @@ pub(super) fn best(scope: &Scope<'_>, harmless: &[FaultId]) -> Option<Event> {
     ranking.best.map(|(_, event)| event)
 }
 
-/// The operator actions on the involved parts that were not reverted.
+/// Describes the operator actions that are still in effect on the services and components involved in the incident.
 pub(super) fn in_force(scope: &Scope<'_>) -> Vec<String> {
     let specs = &scope.context.specs;
     let active = scope.replication.measure.chaos.actions.iter().filter(|action| action.ended.is_none());
@@ -325,7 +325,8 @@ impl Ranking<'_> {
         }
     }
 
-    /// Adds a sudden rise in a workload's measured traffic or, without one, the increases that its settings define.
+    /// Adds candidate triggers for a workload: a sudden rise in its measured traffic or, failing that, the increases
+    /// that its settings define.
     fn add_traffic(&mut self, index: usize) {
         let scope = self.scope;
         let scenario = self.scope.layout.scenario;
@@ -362,7 +363,7 @@ impl Ranking<'_> {
     }
 }
 
-/// The services that a fault or action affected, and the closest involvement of anything that it affected.
+/// Returns how closely the targets of a fault or action are involved in the incident, and which services it affected.
 fn affected(
     scope: &Scope<'_>,
     index: usize,
@@ -419,7 +420,7 @@ fn affected(
             let (place, services) = of_services(scope.services().collect());
             (if spec.what.hits() == Hits::Named { place.min(Involvement::Near) } else { place }, services)
         }
-        // The affected clients' calls use a route only if they depend on both of its ends.
+        // A fault between two services matters only if the affected clients depend on both of them.
         _ if named.len() > 1 && !named.iter().all(|id| scope.reached[usize::from(id.0)]) => nothing,
         _ => of_services(named.clone()),
     }
@@ -433,7 +434,8 @@ fn lost_replicas(scope: &Scope<'_>, id: ServiceId, at: Time) -> bool {
     running.steps[after..].iter().take(REPLICA_LOSS_STEPS).any(|(_, mean)| *mean < before - REPLICA_LOSS_MIN)
 }
 
-/// The involvement of the service or workload that a new setting, such as "services.shop.queue=20", belongs to.
+/// How closely the service or workload changed by a setting, such as "services.shop.queue=20", is involved in the
+/// incident.
 fn setting(scope: &Scope<'_>, value: &str) -> Involvement {
     let scenario = scope.layout.scenario;
     let is_below = |kind: &str, name: &str| {

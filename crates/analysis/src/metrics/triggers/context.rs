@@ -31,7 +31,8 @@ pub(super) struct Context<'a> {
     calls: Vec<OnceCell<Vec<(f64, f64)>>>,
     /// For each workload, the first causes of its bad requests.
     causes: Vec<Vec<Observed<(Part, Kind)>>>,
-    /// For each service or component, the samples of what occupied its slots and delayed or failed the calls to it.
+    /// For each service or component, samples of which requests occupied it, and of what delayed or failed the calls to
+    /// it.
     holders: BTreeMap<Part, Vec<Observed<&'a Holder>>>,
 }
 
@@ -94,7 +95,8 @@ impl<'a> Context<'a> {
         within(&self.causes[workload], steps)
     }
 
-    /// The samples in `steps` of what occupied the slots of `part` and delayed or failed the calls to it.
+    /// Returns the samples, within `steps`, of which requests occupied `part` and of what delayed or failed the calls
+    /// to it.
     pub(super) fn holders(&self, part: Part, steps: &Range<usize>) -> &[Observed<&'a Holder>] {
         self.holders.get(&part).map_or(&[], |all| within(all, steps))
     }

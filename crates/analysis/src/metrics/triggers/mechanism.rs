@@ -67,7 +67,7 @@ pub(super) struct Fit {
     pub(super) is_severe: bool,
 }
 
-/// The mechanisms of a fault or operator action. `index` counts the faults first, then the actions.
+/// The ways in which a fault or operator action can cause harm. `index` counts the faults first, then the actions.
 pub(super) fn of_injection(scenario: &Scenario, index: usize) -> Vec<Mechanism> {
     let Some(fault) = scenario.faults.get(index) else {
         return match &scenario.actions[index - scenario.faults.len()].deed {
@@ -133,7 +133,7 @@ fn is_long(delay: &Distribution) -> bool {
     !delay.recordings().is_empty() || delay.mean(&Recordings::default()).is_none_or(|mean| mean >= SEVERE_DELAY)
 }
 
-/// The mechanisms of a version's defects.
+/// The ways in which a version's defects can cause harm.
 pub(super) fn of_version(version: &Version) -> Vec<Mechanism> {
     let errors = version.error_rate.fraction() + version.bad_keys.fraction();
     let is_unpredictable = version.under_load.is_some() || !version.endpoints.is_empty() || version.migration.is_some();

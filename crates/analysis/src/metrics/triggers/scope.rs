@@ -108,7 +108,7 @@ impl<'a> Scope<'a> {
         self.incident.kind != "workload" || workload == self.incident.subject
     }
 
-    /// The closest involvement of the services that the clients of a workload depend on.
+    /// How closely any service that `workload` depends on is involved in the incident.
     pub(super) fn place_of_workload(&self, workload: WorkloadId) -> Involvement {
         let called = self.context.dependencies(workload);
         called.iter().copied().map(|id| self.place(Part::Service(id))).max().unwrap_or(Involvement::Elsewhere)
@@ -227,7 +227,8 @@ impl<'a> Scope<'a> {
         let to = incident.to_s.unwrap_or(f64::INFINITY);
         let first = steps.partition_point(|step| step.end.as_secs_f64() <= from);
         let during = first..steps.partition_point(|step| step.end.as_secs_f64() - self.step < to);
-        // Bad requests have their own first causes, so slow calls are of interest only for other harm.
+        // Use samples of slow calls only for incidents that are not about client requests, because bad requests record
+        // their own causes.
         let is_background = incident.harm() != Harm::Requests;
         // The key `None` stands for the bad requests themselves.
         let mut counts: BTreeMap<Option<Held>, BTreeMap<_, f64>> = BTreeMap::new();

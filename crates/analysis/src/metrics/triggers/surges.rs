@@ -22,7 +22,7 @@ const LOOKAHEAD_STEPS: f64 = 3.0;
 const RISE_MIN: f64 = 1.2;
 /// A measured surge exceeds the usual count by this many standard deviations.
 const RISE_SIGMAS: f64 = 5.0;
-/// A surge begins when the rise exceeds its full height divided by this.
+/// A surge begins at the first step whose rise above the usual rate exceeds the peak rise divided by this number.
 const ONSET_DIVISOR: f64 = 4.0;
 
 /// An increase in traffic that a workload's settings define.
@@ -177,7 +177,8 @@ impl Surge {
     }
 }
 
-/// A traffic increase of the workload with this index. The workload is named if there are several.
+/// Creates the trigger event for a traffic increase in the workload with this index. It names the workload if there are
+/// several.
 pub(super) fn event(scenario: &Scenario, index: usize, mut description: String, at_s: f64) -> Event {
     let (name, _) = scenario.workloads.get_index(index).expect("the workload exists");
     if scenario.workloads.len() > 1 {

@@ -8,7 +8,7 @@ fn names(text: &str) -> Result<Vec<String>, String> {
 }
 
 #[test]
-fn rules_are_found_among_other_documents() {
+fn rules_are_loaded_from_multi_document_yaml_files() {
     assert_eq!(names(BUNDLE).unwrap(), ["Errors", "Down"]);
     assert_eq!(names(&BUNDLE.replace("PrometheusRule", "VMRule")).unwrap(), ["Errors", "Down"]);
     let generated =
@@ -82,7 +82,7 @@ fn rules_that_promtool_accepts_are_evaluated_or_reported_individually() {
 }
 
 #[test]
-fn a_group_limit_and_offset_take_effect() {
+fn the_limit_and_query_offset_of_a_rule_group_are_applied() {
     let each_pod = "{ alert: Pod, expr: 'sum by (instance) (http_requests_total{code=\"500\"}) > 0' }";
     let with = |setting: &str| {
         let text = file(&[each_pod]).replace("  rules:", &format!("  {setting}\n  rules:"));

@@ -167,7 +167,7 @@ fn a_latency_check_sets_the_latency_threshold_for_incidents() {
 }
 
 #[test]
-fn errors_that_remain_after_an_outage_are_not_a_recovery() {
+fn an_incident_is_reported_as_unrecovered_if_errors_continue_after_an_outage() {
     let faults = r#"faults=[
         (what: Errors("100%"), target: (service: "db"), when: At("2min"), lasts: "1min"),
         (what: Errors("5%"), target: (service: "web"), when: At("3min")),

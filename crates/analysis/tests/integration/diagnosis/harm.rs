@@ -83,7 +83,7 @@ fn diagnosis_traces_duplicate_charges_to_a_consumer_version_that_fails_on_poison
 }
 
 #[test]
-fn a_retry_is_harm_only_if_it_repeats_an_operation() {
+fn retries_cause_a_repeated_operations_incident_unless_the_ledger_deduplicates() {
     let slow = fault("Slow(15.0)", "pay");
     let repeated = incident("jobs", &[&slow], Harm::RepeatedOperations);
     assert!(repeated.why.chain.iter().any(|cause| cause.claim.starts_with("retries from api")), "{repeated:?}");
@@ -263,7 +263,7 @@ fn a_control_plane_outage_that_delays_only_other_commands_does_not_block_a_rollo
 }
 
 #[test]
-fn a_drain_that_waits_for_a_leader_is_not_blamed_on_its_budget() {
+fn a_drain_blocked_by_a_leaderless_control_plane_is_not_blamed_on_the_disruption_budget() {
     let [raft, fault] = without_leader("301s", "None");
     // The second eviction waits for a control plane leader. With three pods, the disruption budget then refuses the
     // third.

@@ -86,7 +86,7 @@ fn the_reference_latencies_match_textbook_queueing_results() {
 }
 
 #[test]
-fn coverage_is_at_least_90_percent_and_long_runs_get_an_interval() {
+fn latency_intervals_cover_the_true_value_in_90_percent_of_runs_and_long_runs_get_one() {
     let full = std::env::var("GAMEDAY_COVERAGE").ok().map(|seeds| seeds.parse::<u64>().unwrap());
     let mut totals = [(0, 0); 4];
     for (workers, load) in [(1, 0.5), (4, 0.5), (1, 0.9), (4, 0.9)] {

@@ -162,7 +162,7 @@ fn reports_of_two_hundred_services_list_the_root_cause_first_for_every_topology(
 }
 
 #[test]
-fn every_kind_of_subject_is_ranked() {
+fn service_component_and_workload_tables_list_root_causes_first() {
     let mut results = large(Shape::Queues);
     let cause = |at: &str| Cause {
         kind: "overload".to_owned(),

@@ -103,7 +103,7 @@ fn throttling_fires_the_cpu_throttling_high_alert() {
 }
 
 #[test]
-fn the_library_scenarios_show_their_root_cause_and_fix() {
+fn the_built_in_cpu_scenarios_report_the_expected_root_cause_and_pass_with_the_fix() {
     for (name, root, fix) in [
         ("cold-start", "warm-up at api", r#"services.api.routing.slow_start=(window: "60s")"#),
         ("cpu-throttling", "cpu limit at index", "services.index.pod.cpu_limit=None"),
@@ -121,7 +121,7 @@ fn the_library_scenarios_show_their_root_cause_and_fix() {
 }
 
 #[test]
-fn the_end_of_a_start_up_does_not_save_a_container_that_failed_its_liveness_probe() {
+fn a_container_that_failed_its_liveness_probe_restarts_even_if_its_start_up_then_completes() {
     let pod = r#"services.proxy.pod=(startup: "10s", startup_busy: true, termination: (pre_stop: "20s"))"#;
     let probe = r#"services.proxy.probes=(liveness: (period: "1s", failure_threshold: 2))"#;
     let crash = r#"faults=[(what: Crash, target: (service: "proxy"), when: At("10s"))]"#;

@@ -22,7 +22,7 @@ const CPU: (&str, &str, &str) = ("service", "proxy", "cpu");
 const COMPLETED: (&str, &str, &str) = ("workload", "users", "ok");
 
 #[test]
-fn one_loop_is_an_md1_queue() {
+fn the_latency_of_one_event_loop_matches_an_md1_queue() {
     // Pollaczek-Khinchine: the mean wait is ρ / (2 (1 - ρ)) service times. Processor sharing waits twice as long.
     let results = run_loops(140, &[]);
     assert_near(&results, MEAN, 5.0 * (1.0 + 0.7 / 0.6), 0.04);
@@ -31,7 +31,7 @@ fn one_loop_is_an_md1_queue() {
 }
 
 #[test]
-fn several_loops_are_an_mmc_queue() {
+fn the_latency_of_several_event_loops_matches_an_mmc_queue() {
     let work = r#"services.proxy.endpoints.get=[Work(Exponential(mean: "5ms"))]"#;
     let results = run_loops(240, &[work, "services.proxy.cores=2"]);
     // Erlang C for two servers at ρ = 0.6: 45% of requests wait, for an exponential time with a mean of 6.25 ms.

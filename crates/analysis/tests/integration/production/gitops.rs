@@ -176,7 +176,7 @@ fn gitops_reverts_settings_but_reverts_autoscaling_only_if_git_sets_the_replicas
 }
 
 #[test]
-fn the_commits_of_one_poll_are_applied_in_order() {
+fn commits_fetched_by_the_same_poll_are_applied_in_order() {
     let scale = r#"actions=[
         (name: "by hand", do: Scale(service: "shop", to: 8), when: At("5s")),
         (name: "commit", do: Scale(service: "shop", to: 8), when: At("1min"), via: Commit),
@@ -190,7 +190,7 @@ fn the_commits_of_one_poll_are_applied_in_order() {
 }
 
 #[test]
-fn a_pipeline_waits_for_the_poll_without_counting_a_failure() {
+fn waiting_for_the_gitops_poll_adds_lead_time_but_is_not_a_failed_deployment() {
     let team = r#"pipelines.shop.teams.checkout=(pushes: Times(["1min", "3min"]), changes: { "shop change": 1, "shop bug": 0 })"#;
     let slow = ["services.shop.gitops=()", "services.shop.pod.startup=20s", "services.shop.probes=(readiness: ())"];
     let overlapping = ["duration=1h", team, "pipelines.shop.jobs.production.concurrency=None"];

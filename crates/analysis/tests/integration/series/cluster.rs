@@ -25,7 +25,7 @@ fn an_export_without_rules_has_the_basic_series() {
 }
 
 #[test]
-fn an_oom_kill_and_an_unschedulable_pod_have_their_reasons() {
+fn series_report_oom_killed_containers_and_unschedulable_pods() {
     let alerts = [
         ("Oom", r#"kube_pod_container_status_last_terminated_reason{reason="OOMKilled", container="shop"}"#),
         ("Error", r#"kube_pod_container_status_last_terminated_reason{reason="Error"}"#),

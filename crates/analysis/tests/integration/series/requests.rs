@@ -71,7 +71,7 @@ fn servers_count_the_attempts_that_retries_hide() {
 }
 
 #[test]
-fn a_server_measures_requests_that_outlive_their_timeout() {
+fn server_latency_histograms_include_requests_that_outlast_the_client_timeout() {
     let slow = "histogram_quantile(0.5, sum by (le) (rate(http_server_request_duration_seconds_bucket[1m]))) > 2.5";
     let overrides =
         ["faults[0].what=Slow(1500)", "services.shop.workers=20", r#"workloads.users.policies=[Timeout("1s")]"#];

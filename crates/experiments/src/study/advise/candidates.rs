@@ -1,4 +1,4 @@
-//! Collects the candidate changes: the user's own, and those that the scenario offers.
+//! Collects the candidate changes: those that the user gave, and those derived from the scenario's settings.
 //!
 //! A candidate is only a description and its overrides until it is about to be tested. It is then loaded, and dropped if
 //! it is invalid, changes the test or equals another.
@@ -23,8 +23,8 @@ use crate::study::{Factor, Level, Plan, Request, Study};
 
 /// The number of values that are tested from a range without steps.
 const SPREAD: u32 = 5;
-/// Up to this product of candidates and parts of the scenario, loading them all takes a fraction of a second. It is
-/// then done first, so that the number of candidates is exact and every invalid one is reported.
+/// All candidates are loaded up front if their number times the number of scenario parts is at most this. That takes a
+/// fraction of a second, makes the candidate count exact, and reports every invalid candidate.
 const SMALL: usize = 10_000;
 
 /// The baseline and the candidate changes, ready to be tested.
@@ -53,13 +53,13 @@ pub(super) struct Offer {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum State {
     Waiting,
-    /// It has been loaded as this point.
+    /// The candidate has been loaded. Holds its index among the plan's points.
     Loaded(usize),
     Dropped,
 }
 
 impl Candidates {
-    /// The first point of `study` is the baseline, and any others are candidates.
+    /// Builds the candidate list from `study`, whose first point is the baseline and whose other points are candidates.
     pub(super) fn new(study: Study, request: &Request) -> Candidates {
         let read = || Template::read(&request.scenario, &request.set).map(Arc::new);
         let template = study.configurations.template(0).cloned().map_or_else(read, Ok);
@@ -128,7 +128,8 @@ fn own_changes(factor: &Factor, configs: &ConfigurationSet) -> Result<Vec<Level>
     let spread = || (0..SPREAD).map(|at| factor.at(f64::from(at) / f64::from(SPREAD))).collect();
     let sets = factor.grid().unwrap_or_else(spread).into_iter().flat_map(|level| level.settings);
     let changes: Vec<Level> = sets.map(|set| Level { label: set.clone(), settings: vec![set] }).collect();
-    // A factor without any valid value is a mistake in the command, such as a misspelt path.
+    // Fail if every value of the factor is invalid, because that indicates a mistake in the command, such as a misspelt
+    // path.
     let mut errors = changes.iter().map(|change| configs.apply(change.clone()).err());
     match errors.next().flatten() {
         Some(first) if errors.all(|error| error.is_some()) => Err(first),
@@ -137,10 +138,11 @@ fn own_changes(factor: &Factor, configs: &ConfigurationSet) -> Result<Vec<Level>
 }
 
 impl Offers {
-    /// Loads the offers at `indices` that are still waiting into `configs`, until `stop` is set.
+    /// Loads the candidates at `indices` into `configs`, skipping those already loaded or dropped. Returns early if
+    /// `stop` is set.
     pub(super) fn load(&mut self, indices: &[usize], configs: &mut ConfigurationSet, stop: &AtomicBool) {
         let waiting: Vec<usize> = indices.iter().copied().filter(|at| self.all[*at].state == State::Waiting).collect();
-        // Only a few scenarios are in memory at once.
+        // Load in small batches, so that only a few scenarios are in memory at once.
         for batch in waiting.chunks(2 * rayon::current_num_threads()) {
             let apply = |at: usize| {
                 let applied = configs.apply(self.all[batch[at]].change.clone());
@@ -170,7 +172,8 @@ impl Offers {
         if !self.releases.contains(releases) {
             self.releases.push(releases.clone());
         } else if settings.iter().all(|set| set.starts_with("releases[")) {
-            // An earlier candidate changes the release in the same way, through the strategy of its service.
+            // Drop this duplicate: an earlier candidate changes the release in the same way, through its service's
+            // rollout strategy.
             return State::Dropped;
         }
         match configs.add(applied) {
@@ -179,14 +182,14 @@ impl Offers {
         }
     }
 
-    /// The points of the loaded offers among `indices`.
+    /// The plan indices of the candidates in `indices` that have been loaded.
     pub(super) fn points(&self, indices: &[usize]) -> Vec<usize> {
         let point = |index: &usize| if let State::Loaded(point) = self.all[*index].state { Some(point) } else { None };
         indices.iter().filter_map(point).collect()
     }
 }
 
-/// The description and the overrides of every change that a scenario offers.
+/// Derives all candidate changes from a scenario's settings, each with its description and overrides.
 pub(super) fn offered(scenario: &Scenario) -> Vec<Level> {
     let changes = scenario.candidate_changes().into_iter().chain(scenario.cpu_share_changes());
     let all = changes.map(|change| vec![change]).chain(scenario.raised_limits());
@@ -201,7 +204,8 @@ pub(super) fn overrides(changes: &[CandidateChange]) -> Vec<String> {
     changes.iter().map(|change| format!("{}={}", change.path, change.value)).collect()
 }
 
-/// The part of the test that differs between two scenarios: what the system must withstand, or how it is judged.
+/// Names the test condition, such as the faults or the checks, that differs between two scenarios. `None` if only the
+/// system differs.
 ///
 /// Client policies, connection settings, reconnection delays, operator response times, rollout strategies and
 /// migrations are choices of the system's owners, so they may differ.
@@ -233,7 +237,8 @@ fn changed_test(base: &Scenario, changed: &Scenario) -> Option<&'static str> {
         ("faults", base.faults != changed.faults || base.guard != changed.guard),
         ("traffic", traffic(base) != traffic(changed)),
         ("releases", releases(base) != releases(changed)),
-        // A new action can be a remedy, but an existing one, such as a drain, can be what is tested.
+        // Allow new actions, which can be remedies, but not changes to existing ones, such as a drain that is being
+        // tested.
         ("operator actions", actions(base).iter().any(|action| !changed_actions.contains(action))),
         ("checks", base.expect != changed.expect || base.steady_state != changed.steady_state),
         ("measured period", (base.duration, base.warm_up) != (changed.duration, changed.warm_up)),

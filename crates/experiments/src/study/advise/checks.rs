@@ -15,19 +15,21 @@ use super::criteria::record;
 use super::runner::mean;
 use crate::study::Plan;
 
-/// The kind of the metrics that hold the value of a check. Only the cells of `advise` have them.
+/// The metric kind under which check values are recorded. Only replications run by `advise` store them.
 pub(in crate::study) const CHECK: &str = "expect";
 /// The name of the implicit check that counts the stores which violated their guarantees.
 const GUARANTEES: &str = "violated consistency guarantees";
 
-/// The value of each check in one replication, as rows of its cell.
+/// Evaluates each check on one replication, and returns the values as rows to store with its metrics.
 pub(in crate::study) fn check_values(scenario: &Scenario, replication: &Replication) -> Vec<Row> {
     let checks = metrics::checks(&Layout::of(scenario), std::slice::from_ref(replication));
     let row = |name: String, value: f64| ([CHECK.to_owned(), String::new(), name], value);
     let violated = checks.iter().filter(|check| check.guarantees_of().is_some()).count();
-    // Latency is infinite if no request succeeded, which would make every mean useless.
+    // Replace an infinite latency, which means that no request succeeded, with a finite value so that means stay
+    // usable.
     let finite = |value: f64| if value.is_finite() { value } else { metric::FAILURE_MS };
-    // A check can fail without a value, as one on `pager.delay` does if an incident never paged.
+    // Use the worst possible value for a check that fails without one, as `pager.delay` does if an incident never
+    // paged.
     let worst = |expect: &Expect| if expect.below.is_some() && expect.above.is_none() { f64::INFINITY } else { 0.0 };
     let explicit = scenario.expect.iter().zip(checks.iter().filter(|check| check.guarantees_of().is_none()));
     let values = explicit.filter_map(|(expect, check)| {
@@ -54,7 +56,7 @@ pub(super) struct CheckRule {
 impl CheckRule {
     pub(super) fn new(plan: &mut Plan, expect: &Expect, check: &Check) -> CheckRule {
         let read = |bound: &Option<Bound>| bound.as_ref().and_then(|bound| bound.in_unit(&check.unit).ok());
-        // An SLO includes its limit, unlike `above`.
+        // Lower the limit minimally, because an SLO is met at exactly its target whereas `above` is strict.
         let objective = expect.good.map(|good| (100.0 * good.fraction()).next_down());
         let below = read(&expect.below);
         let above = objective.or(read(&expect.above));
@@ -81,7 +83,8 @@ impl CheckRule {
         }
     }
 
-    /// The mean and its verdict, over all `values` or over the first `own` if only those fail.
+    /// Returns the mean of `values` and its verdict. If only the first `own` values (the scenario's own replications)
+    /// fail, uses just those.
     pub(super) fn judge(&self, values: &[f64], own: usize) -> (f64, Verdict) {
         let first = &values[..own.min(values.len())];
         let only_first_fail = self.verdict(values) != Verdict::Fail && self.verdict(first) == Verdict::Fail;

@@ -12,7 +12,7 @@ use sim_core::rng::{hash_name, mix};
 
 use crate::study::{Configurations, Fingerprint, Level, Plan, PlannedPoint, Study};
 
-/// A plan to which points are added as they are needed.
+/// The baseline and the candidate configurations loaded so far, with a study plan that grows as candidates are added.
 #[derive(Clone, Debug)]
 pub(super) struct ConfigurationSet {
     pub(super) plan: Plan,
@@ -24,7 +24,7 @@ pub(super) struct ConfigurationSet {
     template: Result<Arc<Template>, Diagnostics>,
 }
 
-/// A valid change that is ready to be added.
+/// A candidate change that has been applied to the baseline and validated, but not yet added to the plan.
 pub(super) struct Applied {
     change: Level,
     template: Arc<Template>,
@@ -34,7 +34,7 @@ pub(super) struct Applied {
 }
 
 impl ConfigurationSet {
-    /// The first point of `study` is the baseline.
+    /// Creates the set from `study`, whose first point is the baseline.
     pub(super) fn new(
         Study { plan, configurations }: Study,
         template: Result<Arc<Template>, Diagnostics>,
@@ -94,17 +94,18 @@ impl ConfigurationSet {
     }
 }
 
-/// The name of a configuration's cells. It differs from that in a sweep, whose cells lack the values of the checks.
+/// Derives the key under which `advise` stores a configuration's replications. It differs from a sweep's key, because
+/// sweeps do not store check values.
 pub(super) fn for_advice(fingerprint: Fingerprint) -> Fingerprint {
     Fingerprint(mix(fingerprint.0 ^ hash_name("advice")))
 }
 
-/// How a configuration differs from the baseline. It is kept, because the scenario itself may not be.
+/// How a configuration differs from the baseline. It is computed once, because the scenario may be dropped from memory.
 #[derive(Clone, Debug)]
 pub(super) struct Differences {
     /// For each release of the baseline, whether its rollout strategy is different.
     pub(super) new_strategies: Vec<bool>,
-    /// The first leaking service whose memory limit is higher.
+    /// The first service with a memory leak whose memory limit this configuration raises.
     pub(super) postponed_leak: Option<String>,
     /// The number of ledgers with idempotency keys.
     pub(super) idempotent: usize,

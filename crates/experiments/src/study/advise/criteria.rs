@@ -22,11 +22,12 @@ const GOAL_WEIGHT: u32 = 100;
 
 /// The checks and the kinds of harm that every candidate is judged by. Metrics are indices into the plan.
 pub(super) struct Criteria {
-    /// The scenario's checks, followed by the implicit one.
+    /// The scenario's checks, followed by the implicit check that no store violates its consistency guarantees.
     checks: Vec<CheckRule>,
     /// The metric of each kind of harm, in the order of [`Harm::ALL`].
     harms: Vec<usize>,
-    /// Counters of lost, repeated or dead-lettered data. They also show what is too little for an incident.
+    /// The metrics that count lost, repeated or dead-lettered data. They also reveal amounts too small to be an
+    /// incident.
     invariants: Vec<usize>,
     incidents: usize,
     /// The number of replications that the scenario itself asks for.
@@ -54,9 +55,9 @@ pub(super) struct Score {
     pub(super) tier: Tier,
     /// The mean improvement of the goal's metric.
     pub(super) gain: f64,
-    /// Whether it restores a check or removes a kind of harm, which is useful whatever the gain.
+    /// Whether the candidate fixes a failing check or removes a kind of harm, which is useful whatever the gain.
     pub(super) repairs: bool,
-    /// Whether it meets the `--subject-to` limits.
+    /// Whether the candidate meets the `--subject-to` limits.
     pub(super) is_within_limits: bool,
     /// Whether all checks pass and almost no harm remains.
     pub(super) is_complete: bool,
@@ -145,7 +146,7 @@ impl Criteria {
         self.checks.iter().find(fails).map(|rule| rule.metric)
     }
 
-    /// Why a replication of `point` has no metrics, if one has none.
+    /// Returns the reason, a panic or the size limit, if a replication of the candidate at `point` produced no metrics.
     pub(super) fn failure(&self, runner: &Runner<'_>, point: usize) -> Option<Reason> {
         let failed = runner.samples[point].iter().find(|sample| sample.values[self.incidents].is_nan())?;
         Some(if failed.events == 0 { Reason::Panicked } else { Reason::TooLarge })
@@ -177,16 +178,18 @@ impl Criteria {
         }
     }
 
-    /// What `point` leaves unfixed in its first `replications`.
+    /// Counts the failed checks and the remaining harm of the configuration at `point`, over its first `replications`.
     fn tier(&self, runner: &Runner<'_>, point: usize, replications: usize) -> Tier {
         let values = |point: usize, metric: usize| runner.values(point, metric)[..replications].to_vec();
         let fails = |rule: &&CheckRule| rule.judge(&values(point, rule.metric), self.own).1 == Verdict::Fail;
         let remaining = |harm: &Harm| {
             let [before, after] = [0, point].map(|point| mean(&values(point, self.metric_of(*harm))));
-            // With a single kind of harm, the goal already measures how much of it remains.
+            // Penalise remaining harm here only if there are several kinds. With one kind, the goal already measures
+            // it.
             let mostly_remains = self.present.len() > 1 && after > before / 2.0;
             let weight = if Some(*harm) == self.target { GOAL_WEIGHT } else { 2 };
-            // A few bad requests may be worth a cheaper fix, and the SLO decides that. Other harm has no such budget.
+            // Penalise any remaining harm except bad requests: the SLO decides whether a few of those are acceptable
+            // for a cheaper fix.
             weight * u32::from(mostly_remains) + u32::from(*harm != Harm::Requests && after > 0.0)
         };
         let harm = if self.is_default_goal { self.present.iter().map(remaining).sum() } else { 0 };
@@ -214,7 +217,8 @@ impl Criteria {
                 reasons.push(Reason::WorsensCheck(of_first(after.len())));
             }
         }
-        // The goal measures its own kind of harm more precisely than the size of the incidents does.
+        // If the goal improved, skip the goal's own kind of harm, which the goal measures more precisely than incident
+        // sizes do.
         let guarded = Harm::ALL.iter().filter(|harm| gain <= 0.0 || Some(**harm) != self.target);
         let harms = guarded.map(|harm| (harm.label(), self.metric_of(*harm), harm.is_permanent()));
         let invariants = self.invariants.iter().map(|metric| (metrics[*metric].label(), *metric, true));

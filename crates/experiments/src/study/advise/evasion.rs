@@ -6,7 +6,7 @@ use sim_core::metric_value::Metric;
 use super::report::{Reason, Shift};
 use super::runner::{Runner, mean};
 
-/// The metric of a queue for the mean number of messages that a consumer holds or that wait for their redelivery.
+/// The name of the queue metric for the mean number of messages that consumers hold or that await redelivery.
 const HELD: &str = "unacknowledged";
 
 /// Whether [`reasons`] needs `metric`.
@@ -40,7 +40,8 @@ pub(super) fn reasons(runner: &Runner<'_>, point: usize) -> Vec<Reason> {
             let lost = shift(metric, DEAD_LETTERS)?;
             let held = shift(metric, HELD)?;
             let saved = lost.before - lost.after;
-            // Messages that pile up steadily raise the mean by half of their number.
+            // If the saved messages pile up steadily, the mean held count rises by half their number. Treat a quarter
+            // as postponed harm.
             let is_postponed = saved > lost.before / 2.0 && held.after - held.before > (saved / 4.0).max(1.0);
             is_postponed.then_some(Reason::PostponesHarm(held))
         }

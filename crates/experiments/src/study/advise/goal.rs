@@ -13,9 +13,9 @@ use super::report::Standing;
 use super::runner::Runner;
 use crate::study::{Goal, Limit};
 
-/// The goal of a request that names none. [`choose`] may replace it.
+/// The goal used if the user gives none. [`choose`] may replace it.
 pub(super) const DEFAULT: &str = "max good_share";
-/// With at least this percentage of good requests, and no incident, latency is what remains to improve.
+/// If the baseline has at least this percentage of good requests and no incident, the goal becomes latency.
 const NEARLY_ALL: f64 = 99.9;
 
 /// Sets the goal of the plan, and returns the health of the baseline.
@@ -34,7 +34,8 @@ pub(super) fn choose(runner: &mut Runner<'_>, criteria: &Criteria, baseline: &Re
     let check = criteria.failed_check(runner).filter(|_| worst.is_none()).map(|index| &plan.metrics[index]);
     let p99 = plan.metrics.iter().find(|metric| metric.label() == metric::LATENCY_ALL_P99);
     let has_threshold = scenario.workloads.keys().any(|name| scenario.limit(name).is_some());
-    // Without a threshold of its own, a system may be slow by design, or have worse problems than slow responses.
+    // Without a configured latency threshold, prefer the success rate as the goal if the system is slow by design or
+    // fails more often than it is slow.
     let is_slow = !has_threshold && ok >= 1.0 && (good < 1.0 || good < ok / 2.0 && ok - good < 100.0 - ok);
 
     let (metric, standing) = match (loss.or(harm).or(check), p99) {

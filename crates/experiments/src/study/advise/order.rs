@@ -1,7 +1,8 @@
 //! Orders the candidates, so that a small budget is spent on those most likely to help.
 //!
-//! The user's own come first. Then come the changes at the root cause, the limits along the causal chain, the limits
-//! that the baseline reached elsewhere, and the other changes along the chain. The rest are unrelated to the incident.
+//! The user's own candidates come first. Then come the changes at the root cause, the limits along the causal chain,
+//! the limits that the baseline reached elsewhere, and the other changes along the chain. The rest are unrelated to the
+//! incident.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -27,7 +28,7 @@ const BUSY: f64 = 60.0;
 pub(super) struct Ordered {
     pub(super) related: Vec<usize>,
     pub(super) unrelated: Vec<usize>,
-    /// The unrelated ones again, in the order for a budget that cannot cover them all.
+    /// The same candidates as `unrelated`, most promising first, for a budget that cannot cover them all.
     pub(super) by_suspicion: Vec<usize>,
 }
 
@@ -59,7 +60,7 @@ pub(super) fn by_cause(offers: &[Offer], configs: &ConfigurationSet, baseline: &
         let Level { label, settings } = &offer.change;
         let part = part_of(&settings[0], &parts);
         let place = chain.iter().position(|name| Some(name.as_str()) == part);
-        // A component has few settings, and most of them are limits.
+        // Treat every change to a component as raising a limit, because most of a component's few settings are limits.
         let is_share = shares.contains(settings);
         let is_limit =
             is_share || limits.contains(settings) || part.is_some_and(|name| scenario.components.contains_key(name));
@@ -144,7 +145,8 @@ fn at_limit<'a>(scenario: &Scenario, baseline: &'a Results) -> BTreeSet<&'a str>
     reached.map(|measured| measured.metric.subject.as_str()).collect()
 }
 
-/// The path and name of each service, component and workload. A call, connection or release has its service's name.
+/// Maps the scenario path of each service, component and workload to its name. The path of a call, connection or
+/// release maps to its service's name.
 fn parts_by_path(scenario: &Scenario) -> BTreeMap<String, &str> {
     let mut parts = BTreeMap::new();
     for (name, service) in &scenario.services {
@@ -179,7 +181,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_change_belongs_to_the_part_that_its_path_names() {
+    fn an_override_is_attributed_to_the_service_or_component_in_its_path() {
         let text = r#"Scenario(
             name: "parts", duration: "1min",
             components: { "pages": Cache(entries: 10) },

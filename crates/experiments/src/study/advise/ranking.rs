@@ -45,7 +45,7 @@ struct Entry {
     gain: f64,
     has_extra_costs: bool,
     has_incidents: bool,
-    /// Its position in the order of relevance to the root cause.
+    /// The candidate's rank by relevance to the root cause.
     position: usize,
 }
 
@@ -55,7 +55,7 @@ pub(super) fn replica_hours(service: &str) -> Metric {
 }
 
 impl CandidateSearch<'_> {
-    /// Gives the best changes further replications, and ranks them on those that they all have had.
+    /// Runs more replications of the best changes, and ranks them on the replications that all of them have.
     ///
     /// The results have the first `reported` metrics of the plan, and that of the goal.
     pub(super) fn rank(&mut self, baseline: &Results, reported: usize) -> io::Result<Ranking> {
@@ -64,7 +64,8 @@ impl CandidateSearch<'_> {
             let (_, _, best) = self.compare(&self.tested(), None, baseline, reported);
             let mut listed: Vec<usize> = best.iter().map(|mitigation| mitigation.point).collect();
             let needed = |points: &[usize], each: u32| self.runner.missing(&[&[0], points].concat(), each);
-            // A latecomer with fewer replications would shorten the comparison of all the others.
+            // Require a newly listed change to match the replication count of the verified ones, because the comparison
+            // uses the smallest count.
             let has_fix = verified.iter().any(|point| listed.contains(point));
             let least = if has_fix { self.most(&verified) } else { REPLICATIONS_MIN };
             while listed.len() > usize::from(!has_fix) && needed(&listed, least) > self.left() {
@@ -81,7 +82,7 @@ impl CandidateSearch<'_> {
             verified.retain(|point| has_fix && !listed.contains(point));
             verified.extend(listed);
         }
-        // A single run decides nothing.
+        // Drop changes with only one replication, which is too little evidence.
         verified.retain(|point| self.runner.samples[*point].len() > 1 && self.score(*point).helps());
         let counts = verified.iter().chain([&0]).map(|point| self.runner.samples[*point].len());
         let (results, metric, mitigations) = self.compare(&verified, counts.min(), baseline, reported);
@@ -89,9 +90,10 @@ impl CandidateSearch<'_> {
         Ok(Ranking { results, metric, mitigations, outcomes, without_change: self.outcome(0, baseline) })
     }
 
-    /// The metrics of the first `replications`, the index of the goal among them, and the best of `points`.
+    /// Compares the candidates at `points` over their first `replications`. Returns the results, the index of the
+    /// goal's metric in them, and the best changes.
     ///
-    /// With `None`, it uses all replications for a shortlist, on which a large effect need not be significant.
+    /// With `None`, it builds a shortlist from all replications, and a large effect need not be significant.
     fn compare(
         &self,
         points: &[usize],
@@ -188,7 +190,8 @@ impl CandidateSearch<'_> {
 
     fn extra_costs(&self, point: usize, baseline: &Results) -> Vec<ExtraCost> {
         let traits = &self.runner.configs.differences[point];
-        // Each worker has a core, but workers that mostly wait for other services do not use it.
+        // Count more cores as a cost only for CPU-bound services: workers that mostly wait for other services do not
+        // use their cores.
         let computes = |name: &str| {
             let of_service = || baseline.figures.iter().filter(|measured| measured.metric.kind == "service");
             let value = |metric: &str| {
@@ -222,7 +225,7 @@ fn cheapest_first(mut entries: Vec<Entry>, margin: f64) -> Vec<Mitigation> {
             a.has_extra_costs.cmp(&b.has_extra_costs).then(hours(a).total_cmp(&hours(b))).then(rest(a).cmp(&rest(b)))
         };
         let next = alike.min_by(cheaper).unwrap_or(best).mitigation.clone();
-        // One value of each setting is enough.
+        // List only the best value of each setting.
         entries.retain(|entry| !same_paths(&entry.mitigation.set, &next.set));
         listed.push(next);
     }

@@ -18,7 +18,7 @@ pub struct Recommendation {
     pub baseline: Results,
     /// The faults and actions that hit nothing. Empty if the diagnosis did not need all of the scenario's replications.
     pub missed: Vec<Missed>,
-    /// The message of a baseline that exceeded the simulator's size limit. No candidate is tested then.
+    /// The error message if the baseline exceeded the simulator's size limit, in which case no candidate is tested.
     pub overload: Option<String>,
     /// The checks and the harm without a change.
     pub without_change: Outcome,
@@ -47,8 +47,8 @@ pub struct Advice {
     pub standing: Standing,
     /// The latency threshold of a good request, if all workloads have the same.
     pub within: Option<SimDuration>,
-    /// The number of candidates that were tested, and the number that were offered. In a large scenario, the latter
-    /// includes untested ones that would turn out to be invalid or repeated.
+    /// The number of candidates tested, and the total number of candidates. In a large scenario, the total includes
+    /// untested ones that would turn out to be invalid or duplicates.
     pub tried: (usize, usize),
     /// The number of tested combinations and larger steps of the best candidates.
     pub pairs: usize,
@@ -72,13 +72,13 @@ pub enum Standing {
 /// A change that helps, or a combination of changes.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Mitigation {
-    /// The index of its point in the results.
+    /// The index of this change's configuration among the points of the results.
     pub point: usize,
-    /// The overrides that apply it.
+    /// The overrides that apply this change.
     pub set: Vec<String>,
-    /// Its paired comparison with the baseline, on the goal's metric.
+    /// The paired comparison of this change with the baseline, on the goal's metric.
     pub effect: Comparison,
-    /// The replica-hours that it adds to the baseline.
+    /// The replica-hours that this change adds to the baseline.
     pub server_hours: f64,
 }
 
@@ -159,13 +159,13 @@ impl ExtraCost {
 pub struct Rejection {
     /// The description of the change.
     pub change: String,
-    /// The overrides that apply it.
+    /// The overrides that apply the rejected change.
     pub set: Vec<String>,
     /// The mean of the goal's metric, if the candidate was simulated.
     pub value: Option<f64>,
-    /// Whether it would otherwise count as an improvement.
+    /// Whether the change would count as an improvement if it had not been rejected.
     pub helps: bool,
-    /// Why it was rejected. There is at least one reason.
+    /// Why the change was rejected. There is at least one reason.
     pub reasons: Vec<Reason>,
 }
 
@@ -175,21 +175,22 @@ pub struct Rejection {
 pub enum Reason {
     /// The changed scenario is invalid. Holds the first error.
     Invalid(String),
-    /// It changes the test instead of the system. Holds the part of the scenario, such as "faults".
+    /// The candidate changes the test instead of the system. Holds the changed part of the scenario, such as "faults".
     ChangesTest(&'static str),
-    /// Its simulation panicked.
+    /// The candidate's simulation panicked.
     Panicked,
-    /// Its simulation exceeded the size limit.
+    /// The candidate's simulation exceeded the size limit.
     TooLarge,
     /// A check has a worse verdict than in the baseline.
     BreaksCheck(Shift),
     /// A check that already fails misses its limit by more.
     WorsensCheck(Shift),
-    /// It introduces or increases a kind of harm.
+    /// The candidate introduces or increases a kind of harm.
     IncreasesHarm(Shift),
-    /// It avoids dead letters only by keeping the messages until after the run. Holds the messages kept.
+    /// The candidate avoids dead letters only by holding messages until after the run. Contains the change in the
+    /// number held.
     PostponesHarm(Shift),
-    /// It raises the memory limit of this service, which leaks, so the OOM kills only come later.
+    /// The candidate raises the memory limit of this leaking service, which only delays the OOM kills.
     PostponesLeak(String),
     /// A healthy version of this release is not promoted.
     BlocksHealthyRelease(String),

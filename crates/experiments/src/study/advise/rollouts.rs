@@ -1,4 +1,4 @@
-//! Tests that a candidate still lets healthy versions through.
+//! Tests that a candidate change still allows healthy releases to be promoted.
 //!
 //! A rollout that never promotes anything avoids all the harm of a bad release, but is no fix. So a candidate that
 //! changes a rollout strategy, or promotes fewer releases, is also run with healthy versions: its control.
@@ -21,10 +21,11 @@ pub(super) fn is_outcome(metric: &Metric) -> bool {
     metric.kind == "release" && [PROMOTED, ROLLED_BACK].contains(&metric.name.as_str())
 }
 
-/// The controls of the candidates.
+/// The control runs, which repeat candidates with healthy versions in place of the scenario's releases.
 pub(super) struct Controls<'a> {
     pub(super) runner: Runner<'a>,
-    /// The control of each candidate that was submitted. `None` if it could not be loaded.
+    /// Maps each candidate's index to that of its healthy-release control run, or to `None` if the control could not be
+    /// loaded.
     points: BTreeMap<usize, Option<usize>>,
     releases: Vec<ReleaseRule>,
 }
@@ -74,7 +75,7 @@ impl<'a> Controls<'a> {
             let rolled_back = means(rule.rolled_back);
             let release = &base.releases[rule.index];
             let has_new_strategy = traits.new_strategies[rule.index];
-            // Without a start time, a release may never begin.
+            // Require only a scheduled release to finish, because one without a start time may never begin.
             let must_end = has_new_strategy && release.when.is_some();
             let expected = if must_end { 1.0 } else { promoted.0 + rolled_back.0 };
             Effect {
@@ -88,7 +89,8 @@ impl<'a> Controls<'a> {
         all.filter(|effect| effect.has_new_strategy || effect.is_held_back || effect.is_stalled).collect()
     }
 
-    /// Runs the control of the candidate at `point`, if it needs one, up to `replications` and within `budget` runs.
+    /// Runs the candidate at `point` with healthy releases, if that is needed, up to `replications` and within `budget`
+    /// runs.
     pub(super) fn test(
         &mut self,
         (candidates, point): (&Runner<'_>, usize),
@@ -112,7 +114,8 @@ impl<'a> Controls<'a> {
         self.runner.extend(&[control], affordable.unwrap_or(0)).map(drop)
     }
 
-    /// Why the candidate at `point` is no fix for a release. A control counts once it has been [tested](Self::test).
+    /// The reasons to reject the candidate at `point` for its effect on releases. Its run with healthy releases is
+    /// considered once it has been [tested](Self::test).
     pub(super) fn reasons(&self, candidates: &Runner<'_>, criteria: &Criteria, point: usize) -> Vec<Reason> {
         let reason = |effect: Effect<'_>| {
             let name = effect.rule.name.clone();

@@ -29,7 +29,8 @@ impl<'a> Runner<'a> {
         self.work.stop.load(Ordering::Relaxed)
     }
 
-    /// Lets `add` add configurations. It receives the stop flag.
+    /// Calls `add` with the configuration set and the stop flag, then creates an empty sample list for each new
+    /// configuration.
     pub(super) fn grow<T>(&mut self, add: impl FnOnce(&mut ConfigurationSet, &AtomicBool) -> T) -> T {
         let result = add(&mut self.configs, self.work.stop);
         self.samples.resize(self.configs.plan.points.len(), Vec::new());
@@ -42,7 +43,7 @@ impl<'a> Runner<'a> {
         Some(self.grow(|configs, _| configs.add(applied)))
     }
 
-    /// Lends the samples to a race between the configurations.
+    /// Calls `with` on a `Race` over these configurations, and keeps the samples that it adds.
     pub(super) fn race<T>(&mut self, with: impl FnOnce(&mut Race<'_>) -> T) -> T {
         let work = Work { plan: &self.configs.plan, ..*self.work };
         let mut race = Race {

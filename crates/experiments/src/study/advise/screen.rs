@@ -1,4 +1,5 @@
-//! The first round of a trial: runs each candidate alone, the most promising first, as far as the budget allows.
+//! The first round of the mitigation search: runs each candidate alone, the most promising first, as far as the budget
+//! allows.
 
 use std::io;
 
@@ -6,7 +7,7 @@ use super::candidates::State;
 use super::order::Ordered;
 use super::trial::CandidateSearch;
 
-/// The least number of candidates per thread between two revisions of the budget.
+/// The minimum number of candidates per thread that are run before the budget is recomputed.
 const BATCH_MIN: usize = 2;
 
 impl CandidateSearch<'_> {
@@ -16,12 +17,13 @@ impl CandidateSearch<'_> {
         let mut screened = Vec::new();
         self.screen_group(&ordered.related, (before, each), &mut screened)?;
         let is_short = ordered.related.len() + ordered.unrelated.len() > self.room(before);
-        // If the budget cannot cover everything, it is better spent on a fix that is known to work.
+        // Skip unrelated candidates if the budget is short and a complete fix is known, because verifying that fix is a
+        // better use of runs.
         if !(is_short && self.has_complete_fix()) {
             let rest = if is_short { &ordered.by_suspicion } else { &ordered.unrelated };
             self.screen_group(rest, (before, each), &mut screened)?;
         }
-        // If nothing has helped, the later rounds need no runs, so the changes that are not loaded yet get them.
+        // While no candidate helps, spend the budget of the later rounds on candidates that have not been tried yet.
         while !screened.iter().any(|point| self.score(*point).helps()) && self.room(self.spent()) as u64 <= self.spare()
         {
             let all = ordered.related.iter().chain(&ordered.by_suspicion).copied();
@@ -43,7 +45,8 @@ impl CandidateSearch<'_> {
         usize::try_from(self.runs.saturating_sub(before).saturating_mul(2) / 3).unwrap_or(usize::MAX)
     }
 
-    /// Loads and runs `offers` in order while there is room, and adds their points to `screened`.
+    /// Loads and runs the candidates `offers` in order while the budget allows, and adds their plan indices to
+    /// `screened`.
     fn screen_group(
         &mut self,
         mut offers: &[usize],
@@ -53,7 +56,7 @@ impl CandidateSearch<'_> {
         let first = screened.len();
         let least = BATCH_MIN * rayon::current_num_threads();
         while !offers.is_empty() && screened.len() < self.room(before) && !self.runner.is_stopped() {
-            // Batches grow as the speed of the runs becomes known, and shrink as the room runs out.
+            // Batches grow as the speed of the runs becomes known, and shrink as the budget runs out.
             let room = self.room(before) - screened.len();
             let size = screened.len().min(room / 2).max(least).min(room).min(offers.len());
             let (batch, rest) = offers.split_at(size);

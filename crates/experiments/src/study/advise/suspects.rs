@@ -12,7 +12,7 @@ use sim_core::results::{Results, Verdict};
 
 use crate::study::Plan;
 
-/// How a part is connected to what should improve.
+/// How a service, component or workload relates to the failing checks, the goal and the limits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Involvement {
     Named,
@@ -20,7 +20,8 @@ pub(super) enum Involvement {
     None,
 }
 
-/// The involvement of each workload, component and service, and its position by pressure. Less comes first.
+/// Gives each workload, component and service a sort key: its involvement, then its rank by error rate and utilisation.
+/// Lower keys come first.
 pub(super) fn ranks<'a>(
     plan: &Plan,
     scenario: &'a Scenario,
@@ -35,7 +36,8 @@ pub(super) fn ranks<'a>(
     let mut named: Vec<&str> = Vec::new();
     for (expect, _) in failing {
         named.extend(expect.slo.as_deref());
-        // A name may contain dots, and may follow its kind.
+        // Try every dotted prefix as the subject's name, because a name may contain dots and may follow a kind such as
+        // `services.`.
         let texts =
             expect.metric.iter().flat_map(|text| [Some(text.as_str()), text.split_once('.').map(|(_, rest)| rest)]);
         named.extend(texts.flatten().flat_map(|text| text.match_indices('.').map(|(dot, _)| &text[..dot])));

@@ -24,11 +24,11 @@ use crate::study::{Level, Search};
 
 /// The number of candidates that are combined with each other.
 const PAIRED: usize = 4;
-/// The number of candidates that are left to the selection.
+/// The number of candidates that go on to the final statistical selection.
 const FINALISTS: usize = 8;
-/// How often a change that helps, but not enough, is enlarged.
+/// The maximum number of times that a helpful but insufficient change is retried with a larger step.
 const ENLARGEMENTS: usize = 2;
-/// The most runs that the search leaves for verifying the changes that are listed.
+/// The maximum number of runs reserved for verifying the recommended changes.
 const RESERVE_MAX: u64 = 20;
 
 /// The candidates, their criteria and the budget. Point 0 is the baseline.
@@ -93,7 +93,8 @@ impl<'a> CandidateSearch<'a> {
         score
     }
 
-    /// Runs `points` and the baseline up to `replications`, or as far as the budget allows. Returns whether it did all.
+    /// Runs `points` and the baseline up to `replications`, or as far as the budget allows. Returns whether all of
+    /// those runs completed.
     pub(super) fn extend(&mut self, points: &[usize], replications: u32) -> io::Result<bool> {
         let all = [&[0], points].concat();
         let each = (0..=replications).rev().find(|each| self.runner.missing(&all, *each) <= self.left()).unwrap_or(0);
@@ -200,18 +201,18 @@ impl<'a> CandidateSearch<'a> {
         Ok(added)
     }
 
-    /// The further steps that the scenario of each of `points` offers for the settings that it changes.
+    /// For each candidate in `points`, proposes a further step in the settings that it already changes.
     fn enlarge(&self, points: &[usize]) -> Vec<Level> {
         let steps = |point: &usize| {
             let mut steps = offered(&self.runner.configs.configurations.get(*point).scenario);
             steps.retain(|step| same_paths(&step.settings, &self.runner.change(*point).settings));
-            // The largest step is offered last.
+            // Take the last candidate change, which is the largest step.
             steps.pop()
         };
         points.iter().filter_map(steps).collect()
     }
 
-    /// The pairs whose changes set different paths, each as one change.
+    /// Merges each pair of candidates into one change, skipping pairs whose settings overlap.
     fn combine(&self, pairs: &[(usize, usize)]) -> Vec<Level> {
         let overlap = |a: &String, b: &String| path(a).starts_with(path(b)) || path(b).starts_with(path(a));
         let combined = |&(a, b): &(usize, usize)| {
@@ -255,7 +256,8 @@ impl<'a> CandidateSearch<'a> {
 
     /// Selects the best of the `finalists` in the top tier, if the budget allows. Returns the probability of success.
     fn select(&mut self, finalists: &[usize]) -> io::Result<Option<f64>> {
-        // The listed changes and the baseline must be run as often as the winner afterwards.
+        // Budget for the recommended changes and the baseline too, because they later need as many replications as the
+        // winner.
         let all = (finalists.len() + LISTED + 1) as u64;
         if self.left() < all * u64::from(FIRST_STAGE) || !self.extend(finalists, FIRST_STAGE)? {
             return Ok(None);

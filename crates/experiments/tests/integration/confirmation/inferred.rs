@@ -19,17 +19,17 @@ fn assert_trigger(results: &Results, trigger: Option<&str>) {
 }
 
 #[test]
-fn a_slow_release_is_preferred_to_a_later_small_delay() {
+fn inference_blames_a_slow_release_rather_than_a_later_small_delay() {
     assert_trigger(&run("slow-release", &[]), Some("release geo v2"));
 }
 
 #[test]
-fn a_dropped_table_is_preferred_to_a_simultaneous_slowdown() {
+fn inference_blames_a_dropped_table_rather_than_a_simultaneous_slowdown() {
     assert_trigger(&run("dropped-table", &["components.tickets.backup=(every: \"1d\")"]), Some("fault Flush"));
 }
 
 #[test]
-fn a_fault_is_preferred_to_harmless_events_at_the_same_service() {
+fn inference_blames_the_harmful_fault_rather_than_harmless_ones_at_the_same_service() {
     let cause = fault("cause", "Errors(\"50%\")", "store", 60);
     for what in ["Slow(1.1)", "Slow(2.0)", "Latency(delay: \"200ms\")", "Errors(\"0.1%\")", "CpuStress(\"10%\")"] {
         assert_trigger(
@@ -40,7 +40,7 @@ fn a_fault_is_preferred_to_harmless_events_at_the_same_service() {
 }
 
 #[test]
-fn no_trigger_is_named_rather_than_a_harmless_one() {
+fn inference_does_not_blame_a_harmless_fault_even_if_no_other_trigger_exists() {
     // Traffic grows slowly from the start, and saturates the store after two minutes.
     let wave = r#"Wave(mean: "70/s", amplitude: "90%", period: "6min", peak_at: "3min")"#;
     for what in ["Latency(delay: \"2ms\")", "Slow(1.05)"] {
@@ -53,7 +53,7 @@ fn no_trigger_is_named_rather_than_a_harmless_one() {
 }
 
 #[test]
-fn other_kinds_of_harm_have_triggers() {
+fn triggers_are_inferred_for_backlogs_poison_records_and_blocked_drains() {
     assert_trigger(&run("slow-consumer", &[]), Some("fault Slow mailer"));
     assert_trigger(&run("poison-record", &[]), Some("release billing v2"));
     assert_trigger(&run("blocked-drain", &[]), Some("operator action Drain db"));
@@ -61,7 +61,7 @@ fn other_kinds_of_harm_have_triggers() {
 }
 
 #[test]
-fn harm_that_shows_minutes_later_has_its_trigger() {
+fn a_trigger_is_inferred_even_if_its_harm_appears_minutes_later() {
     // A failed message is delivered again after five minutes, and the leak takes ten minutes to exhaust the memory.
     let system = |more: &str| {
         simulate(&parse(&format!(

@@ -8,8 +8,8 @@ use std::ops::{Add, Range};
 
 use sim_core::order::Order;
 
-/// The log-likelihood ratios up to which neighbours are merged, in successive rounds. Merging the most similar first
-/// keeps the bounds of a change in place.
+/// In each successive round, adjacent segments are merged if their log-likelihood ratio is at most this value. Merging
+/// the most similar first keeps the boundaries of a real change in place.
 const ROUNDS: [f64; 8] = [0.01, 0.25, 0.5, 1.0, 2.0, 4.0, 6.0, 9.0];
 /// The log-likelihood ratio that is significant for a segment, which was selected from many (one-sided p of 0.0001).
 const SIGNIFICANT: f64 = 7.0;
@@ -80,7 +80,7 @@ pub(in crate::metrics) fn segments(counts: &[Count]) -> Vec<Segment> {
     segments
 }
 
-/// Merges neighbours whose [`difference`] is at most `limit`.
+/// Merges adjacent segments whose [`difference`] is at most `limit`.
 fn merge(segments: Vec<Segment>, limit: f64) -> Vec<Segment> {
     let mut merged: Vec<Segment> = Vec::new();
     for mut segment in segments {
@@ -110,7 +110,7 @@ fn refine(counts: &[Count], before: &mut Segment, after: &mut Segment) {
     }
 }
 
-/// The log-likelihood ratio of two rates against a common one.
+/// The log-likelihood ratio for `a` and `b` having different rates rather than one common rate.
 fn difference(a: Count, b: Count) -> f64 {
     let both = a + b;
     let is_uniform = both.bad == 0.0 || both.bad >= both.all;
@@ -147,7 +147,7 @@ pub(in crate::metrics) fn elevated(counts: &[Count], tolerance: Tolerance) -> Ve
     segments
 }
 
-/// The median rate over all events.
+/// The background rate of bad events: the median of the segments' rates, weighted by their event counts.
 fn background(segments: &[Segment]) -> f64 {
     let mut counts: Vec<Count> = segments.iter().map(|segment| segment.count).collect();
     counts.order_by(|a, b| a.rate().total_cmp(&b.rate()));

@@ -109,7 +109,7 @@ impl<'a> Analysis<'a> {
         }
         symptom.because(match surge {
             Some(evidence) => limit.or_deeper(self.why_more_traffic(id, "messages", evidence)),
-            // A saturated consumer may have reached a limit, such as the maximum of its autoscaler.
+            // Check whether the saturated consumer has reached a further limit, such as its autoscaler's maximum.
             None => Some(self.explain_calls(&self.deliveries(id)))
                 .filter(|(why, root)| !why.chain.is_empty() && *root == limit.at)
                 .unwrap_or_else(|| limit.root()),
@@ -225,7 +225,8 @@ impl<'a> Analysis<'a> {
         }
     }
 
-    /// The source of a rise in the `operations` of a component: a workload, or else the services that use it.
+    /// Traces a rise in a component's `operations` to a workload or, failing that, to the services that use the
+    /// component.
     pub(super) fn why_more_traffic(&self, id: ComponentId, operations: &str, evidence: Evidence) -> Chain {
         let (graph, (at, _)) = (Graph::new(self.layout), self.settings_of(id));
         let users = self.users_of(id);

@@ -148,7 +148,8 @@ impl Analysis<'_> {
         })
     }
 
-    /// A network fault that may have held up replication. Replication traffic is not traced, so it is only likely.
+    /// Finds a network fault that may have delayed replication. The finding is marked as uncertain, because replication
+    /// traffic is not traced.
     fn network_fault(&self, id: ServiceId) -> Option<Finding> {
         let fault = self.active_fault(Part::Service(id), &|hits| hits == Hits::Messages)?;
         let at = name(self.layout, Part::Service(id));

@@ -17,9 +17,10 @@ use crate::metrics::mean;
 use crate::metrics::root_cause::load::FULL;
 use crate::metrics::root_cause::{Analysis, name, ranked};
 
-/// A service is stalled below this fraction of its earlier throughput.
+/// A service counts as stalled if its throughput falls below this fraction of its earlier throughput.
 const STALLED_THROUGHPUT: f64 = 0.5;
-/// A batch explains a consumer's expulsion if it takes this fraction of the maximum poll interval.
+/// A slow batch is blamed for a consumer's expulsion from its group if it takes this fraction of the maximum poll
+/// interval.
 const SLOW_POLL_SHARE: f64 = 0.7;
 /// Consumer expulsions count as self-sustaining if they still occur within this many polls of the end of the run.
 const FINAL_POLLS: f64 = 2.0;

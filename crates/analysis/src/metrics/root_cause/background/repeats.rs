@@ -63,7 +63,8 @@ impl Analysis<'_> {
                 let mut source = self.found(how.label(), Part::Service(callee), claim);
                 source.cause.at = from.to_owned();
                 source.at = if let Caller::Service(id) = caller { Some(Part::Service(id)) } else { None };
-                // Hedges are sent at the normal latency too, so only a change of latency is a deeper cause.
+                // Look for a deeper cause of hedges only if the callee slowed down, because hedges are also sent at
+                // normal latency.
                 let has_cause = how == Repeat::Retry || self.has_slowed_down(site);
                 source.or_deeper(if has_cause { recent.explain_calls(&[site]) } else { Chain::default() })
             }

@@ -90,7 +90,7 @@ fn a_partitioned_stream_consumer_cannot_commit() {
 }
 
 #[test]
-fn latency_delays_each_poll_and_not_each_record() {
+fn network_latency_delays_a_stream_once_per_poll_rather_than_per_record() {
     let results =
         run(STREAM, r#"what: Latency(delay: "2s"), target: (component: "orders")"#, &["services.api.workers=None"]);
     assert_between(delay_s(&results, "p99"), 4.0, 13.0);

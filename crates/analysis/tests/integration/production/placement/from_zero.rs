@@ -54,7 +54,7 @@ fn held_requests_time_out_and_can_be_cancelled() {
 }
 
 #[test]
-fn rare_short_requests_keep_one_replica() {
+fn knative_keeps_one_replica_for_rare_short_requests() {
     let short = r#"services.fn.endpoints.call=[Work("100us")]"#;
     let results = run("from-zero", &[KNATIVE, short, "services.fn.replicas=1", "workloads.users.rate=0.5/s"]);
     assert_eq!(metric(&results, "service", "fn", "replicas.mean"), 1.0);
@@ -86,7 +86,7 @@ fn changes(settings: &Kpa, seconds: u64, concurrency: fn(u64) -> i64) -> Vec<(u6
 }
 
 #[test]
-fn the_stable_window_sets_the_count_and_scales_to_zero() {
+fn knative_scales_to_zero_after_the_stable_window_and_any_configured_delay() {
     // The default target is 70 concurrent requests per replica. The last request leaves the 60 s window in second 160.
     let load = |second| if (11..=100).contains(&second) { 70 } else { 0 };
     let mut settings = Kpa::default();

@@ -83,7 +83,7 @@ fn queued_calls_retries_and_hedges_stay_in_the_zone() {
 }
 
 #[test]
-fn an_idle_zone_does_not_serve_the_queue_of_a_busy_one() {
+fn replicas_in_an_idle_zone_do_not_serve_calls_queued_in_a_busy_zone() {
     // The first zone has two of the four callers, and gets 25 req/s for a capacity of 20 req/s.
     let results = light(&["workloads.users.rate=50/s", "services.front.replicas=4", "services.api.proxy=(maxconn: 1)"]);
     let taken = taken(&results, 3);

@@ -150,7 +150,7 @@ fn diagnosis_blames_the_lag_limit_that_blocks_failover() {
 }
 
 #[test]
-fn the_library_scenarios_show_their_root_cause_and_fix() {
+fn the_built_in_connection_scenarios_report_the_expected_root_cause_and_pass_with_the_fix() {
     for (name, root, fix) in [
         (
             "grpc-scale-out",
