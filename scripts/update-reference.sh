@@ -4,5 +4,5 @@
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
-GAMEDAY_UPDATE_SCHEMA=1 cargo test --workspace --features full --lib the_stored_schema_is_current
+GAMEDAY_UPDATE_SCHEMA=1 cargo test --workspace --features full --lib stored_schema_matches
 cargo run --features full -- reference docs/reference

@@ -17,7 +17,7 @@ use partial::Partial;
 use serde_json::{Value, json};
 use sim_core::rng::hash_name;
 
-use crate::stored::{self, format1};
+use crate::stored::{self, legacy_sweep};
 
 /// The file that describes a results folder and lists the files that gameday wrote in it.
 const MANIFEST: &str = "manifest.json";
@@ -243,7 +243,7 @@ pub(crate) fn kind(place: &Path) -> Option<Kind> {
         Some(manifest) if manifest.get("review").is_some() => Some(Kind::Review),
         Some(manifest) if manifest.get("study").is_none() => Some(Kind::Run),
         Some(_) => Some(Kind::Study),
-        None if format1::plan(place).is_some() => Some(Kind::Study),
+        None if legacy_sweep::plan(place).is_some() => Some(Kind::Study),
         None if plan(place).is_some_and(|plan| plan.get("capacity").is_some()) => Some(Kind::Capacity),
         None if plan(place).is_some_and(|plan| plan.get("review").is_some()) => Some(Kind::Review),
         None => plan(place).map(|plan| if plan.get("search").is_some() { Kind::Search } else { Kind::Study }),
@@ -275,7 +275,8 @@ fn replaceable_files(place: &Path, wanted: Kind) -> anyhow::Result<BTreeSet<Path
         _ => {}
     }
     let Some(manifest) = read_own_json(&place.join(MANIFEST)) else {
-        let unfinished = format1::plan(place).map(|_| [format1::PLAN, format1::BUILD].map(PathBuf::from));
+        let unfinished =
+            legacy_sweep::plan(place).map(|_| [legacy_sweep::PLAN, legacy_sweep::BUILD].map(PathBuf::from));
         return Ok(unfinished.into_iter().flatten().collect());
     };
     if let Some(files) = manifest["files"].as_array() {

@@ -34,6 +34,7 @@
 //! The traits of the strategies are in [`models`], and times and quantities in [`sim_core`].
 
 mod args;
+mod browser;
 pub mod cli;
 mod commands;
 mod console;
@@ -43,7 +44,6 @@ mod folder;
 mod importable;
 mod interrupt;
 mod logging;
-mod opener;
 mod progress;
 mod reference;
 mod shell_command;

@@ -2,7 +2,7 @@
 
 use sim_core::results::{Check, Mark, Results, Score, Verdict};
 
-use crate::{format, placeholder};
+use crate::{format, placeholder_latency};
 
 /// The value of [`Check::during`] for a check that covers the whole run.
 const WHOLE_RUN: &str = "whole run";
@@ -13,7 +13,8 @@ const WHOLE_RUN: &str = "whole run";
 /// value.
 pub(crate) fn format_value(check: &Check, margin: bool) -> String {
     let Some(value) = check.value else { return format::MISSING.to_owned() };
-    match placeholder::text(&check.figure).filter(|_| placeholder::is_placeholder(&check.figure, value)) {
+    match placeholder_latency::text(&check.figure).filter(|_| placeholder_latency::is_placeholder(&check.figure, value))
+    {
         Some(text) => text.to_owned(),
         None if value.is_infinite() => "n/a (no request succeeded)".to_owned(),
         None => format::with_margin(value, check.low.zip(check.high).filter(|_| margin), &check.unit),
@@ -22,8 +23,8 @@ pub(crate) fn format_value(check: &Check, margin: bool) -> String {
 
 /// Formats the observed value of a check in `results`, with its margin of error if `margin` is set.
 pub(crate) fn observed(results: &Results, check: &Check, margin: bool) -> String {
-    let is_in = |value| placeholder::is_in_mean(&check.figure, value, check.high, results.replications);
-    let text = placeholder::text(&check.figure).filter(|_| check.value.is_some_and(is_in));
+    let is_in = |value| placeholder_latency::is_in_mean(&check.figure, value, check.high, results.replications);
+    let text = placeholder_latency::text(&check.figure).filter(|_| check.value.is_some_and(is_in));
     text.map_or_else(|| format_value(check, margin), str::to_owned)
 }
 
@@ -121,11 +122,11 @@ pub(crate) fn totals(results: &Results) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::sample;
+    use crate::test_results;
 
     #[test]
     fn placeholder_latency_of_failed_requests_is_shown_as_not_available() {
-        let results = sample::checked();
+        let results = test_results::checked();
         let check = |value: f64, high: f64| Check {
             figure: "crowd.latency_all.p99".to_owned(),
             value: Some(value),

@@ -135,11 +135,11 @@ impl Table {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::sample;
+    use crate::test_results;
 
     #[test]
     fn csv_headers_are_stable() {
-        let results = sample::outage();
+        let results = test_results::outage();
         assert_eq!(summary(&results).lines().next(), Some("kind,subject,metric,value,low,high,unit"));
         let files = all_series(&results);
         let headers: Vec<String> =
@@ -190,7 +190,7 @@ mod tests {
 
     #[test]
     fn summary_csv_with_special_characters_in_names_round_trips() {
-        let mut results = sample::outage();
+        let mut results = test_results::outage();
         results.figures[0].metric.subject = "a,\"b\"\nc".to_owned();
         let text = summary(&results);
         let mut reader = csv::Reader::from_reader(text.as_bytes());

@@ -31,7 +31,7 @@ use crate::metrics::ranking::{Ranking, Role};
 use crate::metrics::{self, LOADS, PERCENTILES, Row};
 use crate::plot::RunCharts;
 use crate::summary::{margins, summarise};
-use crate::{format, placeholder};
+use crate::{format, placeholder_latency};
 
 /// The script and style sheet that draw interactive time series charts, for use in other pages.
 pub const CHARTS: (&str, &str) = (include_str!("html/chart.js"), include_str!("html/explore.css"));
@@ -277,12 +277,12 @@ fn all_metrics(page: &mut String, results: &Results) {
 fn value_and_bounds(metric: &MetricValue, replications: u32) -> [String; 3] {
     let name = &metric.metric.name;
     let unit = &metric.metric.unit;
-    let includes_placeholder = placeholder::is_in_mean(name, metric.value, metric.high, replications);
-    let replacement = placeholder::text(name).filter(|_| includes_placeholder);
+    let includes_placeholder = placeholder_latency::is_in_mean(name, metric.value, metric.high, replications);
+    let replacement = placeholder_latency::text(name).filter(|_| includes_placeholder);
     // Hide the bounds if a single batch may have inflated them. A single run's interval comes from batch means, and one
     // of n batches with the one-hour placeholder latency makes the half-width at least 1/n of an hour.
     let is_inflated =
-        metric.high.is_some_and(|high| placeholder::is_placeholder(name, (high - metric.value) * BATCHES_MAX));
+        metric.high.is_some_and(|high| placeholder_latency::is_placeholder(name, (high - metric.value) * BATCHES_MAX));
     let bound = |bound: Option<f64>| match bound.filter(|_| !includes_placeholder && !is_inflated) {
         Some(bound) => format::quantity(bound, unit),
         None => format::MISSING.to_owned(),
@@ -314,7 +314,7 @@ mod tests {
     use sim_core::metric;
 
     use super::*;
-    use crate::sample;
+    use crate::test_results;
 
     /// Converts the page to XML by removing the doctype and the script, and closing the `meta` elements.
     fn elements(page: &str) -> String {
@@ -327,7 +327,13 @@ mod tests {
 
     #[test]
     fn page_is_well_formed_small_and_deterministic() {
-        for results in [sample::outage(), sample::quiet(), sample::cluster(), sample::checked(), sample::scored()] {
+        for results in [
+            test_results::outage(),
+            test_results::quiet(),
+            test_results::cluster(),
+            test_results::checked(),
+            test_results::scored(),
+        ] {
             let page = report(&results, "Scenario(name: \"a < b\")", "", "gameday run x.ron");
             assert_eq!(page, report(&results, "Scenario(name: \"a < b\")", "", "gameday run x.ron"));
             assert!(page.len() < 2_000_000, "{}", page.len());
@@ -353,7 +359,7 @@ mod tests {
 
     #[test]
     fn cluster_section_shows_metrics_and_truncated_logs() {
-        let page = report(&sample::cluster(), "", "", "");
+        let page = report(&test_results::cluster(), "", "", "");
         let text = elements(&page);
         let tree = roxmltree::Document::parse(&text).expect("every element is closed");
         let section = tree.descendants().find(|node| node.attribute("aria-labelledby") == Some("cluster"));
@@ -409,7 +415,7 @@ mod tests {
                 let value = |name, unit, value| MetricValue::new("service", &format!("s{at}"), name, unit, value);
                 [value(metric::REQUESTS, "requests", f64::from(1_000 - at)), value(metric::OK_SHARE, "%", ok)]
             };
-            let results = Results { figures: (0..services).flat_map(service).collect(), ..sample::quiet() };
+            let results = Results { figures: (0..services).flat_map(service).collect(), ..test_results::quiet() };
             let mut page = String::new();
             key_metrics(&mut page, &results);
             let place = |at: u32| page.find(&format!(">s{at}<")).unwrap_or_else(|| panic!("s{at} in {page}"));
@@ -432,7 +438,7 @@ mod tests {
     #[test]
     fn scenario_text_is_escaped() {
         let evil = "</code></pre><script>alert('x')</script>\"'&";
-        let mut results = sample::outage();
+        let mut results = test_results::outage();
         results.scenario = evil.to_owned();
         results.description = evil.to_owned();
         for metric in &mut results.figures {
@@ -442,7 +448,7 @@ mod tests {
         for series in &mut results.series {
             series.groups.iter_mut().for_each(|group| group.subject = evil.to_owned());
         }
-        results.tables = vec![sample::faults(&[(evil, "10", "500")])];
+        results.tables = vec![test_results::faults(&[(evil, "10", "500")])];
         let page = report(&results, evil, evil, evil);
         well_formed(&page);
         let text = elements(&page);
@@ -452,7 +458,7 @@ mod tests {
 
     #[test]
     fn page_of_a_large_run_stays_below_two_megabytes() {
-        let mut results = sample::cluster();
+        let mut results = test_results::cluster();
         for series in &mut results.series {
             let group = series.groups[0].clone();
             let mut values: Vec<Vec<f64>> = group.values.iter().map(|column| column.repeat(50)).collect();

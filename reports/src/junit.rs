@@ -107,11 +107,11 @@ pub(crate) fn attribute(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::sample;
+    use crate::test_results;
 
     #[test]
     fn each_check_is_one_test_case() {
-        insta::assert_snapshot!(text(&sample::checked(), true), @r#"
+        insta::assert_snapshot!(text(&test_results::checked(), true), @r#"
         <?xml version="1.0" encoding="UTF-8"?>
         <testsuites name="gameday" tests="5" failures="1" errors="0" skipped="1">
           <testsuite name="Black Friday &lt;rehearsal&gt;" tests="5" failures="1" errors="0" skipped="1">
@@ -136,7 +136,7 @@ mod tests {
 
     #[test]
     fn names_are_escaped_for_xml() {
-        let mut results = sample::checked();
+        let mut results = test_results::checked();
         results.scenario = "a \"b\" <c> & 'd' \u{1b}\u{ffff}\n".to_owned();
         results.checks[1].figure = "</testcase> ]]>".to_owned();
         let xml = text(&results, false);

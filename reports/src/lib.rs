@@ -76,7 +76,7 @@ pub mod openmetrics;
 pub mod otlp;
 #[cfg(feature = "parquet")]
 pub mod parquet;
-mod placeholder;
+mod placeholder_latency;
 pub mod plot;
 mod release;
 pub mod review;
@@ -87,9 +87,9 @@ pub mod terminal;
 pub mod trace;
 
 #[cfg(test)]
-mod sample;
+mod test_results;
 #[cfg(test)]
-mod sample_study;
+mod test_studies;
 
 pub use diagnosis::describe_worst_incident;
 pub use plot::{Plot, RunCharts, plots, png, study_plots};

@@ -134,11 +134,11 @@ fn plain(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::sample;
+    use crate::test_results;
 
     #[test]
     fn checks_come_first_and_metrics_are_collapsed() {
-        insta::assert_snapshot!(summary(&sample::checked(), "gameday run x.ron"), @"
+        insta::assert_snapshot!(summary(&test_results::checked(), "gameday run x.ron"), @"
         ## Black Friday &lt;rehearsal>
 
         **1 of 4 checks failed. crowd SLO, during faults: 68.2% of requests succeeded within 250ms (target: at least 99.9%).**

@@ -125,12 +125,12 @@ impl Release<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::sample;
+    use crate::test_results;
 
     fn outcome_text(replications: u32, promoted: f64, rolled_back: f64) -> String {
         let metric = |name: &str, value| MetricValue::new("release", "shop v2", name, "of 1", value);
         let metrics = vec![metric("promoted", promoted), metric("rolled_back", rolled_back)];
-        let results = Results { replications, figures: metrics, ..sample::quiet() };
+        let results = Results { replications, figures: metrics, ..test_results::quiet() };
         releases(&results)[0].outcome()
     }
 

@@ -14,7 +14,7 @@ pub use file::{check_format, file_text};
 use sim_core::metric_value::Metric;
 use sim_core::results::Results;
 
-use crate::{format, placeholder};
+use crate::{format, placeholder_latency};
 
 /// Snapshots omit metrics of this kind, which describe individual replicas, because there are too many of them.
 const LEFT_OUT: &str = "server";
@@ -100,8 +100,8 @@ pub fn compare_across_releases(
     let difference = |subject: &str, name: &str, unit: &str, was: Option<f64>, is: Option<f64>| {
         let change = was.zip(is).map(|(was, is)| (is - was) / was.abs());
         let placeholder = |value: Option<f64>| {
-            placeholder::text(name)
-                .filter(|_| value.is_some_and(|mean| placeholder::is_in_mean(name, mean, None, replications)))
+            placeholder_latency::text(name)
+                .filter(|_| value.is_some_and(|mean| placeholder_latency::is_in_mean(name, mean, None, replications)))
         };
         let shown = |value: Option<f64>| match (placeholder(value), value) {
             (Some(text), _) => text.to_owned(),
@@ -168,11 +168,11 @@ fn signed(percent: f64) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::sample;
+    use crate::test_results;
 
     #[test]
     fn snapshot_lists_metrics_by_subject() {
-        insta::assert_snapshot!(text(&sample::quiet()), @r"
+        insta::assert_snapshot!(text(&test_results::quiet()), @r"
         scenario: hello
         seed: 1
         replications: 1
@@ -194,7 +194,7 @@ mod tests {
 
     #[test]
     fn identical_snapshots_have_no_differences() {
-        for results in [sample::outage(), sample::quiet(), sample::cluster()] {
+        for results in [test_results::outage(), test_results::quiet(), test_results::cluster()] {
             let text = text(&results);
             let comparison = compare(&text, &text, 0.0).expect("readable");
             assert!(comparison.holds() && comparison.figures > 5 && comparison.text().is_empty());
@@ -203,8 +203,8 @@ mod tests {
 
     #[test]
     fn differences_are_reported_per_metric() {
-        let golden = text(&sample::quiet());
-        let mut results = sample::quiet();
+        let golden = text(&test_results::quiet());
+        let mut results = test_results::quiet();
         results.digest += 1;
         let metric =
             |name: &str| results.figures.iter().position(|metric| metric.metric.name == name).expect("measured");
@@ -226,7 +226,7 @@ mod tests {
         ! workload visitors: latency.p99          4.24 ms          3.82 ms  −10.0%
         ! workload visitors: asked                   none  75,600 requests
         ");
-        results.figures = sample::quiet().figures;
+        results.figures = test_results::quiet().figures;
         assert!(
             compare(&golden, &text(&results), 0.0).expect("readable").holds(),
             "another digest alone is no difference"

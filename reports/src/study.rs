@@ -13,7 +13,7 @@ use sim_core::results::possible;
 use sim_core::stats::Interval;
 use sim_core::study::{Comparison, Estimate, StudyResults, Winner};
 
-use crate::{format, placeholder};
+use crate::{format, placeholder_latency};
 
 /// The confidence level of all intervals.
 const LEVEL: f64 = 0.95;
@@ -120,7 +120,9 @@ pub(crate) fn estimate(estimate: &Estimate, unit: &str) -> String {
 /// that latency to be measured.
 pub(crate) fn value(results: &StudyResults, point: usize, metric: usize) -> String {
     let definition = &results.metrics[metric];
-    match placeholder::text(&definition.name).filter(|_| placeholder::is_in_estimate(results, point, metric)) {
+    match placeholder_latency::text(&definition.name)
+        .filter(|_| placeholder_latency::is_in_estimate(results, point, metric))
+    {
         Some(text) => text.to_owned(),
         None => estimate(&results.points[point].estimates[metric], &definition.unit),
     }
@@ -129,8 +131,8 @@ pub(crate) fn value(results: &StudyResults, point: usize, metric: usize) -> Stri
 /// Returns the "n/a" text to show instead of a difference, if either side includes the one-hour placeholder latency of
 /// failed requests.
 pub(crate) fn placeholder_text(results: &StudyResults, comparison: &Comparison) -> Option<&'static str> {
-    placeholder::text(&results.metrics[comparison.metric].name)
-        .filter(|_| placeholder::is_in_comparison(results, comparison))
+    placeholder_latency::text(&results.metrics[comparison.metric].name)
+        .filter(|_| placeholder_latency::is_in_comparison(results, comparison))
 }
 
 /// Formats a comparison's difference with its margin of error, or returns "n/a (over 1% failed)" if either side's
@@ -144,7 +146,7 @@ pub(crate) fn difference(results: &StudyResults, comparison: &Comparison) -> Str
 /// Returns the relative difference and its confidence bounds as fractions, or `None` if either side's latency is
 /// unmeasurable because of failures.
 pub(crate) fn relative(results: &StudyResults, comparison: &Comparison) -> Option<(f64, f64, f64)> {
-    comparison.relative.filter(|_| !placeholder::is_in_comparison(results, comparison))
+    comparison.relative.filter(|_| !placeholder_latency::is_in_comparison(results, comparison))
 }
 
 /// Formats the absolute size of a difference with its margin of error. The caller must first check that neither side
@@ -221,7 +223,7 @@ pub(crate) fn footer(results: &StudyResults) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::sample_study::{balancers, failing, tied};
+    use crate::test_studies::{balancers, failing, tied};
 
     #[test]
     fn headline_names_winners_and_their_significance() {

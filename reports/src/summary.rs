@@ -5,7 +5,7 @@
 //! estimated.
 
 pub(crate) mod cluster;
-pub(crate) mod data;
+pub(crate) mod data_anomalies;
 pub(crate) mod delivery;
 pub(crate) mod incident;
 pub(crate) mod monitoring;
@@ -46,10 +46,10 @@ pub(crate) fn summarise(results: &Results) -> Summary {
     let (large_backlog, small_backlog) = if requests::is_overrun(results) { (backlog, None) } else { (None, backlog) };
     sentences.extend(large_backlog);
     sentences.extend(incident::sentences(results));
-    sentences.extend(data::lost(results));
+    sentences.extend(data_anomalies::lost(results));
     sentences.push(requests::sentence(results));
     sentences.extend(first_causes(results).map(|text| format!("{}.", format::capitalised(&text))));
-    sentences.extend(data::anomalies(results));
+    sentences.extend(data_anomalies::anomalies(results));
     sentences.extend(monitoring::sentences(results));
     sentences.extend(small_backlog);
     if !results.checks.is_empty() && results.checked(Verdict::Fail) == 0 {
@@ -84,7 +84,7 @@ fn verdict(results: &Results) -> Verdict {
 pub(crate) fn problems(results: &Results) -> Vec<String> {
     let problems = [
         (!results.troubles.is_empty()).then(|| format::plural(results.troubles.len() as f64, "incident")),
-        data::has_loss(results).then(|| "data loss".to_owned()),
+        data_anomalies::has_loss(results).then(|| "data loss".to_owned()),
         requests::is_overrun(results).then(|| "backlog".to_owned()),
     ];
     problems.into_iter().flatten().collect()
@@ -216,7 +216,7 @@ mod tests {
     use sim_core::results::Table;
 
     use super::*;
-    use crate::sample;
+    use crate::test_results;
 
     fn summary_text(results: &Results) -> String {
         let summary = summarise(results);
@@ -225,7 +225,7 @@ mod tests {
 
     #[test]
     fn guessed_input_warning_follows_the_headline() {
-        let mut results = sample::outage();
+        let mut results = test_results::outage();
         results.tables.push(Table::new(
             "guesses",
             "line,text",
@@ -239,7 +239,7 @@ mod tests {
 
     #[test]
     fn summary_describes_an_outage() {
-        insta::assert_snapshot!(summary_text(&sample::outage()), @"
+        insta::assert_snapshot!(summary_text(&test_results::outage()), @"
         Incident from 0:10:00 to 0:15:00 (5 min), recovered: 30% error rate in workload crowd. Replications: 5 of 5 had an incident; one of them is described. Preceded by: the fault Crash stock.
         2.70% of 10,267,055 requests in 5 replications of 29 min failed (81% timeout, 19% queue full).
         Metrics exclude a warm-up of 1 min.
@@ -248,7 +248,7 @@ mod tests {
 
     #[test]
     fn summary_describes_cluster_activity() {
-        insta::assert_snapshot!(summary_text(&sample::cluster()), @"
+        insta::assert_snapshot!(summary_text(&test_results::cluster()), @"
         Incident from 0:10:00 to 0:15:00 (5 min), recovered: 30% error rate in workload crowd. Preceded by: the fault Crash stock.
         2.70% of 2,053,411 requests in 29 min failed (81% timeout, 19% queue full).
         shop: 40 to 70 replicas, 30.7 replica-hours, 16 scale-outs, 1 scale-in.
@@ -260,7 +260,7 @@ mod tests {
 
     #[test]
     fn consistency_violation_becomes_the_headline() {
-        let mut results = sample::checked();
+        let mut results = test_results::checked();
         results.checks.push(sim_core::results::Check {
             figure: "promises of config".to_owned(),
             demand: "kept".to_owned(),
@@ -276,7 +276,7 @@ mod tests {
 
     #[test]
     fn unrecovered_incident_lists_active_operator_actions() {
-        let mut results = sample::outage();
+        let mut results = test_results::outage();
         let incident = &mut results.troubles[0];
         (incident.to_s, incident.in_force) = (None, vec!["the action Throttle crowd to 90/s".to_owned()]);
         assert!(summarise(&results).headline.ends_with("Still active: the action Throttle crowd to 90/s."));
@@ -284,12 +284,12 @@ mod tests {
 
     #[test]
     fn summary_of_a_healthy_run_is_one_sentence() {
-        insta::assert_snapshot!(summary_text(&sample::quiet()), @"None of 75,600 requests in 30 min failed, p99 4.24 ms.");
+        insta::assert_snapshot!(summary_text(&test_results::quiet()), @"None of 75,600 requests in 30 min failed, p99 4.24 ms.");
     }
 
     #[test]
     fn summary_reports_a_run_without_requests() {
-        let mut results = sample::quiet();
+        let mut results = test_results::quiet();
         results.requests = 0;
         results.figures.clear();
         results.series.clear();

@@ -16,12 +16,12 @@ use crate::prefetch;
 use crate::time::{SimDuration, Time};
 
 mod calendar;
-mod near;
+mod due_soon;
 #[cfg(test)]
 mod tests;
 
 use calendar::{Calendar, NONE, SHIFT_MAX};
-use near::Near;
+use due_soon::Near;
 
 /// The width of a slot index. A sort key packs the time (64 bits), sequence number (40 bits) and slot (24 bits). Its
 /// lower 64 bits, called the stamp, identify the event.

@@ -20,9 +20,9 @@ use scripting::Failure;
 use serde_json::{Value, json};
 
 use crate::args::PlayArgs;
+use crate::browser;
 use crate::console::Console;
 use crate::exit::Exit;
-use crate::opener;
 use crate::stored::data;
 
 /// The wall-clock time spent simulating before the page gets a response.
@@ -40,7 +40,7 @@ pub(crate) fn play(args: &PlayArgs, console: &Console) -> anyhow::Result<Exit> {
     console.result(&format!("{address}\n"))?;
     console.note("listening on this machine only; save your session before you stop it with Ctrl-C");
     if !args.no_open
-        && let Err(error) = opener::open(Path::new(&address))
+        && let Err(error) = browser::open(Path::new(&address))
     {
         console.note(&format!("{error}; open the URL manually"));
     }

@@ -3,7 +3,7 @@
 
 mod git;
 mod output;
-mod sides;
+mod versions;
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -33,7 +33,7 @@ pub(crate) fn review(args: &ReviewArgs, console: &Console) -> anyhow::Result<Exi
     let place = args.out.clone().unwrap_or_else(|| Path::new("results").join("review"));
     ci::check_files(args.junit.as_deref(), args.github_summary.as_deref(), &place)?;
     let checkout = args.base.as_deref().map(|base| git::Checkout::new(base, &args.files)).transpose()?;
-    let proposal = match sides::proposal(args, checkout.as_ref())? {
+    let proposal = match versions::proposal(args, checkout.as_ref())? {
         Ok(proposal) => proposal,
         Err(diagnostics) => {
             console.diagnostics(&diagnostics);

@@ -28,7 +28,7 @@ use crate::exit::Exit;
 use crate::folder::{Folder, Kind};
 use crate::progress::{Reporter, StudyReporter};
 use crate::stored::data;
-use crate::{export, interrupt, opener, shell_command, study};
+use crate::{browser, export, interrupt, shell_command, study};
 
 pub(crate) fn run(args: &RunArgs, console: &Console) -> anyhow::Result<Exit> {
     anyhow::ensure!(
@@ -128,7 +128,7 @@ fn conclude(
         console.note("the checks verify that the published outage is reproduced; use --task to test a fix");
     }
     if let Some(page) = written.report.as_ref().filter(|_| args.open)
-        && let Err(error) = opener::open(page)
+        && let Err(error) = browser::open(page)
     {
         console.error(&error.context(format!("cannot open {}", page.display())));
     }

@@ -1,9 +1,9 @@
 //! Stored data: format markers, and readers for what earlier releases wrote. See docs/compatibility.md.
 
 pub(crate) mod data;
-pub(crate) mod format1;
+pub(crate) mod legacy_sweep;
 pub(crate) mod run;
-mod simulator;
+mod simulator_version;
 pub(crate) mod sweep;
 
 use std::fs;
@@ -13,7 +13,7 @@ use std::path::Path;
 use anyhow::Context;
 use serde_json::{Value, json};
 use sim_core::format;
-pub(crate) use simulator::Simulator;
+pub(crate) use simulator_version::Simulator;
 
 /// Adds the current format version to a JSON `object`.
 pub(crate) fn marked(mut object: Value) -> Value {

@@ -6,7 +6,7 @@ use anyhow::{Context, ensure};
 use gameday_experiments::study::Plan;
 use sim_core::study::StudyResults;
 
-use super::{Simulator, format1, read_json};
+use super::{Simulator, legacy_sweep, read_json};
 use crate::folder::PLAN;
 
 /// The file with the results of a finished sweep.
@@ -25,7 +25,7 @@ impl StoredPlan {
             ensure!(file.get("search").is_none(), "{} contains a search, not a sweep", folder.display());
             (file["plan"].take(), Simulator::from_id(file["sources"].as_str().unwrap_or_default()))
         } else {
-            let Some(plan) = format1::plan(folder) else { return Ok(None) };
+            let Some(plan) = legacy_sweep::plan(folder) else { return Ok(None) };
             (plan, Simulator::format1())
         };
         let plan =
@@ -56,9 +56,9 @@ pub(crate) fn results(folder: &Path) -> anyhow::Result<StudyResults> {
     ensure!(path.exists(), "the study in {shown} is not finished; resume it with `gameday sweep`, or merge its shards");
     let mut results = read_json(&path)?;
     ensure!(
-        format1::migrate_results(&mut results, folder),
+        legacy_sweep::migrate_results(&mut results, folder),
         "{shown} was written by an earlier release, and its {} is missing or damaged",
-        format1::PLAN
+        legacy_sweep::PLAN
     );
     serde_json::from_value(results).with_context(|| format!("{} is damaged", path.display()))
 }

@@ -1,7 +1,7 @@
 //! Code shared by the subcommands that run studies: applies the options, runs the plan and prints the results.
 
-mod cells;
 mod estimate;
+mod run_store;
 mod study_folder;
 
 use std::num::NonZeroUsize;
@@ -9,7 +9,6 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicBool;
 
 use anyhow::Context;
-pub(crate) use cells::{Cells, cell_files, of_run};
 pub(crate) use estimate::describe;
 use gameday_experiments::study::{
     Finished, Limit, Plan, Replications, Request, Sample, Share, Store, Study, Work, analyse,
@@ -17,6 +16,7 @@ use gameday_experiments::study::{
 use language::text::Diagnostics;
 use rayon::ThreadPool;
 use reports::{Constraint, terminal};
+pub(crate) use run_store::{Cells, cell_files, of_run};
 use serde_json::json;
 use sim_core::study::{Point, StudyResults};
 pub(crate) use study_folder::{Addition, StudyFolder};

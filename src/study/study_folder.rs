@@ -14,7 +14,7 @@ use sim_core::digest::Digest;
 use sim_core::results::Verdict;
 use sim_core::study::StudyResults;
 
-use super::cells::{Cells, remove_stale_claims};
+use super::run_store::{Cells, remove_stale_claims};
 use crate::console::Console;
 use crate::folder::{self, Folder, Kind, PLAN};
 use crate::interrupt::is_requested;

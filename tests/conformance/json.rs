@@ -7,7 +7,7 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use crate::case::Case;
-use crate::strict::Strict;
+use crate::strict_json::Strict;
 
 #[derive(Deserialize)]
 struct File {

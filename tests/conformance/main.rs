@@ -47,7 +47,7 @@ mod pools;
 mod probes;
 mod prom_rules;
 mod queues;
-mod reality;
+mod real_proxies;
 mod replication;
 mod retries;
 mod rollouts;
@@ -56,7 +56,7 @@ mod scheduling;
 mod settings;
 mod sharding;
 mod slo_burn;
-mod strict;
+mod strict_json;
 mod table;
 mod traces;
 
@@ -162,7 +162,7 @@ fn family(name: &str) -> Option<Family> {
         "alertmanager" => Cases(alertmanager::alertmanager),
         "anomaly" => Folder(anomaly::anomaly),
         "traces" => Cases(traces::traces),
-        "reality" => Folder(reality::cases),
+        "reality" => Folder(real_proxies::cases),
         _ => return None,
     })
 }
@@ -217,7 +217,7 @@ fn main() -> ExitCode {
         .unwrap_or_else(|error| vec![File { family: "folder".to_owned(), text: Err(error), folder: folder.clone() }]);
     if std::env::args().nth(1).as_deref() == Some("reality-table") {
         for File { text, folder, .. } in files.iter().filter(|file| file.family == "reality") {
-            print(text.clone().and_then(|text| reality::table(&text, folder)).unwrap_or_else(|error| error));
+            print(text.clone().and_then(|text| real_proxies::table(&text, folder)).unwrap_or_else(|error| error));
         }
         return ExitCode::SUCCESS;
     }

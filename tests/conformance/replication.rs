@@ -1,4 +1,4 @@
-//! Checks how concurrent writes to replicas are resolved. The other replication cases are in [`copies`].
+//! Checks how concurrent writes to replicas are resolved. The other replication cases are in `database_replication`.
 
 use std::cmp::Ordering;
 

@@ -3,7 +3,7 @@
 //! Each case builds a cluster from its nodes and pods, and calls only the plug-in under test.
 
 mod cluster;
-mod pods;
+mod pod_affinity;
 mod preemption;
 mod resources;
 mod spread;
@@ -27,8 +27,8 @@ pub(crate) fn scheduler(file: &str) -> Vec<Case> {
         "sched.least_allocated_config" | "sched.most_allocated_config" => resources::config(input, expected),
         "sched.spread_score" => spread::score(input, expected),
         "sched.spread_filter" => spread::filter(input, expected),
-        "sched.interpod_score" => pods::score(input, expected),
-        "sched.interpod_filter" => pods::filter(input, expected),
+        "sched.interpod_score" => pod_affinity::score(input, expected),
+        "sched.interpod_filter" => pod_affinity::filter(input, expected),
         "sched.taint_score" => taints::score(input, expected),
         "sched.taint_filter" => taints::filter(input, expected),
         "sched.pick_node_for_preemption" => preemption::pick(input, expected),

@@ -18,13 +18,13 @@ mod importing;
 mod limits;
 #[cfg(feature = "mcp")]
 mod mcp;
+mod prometheus_series;
 mod reference;
 mod resilience_score;
 mod results_folder;
 mod review;
 mod run_files;
 mod search;
-mod series;
 mod strategies;
 mod studies;
 mod support;

@@ -3,8 +3,8 @@
 //! This crate is internal to gameday. Programs use it through `gameday`.
 
 pub mod contract;
-mod qualifications;
 mod registry;
+mod result_caveats;
 mod run;
 pub mod summary;
 mod sweep;
@@ -16,8 +16,8 @@ use std::sync::atomic::AtomicBool;
 use language::text::Diagnostics;
 use scripting::Failure;
 
-pub use self::qualifications::qualifications;
 pub use self::registry::Registry;
+pub use self::result_caveats::qualifications;
 pub use self::run::Run;
 pub use self::sweep::Sweep;
 

@@ -10,17 +10,17 @@
 //! written as sequences, or untagged enums in RON.
 
 mod error;
-mod format;
+mod format_adapter;
 mod protocol;
-mod typed;
+mod type_adapter;
 pub mod yaml;
 
 use std::marker::PhantomData;
 
-use format::Seed;
+use format_adapter::Seed;
 use protocol::take;
 use serde::de::{Deserialize, DeserializeOwned, DeserializeSeed, Deserializer};
-use typed::with_seed;
+use type_adapter::with_seed;
 
 /// Deserializes a `T` through trait objects, from any format.
 #[derive(Debug)]

@@ -33,7 +33,6 @@ mod builds;
 mod calls;
 pub mod changes;
 mod compose;
-mod connections;
 mod draft;
 mod files;
 mod format;
@@ -48,8 +47,9 @@ mod nginx;
 mod origin;
 mod outline;
 mod pipeline;
+mod port_protocols;
 mod proxy;
-mod reading;
+mod reader_state;
 mod ron;
 mod rules;
 mod scenario;
@@ -66,7 +66,7 @@ pub use draft::Draft;
 pub use files::FileSystem;
 pub use ledger::Omission;
 pub use origin::{DraftValue, Location, Origin, Origins, Sourced};
-use reading::Reading;
+use reader_state::Reading;
 pub use system::*;
 
 /// An input file.

@@ -5,17 +5,17 @@
 
 #[doc(hidden)]
 pub mod codes;
-mod custom;
+mod custom_strategies;
 #[doc(hidden)]
 pub mod definitions;
+mod schema_reader;
 #[doc(hidden)]
 pub mod search;
-mod types;
 
 use serde::Serialize;
 use serde_json::Value;
 
-use self::types::Types;
+use self::schema_reader::Types;
 use crate::bundles;
 use crate::schema::all_metrics;
 
@@ -74,7 +74,7 @@ const FAMILIES: &[Family] = &[
 /// generates that file, because deriving the schema at run time would add 5 MB to the binary.
 fn stored_schema() -> Value {
     let mut schema = serde_json::from_str(include_str!("catalog/schema.json")).expect("schema.json is valid JSON");
-    custom::add_to(&mut schema);
+    custom_strategies::add_to(&mut schema);
     schema
 }
 
@@ -221,7 +221,7 @@ mod tests {
         };
         assert_eq!(setting("Timeout", ""), (None, "Takes a duration with a unit, such as \"250ms\".".to_owned()));
         let schema = file();
-        let comment = |owner: &str, name: &str| types::about(&schema["$defs"][owner]["properties"][name]);
+        let comment = |owner: &str, name: &str| schema_reader::about(&schema["$defs"][owner]["properties"][name]);
         let choices = comment("PowerOfChoices", "choices");
         assert!(choices.contains("16"), "{choices}");
         assert_eq!(setting("PowerOfChoices", "choices"), (Some("2".to_owned()), choices));
@@ -235,7 +235,7 @@ mod tests {
     #[test]
     fn descriptions_strip_rustdoc_links_but_keep_code_spans() {
         let schema = serde_json::json!({ "description": "See [`A`], [b](crate::B) and\n`[c](d)` or [e]." });
-        assert_eq!(types::about(&schema), "See `A`, b and `[c](d)` or [e].");
+        assert_eq!(schema_reader::about(&schema), "See `A`, b and `[c](d)` or [e].");
     }
 
     #[test]

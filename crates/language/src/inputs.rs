@@ -17,8 +17,8 @@ use sim_core::dist::{Distribution, Recordings};
 use sim_core::{SimDuration, Time};
 
 pub use self::rules::{rule_files, rules_only};
+use crate::data_files::DataFiles;
 use crate::extensions::Extensions;
-use crate::files::DataFiles;
 use crate::schema::{Monitoring, SLO_PERIODS, Scenario, Step, Workload, walk};
 use crate::series::{Demand, Exports};
 use crate::trace;

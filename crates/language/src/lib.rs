@@ -35,8 +35,8 @@ use std::path::Path;
 
 pub mod bundles;
 pub mod catalog;
+mod data_files;
 pub mod extensions;
-mod files;
 pub mod inputs;
 pub mod layout;
 pub mod schema;
@@ -46,8 +46,8 @@ pub mod text;
 mod trace;
 pub mod validate;
 
+pub use data_files::DataFiles;
 use extensions::Extensions;
-pub use files::DataFiles;
 pub use gameday_syntax::outages;
 use inputs::Inputs;
 use schema::{Fault, Scenario};

@@ -11,8 +11,8 @@ use indexmap::IndexMap;
 use sim_core::rng::{hash_name, mix};
 
 use crate::Loaded;
+use crate::data_files::{CachedFiles, DataFiles};
 use crate::extensions::Extensions;
-use crate::files::{CachedFiles, DataFiles};
 use crate::inputs::Inputs;
 use crate::schema::{Scenario, Sections, Service};
 use crate::text::{self, Diagnostic, Diagnostics, Document, Problem, Source};

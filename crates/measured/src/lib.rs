@@ -25,20 +25,20 @@
 //! ```
 
 mod base;
+mod call_graph;
 mod capacity;
+mod distribution_fit;
 mod fit;
-mod graph;
+mod formatting;
+mod implausible_calls;
+mod load_profile;
 mod model;
 mod normalise;
 mod pipeline;
-mod profile;
+mod recording_quality;
 mod results;
 mod samples;
-mod shape;
 mod structure;
-mod suitability;
-mod thinning;
-mod units;
 mod unknowns;
 mod validate;
 mod write;

@@ -7,8 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use telemetry::Latency;
 
-use crate::profile::LoadProfile;
-use crate::shape::Shape;
+use crate::distribution_fit::Shape;
+use crate::load_profile::LoadProfile;
 
 /// The assumed rate, in req/s, of the busiest workload whose rate was not recorded.
 const GUESSED_RATE: f64 = 10.0;

@@ -9,9 +9,9 @@ use language::text::{Code, Diagnostics, Problem, Source};
 
 use crate::base::Base;
 use crate::fit::{fit, simulate};
+use crate::formatting::{count, listed};
 use crate::model::Model;
 use crate::structure::{Evidence, Part, infer};
-use crate::units::{count, listed};
 use crate::validate::{self, Comparison};
 use crate::{Calibration, ImportSummary, unknowns, write};
 

@@ -7,9 +7,9 @@ use models::policy::CallPolicy;
 
 use crate::base::{Base, Role, service_path, workload_path};
 use crate::fit::Simulation;
+use crate::formatting::{listed, percent, significant, time};
+use crate::load_profile::rate_text;
 use crate::model::{Body, Cpu, Model, Unknown, Workload};
-use crate::profile::rate_text;
-use crate::units::{listed, percent, significant, time};
 
 /// Guessed calls contradict the recording if they take so long that less than this fraction of the caller's measured
 /// latency remains for its own work.
@@ -43,8 +43,8 @@ pub(crate) fn add(base: &Base<'_>, model: &mut Model, simulation: Option<&Simula
         }
     }
     timeouts(base, model);
-    crate::thinning::report(base, model);
-    crate::suitability::check(model);
+    crate::implausible_calls::report(base, model);
+    crate::recording_quality::check(model);
     for server in model.caches.iter().map(|cache| model.services[cache.server].name.clone()).collect::<BTreeSet<_>>() {
         let limit = "its number of keys is a guess, which decides how long it takes to refill".to_owned();
         model.add_unknown(

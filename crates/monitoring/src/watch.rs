@@ -13,7 +13,7 @@ use crate::limits;
 use crate::matcher::{Comparison, Matcher};
 use crate::promql::coverage::{Coverage, Data};
 use crate::promql::{Query, Selector, Settings};
-use crate::rules::assess::{self, Recordings, Resolver};
+use crate::rules::evaluability::{self, Recordings, Resolver};
 use crate::rules::history::Timings;
 use crate::rules::{Alert, Evaluability, Exported, Firings, History, Problem, Rules, Status};
 use crate::series::{Retention, Store};
@@ -103,7 +103,7 @@ impl Watch {
                 (History::from_timing(timing), detector.by.training());
             let lookback = lookback + training;
             let complete_from = complete_from + training;
-            (assess::with_clock(coverage, timing), History { lookback, complete_from, compares_periods: true })
+            (evaluability::with_clock(coverage, timing), History { lookback, complete_from, compares_periods: true })
         };
         self.coverages = Some(self.anomalies.iter_mut().map(assess).collect());
     }

@@ -8,11 +8,11 @@ use language::layout::{Caller, each_call};
 use language::schema::{Scenario, split_reference};
 use models::policy::CallPolicy;
 
-use crate::limit::Limit;
+use crate::load_limit_search::Limit;
 use crate::results::Bottleneck;
 use crate::runner::Halt;
 use crate::sizing::knobs::Knobs;
-use crate::system::{INITIAL_REPLICATIONS, Point, System};
+use crate::system_under_test::{INITIAL_REPLICATIONS, Point, System};
 
 /// Root causes are analysed in a run at this multiple of the maximum sustainable load.
 const OVERLOAD: f64 = 1.25;

@@ -3,16 +3,16 @@
 use std::cell::RefCell;
 use std::rc::Rc;
 
-use crate::limit::{Found, Grid, Limit, Search};
+use crate::capacity_settings::{Question, Target};
 use crate::load::{Load, rounded};
+use crate::load_limit_search::{Found, Grid, Limit, Search};
 use crate::loss::{Loss, MEASURED_MAX, SETTLING};
-use crate::question::{Question, Target};
 use crate::results::{Capacity, CurvePoint, Guesses, Status};
 use crate::runner::{Error, Halt, Runner, TrialRunner};
 use crate::sizing::knobs::Knobs;
-use crate::system::{INITIAL_REPLICATIONS, Point, PointOutcome, System};
+use crate::system_under_test::{INITIAL_REPLICATIONS, Point, PointOutcome, System};
 use crate::trial::Trial;
-use crate::{bottleneck, guesses, recovery, sizing};
+use crate::{bottleneck, guess_sensitivity, recovery, sizing};
 
 /// The loads at which the load curve is sampled, as multiples of the maximum sustainable load.
 const CURVE: [f64; 11] = [0.1, 0.25, 0.4, 0.55, 0.7, 0.8, 0.9, 1.0, 1.1, 1.25, 1.5];
@@ -100,7 +100,7 @@ fn assumptions(system: &System<'_>) -> Vec<String> {
             names.join(", ")
         ));
     }
-    if guesses::has_guessed_rate(&system.question.loaded) {
+    if guess_sensitivity::has_guessed_rate(&system.question.loaded) {
         notes.push("Today's rate is a guess, so the headroom and any multiple of today's load are too.".to_owned());
     }
     if system.settles() {
@@ -260,7 +260,7 @@ impl<'a> CapacityAnalysis<'a> {
     fn guesses(&self, passing: &Point, failing: Option<&Point>, capacity: &mut Capacity) -> Result<(), Halt> {
         match self.system.question.loaded.guesses.len() {
             0 => Ok(()),
-            count => guesses::vary(
+            count => guess_sensitivity::vary(
                 self.system,
                 passing,
                 failing,

@@ -2,8 +2,8 @@
 //! [`review`] compares two versions of a system, and [`Assumptions`] carry measurements from one import to the next.
 //!
 //! ```text
-//! question ──▶ system (load, loss) ──▶ limit ──▶ bottleneck, recovery, sizing, guesses ──▶ capacity
-//!                 └─ runner ──▶ trial
+//! capacity_settings ──▶ system_under_test (load, loss) ──▶ load_limit_search (runner, trial)
+//!     ──▶ bottleneck, recovery, sizing, guess_sensitivity ──▶ capacity
 //! ```
 //!
 //! A trial is the scenario with some overrides, run and judged as `gameday run --reps N` would. All trials have the same
@@ -26,22 +26,22 @@
 mod assumptions;
 mod bottleneck;
 mod capacity;
-mod guesses;
-mod limit;
+mod capacity_settings;
+mod guess_sensitivity;
 mod load;
+mod load_limit_search;
 mod loss;
-mod question;
 mod recovery;
 mod results;
 pub mod review;
+mod ron_tree;
 mod runner;
 mod sizing;
-mod system;
-mod tree;
+mod system_under_test;
 mod trial;
 
 pub use assumptions::{Assumed, Assumptions};
-pub use question::{Question, Survive, Target};
+pub use capacity_settings::{Question, Survive, Target};
 pub use results::{
     Bottleneck, Capacity, Change, CheckValue, Cost, CurvePoint, GuessEffect, Guesses, Recovery, Sizing, Status,
 };

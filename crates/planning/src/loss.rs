@@ -4,7 +4,7 @@ use language::schema::{During, Scenario};
 use language::text::key;
 use sim_core::SimDuration;
 
-use crate::question::Survive;
+use crate::capacity_settings::Survive;
 use crate::runner::Error;
 
 /// The time allowed for a lost node to be detected and its pods to leave the load balancers. It is excluded from the

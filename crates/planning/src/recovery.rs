@@ -8,12 +8,12 @@ use std::rc::Rc;
 
 use sim_core::SimDuration;
 
-use crate::limit::{Grid, Limit, Located};
 use crate::load::rounded;
+use crate::load_limit_search::{Grid, Limit, Located};
 use crate::loss::SETTLING;
 use crate::results::Recovery;
 use crate::runner::Halt;
-use crate::system::System;
+use crate::system_under_test::System;
 use crate::trial::Trial;
 
 const WINDOW: SimDuration = SimDuration::from_secs(60);

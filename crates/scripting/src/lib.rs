@@ -8,15 +8,15 @@
 
 mod autoscaler;
 mod balancer;
+mod canary_check;
 mod engine;
 mod failure;
 mod instance;
 mod lint;
 mod operators;
 mod program;
-mod result;
 mod retry;
-mod verdict;
+mod return_value_check;
 
 #[cfg(doc)]
 use models::script::Program;

@@ -13,8 +13,8 @@ use rhai::{AST, Dynamic, ParseError, ParseErrorType, Position, Scope};
 use crate::engine::{DISABLED, ENGINE};
 use crate::instance::{COMMON, Instance, STATE, constant};
 use crate::lint::{LintError, ScriptAnalysis};
-use crate::result::check_result;
-use crate::{autoscaler, balancer, retry, verdict};
+use crate::return_value_check::check_result;
+use crate::{autoscaler, balancer, canary_check, retry};
 
 /// The maximum size of a script in bytes.
 const BYTES_MAX: usize = 100_000;
@@ -93,7 +93,7 @@ pub fn compile(script: &Script<'_>, text: Text) -> Result<Arc<dyn Program>, Stri
         Role::Autoscaler => &autoscaler::INPUTS,
         Role::Balancer => &balancer::INPUTS,
         Role::Retry => &retry::INPUTS,
-        _ => &verdict::INPUTS,
+        _ => &canary_check::INPUTS,
     };
     let own: Vec<&str> = script.signals.iter().copied().chain(script.params.keys().map(String::as_str)).collect();
     let all = [of_role, &COMMON, &own].concat();
@@ -191,6 +191,6 @@ impl Program for Compiled {
     }
 
     fn verdict(&self, versions: &[Observed; 2], state: &mut SavedState) -> Option<bool> {
-        verdict::judge(Instance::new(&self.0), versions, state)
+        canary_check::judge(Instance::new(&self.0), versions, state)
     }
 }

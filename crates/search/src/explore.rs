@@ -16,12 +16,12 @@ use sim_core::rng::{hash_name, mix};
 use sim_core::search::{Coverage, Explorer};
 use sim_core::{Seed, SimDuration, Time};
 
+use crate::coverage::magnitude;
 use crate::fault::ScheduledFault;
 use crate::goal::{Goal, Measured};
 use crate::outcome::{Finding, Missed, Outcome};
 use crate::scope::Scope;
-use crate::states::magnitude;
-use crate::subject::{Case, Edits, Subject};
+use crate::searched_scenario::{Case, Edits, Subject};
 use crate::trial::{CompletedRun, SearchTrial};
 
 /// The minimum and maximum number of schedules per round. Rounds start small, so that an easy finding is confirmed

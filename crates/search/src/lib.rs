@@ -1,7 +1,7 @@
 //! Fault search: tries fault schedules on a scenario until one violates a goal, then shrinks that schedule.
 //!
 //! ```text
-//! goal, faults ──▶ subject ──▶ explore ──▶ counterexample
+//! goal, schedule_space ──▶ searched_scenario ──▶ explore ──▶ counterexample
 //! ```
 //!
 //! Each run depends only on overrides of the scenario and a replication number. A finding is saved as the text with its
@@ -32,18 +32,18 @@
 //! ```
 
 mod counterexample;
+mod coverage;
 mod explore;
 mod fault;
-mod faults;
+mod fault_validation;
 mod goal;
 mod harm;
 mod outcome;
 mod redundancy;
 mod run_summary;
+mod schedule_space;
 mod scope;
-mod states;
-mod subject;
-mod targets;
+mod searched_scenario;
 mod trial;
 
 pub use counterexample::{CounterexampleTrace, trace_counterexample};
@@ -53,7 +53,7 @@ pub use goal::{Goal, Measured};
 pub use harm::Incident;
 pub use outcome::{Finding, Missed, Outcome};
 pub use scope::{Scope, Untested};
-pub use subject::Subject;
+pub use searched_scenario::Subject;
 
 #[doc(hidden)]
 #[deprecated(note = "renamed to `CounterexampleTrace`")]

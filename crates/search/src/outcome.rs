@@ -6,7 +6,7 @@ use sim_core::results::DegradedPeriod;
 
 use crate::fault::ScheduledFault;
 use crate::goal::{Goal, Measured};
-use crate::subject::{Case, Subject};
+use crate::searched_scenario::{Case, Subject};
 
 /// A goal that is violated without any fault.
 #[derive(Clone, Debug)]

@@ -9,7 +9,7 @@ use sim_core::harm::Harm;
 use crate::fault::{KINDS, ScheduledFault};
 use crate::harm::Incident;
 use crate::redundancy::UNCONFINED;
-use crate::subject::Subject;
+use crate::searched_scenario::Subject;
 use crate::trial::CompletedRun;
 
 /// Why a kind of fault was not tested.

@@ -10,12 +10,12 @@ use sim_core::harm::Harm;
 use sim_core::rng::{hash_name, mix};
 use sim_core::search::Coverage;
 
+use crate::coverage::States;
 use crate::explore::Limits;
 use crate::goal::{self, Goal, Measured};
 use crate::harm::Incident;
 use crate::run_summary::{RunSummary, RunSummaryCollector};
-use crate::states::States;
-use crate::subject::{Edits, Subject};
+use crate::searched_scenario::{Edits, Subject};
 
 /// The last line of a completely written trial.
 const END: &str = "end\n";

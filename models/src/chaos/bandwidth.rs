@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
 use sim_core::{Bytes, SettingsError, SimDuration, forward_check};
 
-use super::links::Disturbance;
+use super::network_rules::Disturbance;
 use super::{Disrupt, Hits, Injection, Settings};
 use crate::world::World;
 

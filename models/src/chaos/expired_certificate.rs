@@ -7,7 +7,7 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
 
-use super::links::Disturbance;
+use super::network_rules::Disturbance;
 use super::{Disrupt, Hits, Injection, Settings};
 use crate::world::World;
 

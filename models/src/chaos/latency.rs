@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
 use sim_core::{Distribution, Ratio, Sampler, SettingsError, forward_check};
 
-use super::links::Disturbance;
+use super::network_rules::Disturbance;
 use super::{Build, BuildContext, Disrupt, Hits, Injection, Settings, check_share};
 use crate::world::World;
 

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
 use sim_core::{Ratio, SettingsError, forward_check};
 
-use super::links::Disturbance;
+use super::network_rules::Disturbance;
 use super::{Disrupt, Hits, Injection, Settings, check_share};
 use crate::world::World;
 

@@ -8,7 +8,7 @@
 //!
 //! A fault ([`Disrupt`]) is injected one or more times according to its schedule ([`Recur`]). Each [`Injection`]
 //! selects its victims when it starts, using the fault's own random stream, and reverts only its own effects when it
-//! ends. Overlapping effects are stacked (`service/condition.rs`, a node's outages, `links.rs`), so injections can end
+//! ends. Overlapping effects are stacked (`service/fault_effects.rs`, a node's outages, `network_rules.rs`), so injections can end
 //! in any order. Faults act on machines, processes and messages, never on controller decisions; controllers react on
 //! their own.
 //!
@@ -21,6 +21,7 @@ mod bandwidth;
 mod brown_out;
 mod capacity_loss;
 mod clock_skew;
+mod component_hosts;
 mod cpu_stress;
 mod crash;
 mod delete_pods;
@@ -34,25 +35,24 @@ mod errors;
 mod expired_certificate;
 mod flush;
 mod greedy_agents;
-mod hosts;
 mod injection;
 mod latency;
-mod links;
 mod lose_members;
 mod lose_nodes;
 mod lose_region;
 mod lose_zone;
 mod loss;
 mod memory_stress;
+mod network_rules;
 pub mod operator;
 mod partition;
 mod pause;
 mod reclaim;
 mod reordering;
 mod schedule;
-mod script;
+mod scripted_errors;
 mod slow;
-mod steady;
+mod steady_state;
 mod target;
 mod trigger;
 
@@ -62,6 +62,7 @@ pub use bandwidth::Bandwidth;
 pub use brown_out::BrownOut;
 pub use capacity_loss::CapacityLoss;
 pub use clock_skew::ClockSkew;
+pub(crate) use component_hosts::Hosts;
 pub use cpu_stress::CpuStress;
 pub use crash::Crash;
 pub use delete_pods::DeletePods;
@@ -79,28 +80,27 @@ pub use gameday_algorithms::ids::{AlertId, CheckId, FaultId, InjectionId};
 use gameday_algorithms::ids::{ComponentId, ReleaseId, ServiceId, TaskId, WorkloadId};
 use gameday_algorithms::support::table::Table;
 pub use greedy_agents::GreedyAgents;
-pub(crate) use hosts::Hosts;
 pub use injection::Injection;
 pub use latency::Latency;
-pub(crate) use links::{Fate, Links, Message, Transmission};
-pub use links::{Resend, ResendId};
 pub use lose_members::{Disk, LoseMembers};
 pub use lose_nodes::LoseNodes;
 pub use lose_region::LoseRegion;
 pub use lose_zone::LoseZone;
 pub use loss::Loss;
 pub use memory_stress::MemoryStress;
+pub(crate) use network_rules::{Fate, Links, Message, Transmission};
+pub use network_rules::{Resend, ResendId};
 pub use partition::Partition;
 pub use pause::Pause;
 pub use reclaim::Reclaim;
 pub use reordering::Reordering;
 pub use schedule::{At, BusinessHours, Day, Every, Monkey, On, Random, Recur, Schedule, Times};
-pub use script::{Answer, Script};
+pub use scripted_errors::{Answer, Script};
 use sim_core::sim::Cx;
 use sim_core::{Distribution, Recordings, Rng, Sampler, SettingsError, SimDuration, strategies};
 pub use slow::Slow;
-pub use steady::SteadyState;
-pub(crate) use steady::Watch;
+pub use steady_state::SteadyState;
+pub(crate) use steady_state::Watch;
 pub(crate) use target::Side;
 pub use target::Target;
 pub use trigger::{Awaited, Occurrence, Trigger};

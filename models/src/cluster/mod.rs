@@ -12,25 +12,25 @@
 //! `node/`, `schedule/` and `scale/`. This module connects them to the simulation.
 
 mod api;
+mod api_objects;
+mod cloud_provider;
 mod command;
-mod container_log;
+mod container_stats;
 mod containers;
 mod control_plane;
 mod defects;
-mod delays;
+mod delayed_commands;
 mod drain;
 mod endpoint;
+mod fault_targets;
 mod gauges;
 mod gitops;
-mod lifecycle;
+mod memory_pressure;
 mod metrics;
 mod node;
-mod objects;
-mod obstacles;
 mod pod;
-mod pressure;
+mod pod_lifecycle;
 mod probing;
-mod provider;
 mod provisioning;
 mod regional;
 mod release;
@@ -39,23 +39,26 @@ mod scaling;
 mod scheduling;
 mod scrape_targets;
 mod sidecar;
+mod stall_reasons;
 mod startup_dependencies;
 mod stateful;
-mod targets;
 mod termination;
 
 use std::collections::BTreeMap;
 
 pub(crate) use api::Api;
+pub use api_objects::{ContainerObject, ContainerState, NodeObject, PodObject, ReplicaSetObject, WorkloadObject};
+pub(crate) use cloud_provider::Provider;
+pub use cloud_provider::ProviderSettings;
 pub(crate) use command::Issued;
 pub use command::{Command, IssuedId};
-use container_log::ContainerLog;
-pub use container_log::{ContainerStats, ContainerStatus};
+use container_stats::ContainerLog;
+pub use container_stats::{ContainerStats, ContainerStatus};
 pub(crate) use containers::{Container, MAIN};
 pub use control_plane::ControlPlane;
 use control_plane::Decisions;
 pub use defects::{Defects, Leak, UnderLoad};
-pub use delays::DelayedCommand;
+pub use delayed_commands::DelayedCommand;
 use gameday_algorithms::api::ApiSettings;
 pub use gameday_algorithms::ids::{DefectsId, DeploymentId, PodId, PoolId, ReleaseId, ReplicaSetId};
 use gameday_algorithms::ids::{FaultId, Pod, ServiceId};
@@ -67,15 +70,11 @@ use gameday_algorithms::schedule::{PodKey, Scheduler};
 use gameday_algorithms::support::slots::Slots;
 use gameday_algorithms::support::table::{Table, found_by_id};
 pub use gauges::{ClusterGauge, PodState};
+pub use memory_pressure::{EVICTION_MONITORING_PERIOD, EVICTION_PRESSURE_TRANSITION_PERIOD};
 pub(crate) use node::Node;
-pub use objects::{ContainerObject, ContainerState, NodeObject, PodObject, ReplicaSetObject, WorkloadObject};
-pub use obstacles::{RefusedEvictions, Unready};
 pub use pod::PodEvent;
 pub(crate) use pod::PodRecord;
-pub use pressure::{EVICTION_MONITORING_PERIOD, EVICTION_PRESSURE_TRANSITION_PERIOD};
 pub use probing::{ProbeCheck, ProbeTemplate};
-pub(crate) use provider::Provider;
-pub use provider::ProviderSettings;
 pub(crate) use provisioning::NodeScaling;
 pub use provisioning::Provision;
 pub(crate) use release::{Deployment, ReleaseRecord};
@@ -90,6 +89,7 @@ pub use scrape_targets::Scraped;
 use serde::{Deserialize, Serialize};
 use sim_core::dist::{Distribution, Recordings, Sampler};
 use sim_core::{EventHandle, Seed, SimDuration, Time};
+pub use stall_reasons::{RefusedEvictions, Unready};
 pub use startup_dependencies::Needs;
 
 /// The metrics pipeline that reports pod resource usage to autoscalers, like the Kubernetes metrics-server.
@@ -191,7 +191,7 @@ pub(crate) struct Cluster {
     /// The node-hours of removed nodes, by pool. The last entry is for dedicated nodes.
     hours: Vec<f64>,
     /// The periods in which disruption budgets refused evictions.
-    refusals: obstacles::RefusalLog,
+    refusals: stall_reasons::RefusalLog,
     /// The services whose unready pods can always be evicted.
     evict_unready: Vec<ServiceId>,
     /// The services whose containers are not restarted.
@@ -278,7 +278,7 @@ impl Cluster {
             provider,
             nodes: Table::default(),
             hours: vec![0.0],
-            refusals: obstacles::RefusalLog::default(),
+            refusals: stall_reasons::RefusalLog::default(),
             evict_unready: Vec::new(),
             stay_down: Vec::new(),
             stateful: stateful::StatefulSets::default(),

@@ -12,8 +12,8 @@ use gameday_algorithms::place::{Place, Reachability};
 use gameday_algorithms::pod::container::ContainerKind;
 use sim_core::{SimDuration, Time};
 
-use super::container_log::{ContainerStats, ContainerStatus};
-use super::objects::{NodeObject, PodObject, WorkloadObject};
+use super::api_objects::{NodeObject, PodObject, WorkloadObject};
+use super::container_stats::{ContainerStats, ContainerStatus};
 use crate::chaos::Side;
 use crate::cpu::CpuUsage;
 use crate::requests::meter::RequestMeter;

@@ -11,23 +11,23 @@
 //! the coarser weights of cgroup v2, and the CPU use of system daemons.
 
 mod cgroup;
-mod history;
 mod prefetch;
 mod scheduler;
 mod settings;
 #[cfg(test)]
 mod tests;
+mod usage;
 
 use gameday_algorithms::ids::{ReplicaId, ServiceId, TaskId};
 use gameday_algorithms::place::NodeId;
-pub use history::CpuUsage;
 pub use settings::{CpuSettings, ProcessWarmUp};
 use sim_core::sim::Cx;
 use sim_core::{Cores, EventHandle, SimDuration, Time};
+pub use usage::CpuUsage;
 
 use self::cgroup::{CORE, Cgroup, Counters, Quota};
-use self::history::History;
 use self::scheduler::{Scheduler, Slot};
+use self::usage::History;
 use crate::world::{Event, Subsystem, World};
 
 /// The kubelet's default `cpuCFSQuotaPeriod`.

@@ -9,20 +9,20 @@
 //!
 //! Not tracked: the delays and failures of hedged attempts. Only the original attempt counts.
 
-mod cause;
 mod explain;
-mod holders;
+mod packed_cause;
 mod record;
-mod replicas;
+mod replica_states;
+mod resource_holders;
 mod trail;
 
-pub(super) use cause::Cause;
 use gameday_algorithms::ids::{ComponentId, ReplicaSetId, ServiceId, SiteId};
 use gameday_algorithms::support::labelled::labelled;
-pub use holders::{Held, Holder, QueuedReplicas};
+pub(super) use packed_cause::Cause;
 pub(super) use record::WaitOrFailure;
-pub(super) use replicas::StateLog;
-pub use replicas::{DeclinedFailover, ReplicaStates};
+pub(super) use replica_states::StateLog;
+pub use replica_states::{DeclinedFailover, ReplicaStates};
+pub use resource_holders::{Held, Holder, QueuedReplicas};
 pub(super) use trail::Trail;
 
 labelled! {

@@ -1,12 +1,12 @@
 //! Tasks: the replica's side of an attempt, from its arrival to the response.
 
 mod calls;
+mod components;
 mod cpu;
 mod end;
 mod fast_path;
 mod responses;
 mod steps;
-mod uses;
 
 use gameday_algorithms::ids::{CallId, ReplicaId, WorkloadId};
 pub use gameday_algorithms::ids::{Task, TaskId};

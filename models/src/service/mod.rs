@@ -4,8 +4,8 @@
 //! wait for a worker in a bounded queue, and are rejected when it is full. The [CPU model](crate::cpu) decides how fast
 //! the requests in service run.
 
-mod condition;
 mod cpu;
+mod fault_effects;
 mod queue;
 mod servers;
 mod shed;
@@ -13,9 +13,9 @@ mod versions;
 
 use std::collections::{BTreeMap, VecDeque};
 
-pub(crate) use condition::Condition;
-pub use condition::Effect;
 pub(crate) use cpu::PodCpu;
+pub(crate) use fault_effects::Condition;
+pub use fault_effects::Effect;
 use gameday_algorithms::balance::{BackendId, Choice, Pool, Proxy, Settled};
 use gameday_algorithms::ids::{ComponentId, DefectsId, PodId};
 pub use gameday_algorithms::ids::{ReplicaId, ServiceId};

@@ -235,7 +235,7 @@ fn facts(results: &StudyResults) -> Vec<(&'static str, String)> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::sample_study::{balancers, grown};
+    use crate::test_studies::{balancers, grown};
 
     #[test]
     fn headline_comes_first_and_sections_are_in_order() {

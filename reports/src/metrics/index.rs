@@ -48,11 +48,11 @@ impl<'a> Index<'a> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::sample;
+    use crate::test_results;
 
     #[test]
     fn index_agrees_with_linear_search() {
-        let mut results = sample::cluster();
+        let mut results = test_results::cluster();
         // Append a duplicate and a new metric for the first subject, so that its metrics are not contiguous.
         let first = results.figures[0].metric.clone();
         for name in [first.name.as_str(), "later"] {

@@ -6,8 +6,8 @@
 use plotters::style::RGBColor;
 
 use super::axis::Axis;
+use super::event_periods::{Window, kinds};
 use super::style::{AXIS, GREEN, ORANGE, VERMILION};
-use super::windows::{Window, kinds};
 use crate::format;
 
 /// The maximum number of periods, such as faults and releases, that a chart's alternative text lists.

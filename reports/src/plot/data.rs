@@ -6,9 +6,9 @@
 use serde_json::{Value, json};
 
 use super::chart::{Chart, HealthChart, HealthRow, HeatChart, HeatColumns, Line, LineChart, LineStyle, Period, XAxis};
-use super::lanes::split;
+use super::event_periods::Window;
+use super::shaded_periods::split;
 use super::style::{HEAT, hex};
-use super::windows::Window;
 
 /// The maximum number of points in a chart, summed over its lines.
 const POINTS_MAX: usize = 24_000;

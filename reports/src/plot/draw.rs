@@ -10,10 +10,10 @@ use super::chart::{Chart, Line, LineChart, LineStyle, Panel, XAxis};
 use super::downsample::{allotted, need, steps, strokes};
 use super::frame::{Header, paint_y_grid, small};
 use super::labels::spread;
-use super::lanes::{LANE_MIN, Lane, LaneStyle as LaneLook, lanes, name_start};
 use super::paint::{Area, Sheet};
+use super::shaded_periods::{LANE_MIN, Lane, LaneStyle as LaneLook, lanes, name_start};
 use super::style::{AXIS, Anchor, Canvas, FAULT_EDGE, FAULT_LANE, FAULT_TINT, Font, INK, PAPER, QUIET_LANE};
-use super::{bars, dots, graph, health_timeline, heat, scatter};
+use super::{bars, forest_plot, graph, health_timeline, heat, scatter};
 
 /// Widths of lines in pixels.
 const LINE: f64 = 2.0;
@@ -39,7 +39,7 @@ pub(crate) fn svg(chart: &Chart, canvas: &Canvas) -> String {
     match chart {
         Chart::Lines(chart) => lines(chart, canvas),
         Chart::Bars(chart) => bars::svg(chart, canvas),
-        Chart::Dots(chart) => dots::svg(chart, canvas),
+        Chart::Dots(chart) => forest_plot::svg(chart, canvas),
         Chart::Heat(chart) => heat::svg(chart, canvas),
         Chart::Health(chart) => health_timeline::svg(chart, canvas),
         Chart::Scatter(chart) => scatter::svg(chart, canvas),

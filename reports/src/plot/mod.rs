@@ -4,8 +4,8 @@
 //! libraries, and the same results give identical bytes.
 //!
 //! `choose` (for runs) and `study` select the charts and describe them with the types in `chart`. `draw` and its
-//! siblings lay them out, `paint` renders them, and `png` rasterises them. `windows` finds when faults were active, and
-//! `lanes` draws those periods behind the lines.
+//! siblings lay them out, `paint` renders them, and `png` rasterises them. `event_periods` finds when faults were active, and
+//! `shaded_periods` draws those periods behind the lines.
 //!
 //! Every chart has a title, and a subtitle with the sample size and seed. Line charts have only horizontal grid lines,
 //! labels at the ends of the lines instead of a legend, and shaded bands for faults.
@@ -17,21 +17,21 @@ mod chart;
 mod choose;
 mod data;
 pub(crate) mod display;
-mod dots;
 mod downsample;
 mod draw;
+pub(crate) mod event_periods;
+mod forest_plot;
 mod frame;
 mod graph;
 mod health_timeline;
 mod heat;
 mod labels;
-mod lanes;
 mod paint;
 mod png;
 mod scatter;
+mod shaded_periods;
 mod study;
 pub(crate) mod style;
-pub(crate) mod windows;
 
 #[cfg(test)]
 mod tests;

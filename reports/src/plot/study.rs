@@ -22,7 +22,7 @@ use sim_core::study::{Factor, StudyResults, Winner};
 use super::axis::Axis;
 use super::chart::{Caption, Chart, LineChart, XAxis};
 use super::choose::overlay;
-use crate::{format, placeholder, study};
+use crate::{format, placeholder_latency, study};
 
 /// The maximum number of charts in a report, which limits its length and file size.
 const CHARTS: usize = 20;
@@ -126,8 +126,9 @@ impl Chooser<'_> {
     /// Returns the "n/a" text to show if a metric's mean over the configurations in `points` includes the one-hour
     /// [placeholder] latency of failed requests.
     fn placeholder(&self, metric: usize, points: &[usize]) -> Option<&'static str> {
-        let is_included = || points.iter().any(|point| placeholder::is_in_estimate(self.results, *point, metric));
-        placeholder::text(&self.results.metrics[metric].name).filter(|_| is_included())
+        let is_included =
+            || points.iter().any(|point| placeholder_latency::is_in_estimate(self.results, *point, metric));
+        placeholder_latency::text(&self.results.metrics[metric].name).filter(|_| is_included())
     }
 
     /// Returns a metric's mean and margin over `points` from [`study::mean_over`], or `None` if the mean includes the

@@ -102,7 +102,7 @@ mod tests {
     use sim_core::metric_value::MetricValue;
 
     use super::*;
-    use crate::sample;
+    use crate::test_results;
 
     #[test]
     fn pipeline_summary_includes_dora_levels() {
@@ -115,7 +115,7 @@ mod tests {
             metric("restore", "s", 7_200.0),
             metric("harmed", "requests", 217.0),
         ];
-        let lines = sentences(&Results { figures: metrics, ..sample::quiet() });
+        let lines = sentences(&Results { figures: metrics, ..test_results::quiet() });
         insta::assert_snapshot!(lines.join("\n"), @"shop: 7 deployments from 9 pushes, lead time 1 h 2 min (elite), change failure rate 14.3% (medium), time to restore 2 h (high); 217 requests affected. Ratings are the DORA 2024 performance levels.");
     }
 }

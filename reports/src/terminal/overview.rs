@@ -4,7 +4,7 @@ use sim_core::results::{Results, Verdict};
 
 use super::{BOLD, GAP, Pen, YELLOW, color_of, cut, display_width, indented, wrapped};
 use crate::summary::incident::{self, Incident};
-use crate::summary::{self, cluster, data, delivery, monitoring, requests};
+use crate::summary::{self, cluster, data_anomalies, delivery, monitoring, requests};
 use crate::{checks, format};
 
 /// The column at which the text beside a section heading starts.
@@ -92,8 +92,8 @@ pub(super) fn incidents(results: &Results, width: usize, pen: Pen) -> Vec<Vec<St
 /// The findings about data, releases, the cluster and monitoring. A section without findings is empty.
 pub(super) fn findings(results: &Results, width: usize, pen: Pen) -> [Vec<String>; 5] {
     let sections = [
-        ("DATA LOSS", data::lost(results)),
-        ("DATA ANOMALIES", data::anomalies(results)),
+        ("DATA LOSS", data_anomalies::lost(results)),
+        ("DATA ANOMALIES", data_anomalies::anomalies(results)),
         ("RELEASES", delivery::sentences(results)),
         ("CLUSTER", cluster::sentences(results)),
         ("MONITORING", monitoring::sentences(results)),
@@ -128,7 +128,7 @@ pub(super) fn requests(results: &Results, width: usize, pen: Pen) -> Vec<String>
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::sample;
+    use crate::test_results;
 
     fn text(results: &Results) -> String {
         verdict(results).1
@@ -136,7 +136,7 @@ mod tests {
 
     #[test]
     fn the_worst_check_decides_the_verdict() {
-        let mut results = sample::checked();
+        let mut results = test_results::checked();
         assert_eq!(text(&results), "FAILED (1 of 4 checks)");
         results.checks.remove(1);
         assert_eq!(text(&results), "INCONCLUSIVE (1 of 3 checks), with 1 incident");
@@ -148,11 +148,11 @@ mod tests {
 
     #[test]
     fn run_without_checks_is_labelled_no_incidents_or_degraded_instead_of_passed() {
-        assert_eq!(text(&sample::quiet()), "NO INCIDENTS (no checks)");
-        let errors = Results { troubles: Vec::new(), ..sample::outage() };
+        assert_eq!(text(&test_results::quiet()), "NO INCIDENTS (no checks)");
+        let errors = Results { troubles: Vec::new(), ..test_results::outage() };
         assert_eq!(text(&errors), "NO INCIDENTS (2.70% error rate; no checks)");
-        assert_eq!(text(&sample::explained()), "DEGRADED (1 incident and data loss; no checks)");
-        let mut backlog = sample::quiet();
+        assert_eq!(text(&test_results::explained()), "DEGRADED (1 incident and data loss; no checks)");
+        let mut backlog = test_results::quiet();
         backlog.figures[0].value *= 2.0;
         assert_eq!(text(&backlog), "DEGRADED (backlog; no checks)");
     }

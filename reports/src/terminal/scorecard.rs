@@ -41,11 +41,11 @@ pub(super) fn section(results: &Results, width: usize, pen: Pen) -> Vec<String> 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::sample;
+    use crate::test_results;
 
     #[test]
     fn each_principle_shows_its_result_finding_and_advice() {
-        let lines = |width| section(&sample::scored(), width, Pen { color: false }).join("\n");
+        let lines = |width| section(&test_results::scored(), width, Pen { color: false }).join("\n");
         insta::assert_snapshot!(lines(80), @r#"
         SCORECARD
           PASS     Bulkhead      with payment frozen, 0 % of <visitors> are served

@@ -223,7 +223,7 @@ fn titled(title: &str, lines: Vec<String>, width: usize, pen: Pen) -> Vec<String
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::sample_study::{balancers, failing, tied};
+    use crate::test_studies::{balancers, failing, tied};
 
     #[test]
     fn winners_come_first_with_confidence_intervals() {

@@ -4,7 +4,7 @@
 //! doubly linked list of slots, so adding and removing an event take constant time. An event that is more than one turn
 //! of the calendar away is passed over once in each turn.
 
-use super::near::Near;
+use super::due_soon::Near;
 use super::{Slot, key};
 use crate::prefetch;
 

@@ -6,7 +6,7 @@ use import::summary::Summary;
 use language::text::Source;
 use measured::{Options, Recordings, Verdict};
 
-use super::{comparison, output};
+use super::{calibration_report, output};
 use crate::args::{DurationUnit, Format, ImportArgs};
 use crate::console::Console;
 use crate::exit::Exit;
@@ -44,13 +44,13 @@ pub(super) fn calibrate(
         let configuration = summary
             .filter(|_| !console.is_quiet())
             .map(|summary| summary.text_before_calibration(console.is_verbose()));
-        let report =
-            configuration.unwrap_or_default() + &comparison::text(recordings, &calibration, console.is_verbose());
+        let report = configuration.unwrap_or_default()
+            + &calibration_report::text(recordings, &calibration, console.is_verbose());
         output::report(&(report + super::ending(args)), args, console)?;
         text.map_or(Ok(()), |text| output::scenario(text, args, console))?;
     } else {
         let mut json = summary.map_or_else(|| Ok(serde_json::json!({})), serde_json::to_value)?;
-        json["calibration"] = comparison::json(recordings, &calibration);
+        json["calibration"] = calibration_report::json(recordings, &calibration);
         output::json(json, text, args, console)?;
     }
     if is_refused {
@@ -65,7 +65,7 @@ pub(super) fn calibrate(
     if calibration.verdict != Verdict::Matches
         && (args.format != Format::Human || args.out.is_none() && console.is_quiet())
     {
-        console.warning(&comparison::verdict(&calibration));
+        console.warning(&calibration_report::verdict(&calibration));
     }
     output::suggest_run(args, console);
     Ok(Exit::Pass)

@@ -4,7 +4,7 @@
 
 mod assumptions;
 mod calibration;
-mod comparison;
+mod calibration_report;
 mod configuration;
 mod inputs;
 mod output;

@@ -1,5 +1,5 @@
 //! Calibration on the command line.
 
 mod command;
-mod systems;
+mod real_systems;
 mod warnings;

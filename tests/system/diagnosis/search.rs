@@ -2,7 +2,7 @@
 //! reports what it did not test.
 
 mod components;
-mod kinds;
+mod fault_kinds;
 mod strategies;
 
 use serde_json::{Value, json};

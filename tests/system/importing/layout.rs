@@ -1,8 +1,8 @@
 //! Repositories, Helm charts, Kustomize overlays and the command's output.
 
-mod choice;
 mod command;
 mod discovery;
+mod project_selection;
 mod rendering;
 mod secrets;
 mod strict;

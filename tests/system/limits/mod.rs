@@ -1,8 +1,8 @@
 //! The limits of `docs/reference/limits.md`: input beyond one is refused quickly, and large input within them works.
 
+mod documented_values;
 #[cfg(target_os = "linux")]
 mod imports;
-mod page;
 #[cfg(target_os = "linux")]
 mod scenarios;
 

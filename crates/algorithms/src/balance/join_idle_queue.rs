@@ -9,7 +9,7 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::Time;
 
-use super::levels::Levels;
+use super::load_buckets::Levels;
 use super::{BackendId, Backends, Balance, BuildContext, Choice, Picked, Settings, Settled};
 
 /// Join-Idle-Queue: picks an idle replica, or a weighted random one if none is idle.

@@ -17,10 +17,10 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Draw, Time};
 
-use super::levels::Levels;
+use super::load_buckets::Levels;
 use super::min_tree::MinTree;
-use super::ranks::Ranks;
-use super::smooth::Credits;
+use super::rank_index::Ranks;
+use super::smooth_round_robin::Credits;
 use super::{BackendId, Backends, Balance, BuildContext, Choice, PassiveHealth, Picked, Settings, Settled};
 
 /// Least connections: picks the replica with the fewest calls in flight per unit of weight.

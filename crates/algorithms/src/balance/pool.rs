@@ -5,9 +5,9 @@
 
 use sim_core::{SimDuration, Time};
 
-use super::health::HealthRecords;
 use super::locality::LocalityRouter;
 use super::outliers::OutlierRecords;
+use super::passive_health::HealthRecords;
 use super::slow_start::Ramp;
 use super::{
     BackendId, Backends, Balance, Choice, Follows, Locality, Outliers, PassiveHealth, Picked, Settled, SlowStart,

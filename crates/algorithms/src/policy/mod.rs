@@ -17,7 +17,6 @@
 
 mod adaptive_timeout;
 mod breaker;
-mod budget;
 mod bulkhead;
 mod bundle;
 pub mod concurrency;
@@ -26,13 +25,13 @@ mod hedge;
 pub mod limit;
 mod per_caller;
 mod retry;
+mod retry_budget;
 #[cfg(test)]
 mod tests;
 mod timeout;
 
 pub use adaptive_timeout::AdaptiveTimeout;
 pub use breaker::{Breaker, CircuitBreaker, State, Window};
-pub use budget::Budget;
 pub use bulkhead::Bulkhead;
 pub use bundle::Bundle;
 pub use concurrency::AdaptiveConcurrency;
@@ -41,6 +40,7 @@ use dyn_clone::DynClone;
 pub use hedge::Hedge;
 pub use limit::RateLimit;
 pub use retry::{CapAt, Jitter, Memory, Retry};
+pub use retry_budget::Budget;
 use sim_core::strategy::CandidateChange;
 use sim_core::{RequestRng, SettingsError, SimDuration, Time};
 pub use timeout::Timeout;

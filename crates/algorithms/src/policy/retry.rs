@@ -17,7 +17,7 @@ use sim_core::metric_value::Better;
 use sim_core::strategy::CandidateChange;
 use sim_core::{Draw, Ratio, SettingsError, SimDuration, Time, forward_check};
 
-use super::budget::{Budget, BudgetBalance};
+use super::retry_budget::{Budget, BudgetBalance};
 use super::{Admit, CallContext, FastPathHint, Policy, Report, Settings, Settle, To};
 use crate::metric_spec::{Kind, Reading};
 use crate::outcome::{ErrorClass, ErrorDetail, Outcome};

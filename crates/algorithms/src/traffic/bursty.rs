@@ -13,7 +13,7 @@ use sim_core::units::Ratio;
 use sim_core::ziggurat::exponential;
 use sim_core::{Draw, Rng, SettingsError, SimDuration, Time, forward_check};
 
-use super::curve::Clock;
+use super::rate_curve::Clock;
 use super::{Arrive, BuildContext, Settings, clock};
 use crate::support::refuse::refuse;
 

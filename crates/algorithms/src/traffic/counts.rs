@@ -18,7 +18,7 @@ use sim_core::units::Ratio;
 use sim_core::ziggurat::exponential;
 use sim_core::{Rng, SettingsError, SimDuration, Time, forward_check};
 
-use super::curve::Slope;
+use super::rate_curve::Slope;
 use super::traces::CountTrace;
 use super::{Arrive, BuildContext, Settings};
 use crate::support::refuse::refuse;

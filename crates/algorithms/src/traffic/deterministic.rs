@@ -6,7 +6,7 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Rng, Time};
 
-use super::curve::Clock;
+use super::rate_curve::Clock;
 use super::{Arrive, BuildContext, Settings, clock};
 
 /// Evenly spaced arrivals at the workload's rate. There are no settings.

@@ -11,11 +11,11 @@
 mod bursty;
 mod clients;
 pub(crate) mod counts;
-mod curve;
 mod deterministic;
 mod herd;
 mod poisson;
 mod profile;
+mod rate_curve;
 mod times;
 mod traces;
 
@@ -204,9 +204,9 @@ impl Visit {
 
 /// Builds the clock that turns the workload's rate profile into arrival times. Panics if the workload has no rate,
 /// which [`Arrivals::validate`] rules out.
-fn clock(context: &BuildContext) -> curve::Clock {
+fn clock(context: &BuildContext) -> rate_curve::Clock {
     let profile = context.profile.as_ref().expect("this arrival process needs a rate");
-    curve::Clock::new(profile.curve(), context.end.unwrap_or(Time::MAX))
+    rate_curve::Clock::new(profile.curve(), context.end.unwrap_or(Time::MAX))
 }
 
 #[cfg(test)]

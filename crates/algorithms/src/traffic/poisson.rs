@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use sim_core::ziggurat::exponential;
 use sim_core::{Rng, Time};
 
-use super::curve::Clock;
+use super::rate_curve::Clock;
 use super::{Arrive, BuildContext, Settings, clock};
 
 /// Poisson arrivals at the workload's rate. There are no settings.

@@ -19,7 +19,7 @@ use serde::{Deserialize, Serialize};
 use sim_core::units::{Rate, Ratio};
 use sim_core::{SettingsError, SimDuration, Time, forward_check};
 
-use super::curve::{Curve, Factor, Knot, Term};
+use super::rate_curve::{Curve, Factor, Knot, Term};
 use crate::support::refuse::refuse;
 
 /// A rate profile: the request rate over time.

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use sim_core::units::Ratio;
 use sim_core::{Rng, SettingsError, SimDuration, Time, forward_check};
 
-use super::curve::Clock;
+use super::rate_curve::Clock;
 use super::traces::{TimeTrace, Works};
 use super::{Arrive, BuildContext, Settings, clock};
 use crate::support::refuse::refuse;

@@ -4,8 +4,8 @@
 //! have fired anyway](gameday_engine::alerting). An alert that fires in those ten minutes is late, but not a false
 //! alarm.
 
+mod check_objections;
 mod detections;
-mod limits;
 mod outcomes;
 mod paging;
 mod uncertainty;
@@ -21,8 +21,8 @@ use sim_core::order::Order;
 use sim_core::results::{Alarm, DegradedPeriod, Group, Notice, Series, Table};
 use sim_core::{Time, metric};
 
+pub(super) use self::check_objections::objection;
 use self::detections::Detections;
-pub(super) use self::limits::objection;
 use super::Replication;
 
 const ALERT: &str = "alert";

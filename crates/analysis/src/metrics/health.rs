@@ -33,7 +33,7 @@ use sim_core::{SimDuration, Time};
 use self::incidents::Incidents;
 use super::incidents::requests::rates::{self, Count, Tolerance};
 use super::incidents::requests::{BAD, Stream};
-use super::{Replication, reading};
+use super::{Replication, component_readings};
 
 /// A part of the system is down if at least this fraction of its requests is bad, or it has no leader for this fraction
 /// of a step.
@@ -213,7 +213,7 @@ fn significant(track: Track, is_observed: &dyn Fn(usize) -> bool, is_certain: &d
 
 /// The steps in which a reading of a component is far from its baseline.
 fn readings(meter: &ReadingMeter, steps: &[StepMetrics]) -> Track {
-    let values = reading::over_time(meter, steps);
+    let values = component_readings::over_time(meter, steps);
     let known: Vec<f64> = values.iter().copied().filter(|value| value.is_finite()).collect();
     let baseline = if meter.reading.better == Better::Lower { baseline_of(&known) } else { median(&known) };
     let mut track: Track = values.iter().map(|value| unusual(meter, *value, baseline)).collect();

@@ -7,6 +7,7 @@ mod call_graph;
 mod chaos;
 mod checks;
 mod cluster;
+mod component_readings;
 mod connections;
 mod containers;
 mod cpu;
@@ -21,7 +22,6 @@ mod missed_faults;
 pub mod names;
 mod pipeline;
 mod pod_stalls;
-mod reading;
 mod release;
 mod resources;
 mod root_cause;
@@ -175,7 +175,7 @@ pub(crate) fn metrics(layout: &Layout<'_>, replication: &Replication) -> Vec<Met
             }));
         }
     }
-    list.extend(reading::metrics(layout, replication));
+    list.extend(component_readings::metrics(layout, replication));
     list.extend(release::metrics(layout, replication));
     list.extend(pipeline::metrics(layout, replication));
     list.extend(cluster::metrics(layout, replication));
@@ -324,7 +324,7 @@ pub(crate) fn series(layout: &Layout<'_>, replication: &Replication) -> Vec<Seri
     list.extend(resources::series(scenario, measure));
     list.extend(cluster::series(layout, replication));
     list.extend(release::series(layout, replication));
-    list.extend(reading::series(layout, replication));
+    list.extend(component_readings::series(layout, replication));
     list.extend(alerts::budgets(replication));
     let queue = |(name, service): (&String, &ServiceMeter)| {
         let [busy, _, waiting, _] = &service.gauges;

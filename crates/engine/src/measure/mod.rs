@@ -20,7 +20,6 @@ pub mod component_metrics;
 mod connections;
 mod containers;
 mod cpu;
-mod finish;
 #[doc(hidden)]
 pub mod objective;
 #[doc(hidden)]
@@ -29,6 +28,7 @@ pub mod pipeline;
 pub mod release;
 #[doc(hidden)]
 pub mod slow;
+mod slow_and_open_requests;
 #[doc(hidden)]
 pub mod subject;
 #[doc(hidden)]

@@ -14,8 +14,8 @@ use sim_core::sim::Sim;
 use sim_core::{Seed, Time};
 
 use super::exporters::Exporters;
-use super::registry::Names;
 use super::scrape::Scrape;
+use super::series_registry::Names;
 use super::{Monitor, Server, demand, requests, run_watched};
 use crate::assemble::assemble;
 use crate::measure::Measure;

@@ -12,7 +12,7 @@ use models::world::{Fact, World};
 use sim_core::rng::hash_name;
 use sim_core::{Draw, RequestRng, Seed, Time};
 
-use super::budget::Budget;
+use super::error_budget::Budget;
 use super::nodes::Nodes;
 use super::pods::Pods;
 use super::proxy::Proxy;

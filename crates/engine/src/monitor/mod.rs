@@ -9,19 +9,19 @@
 //!
 //! Prometheus runs in the first zone of the first region. Its own failure is not modelled.
 
-mod budget;
+mod error_budget;
 mod export;
 mod exporters;
 mod nodes;
 mod pods;
 mod prometheus;
 mod proxy;
-mod registry;
 mod releases;
 mod requests;
 mod run_loop;
 mod samples;
 mod scrape;
+mod series_registry;
 mod workloads;
 
 use std::collections::BTreeSet;
@@ -41,7 +41,7 @@ use sim_core::order::Order;
 use sim_core::sim::Observer;
 use sim_core::{Seed, SimDuration, Time};
 
-pub use self::budget::Budget;
+pub use self::error_budget::Budget;
 pub use self::export::{ScrapedSeries, record_series};
 use self::exporters::Exporters;
 use self::prometheus::Prometheus;

@@ -11,8 +11,8 @@ use monitoring::series::SeriesGroup;
 use monitoring::watch::Watch;
 use sim_core::{SimDuration, Time};
 
-use super::registry::{Names, Registry};
 use super::samples::{Sample, Samples};
+use super::series_registry::{Names, Registry};
 
 const PROXY_CAVEAT: &str = "fired only because a proxy counts requests that got no response; if your application \
                             exports this metric itself, set `monitoring.http_metrics` to Process";

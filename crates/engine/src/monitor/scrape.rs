@@ -12,8 +12,8 @@ use language::series::{Demand, Output, Part, Source};
 use monitoring::memo::{Memo, Mixed};
 
 use super::pods::PodKey;
-use super::registry::Registry;
 use super::samples::{Collector, Samples};
+use super::series_registry::Registry;
 
 /// Named values, such as the pod or node name, from which the metric catalogue builds a sample's labels.
 pub(super) type Fields<'a> = [(&'a str, &'a str)];

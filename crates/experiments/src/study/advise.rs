@@ -1,8 +1,8 @@
 //! Finds safe mitigations for `gameday advise` by testing candidate changes on identical traffic.
 //!
 //! ```text
-//! candidates ──▶ order (by root cause) ──▶ trial (screen, enlarge, combine, select) ──▶ ranking
-//!                  └─ suspects               └─ criteria (goal, checks, harm), rollouts
+//! candidates ──▶ candidate_order ──▶ candidate_search (first_round, enlarge, combine, select) ──▶ ranking
+//!                  └─ suspects         └─ criteria (goal, checks, harm), healthy_releases
 //! ```
 //!
 //! A candidate is rejected if it breaks or worsens a check, increases any kind of harm, blocks a healthy release, or
@@ -10,20 +10,20 @@
 //!
 //! Not tested: more than three changes at once, and most pairs in which neither change helps alone.
 
+mod candidate_order;
+mod candidate_search;
 mod candidates;
 mod checks;
 mod configurations;
 mod criteria;
 mod evasion;
+mod first_round;
 mod goal;
-mod order;
+mod healthy_releases;
 mod ranking;
 mod report;
-mod rollouts;
 mod runner;
-mod screen;
 mod suspects;
-mod trial;
 
 use std::cell::OnceCell;
 use std::io;
@@ -35,6 +35,7 @@ use language::schema::Scenario;
 use language::text::Diagnostics;
 use sim_core::results::Results;
 
+use self::candidate_search::CandidateSearch;
 pub use self::candidates::Candidates;
 use self::candidates::State;
 pub(super) use self::checks::{CHECK, check_values};
@@ -44,7 +45,6 @@ pub use self::report::{
     Advice, CheckResult, ExtraCost, Mitigation, Outcome, Reason, Recommendation, Rejection, Shift, Standing,
 };
 use self::runner::Runner;
-use self::trial::CandidateSearch;
 use super::execute::Work;
 use super::factor::Factor;
 use super::prepare::{Prepared, Study};
@@ -132,7 +132,8 @@ impl Request {
         let mut trial = CandidateSearch::new(offers, runner, criteria, &budget);
         let mut probability = None;
         if standing != Standing::Well && overload.is_none() && !trial.runner.is_stopped() {
-            probability = trial.search(order::by_cause(&trial.offers.all, &trial.runner.configs, &baseline), each)?;
+            probability =
+                trial.search(candidate_order::by_cause(&trial.offers.all, &trial.runner.configs, &baseline), each)?;
         }
         let ranking = trial.rank(&baseline, reported)?;
         Ok(Some(trial.conclude(ranking, (baseline, overload), standing, probability)))

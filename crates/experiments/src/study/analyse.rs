@@ -14,7 +14,7 @@ use sim_core::study::{Comparison, Estimate, Factor, Point, StudyResults, Verdict
 use super::execute::Sample;
 use super::factor::Level;
 use super::plan::Plan;
-use super::summary::{LEVEL, Summary, unpaired};
+use super::recorded_means::{LEVEL, Summary, unpaired};
 
 /// The smallest difference between two percentages that matters, in percentage points.
 const SHARE_MARGIN: f64 = 0.1;

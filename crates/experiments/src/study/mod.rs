@@ -17,18 +17,18 @@ mod design;
 mod execute;
 mod factor;
 pub mod gate;
+mod metric_names;
 mod objectives;
 mod plan;
 mod prepare;
 mod quantity;
+mod recorded_means;
 mod request;
-mod resolve;
 mod schema;
 mod sobol;
 mod store;
-mod summary;
+mod timelines;
 mod tune;
-mod variants;
 
 pub use advise::{
     Advice, Candidates, CheckResult, ExtraCost, INDIFFERENCE, Mitigation, Outcome, Reason, Recommendation, Rejection,
@@ -43,12 +43,12 @@ pub use gameday_analysis::cell::{Cell, CellName, Fingerprint};
 pub use objectives::{Goal, Limit};
 pub use plan::{Plan, PlannedPoint, Repeat};
 pub use prepare::{Prepared, Study};
+pub use recorded_means::Summary;
 pub use request::{MARGIN, Request, Variant};
 pub use schema::{Design, Precision, Replications, WarmUp};
 pub use store::{Claim, ClaimResult, Record, Store, gather, once};
-pub use summary::Summary;
+pub use timelines::variants;
 pub use tune::{Search, Tuned, tune, tune_on};
-pub use variants::variants;
 
 #[doc(hidden)]
 #[deprecated(note = "renamed to `ClaimResult`")]

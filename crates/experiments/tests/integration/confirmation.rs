@@ -1,7 +1,7 @@
 //! Counterfactual confirmation of triggers. The submodules test inferred triggers and release verdicts.
 #![expect(clippy::print_stderr, reason = "the measurements are read with --nocapture")]
 
-mod inferred;
+mod inferred_triggers;
 mod releases;
 
 use std::hash::Hasher;

@@ -4,8 +4,8 @@
 //! Spring Boot's Tomcat, HikariCP and the sample configuration of PHP-FPM. Settings in application code are not seen.
 
 use super::inputs::Kind;
+use super::product_table::unknown;
 use super::settings::{Settings, count};
-use super::table::unknown;
 use crate::origin::Sourced;
 use crate::system::{Capacity, PoolSettings};
 use crate::units;

@@ -3,7 +3,7 @@
 //! Follows the POSIX shell's rules for quotes, comments and separators. Control flow is ignored, so every command is
 //! assumed to run.
 
-use super::table::{Product, glob};
+use super::product_table::{Product, glob};
 use crate::origin::{Origin, Sourced};
 use crate::system::MountedFile;
 

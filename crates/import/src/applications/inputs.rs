@@ -1,7 +1,7 @@
 //! Lists the named values that configure a process: options, variables, URL parameters and keys of mounted files.
 
 use super::command::{Word, base_name, part};
-use super::evidence::Launch;
+use super::product_detection::Launch;
 use crate::origin::Origin;
 use crate::system::MountedFile;
 

@@ -1,26 +1,26 @@
 //! Recognises what each workload runs, from the table in `products.txt`.
 //!
-//! `evidence` finds the product, `settings` looks up its settings among the `inputs` of the process, and `capacity`,
-//! `clients` and `stores` interpret them. `report` accounts for the inputs that no product reads. Images are never
+//! `product_detection` finds the product, `settings` looks up its settings among the `inputs` of the process, and `capacity`,
+//! `clients` and `stores` interpret them. `input_usage` accounts for the inputs that no product reads. Images are never
 //! opened, so a setting in application code or in a file of the image is unknown, and becomes a guess.
 
 mod capacity;
 mod clients;
 mod command;
 mod dockerfile;
-mod evidence;
+mod input_usage;
 mod inputs;
 mod operators;
-mod report;
+mod product_detection;
+mod product_table;
 mod settings;
 mod stores;
-mod table;
 
 use std::collections::BTreeSet;
 
-use self::evidence::Launch;
+use self::input_usage::Report;
 pub(crate) use self::operators::operator_objects;
-use self::report::Report;
+use self::product_detection::Launch;
 use self::settings::Settings;
 pub(crate) use self::stores::external_store;
 use crate::origin::Sourced;
@@ -46,18 +46,18 @@ pub(crate) fn recognise(system: &mut System) {
 
 /// The role of a container that has this image.
 pub(crate) fn role_of_image(image: &str) -> Option<Role> {
-    evidence::product_for_image(image)?.role()
+    product_detection::product_for_image(image)?.role()
 }
 
 /// The role that the name of a workload suggests.
 pub(crate) fn role_of_name(name: &str) -> Option<Role> {
-    evidence::product_for_name(name)?.role()
+    product_detection::product_for_name(name)?.role()
 }
 
 fn application(workload: &Workload, is_job: bool, has_routes: bool, report: &mut Report) -> Application {
     let bare = Program { image: workload.image.clone(), ..Program::default() };
     let launch = Launch::new(workload.process.main().unwrap_or(&bare));
-    let (product, runtime) = evidence::identify(workload, &launch);
+    let (product, runtime) = product_detection::identify(workload, &launch);
     let role = product.as_ref().and_then(|found| Some(Sourced::new(found.product.role()?, found.origin.clone())));
     let is_queue = |trigger: &String| QUEUE_TRIGGERS.iter().any(|part| trigger.contains(part));
     let is_scaled_by_queue = workload.triggers.iter().any(is_queue);

@@ -1,9 +1,9 @@
 //! Looks up a product's settings among the inputs of a process, in the order that `products.txt` gives.
 
 use super::command::{base_name, split};
-use super::evidence::{Launch, Match, is_image};
 use super::inputs::{self, Input, Kind};
-use super::table::{Product, glob, unknown};
+use super::product_detection::{Launch, Match, is_image};
+use super::product_table::{Product, glob, unknown};
 use crate::origin::{Origin, Sourced};
 use crate::system::MountedFile;
 

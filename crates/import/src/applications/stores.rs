@@ -3,9 +3,9 @@
 //! The defaults in `products.txt` are those of PostgreSQL, MySQL, Redis, Memcached and Kafka. Replicas count as a
 //! cluster only if the files configure replication: Kubernetes and Compose copy a container, not its data.
 
-use super::evidence::product_for_name;
+use super::product_detection::product_for_name;
+use super::product_table::{Product, products};
 use super::settings::Settings;
-use super::table::{Product, products};
 use crate::origin::{Origin, Sourced};
 use crate::system::{Engine, ExternalStore, Store, System, Topology};
 

@@ -4,13 +4,13 @@
 //! repository, in a folder that is named like the image.
 
 mod code;
-mod search;
+mod dockerfile_search;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 pub(crate) use self::code::is_auxiliary;
-use self::search::Build;
+use self::dockerfile_search::Build;
 use crate::applications::role_of_image;
 use crate::files::FileSystem;
 use crate::mounts::Mounts;
@@ -22,19 +22,20 @@ pub(crate) fn attach(system: &mut System, repositories: &[String], files: &dyn F
     let programs = system.workloads.iter().flat_map(|workload| &workload.process.containers);
     let has_builds = programs.clone().any(|program| program.dockerfile.is_some());
     let unbuilt = programs.filter(|program| program.dockerfile.is_none() && !program.is_init);
-    let images: BTreeSet<&str> = unbuilt.map(|program| search::repository(&program.image)).collect();
+    let images: BTreeSet<&str> = unbuilt.map(|program| dockerfile_search::repository(&program.image)).collect();
     // Skip official images such as `redis`, which are known products with no owner in their name.
     let is_own = |image: &&str| !image.is_empty() && (image.contains('/') || role_of_image(image).is_none());
     let images: Vec<&str> = images.into_iter().filter(is_own).collect();
     let mut limits = Vec::new();
-    let builds = search::builds(&images, has_builds, repositories, files, &mut limits);
+    let builds = dockerfile_search::builds(&images, has_builds, repositories, files, &mut limits);
     limits.into_iter().for_each(|text| system.note("", text));
 
     let mut code = CodeCache::new();
     let mut notes = Vec::new();
     for workload in &mut system.workloads {
         for program in workload.process.containers.iter_mut().filter(|program| !program.is_init) {
-            let build = builds.get(search::repository(&program.image)).filter(|_| program.dockerfile.is_none());
+            let build =
+                builds.get(dockerfile_search::repository(&program.image)).filter(|_| program.dockerfile.is_none());
             if let Some(build) = build {
                 tracing::debug!(workload = workload.name, file = build.file, "image matched to a build");
                 notes.push((
@@ -45,7 +46,8 @@ pub(crate) fn attach(system: &mut System, repositories: &[String], files: &dyn F
                 notes.extend(skipped.into_iter().map(|text| (workload.name.clone(), text)));
             }
             let file = program.dockerfile.as_ref().and_then(|file| file.origin.location()).map(|at| at.file());
-            let Some(folder) = file.or(build.map(|build| build.file.as_str())).and_then(search::code_folder) else {
+            let Some(folder) = file.or(build.map(|build| build.file.as_str())).and_then(dockerfile_search::code_folder)
+            else {
                 continue;
             };
             let lines = code.entry(folder).or_insert_with_key(|folder| {

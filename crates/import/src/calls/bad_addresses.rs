@@ -3,9 +3,9 @@
 use std::rc::Rc;
 
 use super::evidence::{Mention, Strength, Target};
+use super::guessed_calls::{engine, stores, unused_stores, uses};
 use super::links::{Callee, Node};
-use super::names::Name;
-use super::unknown::{engine, stores, unused_stores, uses};
+use super::setting_names::Name;
 use super::{Survey, addresses};
 
 const UNKNOWN: &str = "no Service in the files has the name in this address, so calls fail unless it exists";

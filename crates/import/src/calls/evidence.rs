@@ -6,7 +6,7 @@ use std::rc::Rc;
 
 use super::addresses::{self, Address};
 use super::hosts::{Host, Hosts};
-use super::names::Name;
+use super::setting_names::Name;
 use crate::applications::role_of_image;
 use crate::origin::{Origin, Sourced};
 use crate::system::{MountedFile, Program, Role, Variable, Workload};

@@ -5,7 +5,7 @@ use std::rc::Rc;
 
 use super::Survey;
 use super::evidence::{Clue, Mention, Strength, Target};
-use super::names::Name;
+use super::setting_names::Name;
 use crate::origin::Origin;
 use crate::system::{Role, Workload};
 

@@ -3,7 +3,7 @@
 //! Configuration rarely declares calls, but a caller needs the address of its dependency:
 //!
 //! ```text
-//! evidence ─▶ shared ─▶ links ─▶ unknown ─▶ shape ─▶ entries ─▶ CallGraph
+//! evidence ─▶ shared_address_lists ─▶ links ─▶ guessed_calls ─▶ graph_pruning ─▶ entry_points ─▶ CallGraph
 //! ```
 //!
 //! An address does not say how often it is used, and one in source code or in a service registry is not seen.
@@ -11,15 +11,15 @@
 
 mod addresses;
 mod bad_addresses;
-mod entries;
+mod entry_points;
 mod evidence;
+mod graph_algorithms;
+mod graph_pruning;
+mod guessed_calls;
 mod hosts;
 mod links;
-mod names;
-mod order;
-mod shape;
-mod shared;
-mod unknown;
+mod setting_names;
+mod shared_address_lists;
 mod workload_index;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -51,15 +51,15 @@ pub(crate) fn infer(system: &mut System, known: &[Known]) {
     list_calls(system, &clues);
 
     let survey = Survey::new(system);
-    shared::mark(&survey, &mut clues);
-    shared::check_against_code(&survey, &mut clues);
-    let unused_addresses = shared::prune(&survey, &mut clues);
+    shared_address_lists::mark(&survey, &mut clues);
+    shared_address_lists::check_against_code(&survey, &mut clues);
+    let unused_addresses = shared_address_lists::prune(&survey, &mut clues);
     let mut nodes = links::nodes(&survey, &clues);
-    unknown::secret_stores(&survey, &mut nodes);
+    guessed_calls::secret_stores(&survey, &mut nodes);
     bad_addresses::unknown_hosts(&survey, &mut nodes);
     bad_addresses::local_stores(&survey, &mut nodes);
-    let unused_stores = unknown::store_callers(&survey, &mut nodes);
-    unknown::gateway_routes(&survey, &mut nodes);
+    let unused_stores = guessed_calls::store_callers(&survey, &mut nodes);
+    guessed_calls::gateway_routes(&survey, &mut nodes);
     let mut entries: Vec<usize> =
         survey.serving().filter(|index| survey.exposure[*index] == Exposure::Public).collect();
     if entries.is_empty() {
@@ -70,15 +70,16 @@ pub(crate) fn infer(system: &mut System, known: &[Known]) {
         entries.extend(survey.serving().filter(is_front));
     }
     entries.sort_by_key(|index| !survey.names[*index].is_front());
-    shape::break_cycles(&survey, &mut nodes, &entries);
-    shape::drop_shortcuts(&survey, &mut nodes);
-    let traffic = entries::traffic(&survey, &nodes, &clues);
-    let periods = shape::sampling(&survey, &nodes, &traffic.iter().map(|(index, _)| *index).collect::<Vec<_>>());
+    graph_pruning::break_cycles(&survey, &mut nodes, &entries);
+    graph_pruning::drop_shortcuts(&survey, &mut nodes);
+    let traffic = entry_points::traffic(&survey, &nodes, &clues);
+    let periods =
+        graph_pruning::sampling(&survey, &nodes, &traffic.iter().map(|(index, _)| *index).collect::<Vec<_>>());
 
     let name = |index: usize| survey.workload(index).name.clone();
     let stream =
         |(index, arrival)| EntryPoint { workload: name(index), front: survey.front(index).to_owned(), arrival };
-    let order = order::topological(&shape::successors(&nodes)).into_iter().map(name).collect();
+    let order = graph_algorithms::topological(&graph_pruning::successors(&nodes)).into_iter().map(name).collect();
     let graph = CallGraph { order, traffic: traffic.into_iter().map(stream).collect(), ..CallGraph::default() };
     for (index, node) in nodes.iter_mut().enumerate() {
         node.remarks.extend(remark(&survey, index, unused_addresses[index]));

@@ -6,8 +6,8 @@
 mod fields;
 mod lines;
 mod objects;
+mod rendered_attribution;
 mod revert;
-mod settings;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
@@ -111,7 +111,7 @@ impl<'a> Comparison<'a> {
             change.position = Position::new(&change.position.file, change.position.line.unwrap_or(0), renderings);
             change.end_line = change.end_line.filter(|_| change.position.rendered_line.is_none());
         }
-        settings::attribute(&mut changes, base, head);
+        rendered_attribution::attribute(&mut changes, base, head);
         Comparison { base, head, documents, changes, edits }
     }
 

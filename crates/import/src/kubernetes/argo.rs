@@ -2,8 +2,8 @@
 //!
 //! Source: Argo Rollouts 1.10. Experiments, header routes, mirror routes and plug-ins are reported.
 
-use super::analysis::analysis;
-use super::settings::{OrDefault, count, from, only, unmodelled};
+use super::argo_analysis::analysis;
+use super::field_values::{OrDefault, count, from, only, unmodelled};
 use super::strategy::bounds;
 use crate::Reading;
 use crate::origin::Sourced;

@@ -6,8 +6,8 @@
 mod network;
 
 use super::Object;
+use super::field_values::choice;
 use super::selectors::{equal, expressions, labels};
-use super::settings::choice;
 use crate::Reading;
 use crate::system::{Disruption, Experiment, Injection, Selection};
 use crate::yaml::{Node, ParseError};

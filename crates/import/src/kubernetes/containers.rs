@@ -5,12 +5,12 @@
 
 use std::collections::BTreeMap;
 
+use super::field_values::choice;
 use super::probes::{Script, hooks, probes};
-use super::settings::choice;
 use super::{KNATIVE_SERVICE, resources};
 use crate::Reading;
-use crate::connections::is_multiplexed;
 use crate::origin::Origins;
+use crate::port_protocols::is_multiplexed;
 use crate::system::{Container, ContainerRole, Member, System, Workload};
 use crate::yaml::{Node, ParseError};
 

@@ -2,7 +2,7 @@
 //!
 //! Source: Flagger 1.44. Of its metrics, the two built-in ones are modelled. Webhooks are reported.
 
-use super::settings::{OrDefault, count, from, number, only, unmodelled};
+use super::field_values::{OrDefault, count, from, number, only, unmodelled};
 use super::workload::{MissingTarget, target};
 use super::{Object, expose};
 use crate::Reading;
@@ -39,7 +39,7 @@ pub(super) fn canary(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(
     }
     let mut origins = Origins::default();
     let strategy = progressive(analysis, &mut origins)?;
-    let deadline = super::settings::seconds(spec.key("progressDeadlineSeconds"), from(1.0))?;
+    let deadline = super::field_values::seconds(spec.key("progressDeadlineSeconds"), from(1.0))?;
     let promotion = count(analysis.key("stepWeightPromotion"), 0.0..=100.0)?;
     let is_matched = !analysis.key("match").items()?.is_empty();
     let workload = &mut reading.system.workloads[position];

@@ -4,7 +4,7 @@
 //! name. An autoscaler without a metric that can be imported still keeps its minimum.
 
 use super::Object;
-use super::settings::{KUBERNETES, OrDefault, choice, count, from, seconds};
+use super::field_values::{KUBERNETES, OrDefault, choice, count, from, seconds};
 use super::workload::{MissingTarget, REPLICAS_MAX, target};
 use crate::Reading;
 use crate::origin::{Origin, Origins, Sourced};

@@ -4,8 +4,8 @@
 //! text. Other triggers, `fallback` and `scalingModifiers` are reported.
 
 use super::Object;
+use super::field_values::{OrDefault, choice, count, from, number, only, seconds, unmodelled};
 use super::hpa::{add, average, behavior, percent, target_name, utilization};
-use super::settings::{OrDefault, choice, count, from, number, only, seconds, unmodelled};
 use super::workload::REPLICAS_MAX;
 use crate::Reading;
 use crate::origin::Sourced;

@@ -3,12 +3,12 @@
 //! Objects refer to each other by label and by name, so their kinds are read in stages. Defaults are those of the API
 //! server. An object with an error is reported, and the others are still read.
 
-mod access;
-mod analysis;
 mod argo;
-mod budget;
+mod argo_analysis;
 mod chaos_mesh;
 mod containers;
+mod disruption_budget;
+mod field_values;
 mod flagger;
 mod gateway;
 mod hpa;
@@ -26,7 +26,7 @@ mod process;
 mod resources;
 mod selectors;
 mod service;
-mod settings;
+mod service_access;
 mod stateful;
 mod strategy;
 mod unmodelled;
@@ -53,7 +53,7 @@ pub(crate) struct State {
     claims: stateful::Claims,
     priority_classes: placement::PriorityClasses,
     limit_ranges: resources::LimitRanges,
-    templates: analysis::Templates,
+    templates: argo_analysis::Templates,
     knative: knative::Defaults,
     machines: Vec<nodes::Machine>,
     blueprints: Vec<nodes::Blueprint>,
@@ -77,7 +77,7 @@ const SETTINGS: &[Kinds] = &[
     (CORE, &["ConfigMap"], knative::defaults),
     TEMPLATES,
 ];
-const TEMPLATES: Kinds = (&["argoproj.io"], &["AnalysisTemplate", "ClusterAnalysisTemplate"], analysis::template);
+const TEMPLATES: Kinds = (&["argoproj.io"], &["AnalysisTemplate", "ClusterAnalysisTemplate"], argo_analysis::template);
 
 const WORKLOADS: &[Kinds] = &[
     // Operator resources need no reader: they have already been expanded into the objects that their operators create.
@@ -104,7 +104,7 @@ const SCALING: &[Kinds] = &[
 
 /// The kinds that protect, monitor and test workloads.
 const OPERATION: &[Kinds] = &[
-    (&["policy"], &["PodDisruptionBudget"], budget::budget),
+    (&["policy"], &["PodDisruptionBudget"], disruption_budget::budget),
     (&["chaos-mesh.org"], &["PodChaos", "NetworkChaos", "StressChaos", "Schedule", "Workflow"], chaos_mesh::experiment),
     (&["monitoring.coreos.com"], &["PrometheusRule"], |object, reading| {
         crate::rules::groups(object.node.at("spec.groups"), &mut reading.system)
@@ -164,7 +164,7 @@ fn report_if_unmodelled(object: &Object<'_>, reading: &mut Reading<'_>) {
     }
     *reading.system.ignored_kinds.entry(object.kind().to_owned()).or_default() += 1;
     if is_among(object, &TEMPLATES) {
-        analysis::close(object, reading);
+        argo_analysis::close(object, reading);
     }
     let mut own = [WORKLOADS, SCALING, OPERATION].into_iter().flatten();
     // Detect a supported kind in an unexpected API group. Exclude Chaos Mesh's kinds, because other products also have

@@ -6,8 +6,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use super::field_values::{choice, count, from, only, unmodelled};
 use super::selectors::{expressions, selector};
-use super::settings::{choice, count, from, only, unmodelled};
 use super::{Object, labels};
 use crate::Reading;
 use crate::origin::Sourced;

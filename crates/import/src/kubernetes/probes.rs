@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use super::settings::{KUBERNETES, OrDefault, from, seconds, unmodelled};
+use super::field_values::{KUBERNETES, OrDefault, from, seconds, unmodelled};
 use crate::origin::{Origins, Sourced};
 use crate::system::{Probe, ProbeDetails, is_side_port};
 use crate::yaml::{Node, ParseError};

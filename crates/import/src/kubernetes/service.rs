@@ -1,6 +1,6 @@
 //! Reads a Service: the workloads that it selects, and its ports.
 
-use super::{Object, access, expose, labels};
+use super::{Object, expose, labels, service_access};
 use crate::Reading;
 use crate::calls::Known;
 use crate::system::{Port, Service};
@@ -45,7 +45,7 @@ pub(super) fn service(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<
     let host = object.node.at("metadata.name").text_or("");
     reading.known.push(Known { host, namespace, service: name.clone() });
     let mut service = Service { name, kind, workloads, ports, ..Service::default() };
-    service.access = access::access(object, &service, system)?;
+    service.access = service_access::access(object, &service, system)?;
     system.add_service(service);
     Ok(())
 }

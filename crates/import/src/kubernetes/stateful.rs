@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 
 use super::Object;
-use super::settings::{choice, only};
+use super::field_values::{choice, only};
 use crate::Reading;
 use crate::origin::{Origin, Sourced};
 use crate::system::{Reach, Sharing, Stateful, Volume, Workload, namespaces_match};

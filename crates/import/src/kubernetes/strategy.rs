@@ -2,7 +2,7 @@
 //!
 //! Sources: Kubernetes 1.33 (`apps/v1`) and OpenShift's `DeploymentConfig`.
 
-use super::settings::{KUBERNETES, OrDefault, amount, choice, from, seconds};
+use super::field_values::{KUBERNETES, OrDefault, amount, choice, from, seconds};
 use crate::Reading;
 use crate::origin::Origins;
 use crate::system::{Strategy, Workload, is_zero};

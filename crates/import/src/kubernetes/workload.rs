@@ -4,7 +4,7 @@
 //! completion, are one-shot work: they are reported, and get no traffic.
 
 use super::containers::members;
-use super::settings::{KUBERNETES, OrDefault, count, only, unmodelled};
+use super::field_values::{KUBERNETES, OrDefault, count, only, unmodelled};
 use super::{Object, labels, placement, strategy};
 use crate::Reading;
 use crate::ledger::Omission;

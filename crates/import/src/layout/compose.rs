@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use super::Disk;
-use super::contents::{is_application, role};
+use super::application_names::{is_application, role};
 use super::paths::{environment_name, environment_of_file, file_name, is_for_tests, join, parent, real};
 use super::project::{Kind, Part, Project, Role};
 use super::walk::Found;

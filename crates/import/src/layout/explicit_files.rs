@@ -4,7 +4,7 @@
 use std::path::Path;
 
 use super::paths::{file_name, join, parent, quoted, real, shown};
-use super::{Inputs, Request, SkipKind, Skipped, choose, compose, failure, helm, kustomize};
+use super::{Inputs, Request, SkipKind, Skipped, compose, failure, helm, kustomize, project_selection};
 use crate::format::{Format, detect};
 use crate::{File, ImportError};
 
@@ -25,7 +25,7 @@ pub(super) fn file(file: File, request: &Request, inputs: &mut Inputs) -> Result
     tracing::debug!(?path, format = format.name(), is_export, "format detected");
     match (format, chart) {
         (Format::Chart | Format::Kustomization, _) if is_on_disk => {
-            return choose::folder(&join(parent(path), "."), request, inputs);
+            return project_selection::folder(&join(parent(path), "."), request, inputs);
         }
         (format, Some(chart)) if in_templates(&chart) && !matches!(format, Format::Manifests(_)) => {
             return instead("a template of a Helm chart", quoted(&chart));

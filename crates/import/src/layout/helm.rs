@@ -8,16 +8,16 @@ use std::ffi::OsString;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use super::contents::{Applications, is_application, role};
+use super::application_names::{Applications, is_application, role};
 use super::disk::DiskError;
-use super::message::Vocabulary;
+use super::error_redaction::Vocabulary;
 use super::paths::{environment_name, file_name, is_within, join, parent, quoted, real, shown};
 use super::project::{Kind, Part, Project, Role};
 use super::source_map::Rendered;
 use super::temporary::PrivateFolder;
 use super::tool::{Tool, ToolError};
 use super::walk::Found;
-use super::{Disk, Request, schema};
+use super::{Disk, Request, values_schema};
 use crate::format::{CHART, Format};
 use crate::outline::{Outline, outline};
 use crate::yaml;
@@ -321,7 +321,7 @@ fn schema_option(
     request: &Request,
 ) -> Result<Option<&'static str>, HelmError> {
     const OPTION: &str = "--skip-schema-validation";
-    let Some(file) = schema::may_download(files, &request.disk) else { return Ok(None) };
+    let Some(file) = values_schema::may_download(files, &request.disk) else { return Ok(None) };
     match helm.run(&["template".into(), OPTION.into(), "--help".into()], request.timeout, &Vocabulary::new) {
         Ok(_) => Ok(Some(OPTION)),
         Err(_) => Err(HelmError::RemoteSchema { file: file_name(file).to_owned(), command: import_command.to_owned() }),

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
-use super::message::Vocabulary;
+use super::error_redaction::Vocabulary;
 use super::paths::{Stage, is_within, join, parent, quoted, real, shown, stage};
 use super::project::{Kind, Part, Project, Role};
 use super::source_map::Rendered;

@@ -17,23 +17,23 @@
 //! # Ok::<(), import::ImportError>(())
 //! ```
 
-mod choose;
+mod application_names;
 mod compose;
-mod contents;
 mod disk;
+mod error_redaction;
 mod explicit_files;
 mod helm;
 mod kustomize;
 mod manifests;
-mod message;
 mod paths;
 mod project;
+mod project_selection;
 mod repository;
-mod schema;
 mod snapshot;
 mod source_map;
 mod temporary;
 mod tool;
+mod values_schema;
 mod walk;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -318,7 +318,7 @@ fn gather(request: &mut Request) -> Result<(Inputs, Vec<File>), ImportError> {
         let file = match &mut request.inputs[index] {
             Input::Text(file) => File { name: file.name.clone(), text: std::mem::take(&mut file.text) },
             Input::Path(path) if path.is_dir() => {
-                choose::folder(&join(path, "."), request, &mut inputs)?;
+                project_selection::folder(&join(path, "."), request, &mut inputs)?;
                 continue;
             }
             Input::Path(path) => {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use super::contents::{Applications, is_application, role};
+use super::application_names::{Applications, is_application, role};
 use super::paths::{Position, quoted};
 use crate::outline::Object;
 

@@ -10,7 +10,7 @@ use super::disk::DiskError;
 use super::paths::{Stage, environment_of_file, file_name, is_within, parent, quoted, real, shown, stage};
 use super::project::{Kind, Part, Project, Role};
 use super::walk::{Found, walk};
-use super::{Alternative, Disk, SkipKind, Skipped, compose, contents, helm, kustomize, manifests};
+use super::{Alternative, Disk, SkipKind, Skipped, application_names, compose, helm, kustomize, manifests};
 use crate::format::Format;
 use crate::{Location, Omission};
 
@@ -70,7 +70,7 @@ impl Repository {
             projects.push(Project::new(Kind::Rules, Vec::new(), &file.position));
         }
         let is_monitoring =
-            |part: &Part| contents::is_monitoring(part.path().strip_prefix(root).unwrap_or(part.path()));
+            |part: &Part| application_names::is_monitoring(part.path().strip_prefix(root).unwrap_or(part.path()));
         for project in projects.iter_mut().filter(|project| project.parts.iter().all(is_monitoring)) {
             project.applications = Default::default();
         }
@@ -90,7 +90,7 @@ impl Repository {
             rendered,
             counts,
             most_applications,
-            title: contents::title(root, disk),
+            title: application_names::title(root, disk),
         };
         projects.order_by_key(|project| {
             (repository.rank(project), Reverse((project.applications.count, project.workloads)))

@@ -8,7 +8,7 @@ use std::sync::mpsc;
 use std::time::Duration;
 use std::{env, thread};
 
-use super::message::Vocabulary;
+use super::error_redaction::Vocabulary;
 
 /// A path that is an empty file on every platform.
 const NOWHERE: &str = if cfg!(windows) { "NUL" } else { "/dev/null" };

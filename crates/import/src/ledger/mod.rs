@@ -3,16 +3,16 @@
 //! Reading a setting is not enough. The ledger keeps it open until a value of the written scenario cites its origin,
 //! so a setting that is lost between a reader and the writer is reported like one that was never read.
 
-mod classes;
-mod display;
+mod field_severity;
+mod redaction;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use serde::Serialize;
 
-use self::classes::{Class, Classes};
-pub(crate) use self::display::node as shown_value;
+use self::field_severity::{Class, Classes};
+pub(crate) use self::redaction::node as shown_value;
 use crate::origin::{Location, Origin};
 use crate::yaml::{Node, Use, Value, shown_key};
 
@@ -56,8 +56,8 @@ impl Omission {
 
     /// Attaches the field's value from a non-YAML file, redacting any word that could be a secret.
     pub(crate) fn value(self, text: &str) -> Omission {
-        let words: Vec<&str> = text.split_whitespace().map(|word| display::word(word, &self.field)).collect();
-        Omission { value: words.iter().any(|word| *word != display::HIDDEN).then(|| words.join(" ")), ..self }
+        let words: Vec<&str> = text.split_whitespace().map(|word| redaction::word(word, &self.field)).collect();
+        Omission { value: words.iter().any(|word| *word != redaction::HIDDEN).then(|| words.join(" ")), ..self }
     }
 
     pub(crate) fn reason(self, reason: impl Into<String>) -> Omission {
@@ -224,7 +224,7 @@ impl Ledger {
 
 fn describe((kind, name): (&str, &str), path: &str, node: &Node) -> Omission {
     Omission {
-        value: display::node(node, path).filter(|_| kind != "Secret"),
+        value: redaction::node(node, path).filter(|_| kind != "Secret"),
         reason: node.reason().map(str::to_owned),
         ..Omission::new(node.location.clone(), kind, name, path)
     }

@@ -8,9 +8,9 @@ use regex_lite::Regex;
 /// The layers of modules, lowest first. A module may import only modules listed before it, and the scenario writer may
 /// import no other layer than [`BASE`].
 const ORDER: [&str; 5] = [BASE, INFERENCE, READERS, WRITER, DRIVERS];
-const BASE: &str = "origin units files misspelt yaml ledger system connections build_variables mounts";
+const BASE: &str = "origin units files misspelt yaml ledger system port_protocols build_variables mounts";
 const INFERENCE: &str = "applications builds calls listeners";
-const READERS: &str = "reading rules proxy kubernetes compose nginx haproxy outline format";
+const READERS: &str = "reader_state rules proxy kubernetes compose nginx haproxy outline format";
 const WRITER: &str = "ron draft scenario";
 const DRIVERS: &str = "pipeline layout summary changes tests lib";
 
@@ -21,7 +21,7 @@ fn position(module: &str) -> Option<usize> {
 fn may_import(from: &str, to: &str) -> bool {
     let is_in = |layer: &str, module: &str| layer.split(' ').any(|name| name == module);
     // Allow one exception: the readers' shared state contains the Kubernetes reader's state.
-    let is_ordered = position(to) <= position(from) || (from, to) == ("reading", "kubernetes");
+    let is_ordered = position(to) <= position(from) || (from, to) == ("reader_state", "kubernetes");
     let is_input_stage = is_in(INFERENCE, to) || is_in(READERS, to);
     is_ordered && !(is_in(WRITER, from) && is_input_stage)
 }
@@ -30,7 +30,7 @@ fn may_import(from: &str, to: &str) -> bool {
 fn module_of(name: &str) -> &str {
     match name {
         "System" => "system",
-        "Reading" => "reading",
+        "Reading" => "reader_state",
         "Draft" => "draft",
         "read" | "read_with" => "pipeline",
         _ => name,

@@ -6,7 +6,7 @@
 
 use serde_json::Value;
 
-use super::types::{self, Types, about, base_name, is_optional, json_type, referenced};
+use super::schema_reader::{self, Types, about, base_name, is_optional, json_type, referenced};
 use super::{OPERATOR_ACTION, all_types};
 
 /// Each topic with its root types, by their names in the schema.
@@ -214,7 +214,10 @@ impl<'a> Reader<'a> {
         self.types.fields(schema).unwrap_or_default().into_iter().map(field).collect()
     }
 
-    fn variant(&self, &types::Variant { name, about: ref comment, content }: &types::Variant<'a>) -> Variant {
+    fn variant(
+        &self,
+        &schema_reader::Variant { name, about: ref comment, content }: &schema_reader::Variant<'a>,
+    ) -> Variant {
         let mut variant = Variant {
             name: name.to_owned(),
             description: Description::new(comment),

@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use super::definitions::{self, Definition, Description, Field};
-use super::types::{Types, about, base_name};
+use super::schema_reader::{Types, about, base_name};
 use super::{Choice, OPERATOR_ACTION, Setting, all_types, choices};
 
 /// Names that users know from other tools, with the types that correspond to them.

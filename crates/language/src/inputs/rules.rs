@@ -6,7 +6,7 @@ use monitoring::promql::Settings;
 use monitoring::rules::{self, Problem, Rules};
 use sim_core::order::Order;
 
-use crate::files::DataFiles;
+use crate::data_files::DataFiles;
 use crate::trace;
 
 /// The maximum number of problems listed per file.

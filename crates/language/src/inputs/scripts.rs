@@ -7,7 +7,7 @@ use models::script::Script;
 use scripting::Text;
 
 use super::Inputs;
-use crate::files::DataFiles;
+use crate::data_files::DataFiles;
 use crate::schema::{Scenario, Step, walk};
 use crate::trace;
 

@@ -11,7 +11,7 @@ use monitoring::promql::{NoSeries, Selector};
 use super::catalogue::{Need, Source};
 use super::labels::{Label, Value};
 use super::names::{ServiceNames, node_name};
-use super::{Exports, Metric, Part, demand};
+use super::{Exports, Metric, Part, queried_series};
 use crate::schema::Scenario;
 
 /// How many pod and node names beyond the initial count are tested against a regular expression.
@@ -153,7 +153,7 @@ impl Exports {
                 let label = labels.iter().find(|label| label.name == matcher.label);
                 let is_bound = part == Part::Buckets && matcher.label == "le";
                 let is_met = match label {
-                    _ if is_bound => demand::has_bound(metric, matcher),
+                    _ if is_bound => queried_series::has_bound(metric, matcher),
                     Some(label) => self.can_satisfy(metric, service, label, matcher),
                     None => matcher.matches(""),
                 };

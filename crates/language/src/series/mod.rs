@@ -11,20 +11,20 @@
 
 mod catalogue;
 mod coverage;
-mod demand;
 mod labeller;
 mod labels;
 mod names;
+mod queried_series;
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
 pub use self::catalogue::Source;
 use self::catalogue::{Family, GROUPS, Group};
-pub use self::demand::{Demand, Output};
 pub use self::labeller::Labeller;
 use self::labels::Label;
 pub use self::names::{ServiceNames, label_name, node_name};
+pub use self::queried_series::{Demand, Output};
 use crate::layout::Layout;
 use crate::schema::{Scenario, SeriesMapping};
 

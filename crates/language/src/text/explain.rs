@@ -12,7 +12,7 @@ use ron::Error;
 
 use super::parse::{Failure, Variants};
 use super::quantity::is_quantity;
-use super::repair::{CONSTANT, Repair, Repairs, expects_identifier};
+use super::shorthand_expansion::{CONSTANT, Repair, Repairs, expects_identifier};
 
 /// Explains a deserializer failure. `known` lists the variants that would have been valid at that position.
 pub(crate) fn explain(repairs: &Repairs<'_>, failure: &Failure, known: Option<Variants>) -> Problem {

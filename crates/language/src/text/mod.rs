@@ -5,10 +5,10 @@
 //! the target type.
 
 mod explain;
-mod marker;
+mod format_version;
 mod parse;
 mod quantity;
-mod repair;
+mod shorthand_expansion;
 mod write;
 
 #[cfg(test)]

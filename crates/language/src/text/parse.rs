@@ -15,8 +15,8 @@ use ron::{Deserializer, Error, Options};
 use serde::de::DeserializeOwned;
 
 use super::explain::explain;
-use super::marker;
-use super::repair::{CONSTANT, Repairs, expects_identifier};
+use super::format_version;
+use super::shorthand_expansion::{CONSTANT, Repairs, expects_identifier};
 
 /// The deserializer's recursion limit. It is a multiple of the bracket nesting limit, because each bracket recurses for
 /// the value, option, variant and content.
@@ -59,7 +59,8 @@ fn parse_with<T>(source: &Source, read: fn(&mut Deserializer<'_>) -> Result<T, R
 
 fn repair_and_read(source: &Source, typed: Reader<'_>) -> Result<(), Diagnostic> {
     let outline = Outline::parse(source.text()).map_err(|problem| Diagnostic::locate(&problem, source, None))?;
-    let marker = marker::find(&outline).map_err(|problem| Diagnostic::locate(&problem, source, Some(&outline)))?;
+    let marker =
+        format_version::find(&outline).map_err(|problem| Diagnostic::locate(&problem, source, Some(&outline)))?;
     if let Some(marker) = marker {
         return repair_and_read(&source.blanked(marker), typed);
     }

@@ -4,8 +4,8 @@ use models::traffic::CountTrace;
 use sim_core::{SimDuration, Time};
 
 use super::rows::{Rows, is_same};
-use super::{FileError, REQUESTS_MAX, UNITS, cells, check_order, time};
-use crate::files::DataFiles;
+use super::{FileError, REQUESTS_MAX, UNITS, check_order, csv_cells, time};
+use crate::data_files::DataFiles;
 
 /// The column names that are recognised as holding dates.
 const DATE_COLUMNS: [&str; 4] = ["time", "timestamp", "date", "datetime"];
@@ -84,7 +84,7 @@ fn date_interval(rows: &mut Rows, index: usize) -> Result<SimDuration, FileError
         let mut first = None;
         interval(rows, &mut |rows| {
             let text = rows.quote(rows.cell(index));
-            let nanos = cells::timestamp(rows.cell(index), is_day_first).ok_or_else(|| {
+            let nanos = csv_cells::timestamp(rows.cell(index), is_day_first).ok_or_else(|| {
                 rows.row_error(format!(
                     "{text:?} is not a date such as 2026-01-05 10:00:00, or a Unix time; for elapsed time, name the \
                      column t_s, t_ms, t_us or t_ns"
@@ -108,7 +108,7 @@ fn date_interval(rows: &mut Rows, index: usize) -> Result<SimDuration, FileError
 /// The period of a column's rates, in seconds. `None` if the values are counts per interval.
 fn period(rows: &mut Rows, index: usize, has_dates: bool) -> Result<Option<f64>, FileError> {
     let name = rows.header[index].to_ascii_lowercase();
-    let mut period = cells::period(&name);
+    let mut period = csv_cells::period(&name);
     let mut is_whole = true;
     if !has_dates {
         return Ok(period);
@@ -135,7 +135,7 @@ fn period(rows: &mut Rows, index: usize, has_dates: bool) -> Result<Option<f64>,
 /// seconds.
 fn value(rows: &Rows, index: usize) -> Result<(f64, Option<f64>), FileError> {
     let (number, unit) = rows.quantity(index, "count")?;
-    let (factor, period) = cells::unit(unit).ok_or_else(|| rows.not_a_number(index))?;
+    let (factor, period) = csv_cells::unit(unit).ok_or_else(|| rows.not_a_number(index))?;
     Ok((number * factor, period))
 }
 

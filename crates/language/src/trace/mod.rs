@@ -6,8 +6,8 @@
 //! A scenario may be untrusted and its diagnostics may appear in CI logs, so errors never quote a file outside the
 //! scenario's folder.
 
-mod cells;
 mod counts;
+mod csv_cells;
 mod rows;
 
 use std::io::{self, Read};
@@ -17,7 +17,7 @@ use sim_core::{SimDuration, Time};
 
 pub(crate) use self::counts::read_counts;
 use self::rows::{Rows, is_same};
-use crate::files::DataFiles;
+use crate::data_files::DataFiles;
 
 /// The size limit for a text file, such as a rule file, in bytes.
 const TEXT_MAX: u64 = 1 << 24;

@@ -8,9 +8,9 @@ use std::sync::Arc;
 
 use csv::{Reader, StringRecord};
 
-use super::cells::{self, Decimal, NotNumber};
+use super::csv_cells::{self, Decimal, NotNumber};
 use super::{FileError, REQUESTS_MAX, open};
-use crate::files::DataFiles;
+use crate::data_files::DataFiles;
 
 /// The largest recording that is read, in bytes: 256 MiB. In memory it may take four times as much.
 const SIZE_MAX: u64 = 1 << 28;
@@ -173,7 +173,7 @@ impl Rows {
         let cell = self.cell(index);
         let text = self.quote(self.cell(index));
         let plain = cell.parse().ok().filter(|number: &f64| number.is_finite() && self.decimal == Decimal::Point);
-        match plain.map_or_else(|| cells::number(cell, self.decimal), |number| Ok((number, ""))) {
+        match plain.map_or_else(|| csv_cells::number(cell, self.decimal), |number| Ok((number, ""))) {
             Ok((number, _)) if number < 0.0 => Err(self.row_error(format!("the {what} {text} is negative"))),
             Ok(quantity) => Ok(quantity),
             Err(NotNumber::Text) => Err(self.not_a_number(index)),

@@ -4,7 +4,7 @@
 use models::traffic::Profile;
 use sim_core::{SimDuration, Time};
 
-use super::analyses::rounded;
+use super::rollout_analyses::rounded;
 use crate::schema::{Calibration, CalibrationUnknown, CalibrationVerdict, Scenario, Workload};
 use crate::text::{Code, Problem};
 

@@ -16,9 +16,9 @@ use indexmap::IndexSet;
 use models::traffic::Arrivals;
 use sim_core::{Distribution, SimDuration, Time};
 
-use super::analyses::rounded;
 use super::cycles::{Endpoint, calls};
 use super::poll_loops;
+use super::rollout_analyses::rounded;
 use super::targets::replicas_max;
 use crate::inputs::Inputs;
 use crate::schema::{Call, Scenario, Service, Step, Way, Workload};

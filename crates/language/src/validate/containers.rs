@@ -8,7 +8,7 @@ use models::scale::hpa::measure::Resource;
 use sim_core::{Bytes, Cores, Ratio};
 
 use super::Check;
-use super::analyses::rounded;
+use super::rollout_analyses::rounded;
 use super::targets::replicas_max;
 use crate::inputs::Inputs;
 use crate::schema::{PodContainer, Scenario, Service, Target};

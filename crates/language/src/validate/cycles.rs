@@ -60,7 +60,7 @@ pub fn deadlocks(scenario: &Scenario) -> Vec<Problem> {
         Problem::new(Code::StartOrder, format!("services.{}.pod.{field}", key(names[0])), message)
             .help("if all of them are down at once, none can restart; remove one of these `needs`")
     };
-    (0..services.len()).filter_map(cycle_from).map(problem).chain(super::nesting::warnings(scenario)).collect()
+    (0..services.len()).filter_map(cycle_from).map(problem).chain(super::nested_pool_use::warnings(scenario)).collect()
 }
 
 /// Whether any endpoint of service `from` calls service `to`. False if either name is unknown.

@@ -7,8 +7,6 @@
 
 mod actions;
 mod alerts;
-mod analyses;
-mod budgets;
 mod calibration;
 mod capacity;
 mod caveats;
@@ -17,18 +15,21 @@ mod components;
 mod connections;
 mod containers;
 mod cycles;
+mod disruption_budgets;
 mod expect;
 mod faults;
 mod gitops;
-mod ineffective;
+mod ineffective_faults;
+mod memory_limits;
 mod millicores;
 mod monitoring;
-mod nesting;
+mod nested_pool_use;
 mod nodes;
 mod pipelines;
 mod poll_loops;
 mod recorded_work;
 mod releases;
+mod rollout_analyses;
 mod routing;
 mod run;
 mod scaling;
@@ -36,7 +37,6 @@ mod search;
 mod series;
 mod services;
 mod shard_sizes;
-mod sizes;
 mod stateful;
 mod statuses;
 mod steps;
@@ -51,17 +51,17 @@ use std::cell::OnceCell;
 use std::collections::BTreeSet;
 
 pub use alerts::unmeasured;
-pub use budgets::strict_budgets;
 pub use calibration::{calibration_caveats, failed_calibration, load_factor};
 pub use capacity::overloads;
 pub use caveats::{RECORDED_INJECTIONS_MAX, assumed_holds, caveats, ignored_weights, not_modelled};
 pub use connections::connection_hazards;
 pub use containers::undeclared_egress;
 pub use cycles::deadlocks;
+pub use disruption_budgets::strict_budgets;
 pub use gitops::unapplied_releases;
 use indexmap::IndexMap;
-pub use ineffective::ineffective_faults;
-pub use nesting::{NestedUse, nested_use};
+pub use ineffective_faults::ineffective_faults;
+pub use nested_pool_use::{NestedUse, nested_use};
 pub use routing::blocked_ejections;
 pub use shard_sizes::unreliable_sizes;
 use sim_core::dist::Distribution;
@@ -108,7 +108,7 @@ pub fn validate(scenario: &Scenario, inputs: &Inputs) -> Vec<Problem> {
     }
     check.expectations();
     check.task();
-    sizes::truncated(check.problems)
+    memory_limits::truncated(check.problems)
 }
 
 /// Whether each of the `faults` of `scenario` is valid. Nothing else is checked.

@@ -7,8 +7,8 @@ use std::collections::BTreeSet;
 
 use models::component::{Component, Stream};
 
-use super::analyses::rounded;
 use super::cycles::Endpoint;
+use super::rollout_analyses::rounded;
 use super::targets::replicas_max;
 use crate::schema::{Scenario, Service};
 use crate::text::{Code, Problem, key};

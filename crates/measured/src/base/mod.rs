@@ -4,8 +4,8 @@
 //! line is marked `// guess` or `// measured:`.
 
 mod endpoints;
-mod marks;
 mod names;
+mod shared_line_markers;
 
 use std::ops::Range;
 
@@ -14,8 +14,8 @@ use language::text::{Diagnostics, GUESS, Outline, Source, key};
 use models::component::Component;
 
 pub(crate) use self::endpoints::{BaseEndpoint, Role, Site};
-use self::marks::SharedLines;
 pub(crate) use self::names::{Names, is_anonymous, words};
+use self::shared_line_markers::SharedLines;
 
 /// The start of the comment that gives the source of a measured value.
 pub(crate) const MEASURED: &str = "// measured: ";

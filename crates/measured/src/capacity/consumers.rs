@@ -3,11 +3,11 @@
 use models::component::Component;
 
 use super::Subject;
-use super::overlap::Overlap;
+use super::concurrency_limits::Overlap;
 use crate::base::{Base, component_path, service_path};
+use crate::formatting::count;
 use crate::model::{Mark, Model};
 use crate::normalise::{Cause, Request};
-use crate::units::count;
 
 pub(super) fn infer(subject: &Subject<'_>, base: &Base<'_>, model: &mut Model) {
     let is_message = |request: &Request| matches!(request.source, Cause::Message(_));

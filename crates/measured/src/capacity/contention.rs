@@ -5,13 +5,13 @@ use std::collections::BTreeMap;
 use telemetry::traces::{Protocol, StoreKind};
 
 use super::Subject;
-use super::overlap::{Group, Overlap};
-use super::slowdown::{Serialisation, overlap_freely};
+use super::concurrency_limits::{Group, Overlap};
+use super::lock_detection::{Serialisation, overlap_freely};
 use crate::base::Base;
+use crate::distribution_fit::Shape;
+use crate::formatting::{count, significant};
 use crate::model::{Cpu, Lock, Model};
 use crate::samples::{mean, sorted};
-use crate::shape::Shape;
-use crate::units::{count, significant};
 
 /// A service is CPU-bound if its CPU usage exceeds this fraction of its busy time.
 const CPU_BOUND_SHARE: f64 = 0.5;

@@ -4,24 +4,24 @@
 //! These limits normally come from configuration. The number of concurrent spans gives a lower bound on each limit, and
 //! reveals a limit that was reached during the recording.
 
+mod concurrency_limits;
 mod consumers;
 mod contention;
-mod overlap;
+mod lock_detection;
 mod pools;
 mod processes;
-mod slowdown;
 mod workers;
 
 use telemetry::ServiceName;
 use telemetry::metrics::CpuUsage;
 
-use self::overlap::{Group, Period};
+use self::concurrency_limits::{Group, Period};
 use crate::base::Base;
+use crate::distribution_fit::Shape;
+use crate::formatting::{count, listed};
 use crate::model::{Body, Cpu, Model, OwnTime};
 use crate::normalise::Request;
-use crate::shape::Shape;
 use crate::structure::{Timeline, Traced};
-use crate::units::{count, listed};
 
 /// Missing server spans are reported only if a service lacks at least this many.
 const MISSING_SPANS_MIN: usize = 10;
@@ -64,7 +64,7 @@ impl Subject<'_> {
             };
             times_of(*index, request).into_iter().map(move |times| (process, period(times)))
         });
-        overlap::groups(periods)
+        concurrency_limits::groups(periods)
     }
 
     /// Converts a count per process to a count per replica.

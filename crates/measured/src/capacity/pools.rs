@@ -5,10 +5,10 @@ use std::collections::BTreeSet;
 use models::component::Component;
 
 use super::Subject;
-use super::overlap::Overlap;
+use super::concurrency_limits::Overlap;
 use crate::base::{Base, component_path};
+use crate::formatting::{count, percent};
 use crate::model::{Mark, Model, Pool};
-use crate::units::{count, percent};
 
 /// A warning is given if at least this fraction of requests make another call between two database queries, and so may
 /// hold a connection during it.

@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 
 use super::Subject;
 use crate::base::{Base, service_path};
+use crate::formatting::counted;
 use crate::model::{Mark, Model};
 use crate::normalise::Request;
 use crate::structure::Traced;
-use crate::units::counted;
 
 /// Substrings of the instrumentation scope names that identify an asynchronous Python server.
 const ASYNC_SCOPES: [&str; 6] = ["asgi", "fastapi", "starlette", "aiohttp", "tornado", "aio_pika"];

@@ -1,11 +1,11 @@
 //! Infers a service's worker count, or a lower bound on it, from the concurrency of its server spans.
 
 use super::Subject;
-use super::overlap::Overlap;
+use super::concurrency_limits::Overlap;
 use crate::base::{Base, service_path};
+use crate::formatting::count;
 use crate::model::{Cpu, Mark, Model};
 use crate::normalise::Cause;
-use crate::units::count;
 
 pub(super) fn infer(subject: &Subject<'_>, base: &Base<'_>, model: &mut Model) {
     let is_served = |request: &crate::normalise::Request| !matches!(request.source, Cause::Message(_));

@@ -2,8 +2,8 @@
 //! between client and server spans).
 
 use super::{CHANGE_BASE_MIN_S, Simulated};
+use crate::distribution_fit::SHORTEST;
 use crate::model::{Body, Cpu, Model, OwnTime, Transit, Workload};
-use crate::shape::SHORTEST;
 
 /// Fitting never reduces an endpoint's own time below this fraction of the measured value.
 const KEPT_MIN: f64 = 0.05;

@@ -2,7 +2,7 @@
 
 use telemetry::traces::{DatabaseAction, Operation, Protocol};
 
-use super::tree::names_peer;
+use super::span_tree::names_peer;
 use super::{Call, resolution};
 
 /// A span without an instrumentation scope counts as a duplicate of an enclosing span if it lasts more than this

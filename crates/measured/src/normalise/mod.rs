@@ -7,7 +7,7 @@
 mod dependencies;
 mod duplicates;
 mod services;
-mod tree;
+mod span_tree;
 
 use std::ops::Range;
 
@@ -114,7 +114,7 @@ pub(crate) fn requests(
     model: &mut Model,
 ) -> Vec<Request> {
     let services = services::assign(traces, base, names, &mut model.notes);
-    let mut builder = tree::Builder::new(traces, &services);
+    let mut builder = span_tree::Builder::new(traces, &services);
     for trace in traces.spans().chunk_by(|a, b| a.trace == b.trace) {
         if window.contains(&trace[0].start) {
             builder.add(trace);

@@ -8,8 +8,8 @@ use telemetry::traces::{DatabaseAction, Protocol, StoreKind};
 
 use super::Traced;
 use crate::base::{Base, workload_path};
+use crate::formatting::{listed, percent};
 use crate::model::{Body, Cache, Model, Node, Workload};
-use crate::units::{listed, percent};
 
 /// The number of distinct keys to assume for a workload without `keys`. It affects only how long a flushed cache takes
 /// to refill.

@@ -10,9 +10,9 @@ use telemetry::traces::{DatabaseAction, Kind, Protocol, StoreKind};
 
 use super::{Traced, routes};
 use crate::base::{Base, Role};
+use crate::formatting::listed;
 use crate::model::{Body, Endpoint, Flow, Model, Route};
 use crate::normalise::Cause;
-use crate::units::listed;
 
 /// A dependency's endpoint with fewer requests than this is merged with the others for the same command.
 const DEPENDENCY_REQUESTS_MIN: usize = 15;

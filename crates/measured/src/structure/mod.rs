@@ -2,14 +2,14 @@
 //!
 //! Traces give the calls. Logs and metrics give the rates, and the latency of services without traces.
 
-mod attempts;
 mod caches;
+mod call_sequences;
 mod counted;
-mod coverage;
 mod endpoints;
-mod flow;
 mod proxies;
 mod queues;
+mod recording_period;
+mod retries_and_timeouts;
 mod routes;
 mod sampling;
 mod timeline;
@@ -27,7 +27,7 @@ use crate::base::{Base, Names};
 use crate::model::{Endpoint, Model};
 use crate::normalise::{self, Request};
 use crate::samples::median;
-use crate::{Options, capacity, profile};
+use crate::{Options, capacity, load_profile};
 
 /// The fraction of each recording that is held out for validation. It is taken from the end, so that drift over time
 /// causes a mismatch.
@@ -54,7 +54,7 @@ impl Part {
     /// The time range of this part within `period`. Gaps among the `arrivals` do not count towards its length.
     fn range_within(self, period: &Range<f64>, arrivals: &dyn Fn() -> Vec<Interval>) -> Range<f64> {
         let split = || {
-            let gaps = profile::gaps(&arrivals(), period);
+            let gaps = load_profile::gaps(&arrivals(), period);
             let idle: f64 = gaps.iter().map(|gap| gap.end - gap.start).sum();
             let split = period.end - HELD_OUT * (period.end - period.start - idle);
             gaps.iter()
@@ -152,7 +152,7 @@ pub(crate) fn infer(base: &Base<'_>, evidence: Evidence<'_>, part: Part) -> Mode
     endpoints::assign(&mut traced, base, &mut model);
     let mut proxies = proxies::Proxies::new(base, &model);
     let targets = proxies.targets(&traced, &mut model);
-    attempts::infer(&mut traced, &targets, &mut model);
+    retries_and_timeouts::infer(&mut traced, &targets, &mut model);
     let timelines = timing::measure(&traced, &targets, &mut model);
     caches::infer(&traced, base, &mut model);
     let publishers = queues::infer(&traced, (base, &mut names), &mut model);
@@ -192,7 +192,7 @@ fn trace_period(traces: &telemetry::traces::Traces, part: Part) -> Range<f64> {
     let last = starts.last().copied().unwrap_or(0);
     let intervals = || starts.windows(2).map(|pair| normalise::seconds(pair[0], pair[1]));
     // Exclude gaps in the recording when computing the mean interval between traces.
-    let longest = profile::GAP_MIN.max(GAP_INTERVALS * median(intervals().collect()));
+    let longest = load_profile::GAP_MIN.max(GAP_INTERVALS * median(intervals().collect()));
     let seconds = normalise::seconds(first, last);
     let idle = intervals().filter(|interval| *interval > longest).sum::<f64>();
     let usual = (seconds - idle).max(0.0) / intervals().filter(|interval| *interval <= longest).count().max(1) as f64;

@@ -10,10 +10,10 @@ use telemetry::traces::Protocol;
 
 use super::{Traced, routes};
 use crate::base::{Base, Names};
+use crate::formatting::time;
 use crate::model::{Body, Endpoint, Model, Queue, Route};
 use crate::normalise::{Cause, Request, seconds};
 use crate::samples::median;
-use crate::units::time;
 
 /// The mean number of messages per request is rounded to 1 if it is within this distance of 1, plus sampling error.
 const ONE_MESSAGE_TOLERANCE: f64 = 0.1;

@@ -5,12 +5,12 @@ use std::collections::BTreeMap;
 use sim_core::SimDuration;
 
 use super::counted::{Counted, combined};
-use super::coverage::TRACES_MIN;
+use super::recording_period::TRACES_MIN;
 use super::{Evidence, Traced};
+use crate::formatting::{percent, time};
 use crate::model::Model;
 use crate::normalise::{Cause, Request};
 use crate::samples::{mean, variance};
-use crate::units::{percent, time};
 
 /// A sampling ratio above this counts as 1. The shortfall is attributed to recordings that start and end at different
 /// times.

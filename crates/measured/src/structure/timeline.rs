@@ -10,8 +10,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use telemetry::traces::{DatabaseAction, Protocol, StoreKind};
 
 use super::Traced;
-use super::attempts::{LogicalCall, logical_calls};
 use super::proxies::Targets;
+use super::retries_and_timeouts::{LogicalCall, logical_calls};
 use crate::normalise::{Request, resolution, seconds};
 
 /// Time spent in the service while holding a connection is modelled as part of the hold only if it lasts at least this

@@ -7,12 +7,12 @@ use telemetry::traces::Status;
 
 use super::proxies::Targets;
 use super::timeline::{self, Item, Timeline};
-use super::{FAST_FAILURE, SLOW_FAILURE, Traced, flow};
+use super::{FAST_FAILURE, SLOW_FAILURE, Traced, call_sequences};
+use crate::distribution_fit::Shape;
+use crate::formatting::{count, counted};
 use crate::model::{Body, Failure, Flow, Model, Observed, OwnTime, Transit};
 use crate::normalise::{Call, Cause, Request};
 use crate::samples::{latency, mean, quantile, sorted};
-use crate::shape::Shape;
-use crate::units::{count, counted};
 
 /// The maximum number of requests from which a flow is inferred. Larger sets are sampled evenly.
 const FLOW_REQUESTS_MAX: usize = 4_000;
@@ -85,7 +85,7 @@ fn typical(all: &[usize], traced: &Traced<'_>) -> Vec<usize> {
 
 fn flow(sequences: &[(Vec<Item>, f64)]) -> Flow {
     let items: Vec<&[Item]> = sequences.iter().map(|(items, _)| &items[..]).collect();
-    let (nodes, mut gaps): (Vec<_>, Vec<f64>) = flow::infer(&items).into_iter().unzip();
+    let (nodes, mut gaps): (Vec<_>, Vec<f64>) = call_sequences::infer(&items).into_iter().unzip();
     gaps.push(sequences.iter().map(|(_, tail)| tail).sum());
     let longest = gaps.iter().enumerate().rev().max_by(|a, b| a.1.total_cmp(b.1));
     Flow { nodes, time_position: longest.map_or(0, |(position, _)| position), requests: sequences.len() }

@@ -10,15 +10,15 @@ use telemetry::Interval;
 use telemetry::traces::Kind;
 
 use super::counted::{Counted, combined};
-use super::coverage::{Coverage, arrival};
 use super::proxies::Proxies;
+use super::recording_period::{Coverage, arrival};
 use super::{SAMPLED_SHARE, Traced};
 use crate::base::workload_path;
+use crate::formatting::{count, counted};
+use crate::load_profile::LoadProfile;
 use crate::model::{Body, Model, Observed, Workload};
 use crate::normalise::Request;
-use crate::profile::LoadProfile;
 use crate::samples::merged;
-use crate::units::{count, counted};
 
 /// Thresholds on the index of dispersion (variance over mean) of the counts. Arrivals are evenly spaced below `EVEN`,
 /// and bursty above `BURSTY`.

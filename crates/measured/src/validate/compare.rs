@@ -3,14 +3,14 @@
 //! Each measured percentile has an uncertainty range, from its sample size and the resolution of its source. The
 //! simulated percentile must be within a tolerance of that range.
 
-use super::rows::{self, range};
+use super::comparison_rows::{self, range};
 use super::{Comparison, ERRORS, LATENCY_FLOOR, Miss, PERCENTILES, diagnose};
 use crate::Row;
 use crate::fit::{Simulated, Simulation};
+use crate::formatting::{percent, time};
+use crate::load_profile::rate_text;
 use crate::model::{Body, Endpoint, Model, Observed};
-use crate::profile::rate_text;
 use crate::samples::quantile;
-use crate::units::{percent, time};
 
 const ERROR_RATE_TOLERANCE: f64 = 0.01;
 const RATE_TOLERANCE: f64 = 0.2;
@@ -65,12 +65,12 @@ impl Comparison {
                 }
                 None => uncompared += observed.count,
             }
-            comparison.entry_points.push(rows::row(name.clone(), observed, run, simulation.seconds));
+            comparison.entry_points.push(comparison_rows::row(name.clone(), observed, run, simulation.seconds));
         }
         comparison.agreement.take_if(|_| uncompared > UNCOMPARED_MAX * comparison.requests);
         comparison.has_latency = measured.workloads.iter().any(|workload| workload.observed.latency.is_some());
         comparison.has_rate = measured.workloads.iter().any(|workload| workload.profile.is_some());
-        let endpoints = rows::endpoints(fitted, measured, simulation);
+        let endpoints = comparison_rows::endpoints(fitted, measured, simulation);
         comparison.check_rates(fitted, simulation);
         let scale = comparison.scale();
         comparison.check_routes(&endpoints, scale);

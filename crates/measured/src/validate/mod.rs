@@ -1,11 +1,11 @@
 //! Decides how far the scenario can be trusted, from comparisons of its runs with the recording at the entry points.
 
 mod compare;
+mod comparison_rows;
 mod diagnose;
-mod rows;
 
+use crate::formatting::{count, listed};
 use crate::model::Objection;
-use crate::units::{count, listed};
 use crate::{Row, Verdict};
 
 /// The latency percentiles to compare, as (name, quantile, relative tolerance).

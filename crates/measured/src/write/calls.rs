@@ -6,8 +6,8 @@ use models::policy::CallPolicy;
 use super::Writer;
 use super::ron::{Item, quoted};
 use crate::base::{BaseEndpoint, Site};
+use crate::formatting::duration;
 use crate::model::{Body, Link, Mark, Retry};
-use crate::units::duration;
 
 /// The comment with which the importer marks nginx retries that apply only to idempotent methods.
 const IDEMPOTENT_ONLY: &str = "// Not for POST, LOCK or PATCH";

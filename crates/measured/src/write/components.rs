@@ -8,10 +8,10 @@ use models::component::Component;
 use super::Writer;
 use super::patch::Patch;
 use super::ron::{Item, quoted};
-use super::time::lock_name;
+use super::service_time::lock_name;
 use crate::base::component_path;
+use crate::formatting::{count, percent};
 use crate::model::{Cache, Mark, Queue};
-use crate::units::{count, percent};
 
 /// The maximum message age in the check generated for each new queue. The configuration importer uses the same value.
 const MESSAGE_AGE: &str = "10s";

@@ -4,8 +4,8 @@ mod calls;
 mod components;
 mod patch;
 mod ron;
+mod service_time;
 mod steps;
-mod time;
 mod workloads;
 
 use std::cell::RefCell;
@@ -15,8 +15,8 @@ use self::patch::Patch;
 use self::ron::{Item, quoted};
 use crate::Verdict;
 use crate::base::{Base, Role, service_path};
+use crate::load_profile::rate_text;
 use crate::model::{Body, Mark, Model};
-use crate::profile::rate_text;
 use crate::validate::Validation;
 
 struct Writer<'a, 'b> {

@@ -5,11 +5,11 @@ use models::component::Component;
 
 use super::Writer;
 use super::ron::{Item, quoted};
-use super::time::{split, step};
+use super::service_time::{split, step};
 use crate::base::BaseEndpoint;
+use crate::distribution_fit::Shape;
+use crate::formatting::{counted, percent, significant};
 use crate::model::{Body, Flow, Node};
-use crate::shape::Shape;
-use crate::units::{counted, percent, significant};
 
 /// Time spent in the service while holding a connection is written as a step only if it is at least this many seconds.
 const HELD_MIN: f64 = 5e-5;

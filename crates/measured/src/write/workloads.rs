@@ -4,11 +4,11 @@ use super::Writer;
 use super::patch::{Mentions, Patch};
 use super::ron::{Item, quoted};
 use crate::base::workload_path;
+use crate::formatting::{duration, significant};
+use crate::load_profile::rate_text;
 use crate::model::{Mark, Workload};
-use crate::profile::rate_text;
 use crate::samples::quantile;
 use crate::structure::guessed_keys;
-use crate::units::{duration, significant};
 
 /// The smallest weight of an endpoint in a mix, in percent.
 const WEIGHT_MIN: f64 = 1e-4;
@@ -116,7 +116,7 @@ impl Writer<'_, '_> {
             self.base.span(&path).is_none() || self.base.is_open(&path)
         };
         let profiles = self.model.workloads.iter().filter(is_written).filter_map(|workload| workload.profile.as_ref());
-        let is_cut = |profile: &&crate::profile::LoadProfile| {
+        let is_cut = |profile: &&crate::load_profile::LoadProfile| {
             profile.steps.last().is_some_and(|(start, _)| *start >= self.base.scenario.duration.as_secs_f64())
         };
         if let Some(seconds) = profiles.filter(is_cut).map(|profile| profile.seconds.ceil() as u64).max() {

@@ -3,7 +3,7 @@
 mod calls;
 mod capacity;
 mod existing_scenarios;
-mod incomplete;
+mod incomplete_recordings;
 mod logs;
 mod metrics;
 mod noisy_recordings;

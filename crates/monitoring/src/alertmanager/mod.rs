@@ -13,15 +13,15 @@
 
 mod caveats;
 mod config;
-mod extract;
 mod matchers;
+mod redact;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 pub use config::Config;
-#[doc(hidden)]
-pub use extract::extract;
 pub use matchers::Matchers;
+#[doc(hidden)]
+pub use redact::extract;
 use sim_core::{SimDuration, Time};
 
 /// The labels of an alert and their values.

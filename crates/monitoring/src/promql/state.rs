@@ -9,9 +9,9 @@ use indexmap::IndexMap;
 use sim_core::order::Order;
 
 use super::binary::{GroupingLabels, Join};
+use super::empty_result_causes::Obstacles;
 use super::expression::{Expression, Kind};
 use super::histogram::Histograms;
-use super::obstacles::Obstacles;
 use super::{EvaluationError, Item};
 use crate::limits::Usage;
 use crate::memo::{Memo, Mixed, Positions};

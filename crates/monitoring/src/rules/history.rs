@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use sim_core::{SimDuration, Time};
 
-use super::assess::DEPTH_MAX;
-use super::writers::Writers;
+use super::evaluability::DEPTH_MAX;
+use super::rule_index::Writers;
 use super::{Group, Kind, Rule, Rules};
 use crate::promql::timing::Timing;
 use crate::promql::{Query, Selector};

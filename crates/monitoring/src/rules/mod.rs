@@ -9,13 +9,13 @@
 //! interval. All groups start at time zero.
 
 mod alerting;
-pub(crate) mod assess;
-mod find;
-mod firings;
+mod discovery;
+pub(crate) mod evaluability;
+mod firing_index;
 pub(crate) mod history;
 mod read;
 mod record;
-mod writers;
+mod rule_index;
 pub(crate) mod yaml;
 
 use std::collections::BTreeMap;
@@ -25,9 +25,9 @@ use serde::Deserialize;
 use sim_core::{SimDuration, Time};
 
 use self::alerting::{Alerting, Tick};
-pub use self::assess::{Evaluability, Exported, Status};
-pub use self::find::{are_in, extract, has_other_objects};
-pub use self::firings::Firings;
+pub use self::discovery::{are_in, extract, has_other_objects};
+pub use self::evaluability::{Evaluability, Exported, Status};
+pub use self::firing_index::Firings;
 pub use self::history::History;
 use self::record::{Recording, Writer};
 use crate::limits;

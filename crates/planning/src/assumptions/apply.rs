@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use language::text::key;
 
-use super::{Assumed, Assumptions, TRAFFIC, calls, match_workloads, rename_workloads};
-use crate::tree::Item;
+use super::{Assumed, Assumptions, TRAFFIC, call_policies, match_workloads, rename_workloads};
+use crate::ron_tree::Item;
 
 /// The fields, besides [`TRAFFIC`], for which the assumptions file overrides even a value from the imported
 /// configuration.
@@ -72,7 +72,7 @@ impl Merge<'_> {
         let Some(own) = target.at_mut(&[name]) else { return target.set(name, assumed.clone()) };
         let is_alike = own.opening() == assumed.opening() || assumed.opening() == "(";
         if is_field && name == "endpoints" {
-            calls::replace_endpoints(own, assumed);
+            call_policies::replace_endpoints(own, assumed);
         } else if own.has_keys() && assumed.has_keys() && is_alike && !is_forced {
             assumed.members().iter().for_each(|inner| self.member(own, inner, &path));
         } else if is_forced || own.has_guess() || own.compact() == assumed.compact() {

@@ -1,7 +1,7 @@
 //! Writes what calibration has changed in a scenario as a file of assumptions.
 
-use super::{SECTIONS, TRAFFIC, calls};
-use crate::tree::Item;
+use super::{SECTIONS, TRAFFIC, call_policies};
+use crate::ron_tree::Item;
 
 const HEADER: &str = "\
 // Measured rates, service times and calls. `gameday import` and `gameday review` apply them with --assume.
@@ -41,7 +41,7 @@ fn difference(old: &Item, new: &Item) -> Option<Item> {
     for member in new.members() {
         let own = match old.get(&member.name) {
             Some(before) if is_unchanged(before, member) && new.name == "endpoints" => None,
-            _ if new.name == "endpoints" => Some(calls::without_configured(member, old)),
+            _ if new.name == "endpoints" => Some(call_policies::without_configured(member, old)),
             Some(before) => difference(before, member),
             None => Some(member.clone()),
         };

@@ -5,13 +5,13 @@
 //! applies only where the scenario has a guess or nothing, so that a change to the configuration still has its effect.
 
 mod apply;
-mod calls;
+mod call_policies;
 mod extract;
 
 use language::text::{Code, Diagnostic, Diagnostics, Source, did_you_mean};
 
 pub(crate) use self::apply::references_in;
-use crate::tree::Item;
+use crate::ron_tree::Item;
 
 /// The allowed top-level fields of an assumptions file.
 const SECTIONS: [&str; 12] = [

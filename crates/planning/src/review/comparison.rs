@@ -8,7 +8,7 @@ use sim_core::stats::mean;
 
 use super::conditions::Candidate;
 use super::drill::{Drill, Kind};
-use super::measure::{Judgement, Measure, judge};
+use super::harm_metrics::{Judgement, Measure, judge};
 use super::results::{Effect, Finding};
 use crate::runner::{Halt, TrialRunner};
 use crate::trial::Trial;

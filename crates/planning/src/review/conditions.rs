@@ -15,7 +15,7 @@ use sim_core::Bytes;
 use super::Proposal;
 use super::versions::{Flaw, Version};
 use crate::assumptions::{TRAFFIC, match_workloads, rename_workloads};
-use crate::tree::Item;
+use crate::ron_tree::Item;
 
 /// The guessed memory usage of a pod, as a fraction of its request in the old version.
 const MEMORY_USED: f64 = 0.6;
@@ -70,11 +70,12 @@ impl Candidate {
             scenario
         };
         match (&self.loaded, &other.loaded) {
-            (Ok(own), Ok(other)) => plain(&own.scenario) == plain(&other.scenario),
+            (Ok(own), Ok(theirs)) => {
+                plain(&own.scenario) == plain(&theirs.scenario) && self.changed_extensions(other).is_empty()
+            }
             (Err(_), Err(_)) => self.template.source().text() == other.template.source().text(),
             _ => false,
         }
-        &&self.changed_extensions(other).is_empty()
     }
 }
 

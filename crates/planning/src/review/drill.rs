@@ -11,7 +11,7 @@ use sim_core::{SimDuration, Time};
 use super::results::DrillName;
 use super::scope::{Part, Scope};
 use super::surge::Surge;
-use crate::tree::Item;
+use crate::ron_tree::Item;
 
 /// When a drill injects its fault. `SETTLED` applies instead if the service starts above its autoscaler's minimum, to
 /// let it scale down first.

@@ -2,7 +2,7 @@
 //! that cause any regression.
 //!
 //! ```text
-//! versions ──▶ conditions ──▶ scope ──▶ drill, surge ──▶ comparison (measure) ──▶ blame ──▶ sensitivity ──▶ results
+//! versions ──▶ conditions ──▶ scope ──▶ drill, surge ──▶ comparison (harm_metrics) ──▶ blame ──▶ sensitivity ──▶ results
 //! ```
 
 mod blame;
@@ -10,14 +10,14 @@ mod blind_spots;
 mod comparison;
 mod conditions;
 mod drill;
-mod limits;
-mod measure;
+mod harm_metrics;
 mod renames;
 mod results;
 mod scope;
 mod sensitivity;
 mod stages;
 mod surge;
+mod untested_limits;
 mod versions;
 
 use std::collections::BTreeSet;
@@ -125,7 +125,7 @@ impl Proposal {
                 }
             }
         }
-        review.doubts.extend(limits::doubts(base, &intermediates.head));
+        review.doubts.extend(untested_limits::doubts(base, &intermediates.head));
         let versions_scored = [base, &intermediates.head]
             .map(|candidate| candidate.scenario().and_then(|candidate| candidate.min_resilience_score));
         if versions_scored.iter().any(Option::is_some) {

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use language::schema::split_reference;
 
 use crate::assumptions::{Assumptions, references_in};
-use crate::tree::Item;
+use crate::ron_tree::Item;
 
 const SECTIONS: [&str; 2] = ["services", "components"];
 

@@ -9,7 +9,7 @@ use super::comparison::DrillComparison;
 use super::conditions::Candidate;
 use super::drill::{Drill, Kind};
 use super::results::{DecisiveGuess, Effect, GuessReport};
-use crate::guesses::{has_word, scaled};
+use crate::guess_sensitivity::{has_word, scaled};
 use crate::runner::Halt;
 
 /// The initial number of seeds for rerunning, with a varied guess, a fault drill that showed a regression.

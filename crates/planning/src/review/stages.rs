@@ -10,14 +10,14 @@ use super::blame::IntermediateVersions;
 use super::comparison::{Difference, DrillComparison};
 use super::conditions::Candidate;
 use super::drill::{Drill, Kind};
-use super::measure::Measure;
+use super::harm_metrics::Measure;
 use super::results::{Confirmation, Effect, GuessReport, Resources, Review};
 use super::scope::Scope;
 use super::sensitivity::{self, BROKEN, ProvisionalVerdict};
 use super::surge::Surge;
 use crate::load::rounded;
+use crate::ron_tree::Item;
 use crate::runner::{Halt, TrialRunner};
-use crate::tree::Item;
 use crate::trial::Trial;
 
 /// The number of seeds in the first round of a drill: for a changed service, and for one of its callers.

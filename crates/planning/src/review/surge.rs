@@ -10,7 +10,7 @@ use language::text::{GUESS, Outline, key};
 
 use super::conditions::Candidate;
 use super::drill::{baseline_overrides, mean_rates};
-use crate::guesses::{has_guessed_rate, scaled};
+use crate::guess_sensitivity::{has_guessed_rate, scaled};
 use crate::load::rounded;
 use crate::runner::{Halt, TrialRunner};
 use crate::trial::Trial;

@@ -10,7 +10,7 @@ use language::text::{Diagnostics, Source, key};
 
 use super::renames::{self, Rename};
 use crate::assumptions::Assumptions;
-use crate::tree::Item;
+use crate::ron_tree::Item;
 
 /// The [`Flaw`] kind of a file or object that cannot be read.
 pub(super) const UNREADABLE: &str = "error";

@@ -3,7 +3,7 @@
 use language::schema::Scenario;
 
 use super::knobs::{Kind, Knob, Knobs};
-use crate::question::Question;
+use crate::capacity_settings::Question;
 use crate::trial::Trial;
 
 /// The cost of a connection, a partition or an unused replica of an autoscaler, relative to a replica with one core.

@@ -4,16 +4,16 @@
 //! is confirmed on a fresh seed, and raised if it fails there.
 
 mod cost;
+mod cpu_requests;
 pub(crate) mod knobs;
 mod optimise;
-mod requests;
 
 use self::knobs::Knobs;
 use self::optimise::{Optimiser, REPLICATIONS_MAX, Tried};
 use crate::load::rounded;
 use crate::results::{Change, Cost, Sizing};
 use crate::runner::Halt;
-use crate::system::{INITIAL_REPLICATIONS, Point, PointOutcome, System};
+use crate::system_under_test::{INITIAL_REPLICATIONS, Point, PointOutcome, System};
 use crate::trial::Trial;
 
 /// The multiples of the load-proportional size that are tried in order to find an overprovisioned starting point.
@@ -60,7 +60,7 @@ pub(crate) fn size(
             return Ok(Sizing { checks: trial.checks.clone(), obstacle, ..sizing });
         }
     };
-    let mut requests = requests::fit(system, knobs, &sized.values, &pods.point(&sized.values))?;
+    let mut requests = cpu_requests::fit(system, knobs, &sized.values, &pods.point(&sized.values))?;
     let mut nodes = Optimiser {
         free: indices(true),
         point: Point::new(factor, &requests.iter().map(Change::as_override).collect::<Vec<_>>()),

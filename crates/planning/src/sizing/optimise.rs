@@ -7,7 +7,7 @@
 
 use super::knobs::Knobs;
 use crate::runner::Halt;
-use crate::system::{INITIAL_REPLICATIONS, Point, PointOutcome, System};
+use crate::system_under_test::{INITIAL_REPLICATIONS, Point, PointOutcome, System};
 
 /// The maximum number of replications used to decide whether a configuration passes the checks.
 pub(super) const REPLICATIONS_MAX: u32 = 32;

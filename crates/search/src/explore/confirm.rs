@@ -4,7 +4,7 @@ use sim_core::stats::Interval;
 
 use super::FaultSearch;
 use crate::goal::Measured;
-use crate::subject::{Case, Edits};
+use crate::searched_scenario::{Case, Edits};
 
 /// The maximum number of replications that a finding may need to fail its check.
 const REPLICATIONS_MAX: u32 = 4;

@@ -12,7 +12,7 @@ use super::FaultSearch;
 use super::confirm::Proof;
 use crate::goal::Measured;
 use crate::outcome::Finding;
-use crate::subject::Case;
+use crate::searched_scenario::Case;
 use crate::trial::CompletedRun;
 
 /// Two results are alike if they differ by at most this factor.

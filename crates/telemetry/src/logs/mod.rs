@@ -4,7 +4,7 @@ mod backend;
 mod duplicates;
 mod durations;
 mod fields;
-mod layout;
+mod log_format;
 mod notes;
 mod period;
 mod reader;

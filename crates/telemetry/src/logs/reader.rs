@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use super::backend::{self, Candidate};
 use super::durations::Decision;
-use super::layout::Layout;
+use super::log_format::Layout;
 use super::record::{Format, Parsed, Record, Timing};
 use super::store::{self, Entry, METHODS, Recent};
 use super::{Logs, Stream, fields, text, tokens};

@@ -1,6 +1,6 @@
 //! Decides what a series measures, from its name or, for the result of an expression, from the name of its file.
 
-use super::known::{self, COVERED_PREFIXES, Origin, Role};
+use super::known_families::{self, COVERED_PREFIXES, Origin, Role};
 use super::labels::{Labels, is_in};
 use super::series::Form;
 
@@ -160,8 +160,8 @@ fn metric(name: &str, part: Option<Part>, labels: &Labels, is_native: bool) -> R
         _ => !is_distribution && unit.is_none(),
     };
     let rank = usize::MAX;
-    let kind = match known::find(stem, &fits, &|label| labels.get(label).is_some()) {
-        Some(known::Known { origin, role, unit: usual, rank }) => {
+    let kind = match known_families::find(stem, &fits, &|label| labels.get(label).is_some()) {
+        Some(known_families::Known { origin, role, unit: usual, rank }) => {
             Kind { role, origin, form: Form::Counter, unit: unit.or(Some(usual)), rank }
         }
         None => {

@@ -6,11 +6,11 @@ use std::ops::Range;
 use sim_core::order::Order;
 
 use super::group::{Group, Member};
-use super::known::{Origin, Role};
+use super::known_families::{Origin, Role};
 use super::labels::{Labels, is_in};
 use super::series::Series;
 use super::store::{Family, Store};
-use super::{CpuUsage, naming, notes};
+use super::{CpuUsage, notes, service_names};
 use crate::{Resolver, ServiceName};
 
 const POD: &str = "pod pod_name k8s_pod_name container_label_io_kubernetes_pod_name";
@@ -97,7 +97,8 @@ fn by_service<'a>(family: &'a Family, resolve: Resolver<'_>) -> Services<'a> {
         let service = match is_container(family, labels) {
             true => container_service(labels, resolve),
             false if is_exporter(labels) => None,
-            false => naming::service(labels, family.kind.origin, resolve).or(Some(ServiceName::Unknown(String::new()))),
+            false => service_names::service(labels, family.kind.origin, resolve)
+                .or(Some(ServiceName::Unknown(String::new()))),
         };
         if let Some(service) = service {
             services.entry(service).or_default().push(Member::new(labels, parts));
@@ -120,24 +121,26 @@ fn container_service(labels: &Labels, resolve: Resolver<'_>) -> Option<ServiceNa
     let mut names: Vec<String> = labels.all(COMPOSE).into_iter().map(str::to_owned).collect();
     let mut others = Vec::new();
     if let Some(pod) = labels.first(POD) {
-        names.extend(naming::workloads(pod));
+        names.extend(service_names::workloads(pod));
         others.extend(labels.first(CONTAINER).filter(|name| !is_in(SIDECARS, name)).map(str::to_owned));
     } else if names.is_empty() {
-        names
-            .extend(labels.first(CONTAINER).or(labels.get("name")).map(naming::container_services).unwrap_or_default());
+        names.extend(
+            labels.first(CONTAINER).or(labels.get("name")).map(service_names::container_services).unwrap_or_default(),
+        );
     } else {
         others.extend(labels.get("name").map(str::to_owned));
     }
     if names.is_empty() && labels.get("id").is_none() {
-        return naming::service(labels, Origin::Container, resolve);
+        return service_names::service(labels, Origin::Container, resolve);
     }
-    naming::choose(&names, &others, resolve)
+    service_names::choose(&names, &others, resolve)
 }
 
 /// Reassigns a container that is named like a service but runs in another workload's pod to that workload, if the
 /// service has pods of its own.
 fn separate_namesakes(services: &mut Services<'_>, resolve: Resolver<'_>) {
-    let owner = |member: &Member<'_>| naming::choose(&naming::workloads(member.labels.first(POD)?), &[], resolve);
+    let owner =
+        |member: &Member<'_>| service_names::choose(&service_names::workloads(member.labels.first(POD)?), &[], resolve);
     for (service, members) in std::mem::take(services) {
         let has_pods = members.iter().any(|member| owner(member).as_ref() == Some(&service));
         for member in members {

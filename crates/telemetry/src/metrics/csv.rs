@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::classify::{self, Class, Unused};
-use super::known::Role;
+use super::known_families::Role;
 use super::labels::{HINT, Labels, is_in};
 use super::series::Series;
 use super::store::Name;

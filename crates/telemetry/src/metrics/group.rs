@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::classify::Part;
-use super::known::{Origin, Role};
+use super::known_families::{Origin, Role};
 use super::labels::{Labels, Outcome};
-use super::naming;
 use super::series::{Form, Series, Timeline};
+use super::service_names;
 use super::store::{Family, Parts};
 use crate::{Resolver, ServiceName};
 
@@ -134,7 +134,7 @@ pub(super) fn by_service<'a>(
             continue;
         }
         let member = Member { method, route, outcome: labels.outcome(), ..Member::new(labels, parts) };
-        services.entry(naming::service(labels, origin, resolve)).or_default().push(member);
+        services.entry(service_names::service(labels, origin, resolve)).or_default().push(member);
     }
     let group = |(service, mut members): (_, Vec<Member<'a>>)| {
         if keep_one_reporter(&mut members) {

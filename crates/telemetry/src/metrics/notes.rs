@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::classify::Unused;
 use super::group::Group;
-use super::known::{Origin, Role};
+use super::known_families::{Origin, Role};
 use super::select::{self, Choice, Detail};
 use super::series::{Form, Series};
 use super::store::Family;

@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use super::Metrics;
 use super::classify::{self, Part, Unused};
-use super::known::Role;
+use super::known_families::Role;
 use super::labels::Labels;
 use super::series::Series;
 use super::store::Name;

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::classify::Part;
 use super::group::{self, Group};
-use super::known::{Origin, Role};
+use super::known_families::{Origin, Role};
 use super::series::{Form, Series};
 use super::store::Store;
 use crate::{Resolver, ServiceName};

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use super::group::{Group, Member};
-use super::known::Origin;
+use super::known_families::Origin;
 use super::latency;
 use super::select::Choice;
 use super::series::Timeline;

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::classify::{self, Class, Kind, Part, Unused};
-use super::known::{Origin, Role};
+use super::known_families::{Origin, Role};
 use super::labels::{HINT, Labels};
 use super::series::Series;
 

@@ -8,9 +8,9 @@ use std::borrow::Cow;
 use sim_core::rng::{hash_name, hash_words};
 
 use super::attributes::Attributes;
+use super::cleaned_spans::YEAR;
 use super::names::{self, shorten};
 use super::store::PENDING;
-use super::view::YEAR;
 use super::{Kind, Link, Operation, Protocol, Relation, Span, Traces, database, ids, messaging, peer, status};
 use crate::input::Node;
 use crate::route;

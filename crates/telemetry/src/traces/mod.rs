@@ -5,6 +5,7 @@
 
 mod attributes;
 pub(crate) mod chrome;
+mod cleaned_spans;
 mod convert;
 mod database;
 mod ids;
@@ -20,16 +21,15 @@ mod store;
 mod tables;
 #[cfg(test)]
 mod tests;
-mod view;
 pub(crate) mod zipkin;
 
 use std::sync::OnceLock;
 
+use cleaned_spans::View;
 use sim_core::digits::grouped;
 pub use span::{
     DatabaseAction, Kind, Link, MessageAction, Operation, Process, Protocol, Relation, Span, Status, StoreKind,
 };
-use view::View;
 
 /// The spans of all files. Above a fixed number of spans, whole traces are dropped by a hash of their ID.
 #[derive(Debug, Default)]

@@ -13,7 +13,7 @@ use sim_core::sim::Cx;
 use sim_core::{Rate, SettingsError, forward_check};
 
 use super::Act;
-use crate::chaos::links::Disturbance;
+use crate::chaos::network_rules::Disturbance;
 use crate::chaos::{Build, BuildContext, Disrupt, Hits, Injection, Named, Settings, Target};
 use crate::world::World;
 

@@ -8,7 +8,7 @@ mod at;
 mod business_hours;
 mod every;
 mod monkey;
-mod on;
+mod on_trigger;
 mod random;
 mod times;
 
@@ -18,7 +18,7 @@ use dyn_clone::DynClone;
 pub use every::Every;
 use gameday_algorithms::support::refuse::refuse;
 pub use monkey::Monkey;
-pub use on::On;
+pub use on_trigger::On;
 pub use random::Random;
 use sim_core::{Draw, Rng, SettingsError, SimDuration, Time, strategies};
 pub use times::Times;

@@ -11,9 +11,9 @@
 //! the run, has no pods until its release, and is reused on a rollback to its version. Versions alternate between the
 //! two subsets of their service. Without a traffic split, a new version joins the subset of the previous one.
 
+mod rollout_view;
 mod status;
 mod traffic;
-mod views;
 
 use gameday_algorithms::ids::{ComponentId, DeploymentId, ReleaseId, ReplicaSetId, ServiceId};
 use gameday_algorithms::rollout::{Phase, Plan, Reason, RollOut, Rolling, Rollout, SetView, Traffic};

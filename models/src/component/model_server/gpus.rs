@@ -20,7 +20,7 @@ use sim_core::metric_value::Better;
 use sim_core::strategy::CandidateChange;
 use sim_core::{SettingsError, SimDuration, Time, forward_check};
 
-use super::runners::{AcquireResult, LoadEvent, MEMORY, ModelRequirements, Runners};
+use super::model_loading::{AcquireResult, LoadEvent, MEMORY, ModelRequirements, Runners};
 use crate::component::timer::Timer;
 use crate::component::{
     AccessContext, Admission, BuildContext, ComponentModel, Env, Guest, Kind, ProcessEvent, Reading, Settings, Use,

@@ -12,12 +12,12 @@
 //! metric.
 
 mod batcher;
-mod blocks;
 mod engine;
 mod gpus;
 mod hardware;
+mod kv_cache;
 mod llm;
-mod runners;
+mod model_loading;
 mod scheduler;
 mod servers;
 

@@ -16,7 +16,7 @@ use std::mem;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::blocks::{BlockId, BlockKey, Blocks};
+use super::kv_cache::{BlockId, BlockKey, Blocks};
 
 /// LLM scheduling policy: which requests are admitted first and preempted last.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]

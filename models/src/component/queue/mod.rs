@@ -11,8 +11,8 @@
 mod broker;
 mod defaults;
 mod groups;
-mod messages;
 pub(super) mod publisher;
+mod runtime;
 #[cfg(test)]
 mod tests;
 
@@ -25,8 +25,8 @@ use sim_core::strategy::CandidateChange;
 use sim_core::{SettingsError, SimDuration, forward_check, metric};
 
 pub use self::broker::{Act, Broker, DeadLetterReason};
-use self::messages::Messages;
 pub use self::publisher::Publisher;
+use self::runtime::Messages;
 use super::{BuildContext, ComponentModel, HarmSignal, Kind, Location, Reading, Settings, Use};
 
 /// A message queue, modelled on RabbitMQ 4.1 and, with a `visibility_timeout`, on Amazon SQS (API 2012-11-05).

@@ -20,7 +20,7 @@
 //! Not modelled: member capacity, value sizes, range queries, transactions and watches. Messages between clients and
 //! members take the mean network latency and are affected only by partitions.
 
-mod history;
+mod linearizability;
 mod lock;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -38,7 +38,7 @@ use sim_core::rng::{Draw, RequestRng};
 use sim_core::strategy::CandidateChange;
 use sim_core::{EventHandle, SettingsError, SimDuration, Time, forward_check, metric};
 
-use self::history::{Histories, OperationResult};
+use self::linearizability::{Histories, OperationResult};
 use self::lock::Locks;
 use super::{
     AccessContext, Admission, BuildContext, ComponentModel, Env, HarmSignal, Kind, ProcessEvent, Reading, Settings, Use,

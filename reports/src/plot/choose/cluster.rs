@@ -12,8 +12,8 @@ use super::{AXIS, BLUE, Chooser, GREEN, Line, LineStyle, OWN_CHARTS, Panel, SKY,
 use crate::cluster::changes;
 use crate::format;
 use crate::plot::chart::Chart;
+use crate::plot::event_periods::Window;
 use crate::plot::style::{LINES, ORANGE, PURPLE};
-use crate::plot::windows::Window;
 
 /// The names of the time series that the cluster charts plot.
 pub(super) const SERIES: [&str; 3] = ["replicas", "cluster", "api"];

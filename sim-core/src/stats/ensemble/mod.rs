@@ -4,12 +4,12 @@
 //! questions. For two models that are each 80% accurate, at least one is correct on anywhere from 80% to 100% of the
 //! questions.
 
+mod accuracy_by_difficulty;
 mod routing;
-mod skill;
 mod votes;
 
+pub use accuracy_by_difficulty::Skill;
 pub use routing::{Group, escalate};
-pub use skill::Skill;
 pub use votes::{log_odds, majority, weighted_vote};
 
 use super::student::binomial_below;

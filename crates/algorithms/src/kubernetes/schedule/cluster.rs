@@ -10,13 +10,13 @@ use sim_core::{Bytes, Cores, Time};
 
 use super::budgets::Budget;
 use super::class::{ClassId, ClassSpec, PodKey};
-use super::columns::{Columns, KeyId, NONE};
+use super::class_registration::{Class, OwnedTerm};
+use super::domain_counts::{Domains, Eligibility, Tally, TallyId};
 use super::images::Images;
+use super::label_columns::{Columns, KeyId, NONE};
 use super::node::{NodeSpec, Nodes, Placed};
-use super::register::{Class, OwnedTerm};
 use super::settings::DefaultSpread;
 use super::taints::{Taint, TaintLists, Tolerance};
-use super::tally::{Domains, Eligibility, Tally, TallyId};
 use crate::kubernetes::pod::Resources;
 use crate::place::NodeId;
 

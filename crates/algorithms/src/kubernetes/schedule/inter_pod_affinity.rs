@@ -11,11 +11,11 @@ use serde::{Deserialize, Serialize};
 
 use super::class::ClassId;
 use super::cluster::Cluster;
-use super::columns::{KeyId, NONE};
 use super::defaults::MAX_NODE_SCORE;
+use super::domain_counts::TallyId;
+use super::label_columns::{KeyId, NONE};
 use super::plugin::{Filter, Score};
 use super::reasons::{Reason, Rejection};
-use super::tally::TallyId;
 use crate::place::NodeId;
 
 /// Filters and scores nodes by pod affinity and anti-affinity.

@@ -10,14 +10,16 @@
 
 mod balanced_allocation;
 mod budgets;
-mod chain;
 mod class;
+mod class_registration;
 mod cluster;
-mod columns;
 pub mod defaults;
+mod domain_counts;
+mod filter_chain;
 mod image_locality;
 mod images;
 mod inter_pod_affinity;
+mod label_columns;
 mod node;
 mod node_affinity;
 mod node_ports;
@@ -26,7 +28,6 @@ mod preemption;
 mod queue;
 mod ranking;
 mod reasons;
-mod register;
 mod resources_fit;
 mod scheduler;
 mod search;
@@ -34,7 +35,6 @@ mod selector;
 mod settings;
 mod taint_toleration;
 mod taints;
-mod tally;
 #[cfg(test)]
 mod tests;
 mod topology_spread;
@@ -44,12 +44,12 @@ mod volumes;
 pub use balanced_allocation::NodeResourcesBalancedAllocation;
 pub use budgets::BudgetId;
 pub(crate) use budgets::BudgetsLeft;
-pub use chain::FilterChain;
 pub use class::{
     ClassId, ClassSpec, InitContainer, Namespaces, NodePolicy, Owner, PodAffinity, PodKey, PodTerm, Requests,
     SpreadConstraint, WhenUnsatisfiable,
 };
 pub use cluster::Cluster;
+pub use filter_chain::FilterChain;
 pub use image_locality::ImageLocality;
 pub use inter_pod_affinity::InterPodAffinity;
 pub use node::{NodeSpec, Placed};

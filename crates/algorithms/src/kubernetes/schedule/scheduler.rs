@@ -13,9 +13,9 @@ use std::collections::BTreeMap;
 
 use sim_core::{Rng, Time};
 
-use super::chain::FilterChain;
 use super::class::{ClassId, ClassSpec, PodKey};
 use super::cluster::Cluster;
+use super::filter_chain::FilterChain;
 use super::node::{NodeSpec, Placed};
 use super::plugin::FilterPlugin;
 use super::queue::{Queue, Unplaced};

@@ -5,8 +5,8 @@
 
 use sim_core::{Draw, Time};
 
-use super::chain::{VOLUME_FILTER, bit};
 use super::class::{ClassId, PodKey};
+use super::filter_chain::{VOLUME_FILTER, bit};
 use super::reasons::{Rejection, Unfit};
 use super::scheduler::Scheduler;
 use super::settings::Ties;

@@ -11,12 +11,12 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::class::ClassId;
+use super::class_registration::Spread;
 use super::cluster::Cluster;
-use super::columns::NONE;
 use super::defaults::MAX_NODE_SCORE;
+use super::label_columns::NONE;
 use super::plugin::{Filter, Score};
 use super::reasons::{Reason, Rejection};
-use super::register::Spread;
 use crate::place::NodeId;
 
 /// Filters nodes by `DoNotSchedule` topology spread constraints, and scores them by `ScheduleAnyway` ones.

@@ -17,8 +17,8 @@ use sim_core::root_cause::Evidence;
 use super::chain::Chain;
 use super::load::FULL;
 use super::{Analysis, CERTAIN, Link, REPLICA_PRESENT, SEEN_MIN, name};
+use crate::metrics::component_readings::over_time;
 use crate::metrics::mean;
-use crate::metrics::reading::over_time;
 
 /// The network is blamed if the number of requests in transit to a lock exceeds this multiple of the usual number.
 const IN_TRANSIT_FACTOR: f64 = 2.0;

@@ -21,8 +21,8 @@ use super::{
     Analysis, CERTAIN, DOMINANT_SHARE, LIKELY, Link, REPLICA_PRESENT, caller, is_overload, name, ranked, subject,
     versioned,
 };
+use crate::metrics::component_readings::{over_time, unit_over_time};
 use crate::metrics::mean;
-use crate::metrics::reading::{over_time, unit_over_time};
 
 /// At most this many of a component's readings are shown as evidence.
 const READINGS: usize = 2;

@@ -20,7 +20,7 @@ use sim_core::root_cause::{Cause, Evidence};
 use super::baseline::change;
 use super::chain::Chain;
 use super::{Analysis, name, ranked, versioned};
-use crate::metrics::reading::over_time;
+use crate::metrics::component_readings::over_time;
 
 /// A backlog must have at least this many messages to be blamed for a rise in calls.
 const BACKLOG_MIN: f64 = 10.0;

@@ -2,9 +2,9 @@
 
 mod detection;
 mod evaluability;
-mod files;
 mod paging;
 mod reports;
+mod rule_files;
 mod silence;
 
 use std::path::Path;

@@ -1,8 +1,8 @@
 //! Failed, late and hanging requests: when they count, which of them are incidents, and how each view shows them.
 
+mod check_windows;
 mod false_alarms;
-mod views;
-mod windows;
+mod health_timeline;
 
 use sim_core::results::{DegradedPeriod, Results};
 

@@ -1,6 +1,6 @@
 //! The coverage of latency intervals, against the exact values of M/M/c queues, and the verdicts that rest on them.
 //!
-//! `GAMEDAY_COVERAGE=100 cargo test --release -p gameday-analysis intervals::coverage -- --nocapture` runs
+//! `GAMEDAY_COVERAGE=100 cargo test --release -p gameday-analysis latency_intervals_cover -- --nocapture` runs
 //! every case with 100 seeds and prints the table of docs/statistics.md.
 
 use sim_core::results::{Results, Verdict};

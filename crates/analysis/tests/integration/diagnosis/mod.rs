@@ -6,7 +6,7 @@ mod generated;
 mod hanging;
 mod harm;
 mod intervals;
+mod large_reports;
 mod pairwise;
-mod views;
 
 use crate::support::incidents::{load, path, run};

@@ -3,7 +3,6 @@
 mod advice;
 mod brokers;
 mod causes;
-mod conformance;
 mod connections;
 mod containers;
 mod cpu;
@@ -12,7 +11,8 @@ mod event_loops;
 mod faults;
 mod gitops;
 mod placement;
-mod preloaded;
+mod preloaded_caches;
+mod product_limits;
 mod regional_clusters;
 mod stateful;
-mod wire;
+mod transport;

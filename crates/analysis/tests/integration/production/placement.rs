@@ -1,7 +1,7 @@
 //! Same-zone routing, slow start, deregistration lag and scale from zero.
 
-mod from_zero;
 mod locality;
+mod scale_from_zero;
 mod slow_start;
 
 use sim_core::results::Results;

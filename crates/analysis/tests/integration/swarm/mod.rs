@@ -8,7 +8,7 @@ mod chaos;
 mod cluster;
 mod connections;
 mod containers;
-mod extras;
+mod extra_settings;
 mod fuzz;
 mod generator;
 mod mutant;
@@ -211,7 +211,7 @@ fn random_scenarios_keep_invariants_with_error_statuses() {
 fn random_scenarios_keep_invariants_with_cpu_routing_and_remote_components() {
     check_seeds(SEEDS / 3, |seed| {
         let text = if seed % 2 == 0 { Generator::new(seed).scenario() } else { Cluster::new(seed).scenario() };
-        (extras::extend(seed, &text), Guarantee::None)
+        (extra_settings::extend(seed, &text), Guarantee::None)
     });
 }
 
@@ -233,7 +233,7 @@ fn random_clusters_keep_invariants_with_pools_and_caches_in_front_of_a_database(
 fn random_scenarios_keep_invariants_with_connections() {
     check_seeds(SEEDS / 3, |seed| {
         let text = if seed % 2 == 0 { Generator::new(seed).scenario() } else { Cluster::new(seed).scenario() };
-        let text = if seed % 4 < 2 { text } else { extras::extend(seed, &text) };
+        let text = if seed % 4 < 2 { text } else { extra_settings::extend(seed, &text) };
         (connections::extend(seed, &text), Guarantee::None)
     });
 }
@@ -248,7 +248,7 @@ fn random_clusters_keep_invariants_with_sidecars_stateful_sets_and_connections_a
     check_seeds(SEEDS / 15, |seed| {
         let text = containers::extend(seed, &Cluster::new(seed).scenario());
         let text = if seed % 4 == 0 { text } else { stateful::extend(seed, &text) };
-        let text = if seed % 3 == 0 { extras::extend(seed, &text) } else { text };
+        let text = if seed % 3 == 0 { extra_settings::extend(seed, &text) } else { text };
         (connections::extend(seed, &text), Guarantee::None)
     });
 }

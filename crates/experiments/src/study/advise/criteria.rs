@@ -12,7 +12,7 @@ use sim_core::stats::Welford;
 use super::checks::{CheckRule, severity};
 use super::report::{CheckResult, Reason, Shift};
 use super::runner::{Runner, mean};
-use super::{INDIFFERENCE, evasion, rollouts};
+use super::{INDIFFERENCE, evasion, healthy_releases};
 use crate::study::{Limit, Plan};
 
 /// A relative increase of this size counts even if there are too few replications to tell it from noise.
@@ -102,8 +102,9 @@ impl Criteria {
         };
         let invariants =
             known.iter().filter(|metric| is_invariant(metric)).map(|metric| record(plan, metric.clone())).collect();
-        let is_needed =
-            |metric: &&Metric| rollouts::is_outcome(metric) || evasion::is_needed(metric) || is_unprocessed(metric);
+        let is_needed = |metric: &&Metric| {
+            healthy_releases::is_outcome(metric) || evasion::is_needed(metric) || is_unprocessed(metric)
+        };
         for metric in known.iter().filter(is_needed) {
             record(plan, metric.clone());
         }

@@ -11,11 +11,11 @@ use sim_core::results::Results;
 use sim_core::study::{Comparison, StudyResults};
 
 use super::INDIFFERENCE;
+use super::candidate_search::CandidateSearch;
 use super::configurations::Size;
 use super::criteria::Score;
 use super::report::{ExtraCost, Mitigation, Outcome};
 use super::runner::same_paths;
-use super::trial::CandidateSearch;
 use crate::study::analyse::{against, analyse};
 use crate::study::tune::FIRST_STAGE;
 use crate::study::{Plan, Sample};

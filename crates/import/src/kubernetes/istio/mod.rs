@@ -2,10 +2,10 @@
 //!
 //! Not modelled: EnvoyFilter, Sidecar, egress gateways, and workloads outside Kubernetes.
 
-mod policy;
+mod destination_rule;
 mod routes;
 
-pub(super) use self::policy::destination_rule;
+pub(super) use self::destination_rule::destination_rule;
 pub(super) use self::routes::{State, delegate, virtual_service};
 use super::Object;
 use super::mesh::positive_seconds;
@@ -118,8 +118,8 @@ fn mesh_config(node: &Node, config: &mut MeshConfig) -> Result<(), ParseError> {
         retry: routes::retry(node.key("defaultHttpRetryPolicy"))?,
         locality: node.at("localityLbSetting.enabled").flag_setting()?,
         connect_timeout: positive_seconds(node.key("connectTimeout"))?,
-        upgrades: policy::upgrades(node.key("h2UpgradePolicy")),
-        policy: policy::traffic_policy(node.key("defaultTrafficPolicy"))?,
+        upgrades: destination_rule::upgrades(node.key("h2UpgradePolicy")),
+        policy: destination_rule::traffic_policy(node.key("defaultTrafficPolicy"))?,
     };
     Ok(())
 }

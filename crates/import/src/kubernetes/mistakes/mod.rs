@@ -6,7 +6,6 @@
 
 mod addresses;
 mod authorization;
-mod claims;
 mod connections;
 mod mutual_tls;
 mod network_policy;
@@ -19,6 +18,7 @@ mod services;
 mod storage;
 mod udp;
 mod validation;
+mod volume_claims;
 
 use std::collections::BTreeMap;
 
@@ -61,7 +61,7 @@ impl Findings {
 pub(super) fn check_objects<'a>(objects: &[Object<'a>], all: &[Object<'a>], reading: &mut Reading<'_>) {
     let mut pending = Pending::default();
     let references = references::Index::new(objects, &all[objects.len()..]);
-    let claims = claims::Claims::new(objects);
+    let claims = volume_claims::Claims::new(objects);
     let selected = services::Selection::new(objects, &reading.system);
     let workloads = reading.system.workloads.iter().enumerate();
     let positions: BTreeMap<Location, usize> = workloads

@@ -5,10 +5,10 @@
 //! and zone layout would affect the results with no basis in the files. Node faults work without node pools, since each
 //! pod then has its own node.
 
-mod claims;
 mod objects;
 mod pools;
 mod sizing;
+mod volume_constraints;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -38,7 +38,7 @@ pub(super) fn plan(reading: &mut Reading<'_>) {
     let mut blueprints = std::mem::take(&mut reading.kubernetes.blueprints);
     let system = &mut reading.system;
     evictions(system);
-    claims::report(system);
+    volume_constraints::report(system);
     if system.workloads.is_empty()
         || machines.is_empty() && blueprints.is_empty() && !system.workloads.iter().any(needs_nodes)
     {
@@ -47,10 +47,10 @@ pub(super) fn plan(reading: &mut Reading<'_>) {
     system.cluster.zones = zones(system, &machines, &blueprints);
     rename_places(system, &mut machines, &mut blueprints);
     let zones = system.cluster.zones.value.len();
-    claims::pin(&mut system.workloads, zones);
+    volume_constraints::pin(&mut system.workloads, zones);
     system.cluster.pools = pools::pools(system, &machines, &blueprints);
     if machines.len() != 1 {
-        claims::keep_exclusive(system);
+        volume_constraints::keep_exclusive(system);
     }
     for position in 0..system.workloads.len() {
         if system.workloads[position].kind == "DaemonSet" {
@@ -65,7 +65,7 @@ fn needs_nodes(workload: &Workload) -> bool {
         |requirement: &Requirement| usual_value(&requirement.key).is_some_and(|value| requirement.accepts(Some(value)));
     let volume = workload.stateful.as_ref().and_then(|stateful| stateful.volume.as_ref());
     workload.kind == "DaemonSet"
-        || claims::blocks_release(workload)
+        || volume_constraints::blocks_release(workload)
         || volume.is_some_and(|volume| volume.reach == Reach::Node)
         || !(placement.spread.is_empty() && placement.neighbours.is_empty() && placement.preferred.is_empty())
         || !placement.terms().iter().any(|term| term.iter().all(is_usual))
@@ -199,7 +199,7 @@ fn eligible(pool: &Pool, zones: usize, workload: &Workload) -> u32 {
 fn count_daemons(system: &mut System, position: usize) {
     let workload = &system.workloads[position];
     let cluster = &system.cluster;
-    let mut replicas = Sourced::new(0, Origin::Default(super::settings::KUBERNETES));
+    let mut replicas = Sourced::new(0, Origin::Default(super::field_values::KUBERNETES));
     for pool in &cluster.pools {
         let nodes = eligible(pool, cluster.zones.value.len(), workload);
         replicas.value += nodes;

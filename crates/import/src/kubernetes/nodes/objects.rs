@@ -5,9 +5,9 @@
 
 use std::collections::BTreeMap;
 
+use super::super::field_values::{choice, only, unmodelled};
 use super::super::placement::{EFFECTS, HOST, label_key};
 use super::super::selectors::{equal, expressions};
-use super::super::settings::{choice, only, unmodelled};
 use super::super::{Object, labels};
 use crate::Reading;
 use crate::ledger::Omission;

@@ -4,8 +4,8 @@ mod capacity;
 mod clients;
 mod consumers;
 mod outages;
-mod reports;
 mod stores;
+mod unmodelled_settings;
 
 use import::DraftValue;
 use sim_core::results::{Results, Verdict};

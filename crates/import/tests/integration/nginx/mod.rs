@@ -2,14 +2,14 @@
 //!
 //! Expected statuses and error rates are those of nginx 1.22.1 and 1.31.1 with the same directives on loopback.
 
+mod balance_and_fallback;
+mod config_loading;
 mod directive_coverage;
 mod error_pages;
 mod failover;
-mod files;
 mod haproxy;
 mod limits;
 mod locations;
-mod steps;
 
 use sim_core::results::Results;
 

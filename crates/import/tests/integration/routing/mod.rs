@@ -4,7 +4,7 @@ mod destinations;
 mod gateway;
 mod ingress;
 mod istio;
-mod simulator;
+mod mirror_and_key_limits;
 
 use sim_core::results::Results;
 

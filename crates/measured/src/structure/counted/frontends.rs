@@ -2,8 +2,8 @@
 
 use telemetry::RequestStats;
 
+use crate::formatting::count;
 use crate::model::Model;
-use crate::units::count;
 
 /// The fraction of a proxy's requests that its backends must account for. The proxy serves some requests itself.
 const EXPLAINED_MIN: f64 = 0.8;

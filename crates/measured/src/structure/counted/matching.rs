@@ -8,10 +8,10 @@ use telemetry::{RequestStats, ServiceName, Telemetry};
 
 use super::{Counted, frontends};
 use crate::base::Names;
+use crate::formatting::{count, listed};
 use crate::model::{Body, Endpoint, Model, Route};
 use crate::structure::proxies::Proxies;
 use crate::structure::{Part, Traced, routes};
-use crate::units::{count, listed};
 
 /// A route gets its own endpoint only if it has at least this fraction of the requests.
 const ROUTE_SHARE_MIN: f64 = 0.002;

@@ -13,10 +13,10 @@ pub(super) use self::callees::mark_callees;
 pub(super) use self::matching::place;
 use super::{FAST_FAILURE, SAMPLED_SHARE, SLOW_FAILURE, Traced};
 use crate::base::{Base, Role};
+use crate::distribution_fit::{SHORTEST, Shape};
+use crate::formatting::count;
 use crate::model::{Body, Endpoint, Failure, Model, Observed, OwnTime};
 use crate::samples::merged;
-use crate::shape::{SHORTEST, Shape};
-use crate::units::count;
 
 /// If logs or metrics show a higher latency than sampled traces, up to this many standard errors of the difference
 /// count as time in the service itself.

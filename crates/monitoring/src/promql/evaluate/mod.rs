@@ -8,10 +8,10 @@ use std::sync::Arc;
 use sim_core::Time;
 
 use super::binary::{self, GroupingLabels, Join, Operator};
+use super::empty_result_causes::{self, Obstacles};
 use super::expression::{Expression, Matching, Side};
 use super::functions::{Evaluation, Function, Reads, SpecialFunction, seconds};
 use super::histogram::Histograms;
-use super::obstacles::{self, Obstacles};
 use super::state::{Groups, Part, QueryState};
 use super::{EvaluationError, Item, Settings};
 use crate::limits::Usage;
@@ -138,7 +138,7 @@ impl Evaluator<'_> {
                 let symbols = &mut self.store.symbols;
                 let join = part.join.get_or_insert_with(|| Box::new(Join::new(matching, symbols)));
                 if !part.has_worked && !matches!(operator, Operator::Or | Operator::Unless) {
-                    let finding = obstacles::join(sides, [&left, &right], join, symbols);
+                    let finding = empty_result_causes::join(sides, [&left, &right], join, symbols);
                     part.has_worked = self.obstacles.record(part.position, finding);
                 }
                 let results = match operator.is_set_operator() {

@@ -6,15 +6,15 @@
 //!
 //! Each strategy is a state machine that is given a view of the shard. A new one is built for each loss of a leader.
 
-mod after;
-mod bus;
+mod fixed_delay;
 mod lease;
 mod manual;
 mod raft;
 mod redis_cluster;
+mod redis_gossip;
 
-pub use after::After;
 use dyn_clone::DynClone;
+pub use fixed_delay::After;
 pub(super) use lease::LeaderRace;
 pub use lease::Lease;
 pub use manual::Manual;

@@ -1,7 +1,7 @@
 //! Redis Cluster failover: the masters agree that one of them has failed, then vote for one of its replicas.
 //!
 //! 1. Nodes ping each other. When a majority of masters gets no reply within the node timeout, the master is marked as
-//!    failed (see `bus.rs`).
+//!    failed (see `redis_gossip.rs`).
 //! 2. Each replica waits 500 to 1000 ms, plus 1 s for each replica that is more up to date. The most up-to-date replica
 //!    therefore usually starts its election first.
 //! 3. The replica requests votes from all masters and is promoted if a majority grants them. After voting, a master
@@ -23,7 +23,7 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Draw, RequestRng, SettingsError, SimDuration, Time, forward_check};
 
-use super::bus::until_failed;
+use super::redis_gossip::until_failed;
 use super::{Promote, Settings, Verdict, View};
 use crate::component::database::CopyId;
 

@@ -8,7 +8,7 @@
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::table::{Layout, Table};
+use super::range_table::{Layout, Table};
 use super::{Data, Divide, Settings, Shards};
 
 /// Geo-partitioning: keeps each client's data in its home region.

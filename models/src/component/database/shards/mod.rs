@@ -4,31 +4,31 @@
 //! space are assigned to shards, and each shard has its own replicas. A range can be split or moved. It stays on its
 //! old shard until the copy completes, so every key is on exactly one shard at all times.
 //!
-//! `table` holds the key space. Each strategy is a file that positions keys and decides which ranges move. Its state
+//! `range_table` holds the key space. Each strategy is a file that positions keys and decides which ranges move. Its state
 //! machine observes accesses and the growth of the data, and returns the splits and moves that are [due](Shards::due).
 //!
 //! Not modelled: merging of small ranges, and shard weights.
 
 mod by_region;
 mod modulo;
+mod range_table;
 pub mod ranges;
 pub mod slots;
-mod table;
 #[cfg(test)]
 mod tests;
-mod whole;
+mod unsharded;
 
 pub use by_region::ByRegion;
 use dyn_clone::DynClone;
 use gameday_algorithms::support::refuse::refuse;
 pub use modulo::Modulo;
+use range_table::Table;
+pub use range_table::{Held, Move, Range};
 pub use ranges::Ranges;
 use sim_core::rng::hash_words;
 use sim_core::{Bytes, RequestRng, SettingsError, Time, strategies};
 pub use slots::Slots;
-use table::Table;
-pub use table::{Held, Move, Range};
-pub use whole::Whole;
+pub use unsharded::Whole;
 
 strategies! {
     /// Sharding strategy: how the keys of a database are divided among shards.

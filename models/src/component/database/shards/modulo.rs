@@ -10,7 +10,7 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{SettingsError, Time, forward_check};
 
-use super::table::{Layout, Table};
+use super::range_table::{Layout, Table};
 use super::{Data, Divide, Due, Settings, Shards, check_shards, hash};
 
 /// Modulo sharding: a key's shard is the key, or its hash, modulo the number of shards.

@@ -13,7 +13,7 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{SettingsError, Time, forward_check};
 
-use super::table::{Layout, Table};
+use super::range_table::{Layout, Table};
 use super::{Data, Divide, Due, Settings, Shards, check_shards};
 
 /// Hash slot sharding, as in Redis Cluster.

@@ -8,13 +8,13 @@
 //! statistical test (see `mann_whitney`).
 
 mod check;
-mod demand;
 mod limits;
 pub mod mann_whitney;
+mod required_traffic;
 
 pub use check::{Accuracy, Check, ErrorRate, LatencyCheck, MannWhitney, Measured};
-pub use demand::Demand;
 pub use limits::{CONSECUTIVE_ERROR_LIMIT, Counters, Limits, Status, verdict};
+pub use required_traffic::Demand;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{SettingsError, SimDuration, Time};

@@ -2,9 +2,9 @@
 
 mod listeners;
 mod objects;
+mod pod_startup;
 mod policies;
 mod ports;
-mod starting;
 mod storage;
 
 use import::Omission;

@@ -4,12 +4,12 @@
 //! Monotonically increasing keys, such as order numbers, create a hot spot: all inserts go to the last range, however
 //! many shards there are. Hashing the keys avoids this at the cost of locality.
 //!
-//! Sources: HBase's split policies, CockroachDB's load-based splitting (`load`) and MongoDB's balancer (`balance`).
+//! Sources: HBase's split policies, CockroachDB's load-based splitting (`load_splitting`) and MongoDB's balancer (`balance`).
 //!
 //! Not modelled: HBase's jitter on split sizes, chunks that are too large to move, and shard zones.
 
 pub mod balance;
-mod load;
+mod load_splitting;
 
 use std::collections::BTreeMap;
 
@@ -19,8 +19,8 @@ use serde::{Deserialize, Serialize};
 use sim_core::{Bytes, Rate, RequestRng, SettingsError, Time, forward_check};
 
 use self::balance::{Load, migration};
-use self::load::Decider;
-use super::table::{Held, Layout, Range, Table};
+use self::load_splitting::Decider;
+use super::range_table::{Held, Layout, Range, Table};
 use super::{Data, Divide, Due, Settings, Shards, check_shards, hash};
 
 /// Range sharding: divides keys into contiguous ranges that split and move between shards.

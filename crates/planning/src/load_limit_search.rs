@@ -1,0 +1,232 @@
+//! Finds the load at which the checks begin to fail.
+//!
+//! Loads lie on a geometric grid. Steps of growing size bracket the limit, and bisection narrows it to two neighbours.
+//! That is repeated with more replications, starting from the previous result, until a load just below certainly passes
+//! and one just above certainly fails. The checks are assumed to fail at every load above one at which they fail.
+
+use std::ops::RangeInclusive;
+
+use crate::load::rounded;
+use crate::runner::Halt;
+use crate::system_under_test::{INITIAL_REPLICATIONS, Point, PointOutcome, REPLICATION_GROWTH, System};
+
+/// The lowest and the highest multiple of today's load that are tried.
+const FACTORS: RangeInclusive<f64> = 1.0 / 1_024.0..=65_536.0;
+/// The search never lowers the load so far that a run has fewer than this many requests.
+const REQUESTS_MIN: f64 = 50.0;
+/// The load is not raised beyond this many requests per run, or `FACTOR_MIN` times today's load if that is higher.
+const REQUESTS_MAX: f64 = 4e6;
+const FACTOR_MIN: f64 = 16.0;
+/// How many grid steps from the limit to search for the ends of its confidence interval.
+const INTERVAL_STEPS_MAX: i32 = 32;
+/// The grid reaches down to at least this multiple of today's load.
+const LOWEST_FACTOR_MAX: f64 = 0.5;
+/// One step of the search changes the load by at most this factor.
+const STRIDE_MAX: f64 = 2.0;
+
+/// A geometric grid of load factors. Index 0 is today's load.
+#[derive(Clone)]
+pub(crate) struct Grid {
+    log_ratio: f64,
+    pub(crate) range: RangeInclusive<i32>,
+}
+
+impl Grid {
+    /// Creates a grid of load factors in which three steps span twice the relative `precision`. `requests`, the request
+    /// count of a run at the current load, sets its range.
+    pub(crate) fn new(precision: f64, requests: f64) -> Grid {
+        let mut grid = Grid { log_ratio: libm::log1p(precision * 2.0 / 3.0), range: 0..=0 };
+        let lowest = (REQUESTS_MIN / requests).clamp(*FACTORS.start(), LOWEST_FACTOR_MAX);
+        grid.range = grid.index(lowest)..=grid.index((REQUESTS_MAX / requests).clamp(FACTOR_MIN, *FACTORS.end()));
+        grid
+    }
+
+    pub(crate) fn factor(&self, index: i32) -> f64 {
+        rounded(libm::exp(self.log_ratio * f64::from(index)))
+    }
+
+    pub(crate) fn index(&self, factor: f64) -> i32 {
+        (libm::log(factor) / self.log_ratio).round() as i32
+    }
+
+    /// Searches from the index `start`, with a first step of `stride`, for the highest index that `passes`.
+    pub(crate) fn locate(
+        &self,
+        (start, mut stride): (i32, i32),
+        passes: &mut dyn FnMut(i32) -> Result<bool, Halt>,
+    ) -> Result<Located, Halt> {
+        let clamp = |index: i32| index.clamp(*self.range.start(), *self.range.end());
+        let mut near = clamp(start);
+        let rises = passes(clamp(start))?;
+        let far = loop {
+            let next = clamp(if rises { near + stride } else { near - stride });
+            if next == near {
+                return Ok(if rises { Located::All } else { Located::None });
+            }
+            if passes(next)? != rises {
+                break next;
+            }
+            (near, stride) = (next, (2 * stride).min(self.index(STRIDE_MAX)).max(1));
+        };
+        let mut low = near.min(far);
+        let mut high = near.max(far);
+        while high - low > 1 {
+            let middle = low.midpoint(high);
+            *(if passes(middle)? { &mut low } else { &mut high }) = middle;
+        }
+        Ok(Located::UpTo(low))
+    }
+}
+
+/// The loads on the search grid at which the checks pass: none, those up to an index, or all.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Located {
+    None,
+    UpTo(i32),
+    All,
+}
+
+/// The result of searching for the highest load at which the checks pass.
+#[derive(Clone)]
+pub(crate) enum Found {
+    Limit(Limit),
+    /// The checks fail at every load. Holds the outcome at the lowest load tried.
+    Fails(PointOutcome),
+    /// The checks pass at every load tried. Holds the outcome at the highest, and the reason if a higher load could not
+    /// be simulated.
+    Passes(PointOutcome, Option<String>),
+}
+
+#[derive(Clone)]
+pub(crate) struct Limit {
+    /// The outcome at the highest passing load. `above` is the outcome at the next higher load, which fails.
+    pub(crate) below: PointOutcome,
+    pub(crate) above: PointOutcome,
+    /// The limit's confidence interval: the multiples of the current load at which the checks pass (`low`) and fail
+    /// (`high`) with statistical significance.
+    pub(crate) low: Option<f64>,
+    pub(crate) high: Option<f64>,
+    pub(crate) replications: u32,
+}
+
+impl Limit {
+    /// Estimates the multiple of the current load at which the checks only just pass, by interpolating between the
+    /// passing and failing loads.
+    pub(crate) fn factor(&self) -> f64 {
+        let left = self.below.trial.margin();
+        let beyond = self.above.trial.margin();
+        let share = if left > beyond { left / (left - beyond) } else { 0.0 };
+        self.below.factor + share.clamp(0.0, 1.0) * (self.above.factor - self.below.factor)
+    }
+}
+
+/// A search for the highest passing load, with the overrides `set` applied to every run.
+pub(crate) struct Search<'a> {
+    pub(crate) system: &'a System<'a>,
+    pub(crate) grid: &'a Grid,
+    pub(crate) set: &'a [String],
+}
+
+impl Search<'_> {
+    fn point(&self, index: i32) -> Point {
+        Point::new(self.grid.factor(index), self.set)
+    }
+
+    /// Finds the limit with a fixed number of replications, starting from a multiple of today's load.
+    pub(crate) fn roughly(&self, from: f64, stride: i32, replications: u32) -> Result<Found, Halt> {
+        let test = |index| self.system.test(&self.point(index), replications);
+        let mut start = self.grid.index(from);
+        loop {
+            start = match self.grid.locate((start, stride), &mut |index| Ok(test(index)?.trial.passes()))? {
+                Located::None => return Ok(Found::Fails(test(*self.grid.range.start())?)),
+                Located::UpTo(index) => index,
+                Located::All => *self.grid.range.end(),
+            };
+            if !self.system.add_worst_loss(&self.point(start), replications)? {
+                break;
+            }
+        }
+        let below = test(start)?;
+        let above =
+            if start < *self.grid.range.end() { test(start + 1)? } else { return Ok(Found::Passes(below, None)) };
+        Ok(match above.trial.error.clone() {
+            Some(error) => Found::Passes(below, Some(error)),
+            None => Found::Limit(Limit { below, above, low: None, high: None, replications }),
+        })
+    }
+
+    /// Finds the highest passing load and its confidence interval. `best` always holds the latest result, in case the
+    /// search is interrupted.
+    pub(crate) fn precisely(&self, best: &mut Option<Found>) -> Result<(), Halt> {
+        let fixed = self.system.question.replications;
+        let mut from = 1.0;
+        let mut stride = self.grid.index(STRIDE_MAX);
+        let mut replications = fixed.unwrap_or(INITIAL_REPLICATIONS);
+        loop {
+            let found = best.insert(self.roughly(from, stride, replications)?);
+            let (Found::Limit(Limit { below: last, .. }) | Found::Fails(last) | Found::Passes(last, _)) = found;
+            let most = self.system.replications_max(&last.trial);
+            let is_certain = last.trial.is_certain();
+            from = last.factor;
+            if let Found::Limit(limit) = found {
+                // Do not look for a confidence interval with only the initial replications (-1 steps), because two can
+                // agree by chance.
+                let steps = if replications >= most {
+                    INTERVAL_STEPS_MAX
+                } else if replications > INITIAL_REPLICATIONS {
+                    1
+                } else {
+                    -1
+                };
+                limit.low = self.certain(self.grid.index(from), -1, steps, replications)?;
+                if limit.low.is_some() || replications >= most {
+                    limit.high = self.certain(self.grid.index(from) + 1, 1, steps, replications)?;
+                }
+                if limit.high.is_some() {
+                    return Ok(());
+                }
+            } else if is_certain {
+                return Ok(());
+            }
+            if replications >= most {
+                return Ok(());
+            }
+            (stride, replications) = (1, most.min(REPLICATION_GROWTH * replications));
+        }
+    }
+
+    /// Searches up to `steps` from the index `start` for a load with a statistically certain result: a pass if
+    /// `direction` is downwards, or a failure if it is upwards.
+    fn certain(&self, start: i32, direction: i32, steps: i32, replications: u32) -> Result<Option<f64>, Halt> {
+        for offset in [0, 1, 2, 4, 8, 16, 32].into_iter().filter(|offset| *offset <= steps) {
+            let PointOutcome { factor, trial, .. } =
+                self.system.test(&self.point(start + direction * offset), replications)?;
+            if trial.is_certain() && trial.passes() == (direction < 0) {
+                return Ok(Some(factor));
+            }
+        }
+        Ok(None)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn search_finds_the_highest_passing_load_from_any_starting_point() {
+        let grid = Grid::new(0.15, 1_000.0);
+        let first = *grid.range.start();
+        let last = *grid.range.end();
+        for limit in first - 1..=last {
+            for start in [(first, 1), (0, 7), (last + 3, 1)] {
+                let expected = match limit {
+                    _ if limit < first => Located::None,
+                    _ if limit == last => Located::All,
+                    _ => Located::UpTo(limit),
+                };
+                assert!(grid.locate(start, &mut |index| Ok(index <= limit)).is_ok_and(|found| found == expected));
+            }
+        }
+    }
+}

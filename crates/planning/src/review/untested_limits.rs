@@ -1,0 +1,89 @@
+//! Finds new rate or connection limits that real traffic could reach but the simulated load does not. They make a
+//! review inconclusive.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use language::layout::each_call;
+use language::schema::{Scenario, Service, Step, split_reference, walk};
+use language::text;
+use models::component::Component;
+use models::policy::CallPolicy;
+
+use super::conditions::Candidate;
+use crate::guess_sensitivity::has_guessed_rate;
+use crate::ron_tree::Item;
+
+/// Returns a one-sentence warning for each new limit that the drills cannot test.
+pub(super) fn doubts(base: &Candidate, head: &Candidate) -> Vec<String> {
+    let Some((old, loaded)) = base.scenario().zip(head.loaded.as_ref().ok()) else { return Vec::new() };
+    let (new, mut doubts) = (&loaded.scenario, Vec::new());
+    let written = Item::parse(head.template.source()).unwrap_or_default();
+    let has_guessed_keys =
+        written.all("workloads").iter().any(|workload| workload.get("keys").is_some_and(Item::has_guess));
+    if has_guessed_keys && !limits_per_client(new).is_subset(&limits_per_client(old)) {
+        let doubt = "A rate limit for each client is new or has changed, and the clients are a guess. Give the \
+                     workload's `keys` in the assumptions.";
+        doubts.push(doubt.to_owned());
+    }
+    let is_guessed = has_guessed_rate(loaded);
+    for (name, service) in new.services.iter().filter(|_| is_guessed) {
+        let before = old.services.get(name).map(|service| connections(service).unwrap_or(u32::MAX));
+        if let Some(limit) = connections(service).filter(|limit| before.is_some_and(|before| *limit < before)) {
+            doubts.push(format!("{name} now takes at most {limit} connections per replica, and the load is a guess."));
+        }
+    }
+    let known = oversubscribed(old);
+    for (server, (opened, accepted)) in oversubscribed(new) {
+        if known.get(server).is_none_or(|before| opened - accepted > before.0 - before.1) {
+            doubts.push(format!(
+                "Under load, the pools can open {opened} connections to {server}, which accepts {accepted}."
+            ));
+        }
+    }
+    doubts
+}
+
+/// The called endpoint and the settings of each per-client (`per_key`) rate limit.
+fn limits_per_client(scenario: &Scenario) -> BTreeSet<(String, String)> {
+    let mut found = BTreeSet::new();
+    each_call(scenario, &mut |_, to, policies| {
+        let own = policies.iter().filter(|policy| matches!(policy, CallPolicy::RateLimit(limit) if limit.per_key));
+        found.extend(own.map(|limit| (to.to_owned(), text::write("", limit))));
+    });
+    found
+}
+
+fn connections(service: &Service) -> Option<u32> {
+    service.connections.into_iter().chain(service.server.worker_connections).min()
+}
+
+/// Finds the services to which client pools can open more connections than the service accepts. Returns both connection
+/// counts for each.
+fn oversubscribed(scenario: &Scenario) -> BTreeMap<&str, (u64, u64)> {
+    let mut users: BTreeMap<&str, u64> = BTreeMap::new();
+    for service in scenario.services.values() {
+        let mut pools = BTreeSet::new();
+        for steps in service.endpoints.values() {
+            walk("", steps, &mut |_, step| {
+                pools.extend(if let Step::Use(usage) = step { Some(&*usage.of) } else { None })
+            });
+        }
+        let replicas = service.autoscaler.limits().map_or(service.replica_count(), |limits| limits.max);
+        pools.into_iter().for_each(|pool| *users.entry(pool).or_default() += u64::from(replicas));
+    }
+    let mut servers: BTreeMap<&str, (u64, u64)> = BTreeMap::new();
+    for (name, replicas) in users {
+        let Some(Component::Pool(pool)) = scenario.components.get(name) else { continue };
+        let server = split_reference(&pool.to).0;
+        let accepted = scenario
+            .services
+            .get(server)
+            .and_then(|own| Some(u64::from(own.connections?) * u64::from(own.replica_count())));
+        let copies = if pool.shared { 1 } else { replicas };
+        accepted
+            .into_iter()
+            .for_each(|accepted| servers.entry(server).or_insert((0, accepted)).0 += copies * u64::from(pool.max));
+    }
+    servers.retain(|_, (opened, accepted)| opened > accepted);
+    servers
+}

@@ -1,0 +1,163 @@
+//! Tests a scenario at a given load and with given overrides, under the worst pod, node or zone loss that it must
+//! survive.
+//!
+//! To save runs, a search simulates only the losses found to matter so far, and [checks the remaining
+//! losses](System::add_worst_loss) once it has a result.
+
+use std::cell::RefCell;
+use std::rc::Rc;
+
+use gameday_analysis::Template;
+use language::schema::Scenario;
+
+use crate::capacity_settings::Question;
+use crate::load::Load;
+use crate::loss::{self, Loss};
+use crate::runner::{Halt, TrialRunner};
+use crate::trial::Trial;
+
+/// The number of replications with which each load and configuration is first tested.
+pub(crate) const INITIAL_REPLICATIONS: u32 = 2;
+/// The limit on replications × (services + workloads), because all replications of a trial are in memory together.
+const SIZE_MAX: usize = 2_000;
+/// Replications are added to a test only until they total this many requests.
+const REQUESTS_MAX: f64 = 3e6;
+/// An uncertain test is repeated with this many times the replications.
+pub(crate) const REPLICATION_GROWTH: u32 = 4;
+
+/// A configuration to test: a multiple of the current load, and overrides of the scenario's settings.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Point {
+    pub(crate) factor: f64,
+    pub(crate) set: Vec<String>,
+}
+
+impl Point {
+    pub(crate) fn new(factor: f64, set: &[String]) -> Point {
+        Point { factor, set: set.to_vec() }
+    }
+}
+
+/// The result of testing one load and configuration under its worst pod, node or zone loss.
+#[derive(Clone)]
+pub(crate) struct PointOutcome {
+    pub(crate) factor: f64,
+    pub(crate) trial: Rc<Trial>,
+    pub(crate) loss: Loss,
+}
+
+#[derive(Clone)]
+pub(crate) struct System<'a> {
+    pub(crate) question: &'a Question,
+    pub(crate) template: &'a Template,
+    pub(crate) runner: &'a TrialRunner<'a>,
+    pub(crate) load: &'a Load<'a>,
+    pub(crate) losses: Vec<Loss>,
+    /// The pod, node or zone losses found to matter so far. Searches simulate only these.
+    pub(crate) active: RefCell<Vec<Loss>>,
+}
+
+impl<'a> System<'a> {
+    pub(crate) fn scenario(&self) -> &'a Scenario {
+        &self.question.loaded.scenario
+    }
+
+    /// Whether runs measure only the steady state after a lost node or zone has been detected, with every workload held
+    /// at its peak rate.
+    pub(crate) fn settles(&self) -> bool {
+        self.losses.iter().any(Loss::is_fault)
+            && loss::can_settle(self.scenario())
+            && self.load.held(1.0, None).is_some()
+    }
+
+    /// The maximum number of replications for a trial of the same size as `trial`.
+    pub(crate) fn replications_max(&self, trial: &Trial) -> u32 {
+        let Scenario { services, workloads, replications, .. } = self.scenario();
+        let by_size = (SIZE_MAX / (services.len() + workloads.len())) as u32;
+        let by_requests = (REQUESTS_MAX / trial.metric("run", "", "requests").unwrap_or(1.0)) as u32;
+        self.question
+            .replications
+            .unwrap_or(by_size.min(by_requests).max(*replications).min(self.question.cap).max(INITIAL_REPLICATIONS))
+    }
+
+    /// Returns the scenario overrides for the load and settings of `point`, combined with a pod, node or zone `loss`.
+    pub(crate) fn overrides(&self, point: &Point, loss: &Loss) -> Vec<String> {
+        let mut all = match self.load.held(point.factor, None).filter(|_| self.settles()) {
+            Some(held) => [held, loss::settling(self.scenario())].concat(),
+            None => self.load.scaled(point.factor),
+        };
+        all.extend(point.set.iter().cloned());
+        // Apply the point's overrides before removing a replica, because they may change the replica count.
+        let resized = matches!(loss, Loss::Pod(..)).then(|| self.template.load(&point.set).ok()).flatten();
+        all.extend(loss.overrides(resized.as_ref().map_or(self.scenario(), |loaded| &loaded.scenario)));
+        all
+    }
+
+    /// Simulates each configuration in `points` under each of `losses`. The outcomes are ordered by point, then by
+    /// loss.
+    pub(crate) fn test_each(
+        &self,
+        points: &[Point],
+        losses: &[Loss],
+        replications: u32,
+    ) -> Result<Vec<PointOutcome>, Halt> {
+        let cases = || points.iter().flat_map(|point| losses.iter().map(move |loss| (point, loss)));
+        let variants: Vec<Vec<String>> = cases().map(|(point, loss)| self.overrides(point, loss)).collect();
+        let trials = self.runner.run(self.template, &variants, self.question.replications.unwrap_or(replications))?;
+        let outcome = |((point, loss), trial): ((&Point, &Loss), _)| PointOutcome {
+            factor: point.factor,
+            trial,
+            loss: loss.clone(),
+        };
+        Ok(cases().zip(trials).map(outcome).collect())
+    }
+
+    /// Simulates each configuration in `points` under the active pod, node or zone losses, and returns its worst
+    /// outcome.
+    pub(crate) fn test_all(&self, points: &[Point], replications: u32) -> Result<Vec<PointOutcome>, Halt> {
+        let active = self.active.borrow();
+        Ok(self.test_each(points, &active, replications)?.chunks(active.len()).map(worst).collect())
+    }
+
+    pub(crate) fn test(&self, point: &Point, replications: u32) -> Result<PointOutcome, Halt> {
+        Ok(self.test_all(std::slice::from_ref(point), replications)?.remove(0))
+    }
+
+    /// Tests the configuration `point` with increasing replications, up to `most`, until its pass or failure is
+    /// statistically significant.
+    pub(crate) fn decide(&self, point: &Point, most: u32) -> Result<PointOutcome, Halt> {
+        let mut replications = INITIAL_REPLICATIONS;
+        loop {
+            let outcome = self.test(point, replications)?;
+            let most = most.min(self.replications_max(&outcome.trial));
+            if outcome.trial.is_certain() || replications >= most {
+                return Ok(outcome);
+            }
+            replications = most.min(REPLICATION_GROWTH * replications);
+        }
+    }
+
+    /// Tests `point` under the pod, node or zone losses that searches do not yet simulate. Adds the worst to `active`
+    /// if it fails the checks or `active` is empty. Returns whether a loss was added.
+    pub(crate) fn add_worst_loss(&self, point: &Point, replications: u32) -> Result<bool, Halt> {
+        let others: Vec<Loss> =
+            self.losses.iter().filter(|loss| !self.active.borrow().contains(loss)).cloned().collect();
+        if others.is_empty() {
+            return Ok(false);
+        }
+        let outcome = worst(&self.test_each(std::slice::from_ref(point), &others, replications)?);
+        let matters = !outcome.trial.passes() || self.active.borrow().is_empty();
+        self.active.borrow_mut().extend(matters.then_some(outcome.loss));
+        Ok(matters)
+    }
+}
+
+/// Returns the worst outcome: a statistically significant failure, then any failure, then an uncertain pass. Ties go to
+/// the smallest margin.
+fn worst(outcomes: &[PointOutcome]) -> PointOutcome {
+    let rank = |PointOutcome { trial, .. }: &PointOutcome| (trial.passes(), trial.passes() == trial.is_certain());
+    let order = |a: &&PointOutcome, b: &&PointOutcome| {
+        rank(a).cmp(&rank(b)).then(a.trial.margin().total_cmp(&b.trial.margin()))
+    };
+    outcomes.iter().min_by(order).expect("there is at least one loss").clone()
+}
