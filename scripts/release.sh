@@ -2,6 +2,8 @@
 # Builds the release archive for this machine and prints its path.
 #
 #   scripts/release.sh [FOLDER]      default: target/archive
+#
+# GAMEDAY_BINARY names an existing binary to pack instead of a build with the dist profile.
 set -euo pipefail
 
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
@@ -12,8 +14,8 @@ work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
 host=$(rustc --print host-tuple)
-cargo build --locked --profile dist --features full --bin gameday
-gameday=${CARGO_TARGET_DIR:-target}/dist/gameday
+gameday=${GAMEDAY_BINARY:-${CARGO_TARGET_DIR:-target}/dist/gameday}
+[ "${GAMEDAY_BINARY:-}" ] || cargo build --locked --profile dist --features full --bin gameday
 name=$("$gameday" --version | tr ' ' -)-$host
 stage=$work/$name
 

@@ -100,7 +100,7 @@ impl Cell {
         Cell::from_text(&with_checksum(body.lines().map(without_unit).collect::<Option<String>>()? + end))
     }
 
-    /// The value of a stored or [derived] metric. NaN if it is undefined in this replication.
+    /// The value of a stored or [derived](derived_metrics) metric. NaN if it is undefined in this replication.
     pub fn value(&self, metric: &Metric) -> f64 {
         derived_metrics::value(metric, &self.figures)
     }

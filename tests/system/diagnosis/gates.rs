@@ -139,7 +139,7 @@ fn new_harm_and_more_harm_are_regressions() {
 fn harm_metrics_missing_from_older_results_are_not_treated_as_zero() {
     let scratch = pull_request("earlier", &[]);
     let outage = r#"faults=[(what: Errors("100%"), when: At("10s"), lasts: "5s")]"#;
-    for format in 1..=3 {
+    for format in ["1", "2", "3-c506e471"] {
         let folder = format!("{}/tests/fixtures/format-{format}", env!("CARGO_MANIFEST_DIR"));
         let recorded = format!("{folder}/run");
         let file = format!("{folder}/../inputs/shop.ron");

@@ -8,7 +8,7 @@ use sim_core::metric;
 use sim_core::metric_value::MetricValue;
 use sim_core::results::DegradedPeriod;
 
-/// The `kind` of the per-component and per-workload incident metrics that [`by_subject`] returns.
+/// The `kind` of the per-component and per-workload incident metrics that `by_subject` returns.
 pub const SUBJECT_KIND: &str = "incident";
 
 /// The number of incidents, the number that did not end, and the size of each kind of harm in total.

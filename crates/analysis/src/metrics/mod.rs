@@ -1,6 +1,6 @@
 //! Turns measured replications into results: metrics with confidence intervals, time series and distributions.
 //!
-//! [`intervals`] combines the replications of a metric, and decides whether it has a confidence interval.
+//! `intervals` combines the replications of a metric, and decides whether it has a confidence interval.
 
 mod alerts;
 mod call_graph;
