@@ -11,8 +11,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::str::FromStr;
 
 use dyn_deserialize::Dynamic;
-use serde::Deserialize;
 use serde::de::IgnoredAny;
+use serde::{Deserialize, Serialize};
 use serde_saphyr::Spanned;
 use sim_core::SimDuration;
 
@@ -71,8 +71,7 @@ impl FromStr for Config {
     type Err = Problem;
 
     fn from_str(text: &str) -> Result<Config, Problem> {
-        let Dynamic::<File> { value: file, .. } =
-            serde_saphyr::from_str(text).map_err(|error| Problem::from(&error))?;
+        let file = File::parse(text)?;
         let mut config = Config {
             left_out: Vec::new(),
             resolve_timeout: file.global.unwrap_or_default().resolve_timeout.0,
@@ -187,28 +186,36 @@ impl Route {
     }
 }
 
-#[derive(Deserialize)]
+#[derive(Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
-struct File {
+pub(super) struct File {
     global: Option<Global>,
     route: Spanned<Node>,
     /// The inhibition rules. Like several other lists, this is an `Option` because YAML allows a key without a value.
     inhibit_rules: Option<Vec<Spanned<Rule>>>,
     #[serde(default)]
     receivers: Vec<Spanned<Receiver>>,
-    #[serde(default, rename = "time_intervals")]
+    #[serde(default, rename = "time_intervals", skip_serializing)]
     _time_intervals: IgnoredAny,
-    #[serde(default, rename = "mute_time_intervals")]
+    #[serde(default, rename = "mute_time_intervals", skip_serializing)]
     _mute_time_intervals: IgnoredAny,
-    #[serde(default, rename = "templates")]
+    #[serde(default, rename = "templates", skip_serializing)]
     _templates: IgnoredAny,
-    #[serde(default, rename = "tracing")]
+    #[serde(default, rename = "tracing", skip_serializing)]
     _tracing: IgnoredAny,
-    #[serde(default, rename = "event_recorder")]
+    #[serde(default, rename = "event_recorder", skip_serializing)]
     _event_recorder: IgnoredAny,
 }
 
-#[derive(Deserialize)]
+impl File {
+    pub(super) fn parse(text: &str) -> Result<File, Problem> {
+        let Dynamic::<File> { value: file, .. } =
+            serde_saphyr::from_str(text).map_err(|error| Problem::from(&error))?;
+        Ok(file)
+    }
+}
+
+#[derive(Deserialize, Serialize)]
 #[serde(default)]
 struct Global {
     resolve_timeout: Duration,
@@ -220,7 +227,7 @@ impl Default for Global {
     }
 }
 
-#[derive(Default, Deserialize)]
+#[derive(Default, Deserialize, Serialize)]
 #[serde(default, deny_unknown_fields)]
 struct Node {
     receiver: Option<String>,
@@ -237,7 +244,7 @@ struct Node {
     mute_time_intervals: Vec<String>,
     active_time_intervals: Vec<String>,
     routes: Option<Vec<Spanned<Node>>>,
-    #[serde(rename = "labels")]
+    #[serde(rename = "labels", skip_serializing)]
     _labels: IgnoredAny,
 }
 
@@ -271,10 +278,10 @@ impl Node {
     }
 }
 
-#[derive(Default, Deserialize)]
+#[derive(Default, Deserialize, Serialize)]
 #[serde(default, deny_unknown_fields)]
 struct Rule {
-    #[serde(rename = "name")]
+    #[serde(rename = "name", skip_serializing)]
     _name: IgnoredAny,
     source_match: BTreeMap<String, String>,
     source_match_re: BTreeMap<String, String>,
@@ -313,16 +320,16 @@ fn matchers(
     Ok(Matchers(all))
 }
 
-#[derive(Deserialize)]
+#[derive(Deserialize, Serialize)]
 struct Receiver {
     name: String,
-    #[serde(default, rename = "labels")]
+    #[serde(default, rename = "labels", skip_serializing)]
     _labels: IgnoredAny,
     #[serde(flatten)]
     configs: BTreeMap<String, Option<Vec<Contact>>>,
 }
 
-#[derive(Deserialize)]
+#[derive(Deserialize, Serialize)]
 struct Contact {
     send_resolved: Option<bool>,
 }

@@ -1,100 +1,38 @@
 //! Extracts the routing from an Alertmanager file, so that a copy contains no credentials.
 //!
-//! An allowlist keeps only the fields that the simulation reads. A denylist of secret fields would miss those of new
-//! integrations.
+//! The copy is written from the parsed fields. A list of secret fields to remove would miss those of new integrations.
 
+use serde_json::Value;
+
+use super::config::File;
 use crate::rules::Problem;
-use crate::rules::yaml::{self, Node, Value};
 
-const ROUTE_FIELDS: &[&str] = &[
-    "receiver",
-    "group_by",
-    "match",
-    "match_re",
-    "matchers",
-    "continue",
-    "group_wait",
-    "group_interval",
-    "repeat_interval",
-    "mute_time_intervals",
-    "active_time_intervals",
-];
-
-const INHIBITION_FIELDS: &[&str] = &[
-    "source_match",
-    "source_match_re",
-    "source_matchers",
-    "target_match",
-    "target_match_re",
-    "target_matchers",
-    "equal",
-];
-
-/// A part of the file that can contain fields to remove.
-#[derive(Clone, Copy)]
-enum Section {
-    File,
-    Global,
-    Route,
-    Inhibition,
-    Receiver,
-    Integration,
-}
-
-/// Returns a copy of the Alertmanager file `text` without comments or the fields that the simulation ignores. It parses
-/// to the same [`Config`](super::Config).
+/// Returns a file that gives the same [`Config`](super::Config) as `text`, without comments and unread fields.
 ///
 /// # Errors
 ///
-/// If `text` is not valid YAML.
+/// If `text` cannot be parsed as an Alertmanager configuration.
 pub fn extract(text: &str) -> Result<String, Problem> {
-    let mut file = yaml::parse(text, 0)?;
-    remove_unread(&mut file, Section::File);
-    let mut copy = "# Only the routing is stored. Credentials, addresses and templates are left out.\n".to_owned();
-    for (key, value) in file.entries()? {
-        copy += &format!("{key}:");
-        value.write(&mut copy, 0);
-    }
-    Ok(copy)
+    let mut file = serde_json::to_value(File::parse(text)?).expect("all map keys are strings");
+    remove_empty_fields(&mut file);
+    // JSON is valid YAML.
+    Ok(format!("# Only the routing is stored. Credentials, addresses and templates are left out.\n{file:#}\n"))
 }
 
-fn remove_unread(node: &mut Node, section: Section) {
-    match &mut node.value {
-        Value::List(items) => items.iter_mut().for_each(|item| remove_unread(item, section)),
-        Value::Map(entries) => entries.retain_mut(|(key, value)| match section.subsection(key) {
-            Some(subsection) => {
-                remove_unread(value, subsection);
-                true
-            }
-            None => section.fields().contains(&key.as_str()),
-        }),
-        scalar => *scalar = Value::Null,
-    }
-}
-
-impl Section {
-    /// The fields of this section that are copied unchanged, with everything nested in them.
-    fn fields(self) -> &'static [&'static str] {
-        match self {
-            Section::File => &[],
-            Section::Global => &["resolve_timeout"],
-            Section::Route => ROUTE_FIELDS,
-            Section::Inhibition => INHIBITION_FIELDS,
-            Section::Receiver => &["name"],
-            Section::Integration => &["send_resolved"],
+fn remove_empty_fields(value: &mut Value) {
+    match value {
+        Value::Array(items) => items.iter_mut().for_each(remove_empty_fields),
+        Value::Object(fields) => {
+            fields.retain(|key, field| match field {
+                Value::Null => false,
+                // An empty `group_by` overrides the parent route's, whereas a missing one inherits it.
+                Value::Array(items) => !items.is_empty() || key == "group_by",
+                Value::Object(entries) => !entries.is_empty(),
+                _ => true,
+            });
+            fields.values_mut().for_each(remove_empty_fields);
         }
-    }
-
-    fn subsection(self, key: &str) -> Option<Section> {
-        match (self, key) {
-            (Section::File, "global") => Some(Section::Global),
-            (Section::File, "route") | (Section::Route, "routes") => Some(Section::Route),
-            (Section::File, "inhibit_rules") => Some(Section::Inhibition),
-            (Section::File, "receivers") => Some(Section::Receiver),
-            (Section::Receiver, "name" | "labels") => None,
-            (Section::Receiver, _) => Some(Section::Integration),
-            _ => None,
-        }
+        _ => {}
     }
 }
 
@@ -104,7 +42,7 @@ mod tests {
     use crate::alertmanager::Config;
 
     const EVERY_FIELD: &str = r#"---
-global: { resolve_timeout: 7m, slack_api_url: "https://hooks.example.com/SECRET", smtp_auth_password: SECRET }
+global: { resolve_timeout: 7m, slack_api_url: "https://hooks.example.com/SECRET", smtp_auth_password: {{ SECRET }} }
 templates: [/etc/SECRET.tmpl]
 tracing: { headers: { Authorization: SECRET } }
 route:

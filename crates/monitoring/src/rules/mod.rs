@@ -16,7 +16,7 @@ pub(crate) mod history;
 mod read;
 mod record;
 mod rule_index;
-pub(crate) mod yaml;
+mod yaml;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -74,6 +74,12 @@ pub(crate) enum DurationError {
     Invalid { text: String },
     #[error("duration {text:?} must be at most 292y")]
     TooLong { text: String },
+}
+
+impl serde::Serialize for Duration {
+    fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_str(&format_args!("{}ms", self.0.as_nanos() / 1_000_000))
+    }
 }
 
 impl TryFrom<String> for Duration {

@@ -9,14 +9,14 @@ use super::Problem;
 
 /// A value and its position in the file.
 #[derive(Clone, Debug)]
-pub(crate) struct Node {
+pub(super) struct Node {
     pub(super) line: usize,
     pub(super) column: usize,
-    pub(crate) value: Value,
+    pub(super) value: Value,
 }
 
 #[derive(Clone, Debug)]
-pub(crate) enum Value {
+pub(super) enum Value {
     Null,
     Text(String),
     /// A number or a boolean, as the parser has normalised it. [`parse`] replaces it by its text.
@@ -52,7 +52,7 @@ pub(super) fn documents(stream: &str) -> Vec<(usize, &str)> {
 }
 
 /// Parses one document, which follows `lines_before` lines of its file.
-pub(crate) fn parse(document: &str, lines_before: usize) -> Result<Node, Problem> {
+pub(super) fn parse(document: &str, lines_before: usize) -> Result<Node, Problem> {
     // Disable the alias-to-anchor ratio limit, since hundreds of rules often share one anchor for their labels. The
     // limits on expanded size still apply.
     let mut budget = Budget::default();
@@ -126,7 +126,7 @@ impl Node {
     }
 
     /// The entries of a map; none for null.
-    pub(crate) fn entries(&self) -> Result<&[(String, Node)], Problem> {
+    pub(super) fn entries(&self) -> Result<&[(String, Node)], Problem> {
         match &self.value {
             Value::Null => Ok(&[]),
             Value::Map(entries) => Ok(entries),
@@ -143,7 +143,7 @@ impl Node {
     }
 
     /// Appends the value in block style, after a key or a dash that is indented by `indent`.
-    pub(crate) fn write(&self, text: &mut String, indent: usize) {
+    pub(super) fn write(&self, text: &mut String, indent: usize) {
         // Writing to a String cannot fail.
         let _ = match &self.value {
             Value::Null => writeln!(text),
