@@ -180,7 +180,7 @@ fn credentials_in_monitoring_files_do_not_reach_the_results() {
          receivers: [{ name: pager, pagerduty_configs: [{ routing_key: hunter2 }] }]",
     );
     scratch.expect(0, "run shop.ron --no-report --out results/run");
-    let search = "search shop.ron --runs 20 --expect run.ok_share>99% --out results/search";
+    let search = "search shop.ron --runs 20 --expect run.latency.p99<30ms --out results/search";
     scratch.expect(99, search);
     // A second search replaces the whole copy that release 0.1.1 would have stored.
     scratch.write("results/search/am.yaml", &scratch.read("am.yaml"));

@@ -39,7 +39,7 @@ use models::plugin::Registration;
 use schemars::JsonSchema;
 use serde::de::DeserializeOwned;
 
-use crate::text::{self, Code, Diagnostic, Outline, Path, Problem, Segment, Source};
+use crate::text::{self, Diagnostic, Outline, Path, Segment, Source};
 
 /// Every setting that is declared here instead of in a type of the schema.
 const SETTINGS: &[&dyn Declaration] = &[];
@@ -173,11 +173,7 @@ impl Extensions {
         let mut extensions = Extensions::default();
         for Occurrence { setting, path, keys, value, .. } in occurrences(source) {
             let parsed = setting.parse(&source.without(&[0..value.start, value.end..source.text().len()]))?;
-            if extensions.values.insert((setting.field().path, keys), parsed).is_some() {
-                let message = format!("duplicate field `{}`", setting.field().name());
-                let problem = Problem::new(Code::Duplicate, path.to_string(), message);
-                return Err(Diagnostic::locate(&problem, source, Outline::parse(source.text()).ok().as_ref()));
-            }
+            extensions.values.insert((setting.field().path, keys), parsed);
             extensions.overrides.push(format!("{path}={}", &source.text()[value]));
         }
         Ok(extensions)

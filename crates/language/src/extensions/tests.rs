@@ -68,7 +68,7 @@ fn extension_setting_errors_give_the_original_position_or_field_name() {
     for (to, expected) in [
         ("zone_limit: \"two\"", "shop.ron:4:30"),
         ("zone_limt: 2", "`zone_limit`"),
-        ("zone_limit: 2, zone_limit: 3", "duplicate field `zone_limit`"),
+        ("zone_limit: 2, zone_limit: 3", "duplicate key `zone_limit`"),
         ("zone_limit: 2, workers: \"many\"", "shop.ron:4:42"),
     ] {
         let error = load(&SHOP.replace("zone_limit: 2", to), &[]).unwrap_err();
