@@ -13,6 +13,7 @@ cd "$work"
 
 "$gameday" run shop.ron --reps 3 --out run
 "$gameday" run shop.ron --reps 3 --set 'services.web.endpoints.get[0].mean=35ms' --out slow-run
+"$gameday" compare run slow-run --metric web.latency.mean --format json > comparison.json
 "$gameday" sweep study.ron --out sweep
 "$gameday" sweep study.ron --shard 1/2 --out shard-1
 "$gameday" sweep study.ron --shard 2/2 --out shard-2
@@ -26,4 +27,4 @@ fi
 find run sweep -type f -not -path '*/cells/*' -not -name build -not -name plan.json | LC_ALL=C sort > files.txt
 rm -rf ./*/plots ./*/series ./*/report.html ./*/timing.json
 mkdir -p "$out"
-cp -R files.txt ./*/ "$out"
+cp -R files.txt comparison.json ./*/ "$out"

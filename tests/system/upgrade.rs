@@ -47,8 +47,13 @@ fn results_of_earlier_releases_are_compared_without_simulating_them_again() {
         assert!(!output.contains("simulating") && output.contains("unpaired") == (format == 1), "{output}");
         let compared = json(&scratch, "diff/study.json");
         for (point, folder) in ["run", "slow-run"].into_iter().enumerate() {
-            let recorded = json(&scratch, &format!("{folder}/summary.json"));
-            assert_eq!(compared["points"][point]["estimates"][0]["mean"], recorded["services"]["web"]["mean_ms"]);
+            // From bef69dee on, a summary pools the requests of all replications, whereas `compare` averages their means.
+            let recorded = if scratch.0.join("comparison.json").exists() {
+                json(&scratch, "comparison.json")["points"][point]["estimates"][0]["mean"].take()
+            } else {
+                json(&scratch, &format!("{folder}/summary.json"))["services"]["web"]["mean_ms"].take()
+            };
+            assert_eq!(compared["points"][point]["estimates"][0]["mean"], recorded);
         }
         scratch.expect(4, "compare run slow-run --fail-on-regression 5%");
         let output = scratch.expect(0, "compare run shop.ron --fail-on-regression 10%");
