@@ -323,7 +323,8 @@ impl World {
         }
     }
 
-    /// Panics if a balancer has an outdated view of a pod whose state has not changed for `long`.
+    /// Panics if a balancer has an outdated view of a pod whose state has not changed for `long`. An update may
+    /// take longer only while its control plane has no leader.
     pub fn check_endpoints(&self, now: Time, long: SimDuration) {
         for replica_set in self.cluster.replica_sets() {
             for &pod in &replica_set.pods {
@@ -331,7 +332,7 @@ impl World {
                 let Some(replica) = record.replica.map(|replica| &self.servers[replica]) else { continue };
                 let since = record.deleting.unwrap_or(record.ready_changed).max(record.ready_changed);
                 let since = since.max(replica_set.selected_changed);
-                if now.since(since) < long {
+                if now.since(since) < long || record.replica.is_some_and(|id| self.cluster.endpoint_awaits_leader(id)) {
                     continue;
                 }
                 let service = &self.servers[replica_set.service];

@@ -107,6 +107,13 @@ impl Cluster {
         self.decisions.get(index).is_some_and(|decisions| decisions.group.leader().is_none())
     }
 
+    /// Whether an update of the replica's endpoint is deferred by a control plane that still has no leader.
+    pub(crate) fn endpoint_awaits_leader(&self, replica: ReplicaId) -> bool {
+        self.decisions
+            .iter()
+            .any(|decisions| decisions.group.leader().is_none() && decisions.stale_endpoints.contains(&replica))
+    }
+
     /// The Raft group with this index in [`Cluster::consensus_groups`].
     pub(crate) fn consensus_group_mut(&mut self, index: usize) -> Option<&mut ConsensusGroup> {
         self.decisions.get_mut(index).map(|decisions| &mut decisions.group)

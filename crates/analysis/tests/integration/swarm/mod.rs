@@ -158,7 +158,7 @@ fn check_seeds(count: u64, generate: impl Fn(u64) -> (String, Guarantee) + Sync)
 /// Checks the scenarios of these seeds, and returns their total number of events.
 fn run_seeds(seeds: &[u64], generate: &(dyn Fn(u64) -> (String, Guarantee) + Sync)) -> u64 {
     let events = AtomicU64::new(0);
-    let failed = seeds.par_iter().find_map_first(|&seed| {
+    let failed = seeds.par_iter().filter_map(|&seed| {
         let (text, guarantee) = generate(seed);
         let outcome = catch_unwind(AssertUnwindSafe(|| {
             let source = Source::new(format!("swarm seed {seed}"), text.clone());
@@ -173,8 +173,9 @@ fn run_seeds(seeds: &[u64], generate: &(dyn Fn(u64) -> (String, Guarantee) + Syn
         }));
         outcome.is_err().then_some((seed, text))
     });
-    if let Some((seed, text)) = failed {
-        panic!("seed {seed} fails; its scenario:\n{text}");
+    let (failed, texts): (Vec<u64>, Vec<String>) = failed.unzip();
+    if let Some(text) = texts.first() {
+        panic!("the seeds {failed:?} fail; the scenario of the first:\n{text}");
     }
     events.into_inner()
 }
