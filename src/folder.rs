@@ -170,7 +170,7 @@ impl Folder {
                 // Fall back to copying, because not every file system supports hard links.
                 fs::hard_link(&source, &path).or_else(|_| fs::copy(&source, &path).map(drop))
             });
-            // The file may have been deleted in the meantime, which is not an error.
+            // Report a failure only if the file still exists, because the user may have deleted it in the meantime.
             if source.symlink_metadata().is_ok() {
                 linked.with_context(|| format!("cannot preserve {} in {}", file.display(), self.place.display()))?;
             }
@@ -282,7 +282,8 @@ fn replaceable_files(place: &Path, wanted: Kind) -> anyhow::Result<BTreeSet<Path
     if let Some(files) = manifest["files"].as_array() {
         return Ok(files.iter().filter_map(|file| file.as_str().map(PathBuf::from)).collect());
     }
-    // Stored runs in `cells/` are not replaced. They are preserved like the user's files.
+    // Exclude the stored replications in `cells/` from the replaceable files, so that they are preserved like the
+    // user's files.
     let mut found: BTreeSet<PathBuf> = leaves_below(place)?.into_iter().collect();
     found.retain(|file| !file.starts_with("cells") && !is_folder(&place.join(file)));
     if let Some(other) = found.iter().find(|file| !is_of_first_version(file)) {

@@ -49,9 +49,10 @@ pub(crate) const IN_FLIGHT_MAX: usize = 2_000_000;
 /// An item on the agenda: work that is done within the current event.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Due {
-    /// Passes a call through its policies, starting at this layer.
+    /// Passes a call through its stack of policies, starting at the policy with the given index.
     Admit(CallId, u8),
-    /// The policy at this layer releases a call. The call continues, or ends with the outcome if there is one.
+    /// The policy with the given index releases a call that it held. The call ends if an outcome is given, and
+    /// otherwise continues.
     Free(CallId, u8, Option<Outcome>),
     /// A circuit breaker changed state.
     BreakerChanged(PolicyId, Turn),
@@ -204,7 +205,7 @@ impl World {
         self.fast_path = false;
     }
 
-    /// Makes components report to `listener` where each request's operations take effect.
+    /// Makes components send an `Effect` to `listener` whenever one of a request's operations takes effect.
     pub fn report_effects(&mut self, listener: Sender<Effect>) {
         self.effects = Some(listener);
     }
@@ -309,14 +310,15 @@ impl World {
         })
     }
 
-    /// The site, the called service and the start time of each call in flight that will end in a [`Fact::Returned`].
+    /// Returns the call site, the called service and the start time of each call in flight that will end in a
+    /// [`Fact::Returned`].
     pub fn open_calls(&self) -> impl Iterator<Item = (SiteId, ServiceId, Time)> {
         let is_reported = |origin| !matches!(origin, Origin::Probe(..) | Origin::Mirror | Origin::Fork(..));
         let calls = self.requests.calls().iter().filter(move |call| is_reported(call.origin));
         calls.map(|call| (call.site, self.requests.target(call.site).1, call.began))
     }
 
-    /// Returns the degradation cause so far of each of the [open requests](World::open_requests), in the same order.
+    /// Returns the cause of the latency so far of each of the [open requests](World::open_requests), in the same order.
     pub fn open_request_causes(&self, now: Time) -> impl Iterator<Item = DegradationCause> {
         let client_calls =
             self.requests.calls().ids().filter(|id| matches!(self.requests[*id].origin, Origin::Workload(_)));

@@ -73,7 +73,8 @@ pub(crate) fn changes(values: &[f64]) -> bool {
     known.any(|value| Some(value) != first)
 }
 
-/// The outcomes of one self-healing action for one cause.
+/// The counts of how one kind of self-healing action, such as replacing a pod, ended for one cause, such as a lost
+/// node.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct HealingOutcomes {
     /// The cause, for display: "node lost".

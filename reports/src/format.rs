@@ -137,7 +137,7 @@ pub(crate) fn with_margin(value: f64, interval: Option<(f64, f64)>, unit: &str) 
         return format!("{}, unstable", milliseconds(value));
     }
     let [value, margin, low, high] = [value, margin, low, high].map(|number| number * factor);
-    // The margin gets two significant digits, and the value gets the same decimals.
+    // Show the margin of error with two significant digits, and the value with the same number of decimal places.
     let places =
         if margin > 0.0 { decimals(margin).saturating_sub(1).min(decimals(value) + 2) } else { decimals(value) };
     let text = match uneven {
@@ -339,7 +339,7 @@ mod tests {
     }
 
     #[test]
-    fn earlier_good_rate_is_shown_only_if_it_was_higher() {
+    fn good_request_rate_before_a_fault_is_shown_only_if_higher_than_during_it() {
         let cases = [(100.0, 93.1), (98.79, 99.96), (f64::NAN, 99.0), (99.0, f64::NAN)];
         let cases = cases.map(|(before, during)| good_rate(before, during));
         assert_eq!(cases.join(" | "), "93.10% (100% before) | 99.96% | 99.00% | –");

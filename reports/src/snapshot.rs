@@ -171,7 +171,7 @@ mod tests {
     use crate::test_results;
 
     #[test]
-    fn snapshot_lists_metrics_by_subject() {
+    fn snapshot_groups_metrics_by_service_or_workload() {
         insta::assert_snapshot!(text(&test_results::quiet()), @r"
         scenario: hello
         seed: 1

@@ -70,7 +70,7 @@ pub const REPLICAS_DESIRED_MAX: &str = "replicas.desired.max";
 pub const REPLICAS_DESIRED_END: &str = "replicas.desired.end";
 /// Mean running replicas multiplied by the hours after the warm-up.
 pub const REPLICA_HOURS: &str = "replica_hours";
-/// The percentage of the scorecard's applicable principles that held.
+/// The percentage of the resilience scorecard's applicable tests that passed.
 pub const RESILIENCE_SCORE: &str = "resilience_score";
 /// Scale-out events.
 pub const SCALED_OUT: &str = "scaled.out";

@@ -134,7 +134,8 @@ fn conclude(
     }
 }
 
-/// The exit code of a complete run. Reports what fails only because of `--fail-on-inconclusive`.
+/// Returns the exit code of a completed run. With `--fail-on-inconclusive`, it also prints the inconclusive results
+/// that make the run fail.
 fn verdict(args: &RunArgs, loaded: &Loaded, results: &Results, console: &Console) -> Exit {
     let mut has_failed = results.checked(Verdict::Fail) > 0;
     if args.fail_on_inconclusive {

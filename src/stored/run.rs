@@ -83,7 +83,7 @@ impl RecordedRun {
         Ok(lacks_data.then(|| Loaded { scenario, inputs: Inputs::default(), text, guesses: Vec::new() }))
     }
 
-    /// Whether the release that wrote the folder measured `metric`.
+    /// Whether the gameday version that wrote this results folder measured `metric`.
     pub(crate) fn has(&self, metric: &Metric) -> bool {
         let is_harm = Harm::ALL.iter().any(|harm| harm.metric() == metric.name);
         if is_harm || [INCIDENTS, INCIDENTS_UNRECOVERED].contains(&metric.name.as_str()) {
@@ -136,7 +136,8 @@ impl RecordedRun {
     }
 }
 
-/// The mean and the half-width of its interval, by kind, subject and name.
+/// The rows of `summary.csv`. The key is the `kind`, `subject` and name of a metric, and the value is its mean and the
+/// half-width of its confidence interval.
 type Rows = BTreeMap<[String; 3], (f64, Option<f64>)>;
 
 fn summary_rows(path: &Path) -> anyhow::Result<Rows> {

@@ -226,7 +226,7 @@ pub(crate) fn staleness_after_commit(input: &Value, expected: &Value) -> Result<
         let after = MS * after.parse::<u64>().map_err(|_| format!("no time: {after:?}"))?;
         let mut stale = 0;
         for _ in 0..TRIALS {
-            // The coordinator of the write is not one of the replicas.
+            // Add a separate entry for the write's coordinator after the replicas' delays, because it is not a replica.
             let delay = |rng: &mut RequestRng| mean.scale(-libm::log(1.0 - rng.unit()));
             let mut ways: Vec<LinkDelays> = (0..replicas).map(|_| Some((delay(&mut rng), SimDuration::ZERO))).collect();
             ways.push(HERE);
@@ -292,7 +292,8 @@ pub(crate) fn staleness_real_delays(input: &Value, expected: &Value) -> Result<(
     let number = |key: &str| expected[key].as_f64().ok_or_else(|| format!("no {key}"));
     let found = consistent(SimDuration::ZERO);
     let wanted = number("consistent_at_commit")?;
-    // The expected value comes from a simulation with as many trials, so the variance doubles.
+    // Double the variance in the tolerance, because the expected value also comes from a simulation with the same
+    // number of trials.
     let error = 3.5 * (2.0 * wanted * (1.0 - wanted) / f64::from(4 * TRIALS)).sqrt();
     if (found - wanted).abs() > error.max(0.001) {
         return Err(format!("consistent at commit: {found} instead of {wanted}"));

@@ -120,7 +120,7 @@ struct ConcurrencyCase {
     samples: Vec<[u32; 4]>,
 }
 
-/// Builds the limit that a text such as `aimd initial 50,backoff 0.5` describes.
+/// Builds an adaptive concurrency limiter from a description such as `aimd initial 50,backoff 0.5`.
 fn estimate(text: &str) -> Result<Box<dyn Estimate>, String> {
     let (algorithm, rest) = text.split_once(' ').unwrap_or((text, ""));
     let mut text = Settings::new(rest.trim_start_matches("defaults").trim_matches(['(', ')', ' ']));
@@ -188,7 +188,8 @@ pub(crate) fn concurrency(file: &str) -> Vec<Case> {
 struct LeakyCase {
     limit_req: String,
     events: Vec<(f64, String, f64)>,
-    /// How often the recorder's own formula disagreed with nginx. It does not affect the replay.
+    /// How often the script that recorded this case predicted a different result from nginx's. The test ignores this
+    /// field.
     #[serde(default, rename = "rule_mismatches")]
     _rule_mismatches: u32,
 }

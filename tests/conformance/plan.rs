@@ -21,7 +21,7 @@ pub(crate) struct Plan {
 }
 
 impl Plan {
-    /// A case that needs these experiments.
+    /// Creates the plan for the case called `name` from its experiments and their checks.
     pub(crate) fn new(name: String, parts: Vec<Part>) -> Plan {
         Plan { name, parts: Ok(parts) }
     }
@@ -57,7 +57,8 @@ struct SharedExperiment<'a> {
     plans: Vec<usize>,
 }
 
-/// Runs the experiments of the sampled `plans`, sharing identical ones, and returns one result per plan.
+/// Runs the experiments of the `plans` selected for this test run, and returns one result per plan. Identical
+/// experiments run only once.
 pub(crate) fn execute(plans: &[Plan]) -> Vec<Case> {
     let mut experiments: BTreeMap<String, SharedExperiment<'_>> = BTreeMap::new();
     for (index, plan) in plans.iter().enumerate().filter(|(_, plan)| is_in_sample(&plan.name)) {

@@ -12,7 +12,7 @@ fn fixtures() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures")
 }
 
-/// The format and the folder of each set of fixtures, from format `first` on.
+/// Lists the storage format number and folder name of each set of fixtures, starting at format `first`.
 fn formats(first: u32) -> impl Iterator<Item = (u32, String)> {
     (first..=CURRENT).map(|format| (format, format!("format-{format}"))).chain([(3, "format-3-c506e471".to_owned())])
 }
@@ -188,7 +188,7 @@ fn files_of_a_newer_release_are_refused_and_left_alone() {
 }
 
 #[test]
-fn scenarios_and_studies_may_state_their_format() {
+fn scenario_and_study_files_accept_a_format_version() {
     for file in ["shop.ron", "study.ron"] {
         for (fields, code, message) in [
             ("format: 1, /* é */", 0, "ok"),
@@ -205,7 +205,7 @@ fn scenarios_and_studies_may_state_their_format() {
 }
 
 #[test]
-fn a_results_folder_runs_without_the_original_data() {
+fn scenario_in_a_results_folder_reruns_without_the_original_data_files() {
     let scratch = stored("data", CURRENT);
     let absolute = scratch.0.join("absolute.csv");
     for name in ["./logs/a.csv", "../it's.csv", absolute.to_str().unwrap(), "series/traffic.csv", "manifest.json"] {

@@ -1,4 +1,4 @@
-//! Errors that cross the trait objects without losing their type.
+//! Passes deserialization errors through trait objects without losing the data format's concrete error type.
 //!
 //! An error raised by the type being deserialized is recorded, and later converted to the data format's error type. An
 //! error raised by the format is kept in the adapter that received it, while a dummy error propagates through the

@@ -146,8 +146,8 @@ fn objects(outline: Outline, text: &str) -> Format {
         _ if objects.iter().all(|object| misspelt::is_other_format(&object.api_version, &object.kind)) => {
             Format::Other(Vec::new())
         }
-        // Template actions inside strings do not make the file a template: alert annotations and dashboards have them
-        // too.
+        // Treat the file as a template only if it has `{{ ... }}` actions outside strings, because alert annotations
+        // and dashboards have them inside strings.
         _ if has_actions(text) => Format::Template,
         _ if objects.iter().all(|object| misspelt::kind(&object.kind).is_some()) => {
             Format::Misspelt(misspelt::kind(&objects[0].kind).unwrap_or_default())

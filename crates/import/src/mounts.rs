@@ -7,14 +7,15 @@ use crate::files::{FileSystem, file_name, join, read_bounded};
 use crate::origin::{Location, Origin};
 use crate::system::MountedFile;
 
-/// The endings of the files that are read from a folder. A file that is mounted by itself is always read.
+/// The file name suffixes that are read from a mounted folder. An individually mounted file is read whatever its name.
 const ENDINGS: [&str; 11] =
     [".conf", ".template", ".cfg", ".cnf", ".ini", ".yaml", ".yml", ".toml", ".properties", "Caddyfile", ".conf.py"];
 /// A mounted folder can be a whole source tree, so the depth and the numbers of files and folders are limited.
 const DEPTH_MAX: usize = 2;
 const FILES_MAX: usize = 64;
 const FOLDERS_MAX: usize = 5_000;
-/// A target in `/etc/nginx` with this many path segments is taken for a file, even without an extension.
+/// A `COPY` destination under `/etc/nginx` with this many path segments is treated as a file, even without an
+/// extension.
 const NGINX_FILE_DEPTH: usize = 4;
 
 pub(crate) fn mounted(path: String, text: &str, start: Location) -> MountedFile {
@@ -74,7 +75,8 @@ impl<'a> Mounts<'a> {
         if self.folders > FOLDERS_MAX {
             return;
         }
-        // Files that nginx includes, such as those in sites-enabled, need no extension.
+        // Under `/etc/nginx`, also read files without a known extension, because nginx includes such files, as in
+        // `sites-enabled`.
         let is_nginx = target.starts_with("/etc/nginx");
         for name in self.files.list(source) {
             let inner = join(source, &name);
@@ -112,7 +114,8 @@ impl<'a> Mounts<'a> {
 
     fn copy(&mut self, source: &str, target: &str, is_folder: bool) {
         let name = file_name(source);
-        // A target such as /etc/nginx/conf.d is a folder of the image even without a slash.
+        // Treat a `COPY` destination such as `/etc/nginx/conf.d` as a folder even without a trailing slash, because the
+        // base image has that folder.
         let is_folder = is_folder
             || target.ends_with(".d")
             || (name.contains('.')

@@ -25,7 +25,8 @@ pub struct Template {
     document: OnceLock<Document>,
     scenario: Scenario,
     files: CachedFiles,
-    /// Cached service hashes, taken from the first variant that is hashed. Services that it overrides are omitted.
+    /// Cached service hashes from the first scenario variant that is hashed, except for the services that this variant
+    /// overrides.
     hashed: OnceLock<IndexMap<String, (Service, u64)>>,
 }
 
@@ -90,7 +91,8 @@ impl Template {
         Ok((scenario, document.source))
     }
 
-    /// [`Loaded::identity`] of the `variant` with these `overrides`. It reuses the hashes of unchanged services.
+    /// Computes [`Loaded::identity`] for `variant`, which was built with `overrides`, reusing the cached hashes of
+    /// unchanged services.
     #[doc(hidden)]
     pub fn identity(&self, variant: &Loaded, overrides: &[String]) -> u64 {
         let sections = Sections::from_overrides(overrides);

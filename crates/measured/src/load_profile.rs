@@ -21,7 +21,7 @@ const SIGNIFICANT: f64 = 36.0;
 const RECORDED_SHARE_MIN: f64 = 1e-3;
 /// A step of the load profile counts as a spike if its rate exceeds this multiple of the highest sustained rate.
 const SPIKE_FACTOR: f64 = 1.01;
-/// It takes this many bins to estimate how bursty the arrivals are.
+/// The minimum number of time bins needed to estimate how bursty the arrivals are.
 const DISPERSION_BINS_MIN: usize = 12;
 
 /// The request rate over time.
@@ -53,7 +53,8 @@ impl Step {
         Step { start: self.start, length: self.length + next.length, count: self.count + next.count }
     }
 
-    /// The difference of the rates in standard deviations of a Poisson process, squared.
+    /// Returns the squared z-score of the difference between this step's rate and that of `next`, assuming Poisson
+    /// arrivals.
     fn distance(&self, next: &Step) -> f64 {
         let both = self.joined(next).rate();
         let difference = self.rate() - next.rate();
@@ -131,12 +132,14 @@ impl LoadProfile {
         })
     }
 
-    /// The highest rate that lasts long enough to count as validated.
+    /// Returns the highest mean request rate over any 30 s window, or the mean of the whole recording if that is
+    /// shorter. Only rates up to this one count as validated.
     pub(crate) fn sustained(&self) -> f64 {
         language::schema::Calibration::sustained_rate(&self.steps, self.seconds)
     }
 
-    /// The highest rate of any step, if it lasts too briefly to be sustained.
+    /// Returns the profile's peak rate if it is a brief spike, that is, more than `SPIKE_FACTOR` times the highest
+    /// sustained rate.
     pub(crate) fn spike(&self) -> Option<f64> {
         self.steps.iter().map(|(_, rate)| *rate).reduce(f64::max).filter(|rate| *rate > SPIKE_FACTOR * self.sustained())
     }

@@ -93,7 +93,7 @@ pub(crate) struct Usage {
     /// The number of samples read in the current evaluation.
     samples: u64,
     earlier_samples: u64,
-    /// The rule's contribution to [`Store::size`].
+    /// How much the series store has grown because of this rule, in the units of [`Store::size`].
     created: (usize, usize),
     /// The size of the store when it was last counted.
     size: (usize, usize),

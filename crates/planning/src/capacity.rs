@@ -19,7 +19,7 @@ const CURVE: [f64; 11] = [0.1, 0.25, 0.4, 0.55, 0.7, 0.8, 0.9, 1.0, 1.1, 1.25, 1
 /// A guessed input is reported as decisive if varying it moves the maximum load by more than this fraction, and out of
 /// its confidence interval.
 const DECISIVE: f64 = 0.1;
-/// The utilisation, in percent, at which a queue can keep growing.
+/// A resource counts as saturated at this utilisation, in percent, because its queue can then keep growing.
 const SATURATED: f64 = 98.0;
 /// The search for the next bottleneck first raises the load by this factor.
 const NEXT_LIMIT_STRIDE: f64 = 1.3;
@@ -172,7 +172,8 @@ impl<'a> CapacityAnalysis<'a> {
         limit.map_or(Ok(()), |limit| self.curve(&limit, capacity))
     }
 
-    /// The request rate per unit of load factor in `outcome`. It differs from today's rate only for closed-loop users.
+    /// Returns the request rate in `outcome` divided by its load multiplier. This equals the scenario's current rate,
+    /// except with closed-loop users.
     fn unit_rate(&self, outcome: &PointOutcome) -> f64 {
         self.system.load.rate(outcome.factor, &outcome.trial) / outcome.factor
     }
@@ -244,7 +245,8 @@ impl<'a> CapacityAnalysis<'a> {
         }
         capacity.bottleneck = Some(first.name.clone());
         capacity.bottlenecks.push(first);
-        // Search on a clone, so that the pod, node or zone losses selected for the first load limit stay unchanged.
+        // Search for the next bottleneck on a clone of the system, so that this does not change which pod, node or zone
+        // losses were selected for the first bottleneck.
         let system = self.system.clone();
         let search = Search { system: &system, grid: &self.grid, set: &self.knobs.relieve(&relieved) };
         if self.knobs.has(&relieved[0])

@@ -260,7 +260,7 @@ impl Node {
             Body::Tuple(items) | Body::List(items) => {
                 let index = items.iter().position(|item| item.span.contains(&offset))?;
                 let only = items.len() == 1 && matches!(group.body, Body::Tuple(_));
-                // The name is not needed, because displayed paths omit variants.
+                // Leave the variant's name empty, because paths are displayed without their variant segments.
                 let segment = if only { Segment::Variant(String::new()) } else { Segment::Index(index) };
                 Some((segment, Hit { node: &items[index], key: None }))
             }
@@ -319,7 +319,7 @@ mod tests {
 
     #[test]
     fn paths_resolve_to_byte_ranges() {
-        // A quoted field name is an error, but the deserializer reports it, not the outline.
+        // `TEXT` parses despite its quoted field name, because only the deserializer reports that error.
         let outline = Outline::parse(TEXT).unwrap();
         for (path, value) in [
             ("name", r#""Black \" Friday""#),

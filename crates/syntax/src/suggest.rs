@@ -3,7 +3,8 @@
 /// The maximum number of known names that a message lists.
 const LISTED_MAX: usize = 24;
 
-/// Hints for features that are configured elsewhere, by substrings of the names that users are likely to try.
+/// Hints for users who put a feature in the wrong part of a scenario. Each entry has the substrings to look for in an
+/// unknown name, and advice on where to configure that feature.
 const ELSEWHERE: &[(&[&str], &str)] = &[
     (&["breaker", "bulkhead"], "use a call policy: CircuitBreaker(), Bulkhead(at_once: 25)"),
     (&["retrybudget"], "set a budget on the retry policy: Retry(budget: Share(\"20%\"))"),

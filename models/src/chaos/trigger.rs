@@ -105,9 +105,10 @@ pub enum Awaited {
     ReadyAbove(ServiceId, u32),
     /// The service's number of ready replicas falls below this value.
     ReadyBelow(ServiceId, u32),
-    /// The release reaches this percentage.
+    /// The release's new version reaches this percentage of the traffic, or of the ready pods if no router splits
+    /// traffic.
     Share(ReleaseId, u32),
-    /// Exactly this occurrence happens.
+    /// An event equal to the given `Occurrence` happens.
     This(Occurrence),
 }
 

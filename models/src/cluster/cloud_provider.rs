@@ -82,7 +82,7 @@ impl Pool {
         (self.on_demand, self.size, self.resized) = (self.on_demand_hours(now), size, now);
     }
 
-    /// Node-hours so far beyond those that are reserved.
+    /// Returns the node-hours that this pool has used so far in excess of its reserved nodes.
     pub(super) fn on_demand_hours(&self, now: Time) -> f64 {
         let more = self.size.saturating_sub(self.provision.reserved);
         self.on_demand + f64::from(more) * now.since(self.resized).as_secs_f64() / 3_600.0

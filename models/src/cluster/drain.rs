@@ -72,7 +72,8 @@ impl World {
         }
         self.drain_done(cx, id);
         let node = self.cluster.node(id);
-        // A node that is being removed is checked again, in case its terminating pods never finish.
+        // Retry later if an eviction was refused, or if the node is being removed, since its terminating pods may never
+        // finish.
         if node.drain.is_some() && (refused || node.leaving.is_some()) {
             cx.after(RETRY, Event::Drain(id));
         }

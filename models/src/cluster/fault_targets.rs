@@ -38,7 +38,8 @@ impl Cluster {
         pods.filter(|pod| self.matches_pod(target, *pod)).filter(runs).collect()
     }
 
-    /// The matching pods that are not ready, or whose node is down. A pod without a node matches no location.
+    /// Returns the pods that match `target` and are not ready or are on a node that is down. An unscheduled pod matches
+    /// only if `target` names no region, zone, pool or node.
     pub(crate) fn stuck_pods_in(&self, target: &Target) -> Vec<PodId> {
         let pods = self.replica_sets.iter().flat_map(|replica_set| replica_set.pods.iter().copied());
         let is_anywhere = (target.region, target.zone, target.pool, target.node) == (None, None, None, None);

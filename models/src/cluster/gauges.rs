@@ -102,7 +102,7 @@ impl World {
             let mut active = replica_set.active;
             let mut ready = replica_set.ready;
             if let Some(deployment) = self.cluster.headed_by(id) {
-                // The initial replica set reports the totals of all versions.
+                // For a deployment, report the totals of all versions under its initial replica set.
                 let sets = || deployment.sets.iter().map(|set| &self.cluster.replica_sets[*set]);
                 desired = deployment.wanted;
                 (active, ready) = (sets().map(|set| set.active).sum(), sets().map(|set| set.ready).sum());
@@ -120,7 +120,8 @@ impl World {
         };
         for node in self.cluster.nodes.iter().filter(|node| !node.removed) {
             add(ClusterGauge::Nodes, 1);
-            // A lost node counts towards neither the allocatable resources nor the requests and usage.
+            // Skip nodes that are not ready: they count towards neither the allocatable resources nor the requests and
+            // usage.
             if !node.ready {
                 continue;
             }

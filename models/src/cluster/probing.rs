@@ -88,7 +88,8 @@ impl PodRecord {
         probes.all(|probing| probing.prober.verdict_of(id) == Verdict::Success)
     }
 
-    /// Whether a container lets its pod be ready.
+    /// Whether a container meets the conditions for pod readiness: it is an init container, or is running and has
+    /// passed its startup, readiness and deep probes.
     pub(super) fn is_container_ready(&self, container: u8) -> bool {
         let own = &self.containers[container];
         let passed = |kind| self.has_passed(container, ContainerId(own.restarts()), kind);
@@ -109,8 +110,8 @@ impl World {
         }
     }
 
-    /// Starts the probes of a pod that exists when the run begins, each at a random offset. They have passed, unless
-    /// the pod is configured to refuse connections.
+    /// Starts the probes of a pod that exists when the run begins, each at a random offset. The probes start in the
+    /// passing state, unless the pod is configured to refuse connections.
     pub(crate) fn resume_probing(&mut self, cx: &mut Cx<'_, World>, pod: PodId) {
         let record = &mut self.cluster.pods[pod];
         let mut phases = record.rng.branch(PHASES);

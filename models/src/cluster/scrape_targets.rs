@@ -102,7 +102,8 @@ impl World {
         self.cluster.node_objects(&|place| !(is_cut(from, place) || is_cut(place, from)))
     }
 
-    /// Counts all requests in `meter`, which takes them off the fast path. Call this before the world starts.
+    /// Makes `meter` count every request, and disables the request fast path, which would bypass it. Call this before
+    /// the world starts.
     pub fn set_request_meter(&mut self, meter: RequestMeter) {
         self.requests.meter = Some(Box::new(meter));
         self.disable_fast_path();

@@ -109,8 +109,8 @@ impl Requests {
         }
     }
 
-    /// Records that clients have lost their connections to a replica, and schedules their reconnection. They notice a
-    /// silent loss at their next heartbeat.
+    /// Records that clients have lost their connections to a replica, and schedules their reconnection. If a connection
+    /// died without being closed, its client notices only at its next heartbeat.
     pub(super) fn clients_disconnected(
         &mut self,
         cx: &mut Cx<'_, World>,
@@ -131,7 +131,7 @@ impl Requests {
         }
     }
 
-    /// Schedules a client's next attempt after its usual wait plus `extra`.
+    /// Schedules a client's next connection attempt after a delay drawn from its `wait` distribution, plus `extra`.
     pub(super) fn reconnect_later(&mut self, cx: &mut Cx<'_, World>, id: WorkloadId, client: u32, extra: SimDuration) {
         let mut seed = self.next_seed(id);
         let wait = self.clients_of(id).wait.draw(&mut seed);

@@ -28,7 +28,8 @@ use crate::world::{Due, Event, Fact, IN_FLIGHT_MAX, World};
 const IN_TRANSIT: Time = Time::MAX;
 /// The value of `use_start` for an ordinary task, which runs to the end of its endpoint.
 const ENDPOINT: Position = Position::MAX;
-/// Separates the random stream for a request's difficulty from its other streams.
+/// The index of the random stream that determines how hard a request is for ML models. It keeps that draw independent
+/// of the request's other draws.
 const DIFFICULTY: u64 = 1 << 37;
 /// The base index of the random streams for predictions and branches. They are separate from the stream for work, so
 /// that a model's accuracy does not change later service times.
@@ -55,8 +56,8 @@ pub(crate) struct TaskRecord {
     quality: Outcome,
     /// The last step that produced a wrong response, or 0 if none has.
     wrong_at: Position,
-    /// For a background task that runs only the steps nested in one component use, the position of that use. Otherwise
-    /// [`ENDPOINT`].
+    /// For a background task that runs only the steps inside one `Use` step, the index of that `Use` operation. For any
+    /// other task, [`ENDPOINT`].
     use_start: Position,
     client: RequestClient,
     home: RegionId,
@@ -121,7 +122,7 @@ impl TaskRecord {
         self.request.branch(DIFFICULTY).unit()
     }
 
-    /// The random stream of the endpoint's prediction or branch with this number.
+    /// Returns the random stream for one ML prediction or random branch of the endpoint, identified by `number`.
     fn judgement(&self, number: u32) -> RequestRng {
         self.seed.branch(JUDGEMENT | u64::from(number))
     }
@@ -309,8 +310,8 @@ impl World {
         let replica_id = self.requests.tasks[id].replica;
         self.send_response(cx, id, outcome);
         let replica = &mut self.servers[replica_id];
-        // Return early if the response stopped the replica, as a failed probe can, because its workers are then already
-        // released.
+        // Return early if sending the response stopped the replica, for example because a probe failed. Its workers
+        // have then already been released.
         if replica.busy == 0 {
             return;
         }

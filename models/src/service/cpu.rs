@@ -43,8 +43,8 @@ impl Replica {
 
     /// Changes the CPU usage of the replica and of its service.
     ///
-    /// The gauges count only whole cores. Fractional usage is added to them when it next changes, as one core used for
-    /// that fraction of the time.
+    /// The gauges hold integers, so a fraction of a core is accounted for when the usage next changes: half a core for
+    /// 2 s is recorded as one core for 1 s.
     #[inline(always)]
     fn set_usage(&mut self, now: Time, total: &mut TimeWeighted, (cores, fraction): Usage) {
         if self.part_core.1 | fraction > 0 {

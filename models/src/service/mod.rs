@@ -248,8 +248,8 @@ impl Service {
             None => pool.pick(now, choice),
             Some(backend) => pool.take(now, backend),
         }?;
-        // Do not leave the pick counted as an in-flight request. The balancer counts the connection once it is
-        // established.
+        // Tell the balancer at once that this pick has completed, so that it is not counted as an in-flight request.
+        // The connection is counted separately once it is established.
         pool.settle(now, picked, Settled { outcome: Outcome::Ok, latency: SimDuration::ZERO, from: choice.region });
         Some(self.replica(upstream, picked.backend))
     }
@@ -332,7 +332,7 @@ pub(crate) struct Replica {
     shared_cores: Option<u32>,
     /// When the process started listening. Reset to `None` by the first request after the warm-up period.
     pub(crate) warming_since: Option<Time>,
-    /// The whole cores in use.
+    /// A time-weighted gauge of the number of whole cores that this replica is using.
     pub(crate) working: TimeWeighted,
     /// The usage of a partial core that has not been added to `working` yet: its start time, and the fraction in
     /// millionths.

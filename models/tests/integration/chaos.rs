@@ -129,7 +129,7 @@ fn names() -> models::chaos::BuildContext {
     models::chaos::BuildContext { services, faults, checks, ..Default::default() }
 }
 
-/// A fault on one pod, from `begin` for `lasts` seconds.
+/// Creates a fault on pod 0, which starts at `begin` seconds and lasts for `lasts` seconds.
 fn on_one(disruption: Disruption, begin: u64, lasts: u64) -> Fault {
     let fault = Fault::new("test", &*disruption, &at(begin), &names(), Seed::new(1));
     Fault { target: Target { pod: Some(0), ..Target::default() }, lasts: Some(SECOND * lasts), ..fault }
@@ -216,7 +216,7 @@ fn overlapping_slow_faults_multiply_and_revert_independently() {
     let (_, log) = run(Fixture::default().world(), faults, 40);
     let means = [5, 12, 17, 22, 30].map(|from| mean(&log, from, from + 2));
     [10.0, 30.0, 60.0, 20.0, 10.0].into_iter().zip(means).for_each(|(expected, mean)| assert_near(mean, expected));
-    // Only one of the two pods is slow.
+    // If only one of the two pods is three times slower, the mean latency only doubles.
     let (_, log) = run(Fixture::default().world(), vec![on_one(Disruption::Slow(Slow(3.0)), 10, 10)], 40);
     assert_near(mean(&log, 12, 18), 20.0);
 }
@@ -279,7 +279,8 @@ fn paused_process_resumes_its_requests() {
         let pause = || on_all(Disruption::Pause(Default::default()), 10, 5);
         let (_, log) = run(long_request_world(discipline, 1), vec![pause()], 30);
         assert!(log.between(11, 15).0.is_empty());
-        // The requests in flight were 300, 200 and 100 ms old, and take 5 s longer. Another 50 have queued.
+        // Expect about 53 late requests: the three in flight when the 5 s pause began, and the 50 that queued during
+        // it.
         let late = log.responses.iter().filter(|(.., latency)| *latency > ms(301)).count();
         assert!((50..=56).contains(&late), "{discipline:?}: {late} were late");
         let most = log.responses.iter().map(|(.., latency)| *latency).max().expect("some requests completed");
@@ -351,7 +352,7 @@ fn clock_running_ahead_expires_deadlines_early() {
     let (_, log) = run(fixture().world(), vec![on_all(skew(300, true), 10, 10)], 30);
     assert_near(log.share(Outcome::Ok, 0, 30), 1.0);
     let drift = Disruption::ClockSkew(ClockSkew { offset: SimDuration::ZERO, drift: Ratio::new(0.05), behind: false });
-    // A drift of 5% reaches the 200 ms deadline after 4 s.
+    // A clock that runs 5% fast is ahead by the whole 200 ms deadline after 4 s, so requests fail from then on.
     let (_, log) = run(fixture().world(), vec![on_all(drift, 10, 10)], 30);
     assert_near(log.share(Outcome::Ok, 10, 14), 1.0);
     assert_near(log.share(Outcome::DeadlineExceeded, 15, 20), 1.0);

@@ -196,7 +196,7 @@ fn sample(line: &str, families: &mut BTreeMap<String, Family>) -> Result<(), Lin
     words.next().map_or(Ok(()), |word| Err(LineError::TrailingText { word: word.to_owned() }))
 }
 
-/// The role of a sample in its family.
+/// Whether a sample of a metric family holds a value or a count of observations.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Part {
     Value,

@@ -21,7 +21,7 @@ pub fn number(value: f64) -> String {
     let scientific = format!("{value:e}");
     let (mantissa, exponent) = scientific.split_once('e').unwrap_or((&scientific, "0"));
     let exponent: i32 = exponent.parse().unwrap_or(0);
-    // Outside this range, Go's %g uses an exponent.
+    // Use plain decimal notation for exponents from -4 to 5, and scientific notation otherwise, as Go's `%g` does.
     if (-4..6).contains(&exponent) {
         return format!("{value}");
     }

@@ -121,7 +121,7 @@ fn paint_labels(
                 && !taken.iter().any(|other| place.overlaps(other))
         };
         if let Some(place) = places.iter().find(free).copied() {
-            // The background keeps the label legible over error bars.
+            // Paint a background behind the label, to keep it legible over error bars.
             sheet.tint(place, PAPER, 0.8);
             sheet.text(&label, face, Anchor::Start, place.left, place.bottom - 0.3 * face.size);
             taken.push(place);

@@ -66,8 +66,8 @@ pub(crate) fn misses_constraint(results: &StudyResults, point: usize) -> bool {
     match results.winners.iter().find(is_in_group) {
         Some(winner) => winner.excluded.contains(&point),
         None if results.winners.is_empty() => !results.unmet.is_empty(),
-        // This configuration's group has no winner, so its members are all infeasible or have no value. If it has a
-        // value, it must be infeasible.
+        // No configuration in this group won, so each either violates a constraint or lacks a value for the ranking
+        // metric. Having a value therefore means that this one violates a constraint.
         None => results.points[point].estimates[results.winners[0].metric].mean.is_finite(),
     }
 }

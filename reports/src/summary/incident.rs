@@ -67,7 +67,7 @@ pub(super) fn sentences(results: &Results) -> Vec<String> {
     sentences
 }
 
-/// How many replications had an incident, if there were several.
+/// Describes how many replications had an incident. Returns `None` if the run had only one replication.
 fn replications(results: &Results) -> Option<String> {
     let affected = results.troubled;
     let all = results.replications;

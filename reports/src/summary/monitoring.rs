@@ -129,7 +129,8 @@ fn lost_logs(results: &Results) -> Option<String> {
     Some(format!("{} of the log lines about failed calls were lost.", format::percent(lost.value)))
 }
 
-/// The parts of the monitoring configuration that did not work as written, other than alerts that are not evaluable.
+/// Returns a sentence that lists the parts of the monitoring configuration that did not work as written. Alerts that
+/// could not be evaluated are left out.
 fn flaws(results: &Results, rules: &[AlertRule]) -> Option<String> {
     let mut flaws = results.entries("monitoring", ["of", "flaw"]);
     flaws.retain(|[subject, _]| {

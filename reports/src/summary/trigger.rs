@@ -20,7 +20,7 @@ pub fn describe_trigger(results: &Results, index: usize) -> Option<String> {
     (!sentences.is_empty()).then(|| sentences.join(" "))
 }
 
-/// The facts about the trigger of the incident with this index.
+/// Returns the labelled summary lines that describe what triggered the incident with this index.
 pub(crate) fn facts(results: &Results, index: usize) -> Vec<Fact> {
     let Some(found) = results.triggers().into_iter().find(|found| found.incident == index) else {
         return Vec::from_iter(results.troubles[index].trigger.clone().map(|trigger| ("Preceded by", trigger)));

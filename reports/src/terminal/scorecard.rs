@@ -20,7 +20,8 @@ pub(super) fn section(results: &Results, width: usize, pen: Pen) -> Vec<String> 
         };
         let mark = pen.paint(code, &format!("{:marks$}", checks::mark(score.mark)));
         let principle = cut(&format::capitalised(&score.principle), width - marks - 2 * GAP);
-        // In a narrow terminal the finding goes below the principle.
+        // Put the finding on the same line as the resilience principle's name if the terminal is wide enough, and
+        // otherwise below it.
         if 2 * indent <= width {
             let mut finding = wrapped(&score.finding, width - indent).into_iter();
             lines.push(format!("  {mark}  {principle:names$}  {}", finding.next().unwrap_or_default()));

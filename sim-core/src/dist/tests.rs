@@ -64,7 +64,8 @@ fn sample_moments_match_the_exact_moments() {
             let sample: crate::stats::Welford = raised.collect();
             let exact = exact.unwrap();
             let error = sample.standard_error().unwrap();
-            // Rounding can move a constant by half a nanosecond.
+            // Add 1e-9 to the tolerance, because samples are rounded to nanoseconds, which shifts even a constant
+            // distribution.
             let slack = 4.0 * error + 1e-9;
             assert!((sample.mean() - exact).abs() <= slack, "{text}^{power}: {} is not {exact}", sample.mean());
         }
@@ -101,7 +102,7 @@ fn sample_quantiles_match_the_exact_quantiles() {
 }
 
 #[test]
-fn infinite_moments_are_none_and_borderline_ones_are_accurate() {
+fn moments_are_none_if_infinite_and_accurate_near_pareto_alpha_one() {
     let none = Recordings::default();
     let moments = |text| {
         let distribution = read(text).unwrap();

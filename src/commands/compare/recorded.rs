@@ -40,7 +40,7 @@ pub(super) struct Recordings<'a> {
 
 struct Recording {
     run: RecordedRun,
-    /// Whether this build can add replications to the recorded ones.
+    /// Whether this gameday build can simulate more replications and combine them with those recorded in the folder.
     can_extend: bool,
     /// The errors, such as missing data files, that prevent simulating this folder's scenario again.
     missing_data: Option<Diagnostics>,

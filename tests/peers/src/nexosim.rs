@@ -1,4 +1,5 @@
-//! The workloads on NeXosim, whose asynchronous models schedule their own inputs. Time is in nanoseconds.
+//! Implements the benchmark workloads with the NeXosim simulator, whose asynchronous models schedule their own inputs.
+//! Time is in nanoseconds.
 //!
 //! One model on one thread represents all objects, because a model per object, connected by ports, would be slower.
 //! Events are cancelled with event keys, as its documentation describes. Deadlines must be in the future, so the

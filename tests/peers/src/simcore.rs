@@ -1,4 +1,5 @@
-//! The workloads on simcore (formerly dslab-core), whose components receive boxed events. Time is in f64 seconds.
+//! Implements the benchmark workloads with the simcore simulator (formerly dslab-core), whose components receive boxed
+//! events. Time is in f64 seconds.
 //!
 //! One component represents all objects, which saves one dispatch per event. All timeouts have the same delay, so they
 //! are emitted as ordered events, which use a FIFO queue instead of the heap. The simulation is stepped in a plain

@@ -50,7 +50,7 @@ const NAMES: [&str; 39] = [
 ];
 const WORKLOADS: [&str; 3] = ["browsers", "buyers", "mobile"];
 
-/// Nodes that are empty unless a change pins a service to them.
+/// A tainted node pool, which stays empty unless a test pins a service to it.
 const DEDICATED_POOL: &str = r#""dedicated": (
         count: 2, cpu: "8", memory: "32GiB", labels: { "dedicated": "yes" }, taints: [(key: "dedicated", effect: NoSchedule)],
     )"#;
@@ -111,7 +111,8 @@ pub(super) struct Workload {
     has_timeout: bool,
 }
 
-/// A scenario that can still be changed. The first service is the gateway, and calls go only to later services.
+/// A generated system that tests can modify before it is written as a scenario. The first service is the gateway, and
+/// each service calls only services later in the list.
 #[derive(Clone, Debug)]
 pub(super) struct System {
     seed: u64,

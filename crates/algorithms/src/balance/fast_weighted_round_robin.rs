@@ -38,7 +38,7 @@ struct Schedule {
     /// The backends that have no position in the round-robin cycle yet, heaviest first, then by insertion. There is one
     /// tree for the current cycle and one for the next.
     waiting: [MinTree<(i64, u64)>; 2],
-    /// The index in `waiting` of the current cycle.
+    /// The index of the tree in `waiting` that belongs to the current round-robin cycle.
     present: usize,
     position: i64,
     /// The lengths of the current cycle and of the next, in positions.

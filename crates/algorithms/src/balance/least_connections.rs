@@ -84,13 +84,14 @@ fn tied<'a>(backends: &'a Backends, tried: &'a [BackendId], least: (u64, u64)) -
     })
 }
 
-/// Up to this number of backends, a scan is faster than maintaining `Ranks`.
+/// With at most this many backends, scanning them all on each pick is faster than maintaining the `Ranks` index.
 const SCANNED_MAX: usize = 32;
 
 #[derive(Clone)]
 struct LeastThenSmooth {
     credits: Credits,
-    /// An index that replaces the scan if there are many backends and their weights stay equal.
+    /// An index for finding the least loaded backend without scanning them all. It is used if there are many backends
+    /// and their weights stay equal.
     ranks: Option<Ranks>,
     can_be_ranked: bool,
     scanned_max: usize,

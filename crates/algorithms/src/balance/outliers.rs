@@ -161,7 +161,8 @@ impl OutlierRecords {
         self.records[id.index()] = Record { is_down: !up, ..Record::default() };
     }
 
-    /// Runs the sweeps and routing updates that are due, and returns whether routing has changed.
+    /// Runs the periodic outlier checks and delayed routing updates that are due, and returns whether routing has
+    /// changed.
     pub(crate) fn judge(&mut self, now: Time) -> bool {
         while self.next <= now {
             let at = self.next;

@@ -15,7 +15,8 @@ use crate::support::table::Id;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[doc(hidden)]
 pub enum Stream {
-    /// The attempt has been waiting for a connection of this group since this time.
+    /// The attempt is waiting for a connection. The fields are the connection group and the time at which the wait
+    /// began.
     Queued(GroupKey, Time),
     /// The attempt is assigned to a connection. `is_sent` is false while the connection opens, or if the server has
     /// lost the connection.
@@ -46,7 +47,7 @@ pub struct ConnectionTable {
     calls: Vec<Vec<CallId>>,
     /// Each call's ID, stream and position in `calls`, indexed by `CallId::index`.
     streams: Vec<Option<(CallId, Stream, usize)>>,
-    /// Maps a request to its connection, if the two count as one towards the replica's connection limit.
+    /// Maps a request to its connection if they share one slot of the replica's connection limit.
     tenants: BTreeMap<TaskId, ConnectionId>,
 }
 
@@ -212,7 +213,8 @@ impl ConnectionTable {
         }
     }
 
-    /// Ends the stream of a call, if it has one.
+    /// Removes and returns the record that a call is queued for a connection or assigned to one, if there is such a
+    /// record.
     pub fn take_stream(&mut self, now: Time, call: CallId) -> Option<Stream> {
         let (_, stream, position) = self.streams.get_mut(call.index())?.take_if(|(owner, ..)| *owner == call)?;
         if let Stream::On { connection: id, .. } = stream {
@@ -235,7 +237,8 @@ impl ConnectionTable {
         self.streams.iter().flatten().map(|(call, stream, _)| (*call, *stream))
     }
 
-    /// Counts a request and its connection as one towards the replica's connection limit.
+    /// Makes a request and its connection share one slot of the replica's connection limit, so that they are not
+    /// counted twice.
     pub fn share_slot(&mut self, id: ConnectionId, task: TaskId) {
         self[id].tenant = Some(task);
         self.tenants.insert(task, id);

@@ -229,7 +229,8 @@ impl Slope {
         if self.slope == 0.0 {
             return area * self.inverse;
         }
-        // Solve rate * x + slope * x^2 / 2 = area, in the numerically stable form if the slope is gentle.
+        // Solve rate * x + slope * x^2 / 2 = area for x. If the rate barely changes, use the form that avoids
+        // subtracting nearly equal values.
         let rate_there = (self.rate * self.rate + 2.0 * self.slope * area).max(0.0).sqrt();
         if self.gentle { 2.0 * area / (self.rate + rate_there) } else { (rate_there - self.rate) * self.inverse }
     }

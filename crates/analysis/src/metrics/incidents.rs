@@ -52,7 +52,8 @@ pub(super) fn span(incident: &DegradedPeriod) -> tracing::Span {
     tracing::debug_span!("incident", kind = incident.kind, subject = incident.subject, from_s = incident.from_s)
 }
 
-/// Orders the kinds of harm: what cannot be undone, what has not ended, what users notice, and then the rest.
+/// Returns an incident's sort rank: irreversible harm comes first, then ongoing harm, then harm that users notice, and
+/// then the rest.
 fn rank(incident: &DegradedPeriod) -> u8 {
     match incident.harm() {
         Harm::LostWrites => 0,
@@ -69,7 +70,8 @@ fn rank(incident: &DegradedPeriod) -> u8 {
     }
 }
 
-/// Creates an incident in which `size` of `total` units were harmed. Its start and end are left unset.
+/// Creates an incident on `subject` that affected `size` of `total` items, such as requests or writes. Its start and
+/// end are left unset.
 fn incident(harm: Harm, subject: &str, size: u64, total: u64) -> DegradedPeriod {
     DegradedPeriod {
         kind: harm.id().to_owned(),

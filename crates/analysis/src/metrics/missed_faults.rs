@@ -53,7 +53,8 @@ struct MissDetector<'a> {
 impl MissDetector<'_> {
     fn miss(&self, index: usize) -> Option<Miss> {
         let chaos = &self.replication.measure.chaos;
-        // Report no miss if the log is truncated, because an unrecorded injection may have hit something.
+        // If the fault log is truncated, do not report that the fault hit nothing: an unrecorded injection may have hit
+        // something.
         if chaos.is_truncated() {
             return None;
         }
@@ -72,8 +73,8 @@ impl MissDetector<'_> {
         if firings.is_empty() && pending.iter().any(|action| usize::from(action.0) == index) {
             return Some(Miss::NotApplied);
         }
-        // Each test removes the injections whose miss it explains. Report the reason of the test that removes the last
-        // one.
+        // Apply these tests in order, each discarding the injections that hit nothing for its reason. If no injection
+        // is left, report the reason of the test that discarded the last ones.
         type Test<'t> = &'t dyn Fn(&Firing<'_>) -> bool;
         let tests: [(Miss, Test<'_>); 4] = [
             (Miss::NeverFired, &|firing| firing.begun >= self.replication.end),
@@ -92,11 +93,12 @@ impl MissDetector<'_> {
         firing.victims == 0
             && match self.spec.what.hits() {
                 Hits::Messages | Hits::Calls | Hits::Named => false,
-                // Do not report a miss: consensus members go down with their zone, although they are not counted as
-                // victims.
+                // Assume that a zone or region fault had a target if there are Raft members. They go down with their
+                // zone, but are not counted among the fault's victims.
                 Hits::Zones | Hits::Regions if has_members => false,
-                // These faults can do harm without initial victims: an empty zone or region stays closed to new nodes,
-                // and a brown-out also affects pods that start later.
+                // Count these faults as having no target only if no incident followed, because they can do harm without
+                // initial victims: an empty zone or region stays closed to new nodes, and a brown-out also affects pods
+                // that start later.
                 Hits::Zones | Hits::Regions | Hits::Nodes => !self.may_have_harmed(firing),
                 Hits::Pods if self.spec.kind == "BrownOut" => !self.may_have_harmed(firing),
                 Hits::Pods | Hits::Members | Hits::Seats => true,
@@ -106,7 +108,8 @@ impl MissDetector<'_> {
     fn is_in_warm_up(&self, firing: &Firing<'_>) -> bool {
         let measured_from = self.replication.warm.0;
         let is_instant = firing.ended == Some(firing.begun);
-        // A change of settings or a release takes no time, but remains in effect.
+        // Do not treat a settings change or a release as over before measurement began: it is instantaneous, but
+        // remains in effect.
         let remains = is_instant && (self.spec.people.is_some() || matches!(self.spec.what.names(), Named::Release(_)));
         let is_over = firing.begun < measured_from && firing.ended.is_some_and(|ended| ended <= measured_from);
         is_over && !remains && self.incidents.iter().all(|incident| incident.from_s.is_some())

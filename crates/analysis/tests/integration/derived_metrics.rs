@@ -9,7 +9,7 @@ use sim_core::results::{Check, Results, Verdict};
 
 use crate::helpers::{near, run, value};
 
-/// 200 req/s for six minutes, to five replicas in total. `more` adds fields.
+/// Builds a six-minute scenario with 200 req/s and five replicas in total. `more` holds extra scenario fields.
 fn scenario(more: &str) -> String {
     format!(
         r#"Scenario(

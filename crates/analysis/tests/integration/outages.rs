@@ -24,7 +24,8 @@ fn requests_fail_until_routing_leaves_a_lost_region() {
         ("Anycast()", 10.0),
         // The lost nodes are detected after 45 s, and balancers are updated one second later.
         ("Geographic()", 46.0),
-        // 84.6 s for the health checks, plus half of the DNS TTL: 60 s, or 300 s for 9% of clients.
+        // Failover takes 84.6 s for the health checks, plus half of the mean DNS TTL. The TTL is 60 s, or 300 s for 9%
+        // of clients.
         ("GeoDns()", 125.4),
         ("GeoDns(request_interval: \"10s\", extended: \"0%\")", 58.2),
     ] {
@@ -36,7 +37,8 @@ fn requests_fail_until_routing_leaves_a_lost_region() {
 /// All nodes lose power, which returns at 1 min 30 s.
 const POWER_CUT: &str = r#"(what: LoseNodes, target: (count: 12), when: At("1min"), lasts: "30s")"#;
 
-/// The seconds from 1 min 30 s to the last failed request, for a web server that needs an API that needs a database.
+/// Runs a web server that needs an API that needs a database, and returns the seconds from 1 min 30 s (when power
+/// returns) to the last failed request.
 fn recovery_seconds(needs: impl Fn(&str) -> String, faults: &str) -> f64 {
     let web = needs("api");
     let api = needs("db");
@@ -61,7 +63,7 @@ fn recovery_seconds(needs: impl Fn(&str) -> String, faults: &str) -> f64 {
 
 #[test]
 fn startup_dependencies_prolong_recovery_from_a_total_outage() {
-    // The database takes a minute to start.
+    // Without startup dependencies, recovery takes only the minute that the database needs to start.
     crate::helpers::near(recovery_seconds(|_| String::new(), POWER_CUT), 60.0, 0.05);
     // The API exits after 5, 20 and 45 s, backs off for 40 s, and reaches the database after 90 s. The web server has
     // just exited again at 86 s, so it backs off for another 80 s.

@@ -66,7 +66,7 @@ fn responses(test: &str, text: &str) -> Vec<(u64, u64, bool)> {
 }
 
 #[test]
-fn recorded_work_applies_in_a_downstream_service() {
+fn downstream_service_uses_the_work_time_recorded_for_each_request() {
     let log = r#"arrivals: Times(file: "log.csv", column: "t_ms", work: "cpu_ms")"#;
     let text =
         scenario("Work(\"1ms\"), Call(to: \"stock\")", "RecordedWork", &format!("\"log\": (to: \"shop\", {log})"));

@@ -9,7 +9,8 @@ use super::Assembly;
 use super::cluster::ProbeSites;
 
 impl Assembly<'_> {
-    /// Adds the releases. Their services must have been added already. `probes` has the probe sites of every service.
+    /// Adds the releases to `world`. Their services must have been added already. `probes` holds the call sites of each
+    /// service's health probes.
     pub(super) fn add_releases(&self, world: &mut World, probes: &[ProbeSites]) {
         let mut known: usize = self.scenario.services.values().map(|service| service.groups.len().max(1)).sum();
         for (release, title) in self.scenario.releases.iter().zip(&self.layout.releases) {

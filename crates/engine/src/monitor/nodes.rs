@@ -10,7 +10,8 @@ use models::schedule::Effect;
 use super::exporters::Losses;
 use super::scrape::{STATUSES, Scrape, Subject, flag, status};
 
-/// The pool of a node and its number there, or the id of a pod's dedicated node. It determines the node's name.
+/// The key from which a node's name is derived: its pool and its number in that pool, or `None` and its id for a node
+/// that is dedicated to one pod.
 pub(super) type NodeKey = (Option<u16>, u32);
 
 /// A node during one scrape.
@@ -74,7 +75,8 @@ impl Nodes {
         scrape.sample(subject, "kube_node_info", &[], 1.0);
         scrape.sample(subject, "kube_node_spec_unschedulable", &[], flag(object.is_cordoned));
         for (condition, holds) in [("Ready", true), ("MemoryPressure", object.has_memory_pressure)] {
-            // Without heartbeats, the control plane knows none of the conditions.
+            // Report every condition of an unready node as `unknown`, because the control plane gets no heartbeats from
+            // it.
             let current = if object.is_ready { status(holds) } else { "unknown" };
             let fields = [("condition", condition)];
             scrape.one_of(subject, "kube_node_status_condition", &fields, ("status", STATUSES), current);

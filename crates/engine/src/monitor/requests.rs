@@ -21,7 +21,8 @@ const METERED: [Source; 5] = [Source::Server, Source::Client, Source::Spans, Sou
 /// The workload, application and namespace labels of the ingress gateway through which client traffic enters a mesh.
 const GATEWAY: (&str, &str, &str) = ("istio-ingressgateway", "istio-ingressgateway", "istio-system");
 
-/// An empty meter with the bounds of all histograms that rules ask for.
+/// Creates an empty request meter whose latency buckets include the bounds of every histogram that the Prometheus rules
+/// query.
 pub(super) fn meter(demand: &Demand) -> RequestMeter {
     let bounds = demand.outputs().iter().flat_map(|output| &output.bounds).filter(|(bound, _)| bound.is_finite());
     let mut bounds: Vec<SimDuration> = bounds.map(|(bound, _)| SimDuration::from_secs_f64(*bound)).collect();
@@ -92,7 +93,7 @@ impl RequestScrape<'_> {
         *self.up.get(key.process?.number() as usize)?
     }
 
-    /// Exports the responses of each process, as it counts them itself.
+    /// Exports the server-side request metrics of each pod, as the pod's own process would report them.
     pub(super) fn scrape_meter(&self, scrape: &mut Scrape, source: Source, meter: &RequestMeter) {
         let cuts = Cuts::new(self.demand, meter);
         for (key, counts) in meter.counts().filter(|(key, _)| key.viewpoint == Viewpoint::Server) {
@@ -115,8 +116,8 @@ impl RequestScrape<'_> {
         for (key, counts) in proxy.unanswered.counts() {
             if (self.responds)(&self.names[self.callee(key).0].name) {
                 let targets = self.response(scrape, source, None, key);
-                // Rejections do not count as proxy-only, because an overloaded process counts the requests that it
-                // rejects.
+                // Do not flag rejected requests as visible only to the proxy, because an overloaded process also counts
+                // the requests that it rejects.
                 cuts.observe(scrape, targets, counts, source == Source::Http && !key.outcome.is_refusal());
             }
         }
@@ -228,7 +229,7 @@ impl RequestScrape<'_> {
                 let names = &self.names[usize::from(id.0)];
                 (&*names.workload, &*names.job, &*names.namespace)
             }
-            // Messages and probes do not pass through the mesh.
+            // Export no mesh series for message deliveries and probes, because they do not pass through the mesh.
             Caller::Component(_) | Caller::Probes => return None,
         };
         let (service, _) = self.callee(key);
@@ -262,7 +263,8 @@ fn scrape_key(source: Source, pod: Option<&Pod<'_>>, key: &MeterKey) -> Key {
     own
 }
 
-/// For each bucket bound of each exported histogram, the number of the request meter's buckets at or below that bound.
+/// Maps exported histogram buckets to the request meter's finer buckets: `self.0[histogram][bucket]` is the number of
+/// meter buckets at or below that bucket's upper bound.
 struct Cuts(Vec<Vec<usize>>);
 
 impl Cuts {

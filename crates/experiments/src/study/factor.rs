@@ -39,7 +39,8 @@ impl Level {
         Level { label: label.to_owned(), settings: vec![format!("{path}={}", value.trim())] }
     }
 
-    /// The numeric value of a quantity, in its base unit: seconds, per second, bytes, cores or none.
+    /// Parses this level's label as a quantity, and returns its value in the base unit (seconds, per second, bytes or
+    /// cores), if it has one.
     pub fn magnitude(&self) -> Option<f64> {
         magnitude(&self.label)
     }
@@ -135,7 +136,7 @@ impl Factor {
         Ok(Factor { name: path.to_owned(), path: path.to_owned(), domain })
     }
 
-    /// All levels of the factor, or `None` for a range without steps.
+    /// Lists all values that this factor takes, or returns `None` if it is a range with no fixed steps.
     pub(super) fn grid(&self) -> Option<Vec<Level>> {
         match &self.domain {
             Domain::Levels(levels) => Some(levels.clone()),
@@ -145,7 +146,7 @@ impl Factor {
         }
     }
 
-    /// The level at the relative position `share`, in [0, 1).
+    /// Returns the value that lies the fraction `share`, in [0, 1), of the way through this factor's list or range.
     pub(super) fn at(&self, share: f64) -> Level {
         match (self.grid(), &self.domain) {
             (Some(levels), _) => levels[((share * levels.len() as f64) as usize).min(levels.len() - 1)].clone(),

@@ -31,7 +31,7 @@ pub enum Design {
     },
 }
 
-/// The number of replications per point.
+/// The number of replications to run for each configuration of a study.
 #[derive(Clone, Debug, PartialEq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub enum Replications {

@@ -1,4 +1,5 @@
-//! Turns each workload's address evidence into calls, or into remarks that explain why no call is imported.
+//! Converts the addresses found in each workload's files into calls, or into remarks that explain why no call is
+//! imported.
 
 use std::collections::BTreeSet;
 use std::rc::Rc;
@@ -38,7 +39,7 @@ pub(super) struct Node {
     pub(super) remarks: Vec<String>,
     /// The calls that the scenario cannot represent, each with the reason.
     pub(super) omitted: Vec<(Rc<Mention>, String)>,
-    /// The addresses at which real calls may fail, each with the reason.
+    /// The addresses that look misconfigured, so that calls to them may fail in the real system, each with the reason.
     pub(super) mistakes: Vec<(Rc<Mention>, String)>,
 }
 
@@ -55,7 +56,8 @@ impl Link {
         destinations.iter().map(|(_, index)| *index)
     }
 
-    /// Explains why this inferred call is uncertain. Returns `None` if the call's origin needs no further caveat.
+    /// Returns a caveat for the user that explains why this inferred call may not exist, or `None` if there is no
+    /// caveat to add.
     pub(super) fn doubt(&self) -> Option<String> {
         let Mention { by, doubt, target, .. } = &*self.mention;
         Some(match self.strength {
@@ -101,7 +103,7 @@ fn clues_from_jobs(survey: &Survey<'_>, clues: &[Vec<Clue>], index: usize) -> Ve
     stores.map(|clue| Clue { strength: Strength::Startup, ..clue.clone() }).collect()
 }
 
-/// The calls of a proxy whose configuration is in the files.
+/// Lists a proxy workload's calls from the routes in its imported configuration.
 fn routed(survey: &Survey<'_>, index: usize) -> Vec<Link> {
     let callees = survey.system.proxy_callees(&survey.workload(index).name);
     let link = |(_, name): (f64, String)| {
@@ -254,7 +256,7 @@ fn is_http_proxy(workload: &Workload) -> bool {
     workload.role() == Role::Proxy && Name::new(&workload.name).has("NGINX CADDY TRAEFIK")
 }
 
-/// Whether an address outside the files is that of an SMTP server.
+/// Whether an external address (one that no imported file defines) belongs to an SMTP server.
 fn is_mail_server(mention: &Mention) -> bool {
     let is_smtp = |text: &str| text.starts_with("smtp");
     matches!(&mention.target, Target::Outside { host, scheme, .. } if is_smtp(host) || is_smtp(scheme))

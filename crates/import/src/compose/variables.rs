@@ -119,8 +119,8 @@ fn unquoted<'a>(
     None
 }
 
-/// Interpolates all values below `node`, and adds their former text to `templates`. `problems` gets each reference that
-/// Compose would refuse.
+/// Substitutes variables in all values below the YAML `node`, and appends the values' original text to `templates`.
+/// Each variable reference that Compose would reject is added to `problems`.
 pub(super) fn interpolate(
     node: &mut Node,
     variables: &mut Scope<'_>,

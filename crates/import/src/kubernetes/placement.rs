@@ -130,7 +130,8 @@ fn weight(node: &Node) -> Result<u32, ParseError> {
     Ok(weight.clamp(1, 100))
 }
 
-/// The scope of a rule's `topologyKey`. Reports the rule if the key is not supported.
+/// Maps a placement rule's `topologyKey` to node, zone or region scope. For any other key, reports the rule as not
+/// imported.
 fn scope(rule: &Node) -> Option<Scope> {
     match label_key(rule.key("topologyKey").text().unwrap_or_default()) {
         HOST => Some(Scope::Node),
@@ -143,7 +144,7 @@ fn scope(rule: &Node) -> Option<Scope> {
     }
 }
 
-/// The `labelSelector` of a rule. Reports the rule if it has no selector.
+/// Reads a placement rule's `labelSelector`. If it has none, reports the rule as not imported.
 fn pods(rule: &Node) -> Result<Option<Vec<Requirement>>, ParseError> {
     unmodelled(rule.key("matchLabelKeys"), "the pods of all versions are counted together");
     let selector = selector(rule.key("labelSelector"))?;
@@ -207,7 +208,8 @@ fn toleration(node: &Node, placement: &mut Placement) -> Result<(), ParseError> 
     Ok(())
 }
 
-/// Finds the workloads that each rule selects. A rule that cannot be expressed is reported.
+/// Finds the workloads that each affinity or spread rule selects. A rule that a scenario cannot express is reported as
+/// not imported.
 pub(super) fn resolve(reading: &mut Reading<'_>) {
     let mut sets = Sets::default();
     for position in 0..reading.system.workloads.len() {

@@ -46,7 +46,7 @@ pub(super) fn probes(
 }
 
 fn timing(node: &Node, kind: &str, probe: &mut Probe, origins: &mut Origins) -> Result<(), ParseError> {
-    // The API server replaces a zero with the default.
+    // Use the default for a probe timing that is set to zero, as the API server does.
     let mut time = |key: &str, field: &str, default: f64| {
         let setting = node.key(key).seconds_setting()?.or_default_of(KUBERNETES, default);
         let value = origins.keep(&format!("{kind}.{field}"), setting);
@@ -110,7 +110,7 @@ pub(super) fn hooks(lifecycle: &Node) -> Result<Sourced<f64>, ParseError> {
 
 /// The result of statically analysing a command line.
 pub(super) struct Script {
-    /// The total duration of its `sleep` commands, in seconds.
+    /// The total duration of the script's `sleep` commands, in seconds.
     pub(super) sleep_seconds: Option<f64>,
     pub(super) has_loop: bool,
     /// Whether sleeping is the only thing in the script that takes time.

@@ -18,7 +18,7 @@ use crate::yaml::{Node, ParseError};
 pub(crate) struct StorageClass {
     name: String,
     is_default: bool,
-    /// `None` if the provisioner is unknown.
+    /// Which nodes can mount this class's volumes, or `None` if its provisioner is unknown.
     reach: Option<Sourced<Reach>>,
 }
 

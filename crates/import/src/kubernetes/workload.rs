@@ -66,7 +66,8 @@ pub(super) fn pod(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(), 
         return Ok(());
     }
     if !object.node.at("metadata.uid").is_null() || !object.node.at("status.phase").is_null() {
-        // In an exported Pod, the scheduler has set `nodeName`, so it is not a constraint.
+        // Ignore `nodeName`: in a Pod exported from a cluster, it records the scheduler's choice rather than a
+        // constraint.
         object.node.at("spec.nodeName").accept();
     }
     let mut workload = with_pods(object, "Pod", object.node, reading)?;

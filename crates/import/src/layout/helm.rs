@@ -231,7 +231,8 @@ pub(super) fn chart_of(file: &Path) -> Option<PathBuf> {
     folders.into_iter().find(|folder| folder.join(CHART).is_file())
 }
 
-/// The names of the dependencies that need downloading, and whether a local dependency is missing from `charts`.
+/// Returns the names of the chart's dependencies that need downloading, and whether a local dependency is missing from
+/// its `charts` folder.
 fn missing(chart: &Chart, disk: &Disk, depth: usize) -> (Vec<String>, bool) {
     let mut remote = Vec::new();
     let mut has_local = false;

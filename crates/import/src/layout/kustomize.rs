@@ -117,7 +117,7 @@ impl Closure {
         }
     }
 
-    /// Follows the fields of `node`, or of its items, that name files.
+    /// Follows every file reference in the fields of the YAML `node`, or of its items if it is a list.
     fn paths(&mut self, node: &Node, from: &Path, purpose: Use, disk: &Disk) {
         for item in node.items().unwrap_or_default() {
             self.paths(item, from, purpose, disk);

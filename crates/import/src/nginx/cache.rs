@@ -10,7 +10,7 @@ use crate::origin::Sourced;
 use crate::proxy::directive::{Directive, Format, Usage};
 use crate::system::ProxyCache;
 
-/// The memory that one key takes in the zone.
+/// The bytes that one cache key takes in nginx's shared memory zone (`keys_zone`).
 const KEY_BYTES: u64 = 128;
 /// The maximum number of cache entries. No imported workload has this many keys.
 const ENTRIES_MAX: u64 = 1_000_000;

@@ -29,7 +29,8 @@ pub(super) fn replaced(scope: &Scope<'_>) -> Vec<(String, u32)> {
 }
 
 impl<'a> Context<'a, '_> {
-    /// A location's fallback on errors. Only one target is modelled; error pages with other targets are reported.
+    /// Reads a location's `error_page` fallback. Only one fallback target is modelled, so error pages with other
+    /// targets are reported as not imported.
     pub(super) fn recovery(&mut self, site: &Site<'a>, scope: &Scope<'a>, family: &str) -> Option<Recovery> {
         let intercepts = scope.is_on(&format!("{family}_intercept_errors"));
         let has_limits = ["limit_req", "limit_conn"].iter().any(|name| !scope.list(name).is_empty());

@@ -140,7 +140,8 @@ impl Parser<'_> {
         word
     }
 
-    /// Reads the character after a backslash. The backslash stays unless nginx knows the escape, as in `\.php$`.
+    /// Reads the character after a backslash. If nginx does not recognise the escape, such as `\.` in `\.php$`, the
+    /// backslash is kept.
     fn escape(&mut self, word: &mut String) {
         match self.next() {
             Some(c @ ('"' | '\'' | '\\')) => word.push(c),

@@ -45,12 +45,12 @@ pub(super) fn capacity_of(application: &Application, limit: Option<f64>, request
         all.push(queue(capacity, workers));
     }
     all.extend(capacity.connections.as_ref().map(|connections| setting("connections", connections, plain)));
-    // A timeout of 0 means no timeout.
+    // Mark a timeout of 0 as handled without writing a setting, because 0 disables the timeout.
     all.extend(capacity.timeout_seconds.iter().filter(|timeout| timeout.value == 0.0).map(|off| cite(&off.origin)));
     all
 }
 
-/// Applies the consumer concurrency of each server that turns out to take its work from a queue.
+/// Limits each server that consumes a queue to its configured consumer concurrency.
 pub(crate) fn limit_consumers(system: &mut System) {
     let has_setting = |workload: &Workload| workload.role() == Role::Server && workload.application.consumers.is_some();
     if !system.workloads.iter().any(has_setting) {

@@ -120,7 +120,8 @@ impl System {
         all
     }
 
-    /// The fields `balancer` and `outliers`, and the field `slow_start` of `routing`.
+    /// Converts a proxy's upstream settings into two lists of scenario fields: `balancer` and `outliers` for the
+    /// service, and `slow_start` for its `routing`.
     fn cluster_fields(&self, cluster: &Cluster, has_several: bool) -> (Vec<Entry>, Vec<Entry>) {
         let balancing = cluster.policy.balancing.clone().unwrap_or_default();
         let algorithm = balancing.algorithm.clone().unwrap_or_else(|| default_algorithm(cluster.router.value));

@@ -79,7 +79,7 @@ pub(crate) struct Capacity {
     pub(crate) processes: Option<Sourced<u32>>,
     /// The maximum number of concurrent requests per process. An inner `None` means unlimited.
     pub(crate) threads: Option<Sourced<Option<u32>>>,
-    /// The origin of the worker class, which decides what the other settings mean.
+    /// Where the server's worker class was configured. The class determines what the other capacity settings mean.
     pub(crate) class: Option<Origin>,
     /// The cores that a multi-threaded process is configured to use.
     pub(crate) cores: Option<Sourced<u32>>,
@@ -103,7 +103,7 @@ pub(crate) struct PoolSettings {
     pub(crate) max: Option<Sourced<u32>>,
     /// The pool sizes set in connection strings, keyed by the name of the variable that holds each string.
     pub(crate) max_by_variable: BTreeMap<String, Sourced<u32>>,
-    /// The idle connections that stay open; `u32::MAX` for all.
+    /// The number of idle connections that the pool keeps open. `u32::MAX` keeps all of them.
     pub(crate) min: Option<Sourced<u32>>,
     pub(crate) timeout_seconds: Option<Sourced<f64>>,
 }
@@ -155,7 +155,7 @@ pub(crate) struct StoreUse {
     pub(crate) caller: String,
     /// The name of a workload or of an external store.
     pub(crate) store: String,
-    /// The variable that has the address; empty if there is none.
+    /// The name of the environment variable that holds the data store's address, or empty if there is none.
     pub(crate) variable: String,
     pub(crate) origin: Origin,
 }

@@ -39,7 +39,7 @@ fn compose_override_replaces_the_command_and_merges_variables() {
 }
 
 #[test]
-fn rule_files_are_referenced_and_other_rules_are_embedded() {
+fn prometheus_rule_files_are_referenced_by_path_and_other_rules_are_embedded() {
     let groups = "groups: [{ name: a, rules: [{ alert: Down, expr: up == 0, for: 5m }] }]";
     let manifest = format!(
         "apiVersion: monitoring.coreos.com/v1\nkind: PrometheusRule\nmetadata: {{ name: a }}\nspec: {{ {groups} }}"

@@ -15,7 +15,7 @@ use sim_core::{Bytes, Cores, Distribution, Ratio, SimDuration};
 use super::{Pod, Probes, Service};
 use crate::text::{inline, key};
 
-/// The factor by which candidate changes raise a limit.
+/// The factor by which the changes that `gameday advise` tries raise a container's limit.
 const FACTOR: u64 = 4;
 /// The worker threads of a proxy, as in Istio's default `concurrency`.
 const THREADS_DEFAULT: u32 = 2;
@@ -123,7 +123,8 @@ impl PodContainer {
         }
     }
 
-    /// Candidate changes, with paths relative to the container. `title` names the container in descriptions.
+    /// Lists the changes to this container that `gameday advise` can try, with paths relative to the container. `title`
+    /// names the container in their descriptions.
     fn changes(&self, title: &str) -> Vec<Vec<CandidateChange>> {
         let mut all = Vec::new();
         let mut offer = |field: &str, value: String, about: String| {
@@ -224,8 +225,8 @@ impl Service {
     pub fn unreachable_cpu_target(&self, hpa: &Hpa) -> Option<f64> {
         let metrics = hpa.resource_metrics();
         let is_cpu = |metric: &&ResourceMetric<'_>| metric.resource == Resource::Cpu;
-        // Sidecar CPU requests only lower whole-pod utilisation. An HPA with a per-container or absolute CPU target can
-        // still scale up.
+        // Return `None` if the HPA has a per-container or absolute CPU target. It can then still scale up, because
+        // sidecar CPU requests lower only whole-pod utilisation.
         let is_diluted = |metric: &ResourceMetric<'_>| metric.container.is_none() && metric.utilization.is_some();
         if !metrics.iter().filter(is_cpu).all(is_diluted) {
             return None;

@@ -90,8 +90,9 @@ impl Labeller {
         labels
     }
 
-    /// The buckets with these `labels` that rules ask for, as ascending indexes in [`Output::bounds`]. For an output
-    /// without buckets, the result is `[0]` if rules ask for the series, and otherwise empty.
+    /// Returns the histogram buckets that Prometheus rules query for a series with these `labels`, as ascending indexes
+    /// in [`Output::bounds`]. For a metric without buckets, returns `[0]` if a rule queries the series, and otherwise
+    /// nothing.
     pub fn wanted(&self, labels: &[(&str, &str)]) -> Vec<usize> {
         let value = |name: &str| labels.iter().find(|(label, _)| *label == name).map_or("", |(_, value)| value);
         let mut wanted: Vec<usize> = Vec::new();

@@ -65,7 +65,7 @@ pub enum Part {
 }
 
 impl Exports {
-    /// The metrics of a scenario, which need not be valid.
+    /// Lists the metrics that a scenario can export. The scenario need not have passed validation.
     pub fn of(scenario: &Scenario) -> Exports {
         let mappings = scenario.monitoring.as_ref().map(|monitoring| monitoring.mappings.clone()).unwrap_or_default();
         let services = ServiceNames::all(&Layout::of(scenario));
@@ -74,7 +74,7 @@ impl Exports {
         Exports { services, services_by_name, cluster, metrics: metrics(&mappings), mappings }
     }
 
-    /// The names of each service, in the scenario's order.
+    /// Returns the names that identify each service in metric labels, in the scenario's order of services.
     pub fn services(&self) -> &[ServiceNames] {
         &self.services
     }
@@ -142,7 +142,8 @@ fn metrics(mappings: &[SeriesMapping]) -> Vec<Metric> {
             copy.mappings.push(index);
             copy.service = mapping.service.clone().or(copy.service.take());
         }
-        // The copy replaces any metric of the same name. Otherwise requests would be counted twice.
+        // Remove any existing metric with the name of the mapping's renamed copy, so that requests are not counted
+        // twice.
         metrics.retain(|metric| metric.name != *name || metric.service.is_some() && metric.service != mapping.service);
         metrics.extend(copies);
     }

@@ -44,7 +44,8 @@ impl Check<'_> {
         }
     }
 
-    /// Checks the name in a signal. An empty name means the autoscaler's own service.
+    /// Checks that the service, queue or workload named by an autoscaling signal exists. An empty name means the
+    /// autoscaler's own service.
     fn signal(&mut self, path: &str, signal: &Signal) {
         match signal {
             Signal::Rate(name) if !name.is_empty() => self.named_service(path, name),

@@ -127,7 +127,7 @@ impl Check<'_> {
     }
 }
 
-/// The path of the step after the one at `path`, which ends with its index.
+/// Returns the field path of the next step by incrementing the index at the end of `path`: `get[2]` becomes `get[3]`.
 fn following(path: &str) -> String {
     let (list, number) = path.rsplit_once('[').expect("the path of a step ends in its index");
     let number: usize = number.trim_end_matches(']').parse().expect("the path of a step ends in its index");

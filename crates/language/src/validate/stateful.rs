@@ -15,8 +15,8 @@ use crate::text::{Code, Problem, key};
 /// work is quadratic in the number of classes.
 const LOCAL_VOLUMES_MAX: usize = 1_000;
 
-/// Returns a warning for each StatefulSet whose releases do not reach all its pods, and so prove little if they pass.
-/// The scenario must be valid.
+/// Returns a warning for each StatefulSet whose releases update only some of its pods, because a successful release
+/// then says little about the new version. The scenario must be valid.
 pub fn held_releases(scenario: &Scenario) -> Vec<Problem> {
     let problem = |(name, service): (&String, &Service)| {
         let stateful = service.stateful.filter(|_| scenario.releases.iter().any(|release| release.service == *name))?;

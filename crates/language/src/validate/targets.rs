@@ -56,7 +56,7 @@ impl Check<'_> {
         self.serials(path, target);
     }
 
-    /// Checks that a component has servers of its own.
+    /// Checks that a targeted component has its own servers, on which a fault or action can act.
     fn targeted_component(&mut self, path: &str, name: &str) {
         match self.scenario.components.get(name) {
             Some(component) if component.location().is_some() => {}
@@ -115,7 +115,7 @@ impl Check<'_> {
             }
             None => regions.keys().next().map_or("", String::as_str),
         };
-        // An unknown region is reported elsewhere.
+        // Skip the zone check if the region is unknown, because another check reports that error.
         let zones = if regions.is_empty() { Some(1) } else { regions.get(region).map(|region| region.zones) };
         match zones {
             Some(1) if zone > 0 => self.invalid(path, "only zone 0 exists; omit `zone`"),

@@ -10,7 +10,7 @@ use crate::text::{Code, key};
 
 /// The maximum rate in req/s: one request per nanosecond, which is the resolution of the clock.
 const RATE_MAX: f64 = 1e9;
-/// The maximum number of periods or burst phases of a rate in one run.
+/// The maximum number of cycles or burst phases that a workload's request rate may go through in one run.
 const SWINGS_MAX: u64 = 400_000;
 
 impl Check<'_> {

@@ -1,4 +1,4 @@
-//! Classifies the endpoints of the base scenario, and lists their calls.
+//! Classifies the endpoints of the scenario that calibration starts from, and lists their calls.
 
 use language::schema::{Call, Step, walk};
 use language::text::key;

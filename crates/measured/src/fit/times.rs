@@ -5,7 +5,7 @@ use super::{CHANGE_BASE_MIN_S, Simulated};
 use crate::distribution_fit::SHORTEST;
 use crate::model::{Body, Cpu, Model, OwnTime, Transit, Workload};
 
-/// Fitting never reduces an endpoint's own time below this fraction of the measured value.
+/// Fitting never reduces an endpoint's own time (the time outside its calls) below this fraction of the measured value.
 const KEPT_MIN: f64 = 0.05;
 /// The largest relative change to an endpoint's time in one fitting iteration.
 const CHANGE_MAX: f64 = 0.4;
@@ -20,12 +20,13 @@ const STRETCH_MAX: f64 = 3.0;
 const QUEUEING_STRETCH: f64 = 1.1;
 /// An endpoint's time is adjusted only if it had at least this many simulated requests.
 const SIMULATED_MIN: f64 = 10.0;
-/// A change in the standard deviation factor (`spread`) is divided by this value in the test for convergence.
+/// The convergence test divides a change in `spread` (the factor that scales an endpoint's standard deviation) by this
+/// value, so that it weighs less than a change in the mean.
 const SPREAD_DISCOUNT: f64 = 10.0;
 /// Once the standard deviation has been scaled below this factor, any remaining excess variance is attributed to
 /// queueing for the CPU.
 const NARROW_SPREAD: f64 = 0.35;
-/// Variances are compared once the mean latency matches within this fraction.
+/// Simulated and measured latency variances are compared only once the mean latencies match within this fraction.
 const SETTLED_ERROR: f64 = 0.1;
 /// An assumed CPU time is rejected as too high only with at least this many measured and simulated requests.
 const REFUTING_REQUESTS_MIN: f64 = 100.0;
@@ -40,18 +41,19 @@ const NOISE_SIGMAS: f64 = 2.0;
 /// A server span is taken to include queueing if the gap between client and server spans is less than this fraction of
 /// the simulated queueing time.
 const QUEUE_OUTSIDE_MIN: f64 = 0.5;
-/// The variance of a traced service time is adjusted only if unexplained simulated waiting exceeds this fraction of its
-/// mean.
+/// The variance of a traced service time is adjusted only if the simulation adds waiting that the traces do not
+/// explain, and that waiting exceeds this fraction of the mean service time.
 const SPREAD_WAIT_MIN: f64 = 0.03;
-/// The median client-to-server overhead is used instead of the mean if simulated queueing exceeds this fraction of
-/// their difference after queueing is subtracted.
+/// Decides when to use the median gap between client and server spans instead of the mean: when the simulated queueing
+/// time exceeds this fraction of `mean - queueing - median`.
 const SKEW_EXPLAINED_MIN: f64 = 0.5;
-/// At most this fraction of a dependency's time is attributed to its caller's event loop.
+/// At most this fraction of a dependency's measured time is treated as time that its caller spent waiting for its own
+/// event loop.
 const CALLER_WAIT_MAX: f64 = 0.8;
 /// A distribution's width is left unchanged if the simulated and measured variances match within this fraction, plus
 /// sampling error.
 const VARIANCE_TOLERANCE: f64 = 0.03;
-/// The relative sampling error of a variance is taken as this over the square root of the sample size.
+/// The relative sampling error of a variance is estimated as `VARIANCE_NOISE / sqrt(sample size)`.
 const VARIANCE_NOISE: f64 = 6.0;
 /// One iteration corrects this fraction of the error in variance.
 const SPREAD_GAIN: f64 = 0.6;
@@ -102,7 +104,8 @@ pub(super) fn adjust(model: &mut Model, runs: &[Option<&Simulated>], steps: &mut
             false => {}
         }
     }
-    // Evenly spaced requests never queue for a core, so only random arrivals can refute the assumed CPU time.
+    // Test whether the assumed CPU time is too high only if most requests arrive at random. The test needs queueing for
+    // a core, which evenly spaced requests never cause.
     let signed =
         |workload: &Workload| if workload.is_random { workload.observed.count } else { -workload.observed.count };
     let is_random = before.workloads.iter().map(signed).sum::<f64>() > 0.0;
@@ -115,7 +118,8 @@ pub(super) fn adjust(model: &mut Model, runs: &[Option<&Simulated>], steps: &mut
     let change = |index: usize| {
         let total = |model: &Model| model.planned_time(index) + model.endpoints[index].transit.fitted;
         let spread = |model: &Model| model.endpoints[index].time.as_ref().map_or(1.0, |time| time.spread);
-        // The floor ignores microsecond changes in fast endpoints, such as cache lookups.
+        // Divide by at least `CHANGE_BASE_MIN_S`, so that microsecond changes in fast endpoints, such as cache lookups,
+        // do not count as large relative changes.
         ((total(model) - total(&before)).abs() / total(&before).max(CHANGE_BASE_MIN_S))
             .max((spread(model) - spread(&before)).abs() / SPREAD_DISCOUNT)
     };
@@ -171,7 +175,8 @@ fn fit_latency(
     let variance = histogram_variance(simulated);
     let spread = time.spread;
     let stretch = (run.own.mean() + run.queued.mean()) / planned;
-    // Detect excess queueing for measured CPU time. That time cannot be shortened, so its variance is reduced instead.
+    // Detect when simulated latency is too high because requests queue for the CPU. A measured CPU time must not be
+    // shortened, so reduce the service time's variance instead.
     let queues_for_cpu =
         has_cpu && *error < 0.0 && stretch > QUEUEING_STRETCH && time.cpu > (1.0 - CHANGE_MAX) * time.mean;
     if queues_for_cpu || error.abs() < SETTLED_ERROR * time.measured.mean() {
@@ -180,7 +185,8 @@ fn fit_latency(
     let least = if queues_for_cpu && time.spread < spread { time.cpu.min(time.mean) } else { 0.0 };
     if (error - of_callees).abs() > NOISE_SIGMAS * (variance / run.own.count).sqrt() {
         let target = time.mean + error - of_callees;
-        // Without queueing, latency changes one for one with the own time, so apply the whole correction at once.
+        // Without queueing, latency changes by exactly as much as the service time, so apply the whole correction at
+        // once.
         let next = if stretch < QUEUEING_STRETCH { target } else { step.towards(time.mean, target, planned, stretch) };
         time.mean = next.max(least).min(time.measured.mean()).max(SHORTEST);
     }

@@ -200,7 +200,7 @@ fn a_cache_loses_its_hit_ratio_when_its_server_crashes() {
 }
 
 #[test]
-fn metrics_alone_correct_how_often_a_service_is_called() {
+fn calibration_corrects_call_counts_from_metrics_without_traces() {
     let service = |name: &str, rate: f64, mean: f64| {
         let labels = format!("job={name}");
         [counter("http_requests_total", &labels, rate), histogram("http_request_duration_seconds", &labels, rate, mean)]

@@ -24,7 +24,7 @@ impl Alertmanager {
     }
 
     /// Returns a reason why an alert could be muted in production although it was not in the simulation. `unevaluated`
-    /// has the fixed labels of the rules that could fire only in production.
+    /// holds the static labels of each rule that could not be simulated, whose alerts might inhibit this one.
     pub(crate) fn may_mute(&self, labels: &Labels, unevaluated: &[Labels]) -> Option<String> {
         let routes = self.config.routes_of(labels).into_iter().map(|id| &self.config.routes[id]);
         let mut notifying = routes.filter(|route| !self.config.receivers[&route.receiver].is_empty());

@@ -22,7 +22,7 @@ pub(super) struct Alerting {
     /// Caches the alert's expanded labels for each result series, with the sample value (as bits) for which they were
     /// expanded.
     labelled: Memo<Identity, Option<(u64, Identity)>>,
-    /// The position of each alert among the [`Triggered`] alerts of this evaluation.
+    /// Maps an alert's label set to its index in the current evaluation's list of [`Triggered`] alerts.
     triggered: Positions<Identity>,
     /// The interned strings `alertstate`, `pending`, `firing`, `ALERTS` and `ALERTS_FOR_STATE`.
     symbols: Option<[Symbol; 5]>,

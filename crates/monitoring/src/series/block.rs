@@ -125,7 +125,8 @@ impl Block {
         self.ends.partition_point(|end| *end <= to) - self.ends.partition_point(|end| *end <= from)
     }
 
-    /// The newest row after `from` and up to `to`, unless the series have ended since.
+    /// Returns the index of the newest row in the time range (`from`, `to`], or `None` if there is none or a staleness
+    /// marker follows it within that range.
     #[inline]
     pub(crate) fn latest(&self, from: i64, to: i64) -> Option<usize> {
         let row = self.rows_until(to).checked_sub(1)?;

@@ -2,7 +2,7 @@
 //! import.
 //!
 //! The file has the fields of a scenario, all optional. Its traffic, endpoints and checks always apply. Any other value
-//! applies only where the scenario has a guess or nothing, so that a change to the configuration still has its effect.
+//! only replaces a guessed or missing value, so that it never hides a change in the imported configuration.
 
 mod apply;
 mod call_policies;

@@ -20,11 +20,13 @@ use crate::ron_tree::Item;
 use crate::runner::{Halt, TrialRunner};
 use crate::trial::Trial;
 
-/// The number of seeds in the first round of a drill: for a changed service, and for one of its callers.
+/// How many seeds each fault test (drill) starts with: the first number if it targets a changed service, and the second
+/// if it targets a caller of one.
 const FIRST_SEEDS: (u32, u32) = (3, 2);
-/// The number of fault drills that are run in one parallel batch.
+/// The number of fault tests (drills) that are run in one parallel batch.
 const BATCH: usize = 8;
-/// A regression counts as a trade-off if the same change saves this many times as many requests in other drills.
+/// A regression is reported as a trade-off if, in other fault tests, the same change saves this multiple of the
+/// requests that it harms.
 const TRADE: f64 = 3.0;
 
 pub(super) struct ReviewStages<'a> {
@@ -113,7 +115,7 @@ impl<'a> ReviewStages<'a> {
         Ok(())
     }
 
-    /// Runs both versions without a fault as a baseline, and returns the fault drills to run.
+    /// Runs the old and new versions without a fault as a baseline, and returns the fault tests (drills) to run.
     fn plan(&mut self, review: &mut Review) -> Result<Vec<Drill>, Halt> {
         let [old, new] = self.scenarios;
         let no_fault = Drill::of_system(Kind::NoFault);
@@ -148,8 +150,8 @@ impl<'a> ReviewStages<'a> {
         let own = (!self.comparison.is_imported).then(|| Drill::of_system(Kind::AsWritten));
         let has_cluster = self.proposal.base.has_cluster() && self.proposal.head.has_cluster();
         let mut drills = Drill::all(&scope, self.scenarios, has_cluster, &surges);
-        // Skip drills on a new service that may replace a removed one. The fault would hit nothing in the old version,
-        // so the comparison would be unfair.
+        // Skip fault tests on a new service that may replace a removed one. The fault would hit nothing in the old
+        // version, so the comparison would be unfair.
         if let Some(gone) = old.services.keys().find(|name| !new.services.contains_key(*name)) {
             for name in new.services.keys().filter(|name| !old.services.contains_key(*name)) {
                 drills.retain(|drill| drill.subject.as_ref().is_none_or(|subject| subject.name() != name));
@@ -194,8 +196,8 @@ impl<'a> ReviewStages<'a> {
         Ok(())
     }
 
-    /// Whether the new version fails so many more requests, even without a fault, that every drill would show the same
-    /// regression.
+    /// Whether the new version fails so many more requests, even without a fault, that every fault test would show the
+    /// same regression.
     fn is_outage(&self, difference: &Difference) -> bool {
         let runs = self.comparison.run(self.sides[0], &difference.drill, 1).ok();
         let requests = runs.map_or(f64::MAX, |runs| self.comparison.traffic(&runs).0);
@@ -218,8 +220,9 @@ impl<'a> ReviewStages<'a> {
                 finding.changes.iter().map(|index| Some(*index)).chain(finding.changes.is_empty().then_some(None));
             changes.for_each(|change| regressions.entry(change).or_default().push(difference.drill.clone()));
         }
-        // Skip drills that already differ, because every guess would show the same trade-off. Also skip the release
-        // with errors: it races with the probes, so any timing change looks better or worse under some guess.
+        // Select the fault tests to repeat with other values of the guessed inputs. Skip tests in which the versions
+        // already differ, because every value would show the same trade-off. Also skip the test that releases a failing
+        // version: it races with the probes, so any timing change looks better or worse for some value.
         let is_open = |drill: &&Drill| {
             !drill.is_of_caller
                 && drill.kind != Kind::Fails
@@ -240,9 +243,9 @@ impl<'a> ReviewStages<'a> {
     }
 }
 
-/// Marks the regressions of a change as trade-offs if it gains far more in other drills. A readiness probe, for
-/// example, delays a restart by a few seconds. Gains in a bad release do not count, because any slower rollout limits
-/// that harm.
+/// Marks a change's regressions as trade-offs if the change saves far more requests in other fault tests. For example,
+/// adding a readiness probe is worthwhile although it delays a restart by a few seconds. Gains in the tests that
+/// release a bad version do not count, because any slower rollout limits that harm.
 fn mark_trade_offs(differences: &[Difference], review: &mut Review) {
     let mut balance: BTreeMap<usize, f64> = BTreeMap::new();
     for (difference, finding) in differences.iter().zip(&review.findings) {

@@ -13,7 +13,7 @@ use super::conditions::Candidate;
 use crate::guess_sensitivity::has_guessed_rate;
 use crate::ron_tree::Item;
 
-/// Returns a one-sentence warning for each new limit that the drills cannot test.
+/// Returns a one-sentence warning for each new rate or connection limit that the review's simulations cannot test.
 pub(super) fn doubts(base: &Candidate, head: &Candidate) -> Vec<String> {
     let Some((old, loaded)) = base.scenario().zip(head.loaded.as_ref().ok()) else { return Vec::new() };
     let (new, mut doubts) = (&loaded.scenario, Vec::new());

@@ -12,7 +12,8 @@ pub(super) struct Sample {
     pub(super) timestamp: Option<f64>,
 }
 
-/// Whether a line shows that a file is in an exposition format. One word and a number, such as `port 6379`, does not.
+/// Whether this line identifies its file as Prometheus text or OpenMetrics. A plain word and a number, such as `port
+/// 6379`, is not enough.
 pub(crate) fn is_line(text: &str) -> bool {
     let is_metric = |Sample { name, labels, timestamp, .. }| {
         name.contains('_') || name == "up" || labels != Labels::default() || timestamp.is_some_and(|time| time >= 1e8)

@@ -16,7 +16,7 @@ const WRITES: &str = "INSERT UPDATE DELETE MERGE UPSERT REPLACE CREATE ALTER DRO
     INCRBY INCRBYFLOAT DECR DECRBY EXPIRE PEXPIRE EXPIREAT APPEND PREPEND HSET HMSET HSETNX HDEL HINCRBY LPUSH RPUSH \
     LPOP RPOP LREM LTRIM SADD SREM SPOP ZADD ZREM ZINCRBY XADD PFADD ADD CAS TOUCH SET_MULTI SET_MANY";
 
-/// The longest part of a statement that is read, in bytes.
+/// Only this many bytes of a database statement are parsed.
 const MAX_STATEMENT: usize = 4_096;
 
 /// Whether a span covers the iteration over the rows of a query that has its own span, as in Go's otelsql.
@@ -97,8 +97,8 @@ fn action(verb: &str, words: &[&str]) -> DatabaseAction {
     }
 }
 
-/// The keywords and names of a statement in upper case, without comments, literals, placeholders and numeric suffixes.
-/// Of a JSON statement, they are the keys.
+/// Extracts the keywords and names of a database statement in upper case, without comments, literals, bind parameters
+/// and numeric suffixes. For a JSON statement, it extracts the keys.
 fn words(text: &str) -> Vec<&str> {
     let is_json = text.starts_with(['{', '[']);
     let is_letter = |byte: &u8| byte.is_ascii_alphanumeric() || *byte == b'_' || !byte.is_ascii();

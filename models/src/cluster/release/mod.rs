@@ -64,7 +64,8 @@ pub enum Version {
 pub(crate) struct ReleaseRecord {
     pub(crate) deployment: DeploymentId,
     pub(crate) replica_set: ReplicaSetId,
-    /// For a repeatable release, the second replica set, which is deployed when the first one is already stable.
+    /// A repeatable release alternates between two replica sets. This is the second, which is deployed if `replica_set`
+    /// is the stable version.
     other: Option<ReplicaSetId>,
     at: Option<Time>,
     pub(crate) rollout: Rollout,
@@ -134,8 +135,8 @@ impl World {
         self.cluster.release_status(&self.servers, id)
     }
 
-    /// Adds a release of the service that `head` runs. The service must have no replica sets other than `head` and its
-    /// versions.
+    /// Adds a release of the service whose initial replica set is `head`. The service must have no replica sets other
+    /// than `head` and those of its later versions.
     ///
     /// Returns the ids of the release and of its version's replica set. A repeatable release also gets a second set,
     /// with the next id. Call this before the world starts.
@@ -236,7 +237,8 @@ impl World {
         (release.phase, release.reason) = (None, None);
         let ReleaseRecord { replica_set, slow, other, .. } = *release;
         let set = &mut self.cluster.replica_sets[replica_set];
-        // A rollback keeps the original release time of its version.
+        // Record the release time only for a new version, so that a rollback keeps the time at which its version was
+        // first released.
         if other.is_some() || (set.version > 0 && set.released.is_none()) {
             set.released = Some(cx.now);
         }

@@ -10,7 +10,8 @@ use crate::cluster::Cluster;
 use crate::world::{Subsystem, World};
 
 impl Cluster {
-    /// The scheduler's class for a pod of `base`, restricted to the nodes that can use the pod's volume.
+    /// Returns a pod's scheduling class (its requests and placement constraints): the class `base`, restricted to the
+    /// nodes that can use the pod's volume.
     pub(crate) fn class_with_volume(&mut self, pod: PodId, base: ClassId) -> ClassId {
         let Some((volume, Some(home))) = self.claim(pod).map(|(volume, claim)| (volume, claim.home())) else {
             return base;
@@ -60,7 +61,7 @@ impl Cluster {
         self.pods[pod].timer = Some(cx.at(until, Subsystem::Volume.timer(pod.word())));
     }
 
-    /// Continues the start of a pod whose wait for a detachment or an attachment is over.
+    /// Continues starting a pod once its volume has been detached from the old node, or attached to the new one.
     pub(crate) fn continue_launch(&mut self, cx: &mut Cx<'_, World>, pod: PodId) {
         self.pods[pod].timer = None;
         match self.claim_mut(pod).filter(|claim| claim.is_attaching()) {

@@ -92,7 +92,7 @@ pub struct Broker {
     messages: BTreeMap<u32, Message>,
     waiting: BTreeMap<Position, u32>,
     hidden: BTreeSet<(Time, u32)>,
-    /// Empty unless the queue is `fifo`.
+    /// The message groups, which keep related messages in order. There are none unless the queue is `fifo`.
     groups: Groups,
     /// The position of a quorum queue in its cycle of high-priority and normal deliveries.
     cycle: u8,

@@ -1,4 +1,5 @@
-//! The path of an attempt through a channel: getting a stream, sending the request, and releasing the stream.
+//! Carries a call attempt over a client's connections: acquires a stream on a connection, sends the request, and
+//! releases the stream.
 
 use gameday_algorithms::connection::{
     ChannelKey, Client, Closure, ConnectError, ConnectionId, GroupKey, HttpProtocol, NameResolution, Slot, Stream,

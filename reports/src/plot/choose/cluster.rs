@@ -112,7 +112,7 @@ impl Chooser<'_> {
             named("failures", panel("failed calls per second", "1/s", failed, Scale::Linear)),
         ];
         let (names, panels): (Vec<&str>, Vec<Panel>) = panels.into_iter().flatten().unzip();
-        // The key is hashed into the chart's file name, so renaming a panel can change that file name.
+        // Keep this key stable: it is hashed into the chart's file name, and includes the names of the panels.
         let key = format!("{service}: {}", listed(&names));
         let title = format!("Scaling of {service}: {}", listed(&names));
         let released = self.windows.iter().any(|window| window.service.is_some());
@@ -175,7 +175,8 @@ impl Chooser<'_> {
     }
 }
 
-/// One line for each of `columns` that has data for `subject`.
+/// Builds one chart line for each of `columns` that has data for `subject`, which is a service's name, or empty for the
+/// whole run.
 fn lines(series: &Series, subject: &str, columns: &[LineSpec<'_>]) -> Vec<Line> {
     let Some(group) = series.groups.iter().find(|group: &&Group| group.subject == subject) else { return Vec::new() };
     let shown =

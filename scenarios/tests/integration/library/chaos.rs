@@ -24,7 +24,7 @@ const DURING: usize = 9;
 const AFTER: usize = 10;
 
 #[test]
-fn retries_hide_a_chaos_monkey_among_a_thousand_servers() {
+fn retries_prevent_failures_when_chaos_monkey_kills_some_of_a_thousand_servers() {
     let run = |experiment: &[&str]| support::run("chaos-monkey", &[&["duration=4min"], experiment].concat());
     let results = run(&[]);
     let injections = rows(&results, "faults");
@@ -77,7 +77,8 @@ fn short_timeouts_turn_injected_latency_into_failures() {
         let [ok, failed] = ["ok", "failed"].map(|name| value(results, "customers", name));
         100.0 * failed / (ok + failed)
     };
-    // One in eight requests fails, during a third of the run.
+    // Expect about 4% of all requests to fail: one in eight fails while the fault is active, which is a third of the
+    // run.
     let as_is = run(&[]);
     assert_between(failed(&as_is), 3.8, 4.4);
     assert_between(number(injection(&as_is), DURING), 86.0, 90.0);

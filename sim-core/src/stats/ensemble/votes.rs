@@ -6,8 +6,9 @@
 //!
 //! Predictions are binary, and ties are broken at random.
 
-/// The accuracy of a majority vote of `voters` models, each with the given `accuracy`. `correlation` is that between
-/// the errors of any two: each question's difficulty follows a Beta distribution.
+/// Returns the accuracy of a majority vote of `voters` models, each with the given `accuracy`. `correlation` is the
+/// correlation between any two voters' errors. It is modelled by drawing each question's difficulty from a Beta
+/// distribution.
 pub fn majority(accuracy: f64, correlation: f64, voters: u32) -> f64 {
     // The probability of each number of correct votes so far. Votes follow a Pólya urn: the more are correct, the
     // easier the question is likely to be.

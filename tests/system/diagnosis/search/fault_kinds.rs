@@ -1,4 +1,4 @@
-//! Each of these systems has a weakness that only one kind of fault exposes.
+//! Tests the fault search on systems that each have a weakness that only one kind of fault exposes.
 
 use serde_json::json;
 use sim_core::harm::Harm;

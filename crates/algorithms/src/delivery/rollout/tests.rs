@@ -42,7 +42,7 @@ impl FakeCluster {
         }
     }
 
-    /// Runs `syncs` syncs, five seconds apart, with 100 requests to each version per sync.
+    /// Reconciles the rollout `syncs` times, five seconds apart, with 100 requests to each version in each interval.
     fn run(&mut self, syncs: usize) -> &Plan {
         for _ in 0..syncs {
             let seen = |requests: u64, errors: u64| {
@@ -216,7 +216,7 @@ fn progressive_rollout_advances_only_while_checks_pass() {
 }
 
 #[test]
-fn mann_whitney_detects_only_a_real_shift() {
+fn mann_whitney_test_is_significant_only_if_the_distributions_differ() {
     let sample = |shift: u64, count: u64| {
         let mut sample = Histogram::default();
         (0..count).for_each(|index| sample.record(10_000 + 37 * (index * 7_919 % 101) + shift));

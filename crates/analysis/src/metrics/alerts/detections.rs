@@ -51,8 +51,9 @@ impl<'a> Detections<'a> {
         Detections { alerts, incidents, firings: fired.map(firing).collect(), starts, has_outage }
     }
 
-    /// Whether `pager.delay` includes this incident. A run with an outage times only its outages: other incidents can
-    /// last for hours, so the page for an outage would look like a very late page for them.
+    /// Whether this incident counts towards the time-to-page metric, `pager.delay`. If a run has outages (failed or
+    /// slow requests), only they count. Other incidents can last for hours, so the page for an outage would look like a
+    /// very late page for them.
     pub(super) fn is_timed(&self, incident: &DegradedPeriod) -> bool {
         incident.harm() == Harm::Requests || !self.has_outage
     }

@@ -22,7 +22,8 @@ impl Node {
     }
 }
 
-/// A call, the use of a component, or the replacement of an endpoint in a new version.
+/// An edge of the call graph. It links a caller to an endpoint or component, or an endpoint to its replacement in a new
+/// version.
 #[derive(Clone, Copy)]
 pub(in crate::metrics) struct Edge {
     pub(in crate::metrics) from: Node,
@@ -95,7 +96,7 @@ impl Graph {
     }
 }
 
-/// The `edges` that can be reached from `start`. `far_end` gives the node to which one of them leads.
+/// Collects the edges that are reachable from `start`. `far_end` returns the node to visit after following an edge.
 fn follow(edges: &BTreeMap<Node, Vec<Edge>>, start: Node, far_end: fn(&Edge) -> Node) -> Vec<Edge> {
     let mut seen = BTreeSet::from([start]);
     let mut open = vec![start];

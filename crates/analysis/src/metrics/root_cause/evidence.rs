@@ -24,15 +24,16 @@ use super::{
 use crate::metrics::component_readings::{over_time, unit_over_time};
 use crate::metrics::mean;
 
-/// At most this many of a component's readings are shown as evidence.
+/// The maximum number of a component's metrics that are shown as evidence.
 const READINGS: usize = 2;
-/// A backlog is reported if more than one in this many steps of the incident follow the overload.
+/// A draining backlog is reported if more than `1 / DRAINING_ONE_IN` of the incident's time steps come after the
+/// overload has ended.
 const DRAINING_ONE_IN: usize = 3;
 /// An error rate or a fraction of downtime below this value is not reported as evidence.
 const SHARE_MIN: f64 = 0.01;
 
-/// Removes repeated evidence from a causal chain. A measurement stays with the deepest cause at its service or
-/// component, and a percentage with the first.
+/// Removes repeated evidence from a causal chain. Among the causes at one service or component, a repeated measurement
+/// is kept on the deepest cause, and a repeated percentage on the first.
 pub(super) fn deduplicate(chain: &mut [Cause]) {
     for at in (1..chain.len()).rev() {
         let [upper, lower] = chain.get_disjoint_mut([at - 1, at]).expect("both causes are in the chain");
@@ -94,7 +95,8 @@ impl Analysis<'_> {
         }
     }
 
-    /// Builds the cause for a link, with its evidence. `workload` is the affected workload.
+    /// Builds the reported cause, with its evidence, for one link of a causal chain. `workload` is the affected
+    /// workload.
     pub(super) fn cause(&self, link: &Link, workload: Option<WorkloadId>) -> Cause {
         let degradation = &link.cause;
         let during = &self.during;
@@ -169,7 +171,7 @@ impl Analysis<'_> {
         evidence
     }
 
-    /// Where requests queue at a service that is not saturated as a whole.
+    /// Collects evidence of where requests queue within a service that is not saturated as a whole.
     fn queue_evidence(&self, id: ServiceId) -> Vec<Evidence> {
         let all = self.steps().iter().flat_map(|step| &step.queues);
         let queues: Vec<_> = all.filter(|(service, _)| *service == id).map(|(_, queues)| queues).collect();
@@ -198,7 +200,8 @@ impl Analysis<'_> {
     pub(super) fn service_time_evidence(&self, id: ServiceId, steps: &Range<usize>) -> Option<Evidence> {
         let at = Part::Service(id);
         let shares = self.service(id).shared_cores().is_some() || self.waits_for_cpu(id, steps);
-        // On shared cores, a longer time in service is an effect of saturation. CPU time is not.
+        // On shared cores, compare CPU time instead of service time, because saturation itself lengthens the service
+        // time.
         let (what, gauge) = match shares && self.kept_by(Held::Place(at)).is_none_or(|link| link.cause.at == at) {
             true => ("CPU time per request", Gauge::Working),
             false => ("service time", Gauge::Busy),
@@ -263,7 +266,8 @@ impl Analysis<'_> {
         })
     }
 
-    /// The fraction of the period in which a consensus group has no leader, if that is large.
+    /// Returns the fraction of the incident during which a consensus group had no leader, if it is large enough to
+    /// report.
     pub(super) fn leaderless(&self, group: ConsensusGroupId) -> Option<Evidence> {
         let log = &self.measure.cluster.leaders.get(&group)?.log.0;
         let from = self.time(self.during.start);

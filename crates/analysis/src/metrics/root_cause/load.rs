@@ -24,11 +24,12 @@ use super::{Analysis, name, ranked, subject};
 pub(super) const FULL: f64 = 0.9;
 /// Load amplification is reported if there are at least this many attempts per request.
 pub(super) const AMPLIFIED: f64 = 1.15;
-/// A metastable failure must sustain itself for at least this many steps, and this fraction of the incident.
+/// The minimum duration of a metastable failure, as a number of time steps and as a fraction of the incident. Both must
+/// be reached.
 const SUSTAINED: (usize, f64) = (5, 0.2);
 /// The number of steps that are averaged to reduce noise.
 const SMOOTHED: usize = 3;
-/// A service is overloaded only if it is saturated in at least one in this many steps.
+/// A service counts as overloaded only if it is saturated in at least `1 / SATURATED_ONE_IN` of the time steps.
 const SATURATED_ONE_IN: usize = 4;
 /// A source of repeated calls is reported if it accounts for at least this fraction of the load.
 const AMPLIFIER_SHARE_MIN: f64 = 0.05;
@@ -90,10 +91,11 @@ impl Analysis<'_> {
         self.shared_cpu_capacity(id, steps).map_or(measured, |capacity| capacity.max(measured))
     }
 
-    /// The capacity of a service whose CPU is shared by ever more requests, from the CPU time that each took before.
+    /// Estimates the capacity of a service whose requests are piling up on a shared CPU, from the CPU time per request
+    /// before the incident.
     ///
-    /// Its throughput is far lower, because most of the CPU goes to requests that have not finished. `None` if the load
-    /// is within that capacity, because the CPU time must then have changed.
+    /// Throughput would underestimate the capacity, because most of the CPU goes to requests that have not finished.
+    /// Returns `None` if the load is below the estimate, because the CPU time per request must then have changed.
     fn shared_cpu_capacity(&self, id: ServiceId, steps: &Range<usize>) -> Option<f64> {
         let cores = self.service(id).usable_cores()? * self.gauge(id, Gauge::Running, steps);
         let started = self.rate(steps, |step| step.services[usize::from(id.0)].started);
@@ -205,7 +207,8 @@ impl Analysis<'_> {
 
     /// Detects a service that stays saturated by retries although it could serve all first attempts.
     fn sustained_by_retries(&self, id: ServiceId) -> Option<Metastable> {
-        // A saturated caller hides demand, so also estimate the first attempts from the offered load.
+        // Also estimate the rate of first attempts from the clients' offered load, because a saturated caller forwards
+        // only part of it.
         let each = self.before(|steps| self.first_attempts(id, steps) / self.offered(steps));
         let first = |steps: &Range<usize>| self.first_attempts(id, steps).max(each * self.offered(steps));
         // The baseline rate of retries would continue after a recovery, so the service needs capacity for that too.
@@ -214,7 +217,8 @@ impl Analysis<'_> {
             let done = FULL * self.throughput(id, steps);
             self.is_saturated(id, steps) && usual * first(steps) < done && self.demand(id, steps) > done
         })?;
-        // Shadow traffic is not a feedback loop, because saturation does not increase it.
+        // Do not report a metastable failure if mirrored (shadow) traffic amplifies the load: unlike retries, it does
+        // not grow with saturation.
         let is_copied = self.amplification(id, &steps).1.iter().any(|(how, _)| *how == Repeat::Shadow);
         let is_fed = !is_copied && self.demand(id, &steps) > self.throughput(id, &steps);
         is_fed.then(|| Metastable { from_s: self.time(steps.start), first_attempts: Some(first(&steps)) })

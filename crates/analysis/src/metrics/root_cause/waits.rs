@@ -75,7 +75,7 @@ impl Analysis<'_> {
         links.into_iter().next().filter(|link| link.share >= DOMINANT_SHARE)
     }
 
-    /// Whether other components run on this one.
+    /// Whether `part` is a component that hosts other components, which name it in their `on` setting.
     fn is_host(&self, part: Part) -> bool {
         self.layout.scenario.components.values().any(|guest| guest.on() == Some(name(self.layout, part)))
     }
@@ -91,7 +91,8 @@ impl Analysis<'_> {
         limits
     }
 
-    /// Whether a service would be saturated even at its earlier speed.
+    /// Whether the service named by `cause` would be saturated even with the service time that it had before the
+    /// incident.
     fn is_saturated_anyway(&self, cause: &DegradationCause) -> bool {
         let Part::Service(id) = cause.at else { return false };
         let anyway = |steps| {

@@ -17,13 +17,13 @@ const DOWN: &[Kind] = &[Kind::LostNode, Kind::Refused, Kind::Reset, Kind::NoBack
 pub(super) const OVERLOAD: &[Kind] =
     &[Kind::Queue, Kind::FullQueue, Kind::Shed, Kind::Contention, Kind::NoConnection, Kind::Wait, Kind::Throttled];
 
-/// A slowdown or load increase is severe from this factor on.
+/// A slowdown or load increase counts as severe if it multiplies the service time or traffic by at least this factor.
 const SEVERE_FACTOR: f64 = 1.5;
-/// An error or loss rate is severe from this fraction on.
+/// An error or loss rate counts as severe if it is at least this fraction.
 const SEVERE_RATE: f64 = 0.05;
-/// An added network delay is severe from this many seconds on.
+/// An added network delay counts as severe if it is at least this many seconds.
 const SEVERE_DELAY: f64 = 0.1;
-/// A service is close to saturation from this utilisation on.
+/// A service counts as close to saturation if its utilisation is at least this fraction.
 const BUSY: f64 = 0.85;
 /// CPU stress is taken to leave at least this fraction of the CPU, which bounds its slowdown.
 const CPU_LEFT_MIN: f64 = 0.01;
@@ -158,7 +158,8 @@ impl Mechanism {
         let (explains, is_severe) = match self {
             Mechanism::Slowdown(factor) => {
                 let is_severe = factor >= SEVERE_FACTOR;
-                // The load before the event must have been normal, and the factor enough to exhaust the headroom.
+                // A mild slowdown explains saturation only if the service was not already saturated, and its earlier
+                // utilisation times `factor` reaches `BUSY`.
                 let tips = |id: &ServiceId| (BUSY / factor..ALREADY_SATURATED).contains(&utilisation(scope, *id, at_s));
                 let saturates = is_in_chain && is_overloaded() && (is_severe || services.iter().any(tips));
                 let is_slow = scope.shows(services, &[Kind::SlowServer]) && (is_severe || place == Involvement::Root);
@@ -200,10 +201,12 @@ impl Mechanism {
     /// Whether the incident shows the symptoms of this mechanism at a component.
     pub(super) fn shows_at(self, scope: &Scope<'_>, id: ComponentId) -> bool {
         let is_root = scope.place(Part::Component(id)) == Involvement::Root;
-        // `NoBackend` at a consensus store means that a database whose leader lease it holds has no primary.
+        // Detect a lost leader lease. If this component stores a database's lease, `NoBackend` errors here mean that
+        // the database has no primary.
         let has_lost_lease = scope.shows_at(id, &[Kind::NoBackend]);
         match self {
-            // A short delay is enough to saturate a lock, because it adds to the time for which the lock is held.
+            // If this component is the root cause, accept even a mild network delay as the explanation: it lengthens
+            // the time for which a lock is held, which can saturate the lock.
             Mechanism::Network(is_severe) => {
                 (is_root && scope.shows_at(id, &[Kind::Network, Kind::Wait])) || (is_severe && has_lost_lease)
             }

@@ -11,7 +11,7 @@ use sim_core::results::{DegradedPeriod, Results};
 use crate::support;
 use crate::support::generated::{Case, seeds};
 
-/// The summary describes this many incidents.
+/// The maximum number of incidents that a run's summary describes.
 const DESCRIBED: usize = 3;
 
 /// The ways in which the diagnosis of a case can be wrong.

@@ -1,4 +1,5 @@
-//! Harm and root causes on systems whose truth is known. The scenarios are in `tests/incidents/`.
+//! Tests incident detection and root-cause analysis on scenarios whose true causes are known. They are in
+//! `tests/incidents/`.
 #![expect(clippy::print_stdout, clippy::print_stderr, reason = "the measurements are read with --nocapture")]
 
 mod causes;

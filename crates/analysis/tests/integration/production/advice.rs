@@ -23,7 +23,8 @@ fn load(overrides: &[&str]) -> Loaded {
     parse(overrides).unwrap_or_else(|errors| panic!("{errors}"))
 }
 
-/// The overrides of each candidate that changes a path which ends in `setting`.
+/// Lists the changes that `advise` would try, each as `path=value` overrides, keeping those whose first path ends in
+/// `setting`.
 fn offered(overrides: &[&str], setting: &str) -> Vec<Vec<String>> {
     let scenario = load(overrides).scenario;
     let all = scenario.candidate_changes().into_iter().map(|change| vec![change]).chain(scenario.raised_limits());
@@ -32,7 +33,8 @@ fn offered(overrides: &[&str], setting: &str) -> Vec<Vec<String>> {
         .collect()
 }
 
-/// Asserts that the check fails, and passes with the candidate whose first override ends in `fix`.
+/// Asserts that the scenario's first check fails with `overrides`, and passes after applying the suggested change whose
+/// first override ends in `fix`.
 #[track_caller]
 fn assert_fixes(overrides: &[&str], fix: &str) {
     let verdict = |overrides: &[&str]| crate::support::simulate(&load(overrides)).checks[0].verdict;
@@ -54,14 +56,15 @@ fn advice_never_lets_a_drain_break_the_majority_of_a_stateful_set() {
     for replicas in [3, 4, 5] {
         assert_eq!(budgets(replicas), ["services.api.budget=MaxUnavailable(1)"]);
     }
-    // No scale-out is suggested, because a budget of two available pods would not keep a majority of five or more.
+    // No scale-out is suggested: with five or more replicas, the disruption budget's two available pods would no longer
+    // be a majority.
     assert_eq!(offered(&stateful, ".replicas").len(), 0);
     let stateless = [nodes, stateful[2]];
     assert_eq!((offered(&stateless, ".budget").len(), offered(&stateless, ".replicas").len()), (2, 3));
 }
 
 #[test]
-fn advice_adds_holders_to_a_semaphore_but_not_to_a_mutex() {
+fn advice_raises_the_permit_count_of_a_semaphore_but_not_of_a_mutex() {
     let holders = |count: u32| {
         let lock = format!(r#"components={{"lock": Lock(holders: {count})}}"#);
         offered(&[&lock, r#"services.api.endpoints.get=[Use(of: "lock", steps: [Work("1ms")])]"#], ".holders").concat()

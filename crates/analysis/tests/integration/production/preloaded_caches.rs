@@ -21,13 +21,14 @@ fn the_hit_ratio_is_steady_from_the_first_second() {
 
 #[test]
 fn entries_expire_evenly_over_the_first_ttl() {
-    // On average, half of the preloaded entries are left, and requests have added 2,000.
+    // Expect a 17% hit ratio over 100,000 keys: on average, 15,000 preloaded entries have not expired yet, and requests
+    // have added 2,000.
     let found = hit_ratio(r#"shared: true, ttl: "1s""#, &[]);
     assert!((found - 17.0).abs() < 2.0, "{found}");
 }
 
 #[test]
-fn entries_do_not_return_after_a_flush_or_a_restart() {
+fn preloaded_entries_are_not_reloaded_after_a_flush_or_a_restart() {
     for at in ["0s", "100ms"] {
         let flush = format!(r#"faults=[(what: Flush("pages"), when: At("{at}"))]"#);
         let found = hit_ratio("shared: true", &[&flush, "warm_up=200ms"]);

@@ -92,8 +92,8 @@ impl Cluster {
             (5 | 6, _) if !self.changes.is_empty() => {
                 let change = self.below(self.changes.len());
                 let change = &self.changes[change];
-                // Stage only policy changes. An autoscaler change cannot be staged, because one autoscaler covers all
-                // servers.
+                // Roll out only policy changes in stages. An autoscaler change must apply at once, because one
+                // autoscaler covers all servers.
                 let stages = if change.contains("policies") { ", stages: [\"30%\"], every: \"20s\"" } else { "" };
                 (format!("Set(values: [\"{change}\"]{stages})"), true)
             }
@@ -210,7 +210,7 @@ impl Cluster {
             index if index < LASTING.len() => (LASTING[index].0, LASTING[index].1, true),
             index => MORE[index - LASTING.len()],
         };
-        // Zone and region faults need regions.
+        // If the scenario has no regions, use a node fault instead of a zone or region fault.
         let (what, scope) = match scope {
             FaultScope::Places if self.generator.regions == 0 => ("LoseNodes", FaultScope::Nodes),
             scope => (what, scope),

@@ -44,7 +44,7 @@ fn client(rng: &mut RequestRng) -> String {
     fields.join(", ")
 }
 
-/// The scenario with a random choice of the connection settings that are valid in it.
+/// Adds randomly chosen connection settings to the scenario `text`, keeping only those that leave it valid.
 pub(super) fn extend(seed: u64, text: &str) -> String {
     let mut rng = RequestRng::new(seed).branch(1);
     let load = |source: &Source| gameday_analysis::parse(&Source::new("swarm", source.text()), Path::new(".")).ok();

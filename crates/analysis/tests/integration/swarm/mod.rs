@@ -55,7 +55,7 @@ fn bounds(loaded: &Loaded) -> Vec<Option<(u32, u32)>> {
         Autoscaler::Threshold(threshold) => Some((threshold.min, threshold.max)),
         Autoscaler::Scheduled(schedule) => Some((schedule.min, schedule.max)),
         Autoscaler::Predictive(predictive) => Some((predictive.min, predictive.max)),
-        // With `idle`, it can scale to zero.
+        // The minimum is 0 if `idle` is set, because the autoscaler can then scale to zero.
         Autoscaler::QueueLength(queue) => Some((if queue.idle { 0 } else { queue.min }, queue.max)),
     };
     let services = loaded.scenario.services.values();
@@ -71,11 +71,12 @@ fn bounds(loaded: &Loaded) -> Vec<Option<(u32, u32)>> {
         .collect()
 }
 
-/// The `lost` readings of the databases that must never lose a write. These wait for a majority or for the old leader,
-/// or never overwrite a concurrent write.
+/// Identifies the `lost` metric of each database whose settings guarantee that no write is lost. Such a database waits
+/// for a majority or for the old leader, or never overwrites a concurrent write.
 fn forbidden_loss_readings(loaded: &Loaded) -> impl Iterator<Item = (ComponentId, u8)> {
     let keeps_all = |database: &Database| match &database.replication {
-        // Restoring a backup loses the writes made since.
+        // Allow lost writes if the database has no volumes, or has a backup, because a restore loses the writes made
+        // after the backup.
         _ if !database.volumes || database.backup.is_some() => false,
         Replication::Quorum(quorum) => !matches!(quorum.conflicts, Conflicts::LastWriterWins { .. }),
         Replication::Leader(leader) => match leader.failover {

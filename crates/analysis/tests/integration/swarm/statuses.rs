@@ -5,7 +5,7 @@ use std::path::Path;
 use language::text::Source;
 use sim_core::{Draw, RequestRng};
 
-/// Pairs of generated text and its possible replacement.
+/// Text substitutions, as (from, to), that may be applied to a generated scenario to make it use error statuses.
 const REWRITES: &[(&str, &str)] = &[
     ("Retry(attempts", "Retry(retry_on: [GatewayError, NoReplica], attempts"),
     ("Retry(jitter", "Retry(retry_on: [ConnectFailure, Status(429)], jitter"),

@@ -1,7 +1,7 @@
 //! Records the value of each of the scenario's checks as a metric, and judges those values.
 //!
-//! A check is judged by its mean, both over all replications and over the scenario's own, because the latter is what
-//! `gameday run` reports when the change is applied.
+//! A check is judged by its mean twice: over all replications that were run, and over only as many as the scenario's
+//! `replications` setting. The second mean is what `gameday run` reports once the change is applied.
 
 use gameday_analysis::derived_metrics::Row;
 use gameday_analysis::metrics::{self, Replication};
@@ -28,8 +28,8 @@ pub(in crate::study) fn check_values(scenario: &Scenario, replication: &Replicat
     // Replace an infinite latency, which means that no request succeeded, with a finite value so that means stay
     // usable.
     let finite = |value: f64| if value.is_finite() { value } else { metric::FAILURE_MS };
-    // Use the worst possible value for a check that fails without one, as `pager.delay` does if an incident never
-    // paged.
+    // If a check fails without producing a value, record the worst possible value. For example, `pager.delay` has no
+    // value if an incident never paged.
     let worst = |expect: &Expect| if expect.below.is_some() && expect.above.is_none() { f64::INFINITY } else { 0.0 };
     let explicit = scenario.expect.iter().zip(checks.iter().filter(|check| check.guarantees_of().is_none()));
     let values = explicit.filter_map(|(expect, check)| {
@@ -56,7 +56,8 @@ pub(super) struct CheckRule {
 impl CheckRule {
     pub(super) fn new(plan: &mut Plan, expect: &Expect, check: &Check) -> CheckRule {
         let read = |bound: &Option<Bound>| bound.as_ref().and_then(|bound| bound.in_unit(&check.unit).ok());
-        // Lower the limit minimally, because an SLO is met at exactly its target whereas `above` is strict.
+        // Lower the SLO target to the next smaller float, so that a value exactly at the target passes the strict
+        // `above` comparison.
         let objective = expect.good.map(|good| (100.0 * good.fraction()).next_down());
         let below = read(&expect.below);
         let above = objective.or(read(&expect.above));
@@ -83,8 +84,8 @@ impl CheckRule {
         }
     }
 
-    /// Returns the mean of `values` and its verdict. If only the first `own` values (the scenario's own replications)
-    /// fail, uses just those.
+    /// Returns the mean of a check's per-replication `values`, and its verdict. If the check fails over the first `own`
+    /// values (the replications that `gameday run` uses) but not over all of them, returns that failing result.
     pub(super) fn judge(&self, values: &[f64], own: usize) -> (f64, Verdict) {
         let first = &values[..own.min(values.len())];
         let only_first_fail = self.verdict(values) != Verdict::Fail && self.verdict(first) == Verdict::Fail;

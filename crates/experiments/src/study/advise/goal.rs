@@ -1,4 +1,4 @@
-//! Chooses the default goal from the runs of the baseline.
+//! Chooses the metric that `advise` optimises by default, from the runs of the unchanged scenario.
 //!
 //! The first that applies is taken: data loss, the harm of the worst incident, a failed check, bad requests, and p99
 //! latency. Data loss comes first because request metrics count a lost but acknowledged write as a success.

@@ -16,13 +16,14 @@ pub struct Recommendation {
     pub advice: Advice,
     /// The run without a change, with its incidents, root causes and confirmed triggers.
     pub baseline: Results,
-    /// The faults and actions that hit nothing. Empty if the diagnosis did not need all of the scenario's replications.
+    /// The faults and actions that hit nothing. The list is left empty if the baseline was diagnosed without running
+    /// all of the scenario's replications.
     pub missed: Vec<Missed>,
     /// The error message if the baseline exceeded the simulator's size limit, in which case no candidate is tested.
     pub overload: Option<String>,
-    /// The checks and the harm without a change.
+    /// The check results and the harm (such as failed requests or lost writes) of the unchanged scenario.
     pub without_change: Outcome,
-    /// The checks and the harm with each of [`Advice::cures`], in the same order.
+    /// The check results and the harm after applying each change in [`Advice::cures`], in the same order.
     pub outcomes: Vec<Outcome>,
     /// The candidates that are unsafe or could not be evaluated. Those that improve the goal most come first.
     pub rejected: Vec<Rejection>,
@@ -50,11 +51,12 @@ pub struct Advice {
     /// The number of candidates tested, and the total number of candidates. In a large scenario, the total includes
     /// untested ones that would turn out to be invalid or duplicates.
     pub tried: (usize, usize),
-    /// The number of tested combinations and larger steps of the best candidates.
+    /// The number of follow-up candidates tested, each of which combines the best changes or makes one of them larger.
     pub pairs: usize,
     /// The total number of runs, excluding the diagnosis of the baseline.
     pub runs: u64,
-    /// The probability with which the best finalist was selected, if there were enough runs for that.
+    /// The statistical confidence that the top-ranked change is the best of the finalists, or `None` if there were too
+    /// few runs to establish it.
     pub probability: Option<f64>,
 }
 
@@ -121,8 +123,8 @@ pub struct CheckResult {
     pub is_slo: bool,
     /// The unit of the value.
     pub unit: String,
-    /// The mean over all replications, or the mean over the scenario's own replications if only that misses the limit.
-    /// `None` if the metric has no observations.
+    /// The check's mean over all replications. If that passes but the mean over the replications that `gameday run`
+    /// uses fails, this is the failing mean. `None` if the metric has no observations.
     pub value: Option<f64>,
     /// Whether the value meets the limit. It is inconclusive only if there is no value.
     pub verdict: Verdict,
@@ -192,9 +194,9 @@ pub enum Reason {
     PostponesHarm(Shift),
     /// The candidate raises the memory limit of this leaking service, which only delays the OOM kills.
     PostponesLeak(String),
-    /// A healthy version of this release is not promoted.
+    /// With the candidate applied, the named release is not promoted even if its version is healthy.
     BlocksHealthyRelease(String),
-    /// This release is neither promoted nor rolled back.
+    /// With the candidate applied, the named release is neither promoted nor rolled back.
     StallsRelease(String),
     /// The rollout strategy promotes this release, although it is harmful.
     PromotesHarmfulRelease(String),

@@ -45,7 +45,8 @@ fn rule(
         retry: retry(node.key("retry"), router)?,
         ..RouteRule::default()
     };
-    // Istio applies `backendRequest` to the whole request unless the rule has retries.
+    // Use the per-attempt timeout (`backendRequest`) as the timeout of the whole request if the rule has no retries, as
+    // Istio does.
     if router == Router::Istio && rule.retry.is_none() && rule.attempt_timeout.is_some() {
         rule.origins.extend(std::mem::replace(&mut rule.timeout, rule.attempt_timeout.take()).map(|old| old.origin));
     }
@@ -68,7 +69,8 @@ fn rule(
         }
     }
     if rule.response.is_none() && rule.backends.iter().all(|backend| backend.weight.value == 0.0) {
-        // Keep one backend, marked as rejected, so that the rule stays attached to its Service's entry point.
+        // All weights are 0. Keep the first backend but make it reject requests, so that the rule stays attached to its
+        // Service's entry point.
         match rule.backends.first_mut() {
             Some(first) => (first.weight.value, first.rejection) = (1.0, Some("all weights of the rule are 0")),
             None => rule.response = Some(Sourced::new(500, node.place())),

@@ -14,7 +14,7 @@ const GIB: f64 = 1_073_741_824.0;
 /// The kubelet's default `maxPods`.
 const PODS: f64 = 110.0;
 const HEADROOM: f64 = 2.0;
-/// At least two nodes, so that the pods of a drained node can stay in their zone.
+/// The minimum number of nodes per zone in a guessed pool. With two, the pods of a drained node can stay in their zone.
 const NODES_PER_ZONE_MIN: f64 = 2.0;
 /// The maximum size of a guessed pool, which keeps a scenario below its limit of 100,000 nodes.
 const NODES_MAX: f64 = 9_000.0;

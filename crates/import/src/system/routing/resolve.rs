@@ -24,7 +24,7 @@ pub(crate) enum Caller<'a> {
 /// A rule that gets traffic, with its destinations.
 #[derive(Clone, Debug)]
 pub(crate) struct ResolvedRoute {
-    /// The object that has the rule; empty for a Service without rules.
+    /// The name of the Kubernetes object that defines the routing rule. It is empty for a Service without rules.
     pub(crate) source: String,
     pub(crate) router: Sourced<Router>,
     pub(crate) rule: RouteRule,
@@ -160,7 +160,8 @@ impl System {
             let rules = reachable(table.rules.iter().filter(|rule| rule.is_opaque == is_opaque), caller, port);
             routes.extend(rules.into_iter().map(|rule| self.route(&table.source, &router, rule, caller, port)));
         }
-        // Assume no traffic on paths that the proxy serves itself, or whose Service is not in the files.
+        // Drop routes that the proxy serves itself or whose Service was not imported, assuming that they get no
+        // traffic, unless no other route remains.
         let has_backend = |route: &ResolvedRoute| self.is_served(&route.rule);
         if routes.iter().any(has_backend) {
             routes.retain(has_backend);
@@ -179,7 +180,7 @@ impl System {
             && rule.backends.iter().any(|backend| self.destination(&backend.host).is_some_and(is_known))
     }
 
-    /// The positions of the ports of `service` that are in the addresses of `caller`.
+    /// Returns the indices in `service.ports` of the ports that `caller` is configured to call.
     fn ports_called(&self, caller: Caller<'_>, service: &Service) -> Vec<usize> {
         let Caller::Pod(pod) = caller else { return Vec::new() };
         let Some(called) = self.called_ports.get(&(pod.name.clone(), service.name.clone())) else { return Vec::new() };
@@ -296,7 +297,7 @@ impl System {
         servers.into_iter().map(leg).collect()
     }
 
-    /// The workloads of a Service or of one of its subsets, each with its share of the pods.
+    /// Lists the workloads behind a Service or one of its subsets, each with the proportion of those pods that it runs.
     pub(crate) fn pods_behind(&self, service: &Service, subset: Option<&str>) -> Vec<(f64, String)> {
         let part = service.subsets.iter().find(|known| Some(known.subset.as_str()) == subset);
         let names = part.map_or(&service.workloads, |part| &part.workloads);
@@ -344,7 +345,8 @@ impl System {
     }
 }
 
-/// Whether the only destination is balanced by a hash, so that Istio retries on the same pod.
+/// Whether a route has destinations and all of them use hash-based load balancing, so that Istio retries on the same
+/// pod.
 fn is_hashed(legs: &[Leg]) -> bool {
     let is_hash = |leg: &Leg| {
         leg.server().and_then(|(_, to)| to.policy.algorithm()).is_some_and(|algorithm| algorithm.value.is_hash())

@@ -75,7 +75,7 @@ fn manifests_copied_into_an_image_do_not_imply_calls() {
 }
 
 #[test]
-fn addresses_in_source_code_are_guessed_calls() {
+fn addresses_in_source_code_are_imported_as_calls_marked_as_guesses() {
     let found = |container: &str, file: &str, code: &str| {
         let objects = web(container) + &inner("cart", "") + &inner("user", "");
         let path = format!("web/{file}");
@@ -158,7 +158,7 @@ fn a_wildcard_matches_a_file_with_an_asterisk_in_its_name() {
     assert_eq!(calls(&from_repository(&[("all.yaml", objects.as_str()), built[0], built[1]])), "web>cart");
 }
 
-/// A repository in which each folder has a hundred more, and whose source file is too large to read.
+/// A fake repository in which every folder has a hundred subfolders, and whose source file is too large to read.
 struct Endless(std::cell::Cell<usize>);
 
 impl import::FileSystem for Endless {

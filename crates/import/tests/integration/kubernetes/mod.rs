@@ -24,7 +24,8 @@ fn object(version: &str, kind: &str, name: &str, fields: &str) -> String {
     format!("{{ apiVersion: {version}, kind: {kind}, metadata: {{ name: {name} }}, {fields} }}")
 }
 
-/// The `selector` and the `template` of pods with the label `app: NAME`, with more fields of the pod and its container.
+/// Builds the YAML `selector` and `template` for pods labelled `app: NAME`. `pod` and `container` hold extra fields for
+/// the pod spec and its container.
 fn template(name: &str, pod: &str, container: &str) -> String {
     format!(
         "selector: {{ matchLabels: {{ app: {name} }} }}, \
@@ -53,7 +54,7 @@ fn assert_has(imported: &Imported, setting: &str) {
     assert!(describe(&[]) == describe(&[setting]), "expected {setting} in\n{}", imported.text);
 }
 
-/// Asserts that a field whose path contains `field` is reported, for a reason that contains `reason`.
+/// Asserts that the import reports an omitted field whose path contains `field`, for a reason that contains `reason`.
 #[track_caller]
 fn assert_reports(imported: &Imported, field: &str, reason: &str) {
     let mut omissions = imported.draft.omissions().iter().filter(|omission| omission.field.contains(field));
@@ -86,7 +87,7 @@ fn pending(results: &Results) -> f64 {
     results.of_kind("cluster").find(|result| result.metric.name == "pods.pending").expect("a cluster has pods").value
 }
 
-/// The nodes whose drain a budget has blocked.
+/// Returns the number of node drains that a PodDisruptionBudget blocked.
 fn blocked_drains(results: &Results) -> f64 {
     results.figures.iter().filter(|result| result.metric.name == "harm.blocked_drain").map(|result| result.value).sum()
 }

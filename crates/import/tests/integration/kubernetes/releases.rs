@@ -99,7 +99,7 @@ fn every_kind_of_flagger_analysis_loads() {
 }
 
 #[test]
-fn a_deployment_config_keeps_its_strategy() {
+fn openshift_deployment_config_is_imported_with_its_rollout_strategy() {
     let strategy =
         "strategy: { type: Rolling, rollingParams: { maxSurge: 1, maxUnavailable: 0, timeoutSeconds: 120 } }";
     let spec = format!("spec: {{ replicas: 3, {strategy}, {} }}", template("api", "", ""));

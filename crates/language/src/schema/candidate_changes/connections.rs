@@ -14,7 +14,8 @@ use crate::text::key;
 const RESOLVE_EVERY: SimDuration = SimDuration::from_secs(5);
 /// The connect timeout to propose. It is long enough for a handshake between continents.
 const CONNECT_TIMEOUT: SimDuration = SimDuration::from_secs(1);
-/// How much longer than its clients a server keeps idle connections. It must exceed a round trip.
+/// A proposed server idle timeout exceeds its clients' idle timeouts by this margin, which must be longer than a round
+/// trip.
 const IDLE_MARGIN: SimDuration = SimDuration::from_secs(5);
 /// HikariCP's shortest `maxLifetime`.
 const POOL_LIFETIME_MIN: SimDuration = SimDuration::from_secs(30);
@@ -80,7 +81,8 @@ fn closes_first(from: &str, to: &str, own: Option<SimDuration>, server: &ServerC
     own.is_none_or(|own| own > half).then(|| duration("idle_timeout", half, about))
 }
 
-/// Candidate changes to a server. `idle_timeouts` are those of the clients exposed to the keep-alive race.
+/// Proposes changes to a server's connection settings. `idle_timeouts` holds the idle timeout of each client that could
+/// reuse a connection just as the server closes it.
 fn server_changes(
     name: &str,
     server: &ServerConnections,

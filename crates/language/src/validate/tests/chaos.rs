@@ -259,7 +259,8 @@ fn zone_and_region_loss_require_regions() {
 
 #[test]
 fn pod_and_node_numbers_must_be_in_range() {
-    // In this scenario, no pod or node is ever replaced.
+    // Remove the faults that replace pods or nodes, because pod and node numbers are range-checked only if nothing is
+    // replaced.
     let still = GOOD.replace("what: LoseNodes", "what: Slow(2.0)").replace(FAULT, "FAULT");
     let errors_for = |target: &str| {
         let fault = format!("(what: Pause, target: ({target}), when: At(\"1min\")),");
@@ -267,7 +268,7 @@ fn pod_and_node_numbers_must_be_in_range() {
     };
     for (target, at, message) in [
         ("service: \"shop\", pod: 10", "pod", "pods are numbered from 0 to 9"),
-        // The autoscaler of `stock` can create up to 100 pods.
+        // Pod 100 is the first number out of range, because the autoscaler of `stock` can create up to 100 pods.
         ("pod: 100", "pod", "pods are numbered from 0 to 99"),
         ("node: 12", "node", "nodes are numbered from 0 to 11"),
     ] {

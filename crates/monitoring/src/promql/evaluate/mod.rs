@@ -122,8 +122,8 @@ impl Evaluator<'_> {
         now: i64,
     ) -> Result<Value, EvaluationError> {
         let left = self.value(&sides[0], &mut part.operands[0], now)?;
-        // Short-circuit on an empty left side. That is the common case: no errors to divide by the total, or no results
-        // to join.
+        // Skip evaluating the right operand if the left is an empty vector, because the result is then empty. This is
+        // common, as in `errors / total` without errors, or a join with nothing to match.
         let is_decided = operator != Operator::Or && matches!(&left, Value::Vector(left) if left.is_empty());
         let is_prepared = part.operands[1].is_scalar || part.join.is_some();
         if is_decided && is_prepared && is_pure(&sides[1], &mut part.operands[1]) {
@@ -240,7 +240,8 @@ fn is_pure(expression: &Expression, part: &mut Part) -> bool {
     if !part.is_pure {
         let is_own_pure = match expression {
             Expression::Number(_) | Expression::Empty => true,
-            // Require a single metric name, so that dropping the name cannot cause a duplicate-series error.
+            // Treat a selector as skippable only if it names one metric. With several, dropping `__name__` could cause
+            // a duplicate-series error, which skipping would hide.
             Expression::Select(selector) => part.selection.is_some() && selector.metric().is_some(),
             Expression::Range { of, .. } => part.has_worked && of.metric().is_some(),
             Expression::Call { function, .. } => {

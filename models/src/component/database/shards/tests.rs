@@ -65,7 +65,7 @@ fn new_shard_gets_equal_share_and_draining_shard_is_emptied() {
 }
 
 #[test]
-fn small_data_sets_fill_the_first_shards() {
+fn data_set_too_small_to_spread_is_stored_on_the_first_shards() {
     for (records, held) in [(0, [0, 0, 0]), (1, [1, 0, 0]), (2, [1, 1, 0]), (5, [2, 2, 1])] {
         let shards = ranges(3, 0).build(&data(records));
         assert_eq!(shards.held().iter().map(|held| held.records).collect::<Vec<_>>(), held);

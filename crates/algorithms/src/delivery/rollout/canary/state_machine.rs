@@ -250,8 +250,8 @@ impl CanaryRollout {
         (self.weight, self.scale) = (0, None);
         let mut counts = self.counts(view);
         let dynamic = self.settings.dynamic_stable_scale;
-        // Traffic returns at once, unless the stable set has scaled down: then it returns as stable pods become
-        // available.
+        // Shift all traffic back to the stable version at once. If its replica set has been scaled down, shift traffic
+        // gradually instead, as its pods become available.
         self.routed = if dynamic { self.retreat(view).routed(self.routed) } else { 0 };
         let mut again = None;
         if self.settings.router && !dynamic {

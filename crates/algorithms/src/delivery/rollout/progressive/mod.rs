@@ -142,7 +142,8 @@ impl Settings for Progressive {
         SimDuration::ZERO
     }
 
-    /// Returns the traffic needed at the first evaluation. With less, the release is rolled back.
+    /// Returns the minimum traffic that the new version needs in the first analysis interval. With less, the release is
+    /// rolled back.
     fn demands(&self) -> Vec<Demand> {
         let first = self.step_weights.first().copied().or(self.step_weight).unwrap_or(10);
         let percent = match (self.matching, self.iterations) {
@@ -235,7 +236,7 @@ impl ProgressiveRollout {
         }
     }
 
-    /// Evaluates the interval that has just ended.
+    /// Evaluates the release at the end of an analysis interval.
     fn tick(&mut self, now: Time, view: &View<'_>) {
         let begins = self.ladder.phase.is_none();
         let ready = view.canary.available >= view.replicas;

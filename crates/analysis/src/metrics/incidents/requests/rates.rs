@@ -11,9 +11,11 @@ use sim_core::order::Order;
 /// In each successive round, adjacent segments are merged if their log-likelihood ratio is at most this value. Merging
 /// the most similar first keeps the boundaries of a real change in place.
 const ROUNDS: [f64; 8] = [0.01, 0.25, 0.5, 1.0, 2.0, 4.0, 6.0, 9.0];
-/// The log-likelihood ratio that is significant for a segment, which was selected from many (one-sided p of 0.0001).
+/// A time segment's rate of bad events is significantly elevated at this log-likelihood ratio (one-sided p of 0.0001).
+/// The threshold is strict because the segment was selected from many.
 const SIGNIFICANT: f64 = 7.0;
-/// The log-likelihood ratio that is significant for a rate that is constant over the whole run (one-sided p of 0.007).
+/// The significance threshold, as a log-likelihood ratio, used if the rate of bad events is constant over the whole run
+/// (one-sided p of 0.007).
 const SIGNIFICANT_THROUGHOUT: f64 = 3.0;
 /// A rate within the error budget still counts as elevated if it exceeds this multiple of the background rate.
 const ABOVE_BACKGROUND: f64 = 3.0;
@@ -66,7 +68,8 @@ pub(in crate::metrics) struct Tolerance {
     pub(in crate::metrics) budget: f64,
 }
 
-/// Divides the steps into segments. Steps without events join the segment before them.
+/// Groups consecutive time steps into segments with a constant rate of bad events. Steps without events join the
+/// preceding segment.
 pub(in crate::metrics) fn segments(counts: &[Count]) -> Vec<Segment> {
     let single = |(at, count): (usize, &Count)| Segment { steps: at..at + 1, count: *count };
     let mut segments: Vec<Segment> = counts.iter().enumerate().map(single).collect();
@@ -92,7 +95,8 @@ fn merge(segments: Vec<Segment>, limit: f64) -> Vec<Segment> {
     merged
 }
 
-/// Moves the bound between two segments to where they differ most. Merging places it only roughly if events are rare.
+/// Moves the boundary between two adjacent segments to the time step at which their rates differ most. The earlier
+/// merging places it only roughly if bad events are rare.
 fn refine(counts: &[Count], before: &mut Segment, after: &mut Segment) {
     let both = before.count + after.count;
     let steps = before.steps.start..after.steps.end;

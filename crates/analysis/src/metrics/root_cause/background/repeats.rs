@@ -13,14 +13,15 @@ use crate::metrics::incidents::call_paths::{Graph, Node};
 use crate::metrics::mean;
 use crate::metrics::root_cause::{Analysis, CERTAIN, name, ranked};
 
-/// Look-back periods, in seconds, for the attempts that caused repeated operations. The shortest period that accounts
-/// for the operations is used.
+/// How far back to search, in seconds, for the extra attempts that made operations run more than once. The shortest
+/// period with enough attempts to explain the repeats is used.
 const IN_FLIGHT: [f64; 4] = [10.0, 60.0, 300.0, 1_800.0];
 /// At most this many failing calls are checked for a common root cause.
 const FALLBACKS_COMPARED: usize = 5;
 
 impl Analysis<'_> {
-    /// The sources of extra attempts at `sites`, each with their number. `None` stands for redelivery.
+    /// Counts the extra attempts at the given call sites, by site and kind (retry or hedge). A kind of `None` means
+    /// that a queue redelivered a message.
     fn repeat_sources(&self, sites: &[SiteId]) -> Vec<((SiteId, Option<Repeat>), f64)> {
         let resent = self.steps().iter().flat_map(|step| &step.repeats).filter(|((site, _), _)| sites.contains(site));
         let resent = resent.map(|(&(site, how), count)| ((site, Some(how)), *count as f64));
@@ -107,7 +108,8 @@ impl Analysis<'_> {
         fallback.because(chain)
     }
 
-    /// The failed attempts per second from `site`, beyond those before the incident.
+    /// Returns how much the rate of failed attempts at a call site has risen since before the incident, in attempts per
+    /// second.
     fn failure_rise(&self, site: SiteId) -> f64 {
         let rate = |analysis: &Analysis<'_>| analysis.failed_attempts(&[site]) / analysis.seconds(&analysis.during);
         let mut earlier = self.clone();

@@ -57,7 +57,7 @@ fn a_fifo_queue_processes_one_message_per_group_at_a_time() {
         let overrides = ["duration=1min", "services.worker.error_rate=0%", "components.jobs.fifo=true", &keys];
         value(&run("sqs", &overrides), "jobs", "delivered")
     };
-    // A message takes 1 s, and 12 arrive per second.
+    // Each message takes 1 s, so two message groups deliver only 2 of the 12 messages that arrive per second.
     assert_between(delivered(2), 112.0, 122.0);
     assert!(delivered(1_000) > 600.0);
 }
@@ -83,7 +83,8 @@ fn a_failing_message_blocks_its_group_until_it_is_dead_lettered() {
 fn a_quorum_queue_dead_letters_after_21_deliveries_unless_the_limit_is_removed() {
     let slow = "workloads.users.rate=1/s";
     let results = run("quorum-queue", &[slow]);
-    // The messages of the first 100 s of the outage use up their deliveries, one per second.
+    // Expect about 100 dead letters: the messages from the first 100 s of the outage reach the delivery limit, at one
+    // per second.
     assert_between(value(&results, "jobs", "dead_letters"), 75.0, 125.0);
     let stated = run("quorum-queue", &[slow, "components.jobs.max_deliveries=21"]);
     assert_eq!(value(&results, "jobs", "delivered"), value(&stated, "jobs", "delivered"));
