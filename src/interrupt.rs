@@ -91,7 +91,7 @@ impl Budget {
         STARTED.elapsed()
     }
 
-    /// The time that the current phase may still take.
+    /// The wall-clock time left in the budget, excluding the time reserved for later work.
     pub(crate) fn left(&self) -> Duration {
         let taken = self.spent() + Duration::from_nanos(self.reserved.load(Ordering::Relaxed));
         self.limit.map_or(Duration::MAX, |limit| limit.saturating_sub(taken))

@@ -15,7 +15,8 @@ use sim_core::SimDuration;
 #[path = "../scenarios/benches/paths/mod.rs"]
 mod paths;
 
-/// Each world's name, its two run durations in milliseconds, and the baseline instructions per request.
+/// For each benchmark scenario: its name, its two run durations in milliseconds, and the baseline instructions per
+/// request.
 const RECORDED: [(&str, [u64; 2], u64); 5] = [
     ("fleet", [100, 300], 2_000),
     ("fleet-guarded", [100, 300], 3_730),

@@ -185,7 +185,8 @@ impl World {
         assert!(!(waits && comes), "{pod:?} is both queued for scheduling and being bound");
     }
 
-    /// Checks that a replica set's pending changes have commands, and that it has its desired size if none is pending.
+    /// Checks that each pending change to a replica set has a control plane command, and that the set has its desired
+    /// size if nothing is pending.
     fn check_commands(&self, id: ReplicaSetId) {
         let replica_set = &self.cluster[id];
         let commands: Vec<Command> = self.cluster.issued().map(|issued| issued.command).collect();
@@ -299,8 +300,8 @@ impl World {
                 let serves = set(other).selected && set(other).subset != versions.stable;
                 assert!(!serves, "superseded {other:?} must receive no traffic");
             }
-            // Check the surge limit against the peak desired size, and only without leftovers of an earlier release.
-            // Scaling down and such leftovers may exceed it for a while.
+            // Measure the surge from the peak desired size, and skip the check while versions from an earlier release
+            // remain. Scaling down and those older versions can both exceed the surge limit temporarily.
             let asked: u32 = deployment.requested_sizes.iter().sum();
             if let Some((surge, _)) = release.rollout.bounds(deployment.wanted_max).filter(|_| active.older.is_empty())
             {
@@ -337,7 +338,8 @@ impl World {
                 }
                 let service = &self.servers[replica_set.service];
                 let upstream = &service.upstreams[usize::from(replica.upstream)];
-                // Terminating pods get traffic while no pod is ready, unless a proxy holds requests instead.
+                // Expect terminating pods to get traffic while no pod is ready, unless a proxy queues the requests
+                // instead.
                 let falls_back = upstream.ready_endpoints == 0 && !service.settings.holds_requests();
                 let may_serve = record.deleting.is_none() || falls_back;
                 let serves = record.ready && may_serve && replica_set.selected;
@@ -372,7 +374,8 @@ impl World {
     }
 }
 
-/// Totals of the facts that a world has emitted.
+/// An observer that totals the events (facts) that a simulation emits, so that tests can compare the totals with the
+/// world's state.
 #[derive(Clone, Debug, Default)]
 pub struct Ledger {
     arrived: u64,
@@ -398,7 +401,7 @@ impl Ledger {
         self
     }
 
-    /// Panics unless the state of `world` agrees with the facts that it has emitted.
+    /// Panics unless the state of `world` agrees with this ledger's totals of the events that it has emitted.
     pub fn check(&self, world: &World) {
         assert_eq!(self.arrived, world.requests());
         let ended = self.ended.iter().sum::<u64>();

@@ -186,7 +186,7 @@ mod tests {
     }
 
     #[test]
-    fn slices_of_a_track_nest() {
+    fn overlapping_calls_on_one_trace_viewer_track_are_nested() {
         let trace = fan_out();
         let tracks = tracks(&trace.calls);
         assert_eq!(tracks, [0, 0, 0, 0, 1, 2, 0]);

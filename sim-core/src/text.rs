@@ -40,7 +40,8 @@ pub fn decode(bytes: Vec<u8>) -> io::Result<String> {
     Ok(if text.contains('\r') { text.replace("\r\n", "\n").replace('\r', "\n") } else { text })
 }
 
-/// Whether a file that starts with these bytes is UTF-16, which a reader of lines must [`decode`] first.
+/// Whether a file that starts with these bytes is UTF-16. Such a file must go through [`decode`] before it is split
+/// into lines.
 pub fn is_utf16(start: &[u8]) -> bool {
     matches!(
         start,

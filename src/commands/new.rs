@@ -54,7 +54,8 @@ pub(crate) fn new(args: &NewArgs, console: &Console) -> anyhow::Result<Exit> {
     };
     let data = data::built_in_files(text);
     match &args.out {
-        // If the output file exists, skip the data files. `write` reports the error below.
+        // If the output file already exists, do not extract the data files, because `write` will fail below and report
+        // the error.
         Some(path) if path.exists() => {}
         Some(path) => {
             for file in data::extract(&data, path)? {

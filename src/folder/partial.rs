@@ -14,7 +14,8 @@ const NEW: &str = "new";
 const OLD: &str = "old";
 const LOCK: &str = "lock";
 
-/// The content of the lock file. It marks the folder as safe to delete, also for other releases, so it must not change.
+/// The content of the lock file. All gameday releases use this exact text to recognise a temporary folder as safe to
+/// delete, so it must not change.
 const ABOUT: &str = "gameday is writing results here, or was killed while it did; its next run clears this away.\n";
 
 /// A temporary folder for results that are still being written. Dropping it deletes the folder and its contents.
@@ -73,7 +74,8 @@ impl Partial {
             match fs::rename(&new, &self.place) {
                 Ok(()) if replaces => return fs::rename(&old, &new),
                 Ok(()) => return Ok(()),
-                // Another process put its results there first. Retry, to replace those.
+                // Another process moved its results to the destination first. Try again, so that this process's results
+                // replace them.
                 Err(error) if matches!(error.kind(), ErrorKind::DirectoryNotEmpty | ErrorKind::AlreadyExists) => {
                     if replaces {
                         fs::remove_dir_all(&old)?;
@@ -117,7 +119,8 @@ fn lock(folder: &Path) -> io::Result<Option<File>> {
         locked => locked?,
     }
     file.write_all(ABOUT.as_bytes())?;
-    // Another process may have removed the folder before it was locked, and created a new one with the same name.
+    // Check that the lock file is still the one that was opened. Another process may have removed the folder before it
+    // was locked, and created a new one with the same name.
     if !same_file(&file, &path)? {
         return Ok(None);
     }

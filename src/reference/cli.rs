@@ -9,7 +9,7 @@ use crate::args::Cli;
 /// Subcommands without a generated section. `mcp` depends on a cargo feature, so the introduction describes it.
 const OMITTED: [&str; 2] = ["help", "mcp"];
 
-/// The exit code with which clap ends the process.
+/// The exit code that clap uses for invalid command-line arguments.
 const USAGE_ERROR: u8 = 2;
 
 pub(super) fn page() -> String {

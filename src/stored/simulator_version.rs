@@ -16,8 +16,8 @@ impl Simulator {
         Simulator(format!("{hash:016x}"))
     }
 
-    /// The version ID for stored fault search trials. It is separate because trials contain verdicts, which can differ
-    /// between versions that simulate identically.
+    /// Returns the version ID under which fault search trials are stored. Trials need their own ID because they include
+    /// pass or fail verdicts, which can differ between gameday versions that simulate identically.
     pub(crate) fn current_with_verdicts() -> Simulator {
         Simulator(Simulator::current().0 + "-verdicts")
     }
@@ -35,7 +35,8 @@ impl Simulator {
         &self.0
     }
 
-    /// Builds the text of a `.cell` file by prefixing `body` with the format version and this simulator's ID.
+    /// Builds the text of a `.cell` file (one stored run) by prefixing `body` with the format version and the ID of
+    /// this gameday version.
     pub(crate) fn encode(&self, body: &str) -> String {
         format!("format\t{}\nsources\t{}\n{body}", format::CURRENT, self.0)
     }
@@ -43,7 +44,7 @@ impl Simulator {
     /// Parses a `.cell` file of any format into the ID of the gameday version that wrote it and a body in the current
     /// format. `None` if it is damaged.
     pub(crate) fn decode(text: &str) -> Result<Option<(Simulator, String)>, FormatError> {
-        // Git may have converted the line endings of a committed folder.
+        // Normalise line endings, because Git may have converted them if the results folder was committed.
         let text = text.replace("\r\n", "\n");
         let text = match header(&text, "format\t") {
             Some((marker, rest)) => format::parse(marker).map(|_| rest)?,

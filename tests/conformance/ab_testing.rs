@@ -19,7 +19,7 @@ use crate::balance::each_supported;
 use crate::case::Case;
 use crate::json::{Plain, parameters, parameters_except};
 
-/// Runs each case with the check for its kind.
+/// Runs each conformance case in `file`, choosing the statistical function to test by the case's `kind`.
 pub(crate) fn experiments(file: &str) -> Vec<Case> {
     let name = |Plain { id, kind, .. }: &Plain| format!("{id} {kind}");
     let unsupported = |Plain { kind, .. }: &Plain| {
@@ -76,7 +76,7 @@ fn agree(place: &str, expected: &Value, found: &Value, close: &dyn Fn(f64, f64) 
     }
 }
 
-/// The observations of the two arms.
+/// The observations of an A/B test's control and variant groups.
 #[derive(Deserialize)]
 struct Arms<T> {
     control: T,
@@ -396,7 +396,8 @@ fn routing(input: &Value) -> Result<Value, String> {
     }))
 }
 
-/// Computes the frontier points that `expected` lists, and copies its header row.
+/// Computes the points that `expected` lists on the curve of accuracy against strong-model calls, when questions are
+/// routed by class. Copies the header row from `expected`.
 fn by_class(input: &Value, expected: &Value) -> Result<Value, String> {
     let classes: std::collections::BTreeMap<String, [u64; 4]> = parameters(&input["classes"])?;
     let mut classes: Vec<[u64; 4]> = classes.into_values().collect();

@@ -57,7 +57,7 @@ fn one() -> f64 {
     1.0
 }
 
-/// A back-off and its clock.
+/// A test fixture that holds the back-off state under test and a simulated clock.
 struct Bench {
     backoff: Backoff,
     now: Time,
@@ -68,7 +68,8 @@ impl Bench {
     fn new(input: &BackoffInput) -> Bench {
         let mut backoff =
             Backoff::new(SimDuration::from_secs_f64(input.initial), SimDuration::from_secs_f64(input.max));
-        // One upstream test inverts the expiry rule, so that entries younger than `max` expire.
+        // Override the expiry rule for the Kubernetes test that inverts it, in which back-off entries younger than
+        // `max` expire.
         let replaced = |key: &String| ["expir", "custom", "gc"].iter().any(|word| key.to_lowercase().contains(word));
         if input.others.keys().any(replaced) {
             backoff = backoff.expiring(if input.idle < input.max { SimDuration::ZERO } else { SimDuration::MAX });

@@ -13,9 +13,9 @@ pub enum Shape {
     Deep,
     /// One gateway in front of all others.
     Wide,
-    /// A tree in which every leaf calls the culprit, so that all services fail.
+    /// A call tree in which every leaf calls the failing service, `culprit`, so that all services fail.
     Shared,
-    /// A tree with caches. The culprit consumes a queue, and no client request fails.
+    /// A call tree with caches. The failing service, `culprit`, consumes a queue, so no client request fails.
     Queues,
 }
 

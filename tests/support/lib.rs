@@ -49,8 +49,8 @@ pub fn sampled<T>(suite: &str, cases: impl IntoIterator<Item = T>) -> Vec<T> {
 /// Asserts that enough generated cases succeed. `check` runs the given seeds, and returns an error if the success rate
 /// is too low.
 ///
-/// A small sample can fail by chance, so a failure is checked again with `all` seeds, unless `GAMEDAY_SEEDS` chose
-/// them.
+/// A small sample can fail by chance, so a failure is checked again with `all` seeds, unless the seeds were set
+/// explicitly with `GAMEDAY_SEEDS`.
 pub fn assert_rate(seeds: &[u64], all: Range<u64>, check: impl Fn(&[u64]) -> Result<(), String>) {
     if seeds.is_empty() {
         return;
@@ -109,7 +109,7 @@ pub fn run_shared(loaded: &Loaded) -> Results {
     results
 }
 
-/// Simulates a scenario on the current threads.
+/// Simulates a scenario on the current rayon thread pool, without caching the results.
 pub fn simulate(loaded: &Loaded) -> Results {
     gameday_analysis::run::run(&loaded.scenario, &loaded.inputs, &(), &Default::default()).results
 }

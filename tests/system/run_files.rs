@@ -182,7 +182,8 @@ fn credentials_in_monitoring_files_do_not_reach_the_results() {
     scratch.expect(0, "run shop.ron --no-report --out results/run");
     let search = "search shop.ron --runs 20 --expect run.latency.p99<30ms --out results/search";
     scratch.expect(99, search);
-    // A second search replaces the whole copy that release 0.1.1 would have stored.
+    // Store an unredacted copy of the Alertmanager file, as release 0.1.1 did, to check that a second search overwrites
+    // it.
     scratch.write("results/search/am.yaml", &scratch.read("am.yaml"));
     scratch.expect(99, search);
     let files = scratch.files("results");

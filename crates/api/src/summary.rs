@@ -162,7 +162,7 @@ fn value(measured: &MetricValue, replications: u32) -> Value {
     }
 }
 
-/// The metrics of each subject of `kind`, in the order of the results.
+/// Groups the metrics of `kind`, such as "service", by the entity that they measure, in the order of the results.
 fn by_subject<'a>(results: &'a Results, kind: &str) -> Vec<Vec<&'a MetricValue>> {
     let mut subjects = Vec::<Vec<_>>::new();
     let mut places = BTreeMap::new();

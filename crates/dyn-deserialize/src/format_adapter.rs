@@ -1,4 +1,5 @@
-//! The one seed and visitor that a format's parser is compiled for. They forward every call to a trait object.
+//! A serde `DeserializeSeed` and `Visitor` that forward every call to a trait object, so that each format's parser is
+//! compiled only once.
 
 use std::fmt;
 

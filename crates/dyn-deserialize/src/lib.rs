@@ -38,7 +38,7 @@ impl<'de, T: DeserializeOwned> Deserialize<'de> for Dynamic<T> {
     }
 }
 
-/// Deserializes a `T` by converting from an intermediate type, which is erased.
+/// Deserializes an intermediate type and converts it to a `T`. The intermediate type is hidden behind a trait object.
 pub struct Erased<T>(Box<Read<T>>);
 
 /// A type-erased deserializer of `T`. It passes a serde seed to the callback, and returns the value, or `None` on

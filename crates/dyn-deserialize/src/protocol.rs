@@ -1,4 +1,5 @@
-//! The object-safe counterparts of serde's traits. Values are not returned: each callback stores its own.
+//! Object-safe counterparts of serde's deserialization traits. Each callback stores the value that it reads instead of
+//! returning it.
 
 use std::fmt;
 

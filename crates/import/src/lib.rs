@@ -119,7 +119,8 @@ pub struct Options {
     pub repositories: Vec<String>,
 }
 
-/// Parses `files` into one system description. They can refer only to each other.
+/// Parses `files` into one system description. References to other files are resolved only within `files`, never on
+/// disk.
 ///
 /// # Errors
 ///

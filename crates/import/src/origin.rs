@@ -1,4 +1,4 @@
-//! Where a value of the system description comes from.
+//! Tracks where each imported value came from: an input file, a product's default, a measurement or a guess.
 
 use std::fmt;
 use std::sync::Arc;
@@ -95,7 +95,7 @@ impl Origin {
         }
     }
 
-    /// The position of a value that a file states.
+    /// Returns the value's location in an input file, or `None` if the value did not come from a file.
     pub fn location(&self) -> Option<&Location> {
         match self {
             Origin::File(location) => Some(location),
@@ -171,7 +171,7 @@ impl<T> Sourced<T> {
         Sourced { value: convert(self.value), origin: self.origin }
     }
 
-    /// Another value with the same origin.
+    /// Wraps a different `value` with the same origin as `self`.
     pub fn with<U>(&self, value: U) -> Sourced<U> {
         Sourced { value, origin: self.origin.clone() }
     }

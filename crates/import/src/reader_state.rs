@@ -1,4 +1,4 @@
-//! The state that the readers share.
+//! The state that the readers of all input formats, such as Kubernetes and Compose, share during an import.
 
 use std::collections::{BTreeMap, BTreeSet};
 

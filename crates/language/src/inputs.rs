@@ -297,7 +297,7 @@ impl Inputs {
         });
     }
 
-    /// Adds the recorded traffic that `read` inserts. All variants of a scenario share it.
+    /// Loads a recorded traffic trace by calling `read`. All variants of a scenario share the loaded trace.
     fn add_trace(
         &mut self,
         folder: DataFiles<'_>,

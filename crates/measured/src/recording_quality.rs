@@ -1,4 +1,5 @@
-//! Detects signs of an incident or overload in the recording, and reports measurements that its entry points lack.
+//! Checks recorded telemetry for signs of an incident or overload, and reports measurements that are missing for entry
+//! points.
 
 use crate::formatting::{percent, time};
 use crate::model::Model;
@@ -12,8 +13,8 @@ const REQUESTS_MIN: f64 = 50.0;
 const UNEXPLAINED: (f64, f64) = (0.005, 0.1);
 /// A high error rate is reported only for a workload with at least this fraction of all requests.
 const BUSY_SHARE: f64 = 0.1;
-/// The gap between client and server spans counts as queueing where it exceeds this multiple of the gap of the fastest
-/// calls.
+/// The time by which a client span exceeds its server span counts as queueing only beyond this multiple of the same
+/// difference for the fastest calls.
 const TRANSIT_FACTOR: f64 = 3.0;
 
 pub(crate) fn check(model: &mut Model) {

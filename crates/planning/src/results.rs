@@ -15,11 +15,11 @@ pub struct Capacity {
     pub status: Status,
     /// The highest rate at which the checks pass. It is 0 if they fail at any load, and absent if no limit was found.
     pub max_rate: Option<f64>,
-    /// The highest rate at which the checks pass beyond sampling error, if one was found.
+    /// The highest request rate at which the checks pass with statistical significance, if one was found.
     pub max_rate_low: Option<f64>,
-    /// The lowest rate at which the checks fail beyond sampling error, if one was found.
+    /// The lowest request rate at which the checks fail with statistical significance, if one was found.
     pub max_rate_high: Option<f64>,
-    /// The name of the service or component that sets the limit.
+    /// The name of the service or component that limits the maximum load.
     pub bottleneck: Option<String>,
     /// The scenario's current request rate, before scaling.
     pub rate: f64,
@@ -137,7 +137,7 @@ pub struct Recovery {
 pub struct Sizing {
     /// The target rate.
     pub rate: f64,
-    /// Whether the checks pass with `set`, on seeds that the search did not use.
+    /// Whether the checks pass with the proposed overrides in `set`, when rerun on seeds that the search did not use.
     pub is_confirmed: bool,
     /// The settings to change. Empty if no configuration passes the checks, or if the current one is already the
     /// cheapest.
@@ -186,8 +186,8 @@ pub struct Cost {
 pub struct Guesses {
     /// The number of lines that are marked as guesses.
     pub count: usize,
-    /// The number of guessed lines that were varied. The others contain no duration or count, or exceeded the limit on
-    /// varied lines.
+    /// The number of scenario lines marked `// guess` that were halved and doubled. The other marked lines contain no
+    /// duration or count, or were skipped because too many lines are marked.
     pub varied: usize,
     /// The guesses that change the result.
     pub decisive: Vec<GuessEffect>,

@@ -56,7 +56,8 @@ impl<'a> Lines<'a> {
         let group = text.ends_with([')', ']', '}']).then(|| Outline::parse(text).ok()?.members()).flatten();
         let Some((open, members)) = group else { return item };
         text[..=open].clone_into(&mut item.opening);
-        // A comment after the closing bracket marks the whole value, unless the last member ends on that line too.
+        // A `// guess` comment after the closing bracket applies to the whole value. If the last child of a multi-line
+        // value ends on the same line, the comment applies only to that child.
         let ends_alone = members.last().is_none_or(|member| self.at(span.start + member.value.end - 1) < last);
         item.is_guess = is_in_guess || is_guess && (ends_alone || first == last);
         let mut gap = open;
@@ -153,8 +154,8 @@ impl Item {
 
     pub(crate) fn members_mut(&mut self) -> &mut Vec<Item> {
         if !self.opening.is_empty() && self.text.take().is_some() {
-            // Drop the trailing comment if the last member has the same one, from the shared line, so that it is not
-            // written twice.
+            // Drop this value's trailing comment if its last child has the same comment because both end on one line.
+            // Otherwise the comment would be written twice.
             if self.members.last().is_some_and(|last| last.mark == self.mark) {
                 self.mark.clear();
             }
@@ -188,7 +189,7 @@ impl Item {
         self.at_mut(&[name]).expect("it was just added")
     }
 
-    /// Replaces or adds a member. The comments above the old one stay, unless the new one has some.
+    /// Sets the field or map entry `name`. The comments above a replaced entry are kept, unless `value` has its own.
     pub(crate) fn set(&mut self, name: &str, mut value: Item) {
         value.key = if self.opening == "{" { format!("{name:?}") } else { name.to_owned() };
         name.clone_into(&mut value.name);

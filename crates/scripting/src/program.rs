@@ -55,7 +55,7 @@ impl Text {
         format!("{}, line {line}: {message}{}", self.name, quoted.unwrap_or_default())
     }
 
-    /// The last line with code, which usually has the result.
+    /// Returns the position of the script's last line of code, which usually computes its return value.
     pub(crate) fn end(&self) -> Position {
         let has_code = |(_, line): &(usize, &str)| !line.trim().is_empty() && !line.trim().starts_with("//");
         let last = self.code.lines().enumerate().filter(has_code).last().map_or(0, |(index, _)| index);
@@ -121,7 +121,8 @@ pub fn compile(script: &Script<'_>, text: Text) -> Result<Arc<dyn Program>, Stri
         analysis.check_outcomes().map_err(describe)?;
     }
     check_result(&text, &ast).map_err(describe)?;
-    // Strict operators are slower. Avoid them only for balancer scripts, which run often enough for speed to matter.
+    // Use strict comparison operators by default. They are slower, so skip them for a balancer script that does not
+    // need them, because such a script runs for every call.
     let needs_strict_operators = script.role != Role::Balancer
         || analysis.needs_strict_operators()
         || script.params.values().any(|parameter| !constant(parameter).is_float());

@@ -27,13 +27,14 @@ use crate::trial::{CompletedRun, SearchTrial};
 /// The minimum and maximum number of schedules per round. Rounds start small, so that an easy finding is confirmed
 /// early.
 const ROUND: (u64, u64) = (2, 16);
-/// The maximum number of schedules from `Faults::obvious` per round. In a large system, trying them all in one round
-/// would leave no runs for a confirmation.
+/// The maximum number of predefined fault schedules (`Faults::obvious`) per search round. In a large system, trying
+/// them all at once would leave no runs to confirm a finding.
 const OBVIOUS_MAX: usize = 32;
 /// The search gives up if this many proposed schedules include none that is new.
 const PROPOSALS_MAX: usize = 2_000;
-/// Converts how close a run came to violating a goal into a coverage state. It multiplies the squared fraction of the
-/// goal's error budget used, so that each doubling of that fraction from 1/32 is a new state.
+/// The scale factor that turns a near miss of a goal into a coverage state for guided search. The fraction of the error
+/// budget that a run used is squared and multiplied by this, so each doubling of that fraction from 1/32 upwards counts
+/// as new coverage.
 const NEARNESS_SCALE: f64 = 1_024.0;
 
 /// When a search ends, and where it reports progress.
@@ -74,7 +75,7 @@ struct FaultSearch<'a> {
     trials: BTreeMap<(u64, u32), SearchTrial>,
     /// The first replication without faults.
     baseline: CompletedRun,
-    /// Whether the limits have prevented a run.
+    /// Whether the search must end, because it has used up its run budget, was stopped, or could not store a run.
     is_exhausted: bool,
     /// The error that ended the search, if a run could not be stored.
     store_error: Option<io::Error>,
@@ -146,7 +147,8 @@ fn key((edits, replication): &Job) -> (u64, u32) {
 }
 
 impl FaultSearch<'_> {
-    /// Runs the new `jobs` in parallel, as far as the limits allow. Returns their coverage by position.
+    /// Runs in parallel the `jobs` that have not run before, as far as the run budget allows. Returns each run's
+    /// coverage, keyed by its index in `jobs`.
     fn run(&mut self, jobs: &[Job]) -> BTreeMap<usize, Coverage> {
         let mut new: Vec<usize> = (0..jobs.len()).filter(|at| !self.trials.contains_key(&key(&jobs[*at]))).collect();
         let subject = &*self.subject;
@@ -194,7 +196,8 @@ impl FaultSearch<'_> {
         }
     }
 
-    /// Runs without faults, and eases or removes the goals that are violated. Returns whether any goal is left.
+    /// Runs the scenario without faults, and relaxes or removes the goals that it already violates. Returns whether any
+    /// goal remains to be tested.
     fn run_baseline(&mut self) -> bool {
         let case = self.subject.case(Vec::new());
         let control = self.subject.control(&case);
@@ -246,7 +249,7 @@ impl FaultSearch<'_> {
         round
     }
 
-    /// Tries `schedules`. The finding is the worst violation that can be confirmed.
+    /// Runs one round of fault `schedules`, and returns the worst goal violation that can be confirmed, if any.
     fn round(&mut self, schedules: &[Vec<ScheduledFault>], is_known: bool) -> Option<Finding> {
         if self.is_exhausted {
             return None;

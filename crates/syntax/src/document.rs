@@ -1,4 +1,5 @@
-//! A source together with its outline. An override updates the outline in place, so the text is scanned only once.
+//! RON source text together with its outline, the tree of value positions. An override updates the outline in place, so
+//! the text is scanned only once.
 
 use std::ops::Range;
 
@@ -8,7 +9,7 @@ use crate::scan;
 use crate::set::Edit;
 use crate::source::Source;
 
-/// A source to which overrides are applied.
+/// RON source text to which `path=value` overrides can be applied.
 #[derive(Clone, Debug)]
 pub struct Document {
     /// The text, with the overrides applied so far.
@@ -66,7 +67,7 @@ impl Document {
 }
 
 impl Node {
-    /// Each field or map entry, with its bytes up to the next one or to the closing bracket.
+    /// Returns each field or map entry with its byte range, which extends to the next entry or to the closing bracket.
     pub fn extents(&self) -> impl Iterator<Item = (&Entry, Range<usize>)> {
         let entries = match &self.kind {
             Kind::Group(Group { body: Body::Struct(entries) | Body::Map(entries), .. }) => &entries[..],
@@ -76,7 +77,8 @@ impl Node {
         entries.iter().zip(ends).map(|(entry, end)| (entry, entry.key.start..end))
     }
 
-    /// Adapts this node, which is inside `depth` brackets, to the `text` after `edit`. `None` if that is not valid RON.
+    /// Updates this node to match `text`, the source after `edit`. `depth` is the node's bracket nesting depth. Returns
+    /// `None` if the edited text is not valid RON.
     fn update(&mut self, edit: &Edit, text: &str, depth: usize) -> Option<()> {
         let growth = edit.added() as isize - edit.replaced.len() as isize;
         let start = self.span.start;

@@ -153,14 +153,15 @@ const PROBES: [&str; 14] = [
     "fpm-ping",
 ];
 
-/// Segments that mean monitoring only at the top of the path, since `/patients/*/health` is a business route.
+/// Path segments that identify a health check or scrape only at the start of a path. Deeper in a path, as in
+/// `/patients/*/health`, they belong to business routes.
 const TOP_LEVEL: [&str; 10] =
     ["health", "healthy", "ready", "live", "alive", "ping", "metrics", "prometheus", "heartbeat", "lbheartbeat"];
 
 /// Path segments that may precede a monitoring segment from [`TOP_LEVEL`], as in `/actuator/health`.
 const PREFIXES: [&str; 10] = ["-", "", "api", "actuator", "q", "management", "manage", "internal", "admin", "stats"];
 
-/// Segments that can follow `health`.
+/// Path segments that may follow `health` in a health check's URL, as in `/health/ready`.
 const CHECKS: [&str; 9] = ["live", "ready", "alive", "started", "startup", "check", "status", "ping", "db"];
 
 /// Whether a request is a health check or a scrape, by its route template and its user agent, which may be empty.

@@ -64,7 +64,8 @@ impl World {
         self.chaos.steady.push(Watch { check, buckets: Default::default(), bucket: 0, holds: true })
     }
 
-    /// Evaluates a check at the end of a bucket, or at the start of the run.
+    /// Evaluates a steady-state check. Called at the start of the run, or when a bucket of the check's sliding window
+    /// ends.
     pub(crate) fn judge_check(&mut self, cx: &mut Cx<'_, World>, id: CheckId) {
         let watch = &mut self.chaos.steady[id];
         let (workload, good, within) = match watch.check {
@@ -137,7 +138,8 @@ impl Chaos {
         cx.emit(Fact::Steady { check, holds });
         self.occurred(cx, if holds { Occurrence::Holds(check) } else { Occurrence::Broken(check) });
         if !holds && self.guarded {
-            // Halt in a separate event, after the one that broke the check has finished.
+            // Schedule the halting of faults as a separate event, so that the event that made the check fail finishes
+            // first.
             cx.after(SimDuration::ZERO, Event::Halt(check));
         }
     }

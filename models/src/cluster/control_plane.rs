@@ -39,7 +39,7 @@ pub(super) struct Decisions {
     last_number: u64,
     /// The replicas whose endpoints are updated once there is a leader.
     pub(super) stale_endpoints: Vec<ReplicaId>,
-    /// The last entry that has taken effect.
+    /// The index of the last Raft log entry that has been applied.
     applied: Index,
     /// Whether a violation of Raft's guarantees has already been reported.
     is_broken: bool,
@@ -121,7 +121,8 @@ impl Cluster {
 }
 
 impl World {
-    /// Proposes a command to the next control plane that must commit it, or applies it if `done` was the last.
+    /// Proposes a command to the next control plane that must commit it, or applies the command if none remains. `done`
+    /// is the index of the control plane that has just committed it, if any.
     pub(super) fn propose(&mut self, cx: &mut Cx<'_, World>, id: IssuedId, done: Option<usize>) {
         let issued = self.cluster.commands[id];
         let Some(index) = self.next_control_plane(issued.command, done) else {

@@ -24,7 +24,8 @@ use crate::component::ProcessEvent;
 use crate::service::{PodCpu, Replica, ReplicaSettings, Servers};
 use crate::world::{Event, Fact, Subsystem, World};
 
-/// The RNG branch for the offset of a pod's CFS periods, which keeps that draw independent of the pod's others.
+/// Selects the random substream for the offset of a pod's CFS periods, so that drawing the offset does not affect the
+/// pod's other random values.
 const CFS_PHASE: u64 = 1 << 41;
 
 /// The container lifecycle events, indexed by the number that encodes them in a timer token.
@@ -99,8 +100,8 @@ impl World {
         let version = replica_set.version;
         let weight = template.weight;
         let share = Some(template.cpu_share).filter(|share| *share < 1.0);
-        // Give the main container the pod's CPU request minus that of sidecars that use CPU. It inherits the weight of
-        // idle sidecars, because a node weights a pod by its whole request.
+        // Give the main container the pod's CPU request minus the requests of sidecars that use CPU. The requests of
+        // idle sidecars stay with the main container, because a node shares CPU by each pod's total request.
         let busy = self.cluster.containers.others(service).iter().filter(|other| other.uses_cpu());
         let request = template.requests.unwrap_or_default().cpu.as_milli();
         let request =
@@ -171,7 +172,8 @@ impl World {
         of_subset.min_by_key(need).expect("a service has an upstream")
     }
 
-    /// Takes a vacant replica in this zone that no call or task refers to any more.
+    /// Takes the slot of a removed replica in the zone of `place` for reuse, provided that no call or task still refers
+    /// to it.
     fn take_vacant(&mut self, service: ServiceId, upstream: u16, place: Place) -> Option<ReplicaId> {
         let owner = &self.servers[service];
         let fits = |id: &ReplicaId| {
@@ -206,7 +208,7 @@ impl World {
         self.route_now(pod);
     }
 
-    /// Starts the containers whose turn has come.
+    /// Starts each of the pod's containers that no longer has to wait for an earlier container in the start order.
     pub(super) fn start_containers(&mut self, cx: &mut Cx<'_, World>, pod: PodId) {
         while let Some(container) = self.cluster.pods[pod].containers.launch_next() {
             self.start_container(cx, pod, container);
@@ -288,7 +290,8 @@ impl World {
         self.start_containers(cx, pod);
     }
 
-    /// Begins a start-up. If it is CPU work, it takes longer where the pod is throttled or its node is saturated.
+    /// Begins the main container's start-up. A CPU-bound start-up takes longer than `duration` if the pod is throttled
+    /// or its node is saturated.
     fn start_up(&mut self, cx: &mut Cx<'_, World>, pod: PodId, duration: SimDuration) {
         if let Some(id) = self.busy_at_startup(pod) {
             match self.servers[id].cgroup {
@@ -303,13 +306,14 @@ impl World {
         self.busy_at_startup(pod).into_iter().for_each(|id| self.servers.set_busy_cores(now, id, 0));
     }
 
-    /// The replica of a pod whose start-up is CPU work.
+    /// Returns the pod's replica if its start-up is CPU-bound, and otherwise `None`.
     fn busy_at_startup(&self, pod: PodId) -> Option<ReplicaId> {
         let record = &self.cluster.pods[pod];
         record.replica.filter(|_| self.cluster.replica_sets[record.replica_set].template.startup_busy)
     }
 
-    /// Ends the incident of a pod that can serve again. A pod without a readiness probe is ready before it listens.
+    /// Closes a pod's incident if the pod can serve again. Readiness alone is not enough, because a pod without a
+    /// readiness probe is ready before it listens.
     pub(super) fn recover_if_serving(&mut self, cx: &mut Cx<'_, World>, pod: PodId) {
         let record = &self.cluster.pods[pod];
         let is_starting =

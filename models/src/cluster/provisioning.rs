@@ -222,7 +222,7 @@ impl Cluster {
         });
     }
 
-    /// Requests nodes of a pool from the provider. Returns false if it has none left.
+    /// Orders `count` nodes for a pool from the cloud provider. Returns false if the provider has no capacity left.
     pub(crate) fn order_nodes(&mut self, cx: &mut Cx<'_, World>, pool: PoolId, count: u32) -> bool {
         let scaling = self.node_scaling.as_mut().expect("the cluster autoscaler is enabled");
         let id = cluster_autoscaler::PoolId(u32::from(pool.0));

@@ -45,7 +45,7 @@ pub struct Template {
     pub pull: Option<Sampler>,
     /// The time from the start of the container until its process listens.
     pub startup: Option<Sampler>,
-    /// Whether the start-up is CPU work.
+    /// Whether the process uses CPU during its start-up time, instead of only waiting.
     pub startup_busy: bool,
     /// The services that the process needs in order to start.
     pub needs: Needs,
@@ -86,7 +86,7 @@ pub(crate) struct ReplicaSet {
     pub(crate) scaling: Option<Scaling>,
     /// The total number of requests received by pods of this set that have since been removed.
     pub(crate) reached_before: u64,
-    /// The incidents of deleted pods whose replacements have not been created yet.
+    /// The open incidents of deleted pods. Each is handed to a replacement pod when that pod is created.
     pub(crate) replacing: VecDeque<Incident>,
     /// The set's deployment, if its service has releases. `version` is the set's index in it.
     pub(crate) deployment: Option<DeploymentId>,
@@ -204,7 +204,7 @@ impl World {
         changed
     }
 
-    /// Notifies the rollout and the StatefulSet of a replica set that its pods have changed.
+    /// Queues a sync of the rollout and the StatefulSet that own a replica set, after the set's pods have changed.
     pub(crate) fn touch(&mut self, id: ReplicaSetId) {
         if let Some(deployment) = self.cluster.replica_sets[id].deployment {
             self.queue_rollout_sync(deployment);
@@ -303,8 +303,8 @@ impl World {
         }
     }
 
-    /// Gives a pod a dedicated node, in the zone with the fewest pods of its replica set. Returns false if all zones
-    /// that it and its volume can use are lost.
+    /// Gives a pod a dedicated node, in the zone with the fewest pods of its replica set. Returns false if every zone
+    /// in which the pod could run and reach its volume is down.
     fn assign_dedicated_node(&mut self, cx: &mut Cx<'_, World>, pod: PodId) -> bool {
         let replica_set = &self.cluster.replica_sets[self.cluster.pods[pod].replica_set];
         let far = replica_set.template.zones.iter().flatten().filter(|zone| !self.cluster.reaches_volume(pod, **zone));

@@ -37,11 +37,11 @@ struct Running {
     /// The volume claims, by ordinal. Claims outlive their pods.
     claims: BTreeMap<u32, Claim>,
     is_queued: bool,
-    /// The time of the last timer that was set for a pod to become available.
+    /// When the latest timer fires that re-runs the controller once a pod has passed `minReadySeconds`.
     wakes: Option<Time>,
 }
 
-/// A decision of the controller, for the control plane.
+/// A pod creation or deletion that the StatefulSet controller asks the control plane to apply.
 pub(super) enum Decision {
     Create(ReplicaSetId),
     Delete(PodId),
@@ -186,8 +186,8 @@ impl Cluster {
         (members, next)
     }
 
-    /// Sets the desired size of each version to the number of its ordinals, and drops the incidents of pods that will
-    /// not be replaced.
+    /// Sets each version's desired size to the number of StatefulSet ordinals assigned to that version. Drops the open
+    /// incidents of pods that will not be replaced.
     fn count_revisions(&mut self, head: ReplicaSetId, spec: &Spec, members: &BTreeMap<u32, Member>) {
         let sets: Vec<ReplicaSetId> = self.versions(head).collect();
         let mut sizes = vec![0; sets.len()];

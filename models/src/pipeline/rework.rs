@@ -40,7 +40,8 @@ struct Defect {
     release: ReleaseId,
 }
 
-/// The teams of one pipeline that correct their defective changes, and the defects not yet found.
+/// The rework state of one pipeline: the teams that fix their defective changes, and the defects that have not been
+/// detected yet.
 #[derive(Clone, Default)]
 pub(super) struct Rework {
     teams: Vec<Option<Team>>,

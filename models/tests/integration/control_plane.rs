@@ -179,7 +179,7 @@ fn replacement_member_counts_towards_quorum() {
     };
     let lose = |disk| Disruption::LoseMembers(LoseMembers { disk });
     let replace = at(8, &*OperatorAction::Replace(Replace { boot: SECOND * 5 }));
-    // The second loss would break the quorum if the first member had not been replaced.
+    // Losing a second Raft member would break the quorum if the first lost member had not been replaced.
     let first = at(5, &*lose(Disk::Empty));
     let second = at(25, &*lose(Disk::Torn));
     let log = run(sim(3, vec![first, replace, second]));
@@ -189,7 +189,8 @@ fn replacement_member_counts_towards_quorum() {
 
 #[test]
 fn cloned_simulation_continues_identically() {
-    // Clone before the loss, while there is no leader, and just after a command is issued.
+    // Clone the simulation at three times: before the Raft members are lost, while there is no leader, and just after a
+    // command is issued.
     for millis in [5_000, 12_345, 35_002] {
         let mut sim = sim(3, vec![lose_members(2)]);
         sim.run_until(Time::ZERO + SimDuration::from_millis(millis));

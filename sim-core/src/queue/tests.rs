@@ -26,7 +26,7 @@ impl Naive {
 enum Op {
     /// Schedules a number of events, with the given nanoseconds between them.
     Push(u64, u64),
-    /// Schedules an event before the current time, which a bare queue allows.
+    /// Schedules an event before the current time, which the queue allows when it is used outside a simulation.
     PushEarlier(u64),
     /// Pops a number of events that are due within the given nanoseconds.
     Pop(usize, u64),

@@ -42,9 +42,9 @@ pub(super) struct Written {
     pub(super) files: usize,
     /// The path of the HTML report, if there is one.
     pub(super) report: Option<PathBuf>,
-    /// The exports that an interruption prevented.
+    /// The exports that were not written because the run was interrupted.
     pub(super) skipped: Vec<Export>,
-    /// The number of PNG files that an interruption prevented.
+    /// The number of PNG files that were not written because the run was interrupted.
     pub(super) skipped_images: usize,
 }
 
@@ -68,7 +68,8 @@ pub(super) fn write(
     let timing = json!({ "seconds": seconds, "events_per_second": results.events as f64 / seconds });
     folder.write("timing.json", format!("{timing:#}\n"))?;
     let scenario = data::copy(data, scenario, |name, content| match name {
-        // Never give a copied data file one of these names, even if no report is written.
+        // Reserve these file names for the scenario and the HTML report, so that a copied data file never takes them,
+        // even if no report is written.
         "scenario.ron" | REPORT => Ok(None),
         name => folder.write_new(name, content),
     })?;

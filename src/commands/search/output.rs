@@ -14,7 +14,7 @@ use super::scope;
 /// The maximum number of steps shown from a request's trace. A longer trace keeps half of them from each end.
 const STEPS_MAX: usize = 50;
 
-/// The most services or components that a sentence lists.
+/// The maximum number of service or component names listed in one sentence of the output.
 const NAMES_MAX: usize = 30;
 
 /// The causes, timeline and request trace of a goal violation, from a run of the scenario that reproduces it.
@@ -137,7 +137,7 @@ impl SearchReport<'_> {
         self.outcome.tried.values().sum::<u64>() > self.scope.without_effect
     }
 
-    /// The incidents that occur without faults.
+    /// Formats the incidents that occur even when no fault is injected.
     fn baseline(&self, wrap: &dyn Fn(String) -> String) -> String {
         let describe = |Incident { harm, subject, from_s, to_s, size, .. }: &Incident| {
             let size = quantity(*size as f64, harm.unit());

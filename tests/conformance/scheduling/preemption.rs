@@ -15,7 +15,7 @@ use crate::json;
 struct Preemption {
     #[serde(default)]
     priorities: BTreeMap<String, i32>,
-    /// The victims on each node, in file order.
+    /// The pods that preemption would evict from each node, in the order of the test case file.
     victims: Map<String, Value>,
     #[serde(default)]
     pdb_violations: BTreeMap<String, u32>,

@@ -18,7 +18,7 @@ fn with_traces(test: &str) -> Scratch {
 }
 
 #[test]
-fn importing_in_one_step_or_two_gives_the_same_scenario() {
+fn importing_configuration_and_telemetry_together_or_separately_gives_the_same_scenario() {
     let scratch = with_traces("one-command");
     scratch.expect(0, "import compose.yaml --out base/shop.ron");
     scratch.expect(0, "import traces.json --into base/shop.ron --out two/shop.ron");
@@ -44,7 +44,7 @@ fn json_output_has_the_scenario_and_its_validation() {
 }
 
 #[test]
-fn a_mismatch_fails_a_strict_import_and_is_reported_by_run() {
+fn telemetry_mismatch_fails_a_strict_import_and_is_reported_by_run() {
     let requests =
         log(10, 80, |number, time| combined(time, "GET /", 200, if number < 600 { "0.020" } else { "0.080" }));
     let scratch = Scratch::new("calibration-mismatch", "access.log", &requests);

@@ -1,4 +1,4 @@
-//! Harmful changes are flagged with their line, and harmless ones are not.
+//! Tests that `gameday review` flags harmful manifest changes with their line numbers, and passes harmless changes.
 
 use super::{SHOP, edited, review, scratch};
 

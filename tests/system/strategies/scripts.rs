@@ -245,7 +245,7 @@ fn a_balancer_script_can_use_infinity_as_its_initial_minimum() {
 }
 
 #[test]
-fn the_built_in_script_meets_the_slo_that_the_hpa_misses() {
+fn built_in_scripted_autoscaler_meets_an_slo_that_the_hpa_misses() {
     let scenario = Scenario::load("scripted-autoscaler").unwrap();
     assert!(scenario.run().unwrap().passed());
     for (path, value) in [("", r#"Hpa(min: 7, max: 60, cpu: "70%")"#), (".params.lead", "0s")] {
@@ -255,7 +255,7 @@ fn the_built_in_script_meets_the_slo_that_the_hpa_misses() {
 }
 
 #[test]
-fn mistakes_that_rhai_would_accept_are_errors() {
+fn script_mistakes_are_rejected_even_if_they_are_valid_rhai() {
     let scratch = scratch();
     let autoscaler = |code: &str| {
         let set = format!("Script(max: 9, code: {code:?})");

@@ -88,7 +88,7 @@ impl DnsCache {
         self.candidate_changes()
     }
 
-    /// Returns how long all names still resolve after the API stops responding.
+    /// Returns how long cluster DNS keeps resolving all names after the API servers stop responding.
     pub fn lasts(self) -> SimDuration {
         self.without_api + self.serve_stale
     }
@@ -388,7 +388,7 @@ mod tests {
         let endless = f64::INFINITY;
         assert_eq!(divide(245.0, [60.0, 40.0, endless]), [60.0, 40.0, 145.0]);
         assert_eq!(divide(245.0, [endless; 3]), [70.0, 50.0, 125.0]);
-        // Even when idle, nodes keep 72% of their seats and controllers keep 60%.
+        // Even when idle, the `Nodes` level does not lend 72% of its concurrency limit, nor the `System` level 60%.
         let [nodes, _, others] = divide(245.0, [0.0, 0.0, endless]);
         assert_eq!((nodes, others.round()), (0.0, 245.0 - 50.0 - 30.0));
     }

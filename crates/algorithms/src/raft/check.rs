@@ -213,7 +213,8 @@ impl Checks {
             if before == after {
                 self.check_quorum(now, hosts, member, member.commit(), &before);
             } else {
-                // The joint configuration committed in this step, so later entries need only the new voters.
+                // Check the quorum of each membership separately: entries up to the membership change need the previous
+                // quorum, and later entries need only the new voters.
                 self.check_quorum(now, hosts, member, since.min(member.commit()), &before);
                 self.check_quorum(now, hosts, member, member.commit(), &after);
             }

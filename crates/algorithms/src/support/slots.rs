@@ -173,7 +173,7 @@ impl<T, Tag> Slots<T, Tag> {
     }
 }
 
-/// Panics if the value was removed, so use it only for IDs that are known to be live.
+/// Indexing panics if the value was removed, so index only with IDs that are known to be live.
 impl<T, Tag> std::ops::Index<SlotId<Tag>> for Slots<T, Tag> {
     type Output = T;
     #[inline(always)]
@@ -194,7 +194,8 @@ impl<T, Tag> std::ops::IndexMut<SlotId<Tag>> for Slots<T, Tag> {
 #[doc(hidden)]
 pub struct ListId(NonZeroU32);
 
-/// A pool of lists that only a few objects need. Freed lists are reused with their allocations.
+/// A pool of lists, for objects that rarely need a list and so store only an optional ID. Freed lists are reused with
+/// their allocations.
 #[derive(Clone, Debug)]
 #[doc(hidden)]
 pub struct Lists<T> {

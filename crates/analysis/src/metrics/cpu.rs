@@ -7,7 +7,7 @@ use models::service::ServiceId;
 use sim_core::Time;
 use sim_core::metric_value::MetricValue;
 
-/// The metrics that apply to a service, over the run without its warm-up period.
+/// Computes a service's CPU throttling and starvation metrics, where they apply. The warm-up period is excluded.
 pub(super) fn metrics(
     scenario: &Scenario,
     measure: &Measure,

@@ -12,7 +12,8 @@ use super::{Catalogue, NameError, catalogue};
 /// The problems with the metrics and limits in `expect`. The rest of the scenario must be valid.
 pub fn expectations(scenario: &Scenario, inputs: &Inputs) -> Vec<Problem> {
     let layout = Layout::of(scenario);
-    // Cache just two catalogues, because all windows have the same metrics.
+    // Cache one list of valid metrics for whole-run checks and one for time-window checks. All time windows offer the
+    // same metrics.
     let of_run = OnceCell::new();
     let of_window = OnceCell::new();
     let known = |during: During| {

@@ -33,8 +33,8 @@ use super::incidents::requests::{PAUSE, StepCounts, step_counts};
 /// A fault is ruled out as a trigger if it was injected at least this many times without an incident.
 const HARMLESS: usize = 5;
 
-/// Sets the trigger of each incident and, for one that did not end, the operator actions that are still in effect. The
-/// incidents must have their root causes.
+/// Sets the trigger of each incident. For an incident that never ended, also records the operator actions that are
+/// still in effect. Root cause analysis must have run first.
 pub(super) fn find(layout: &Layout<'_>, replication: &Replication, incidents: &mut [DegradedPeriod]) {
     let context = Context::new(layout, replication);
     let harmless = harmless(&replication.measure.chaos.injections, incidents);
@@ -71,7 +71,8 @@ pub(super) fn suspects(
     incidents.iter().map(|incident| candidates::best(&Scope::new(&context, incident), &harmless)).collect()
 }
 
-/// The faults that were injected too often without an incident to be the trigger of one.
+/// Returns the faults that are ruled out as triggers because they were injected at least `HARMLESS` times without an
+/// incident.
 fn harmless(injections: &[InjectionRecord], incidents: &[DegradedPeriod]) -> Vec<FaultId> {
     let mut without: BTreeMap<FaultId, usize> = BTreeMap::new();
     for record in injections {
@@ -94,7 +95,7 @@ fn harmless(injections: &[InjectionRecord], incidents: &[DegradedPeriod]) -> Vec
     without.into_keys().collect()
 }
 
-/// The requests of each step of the workloads or the region that an incident affected.
+/// Returns the request counts per sampling interval for the workloads or region that an incident affected.
 fn requests(layout: &Layout<'_>, replication: &Replication, incident: &DegradedPeriod) -> Option<Vec<StepCounts>> {
     let measure = &replication.measure;
     match Pool::for_incident(incident, measure) {

@@ -1,4 +1,4 @@
-//! The call graph and the spread between replications.
+//! Tests the call rates reported for each caller and callee, and the series that shows how replications vary.
 
 use std::path::Path;
 

@@ -43,7 +43,7 @@ fn a_cache_is_empty_after_a_crash_or_a_flush() {
         let ended = value(&results, "service", "shop", "ok");
         (ended * (1.0 - value(&results, "component", "it", "hit_ratio") / 100.0)).round()
     };
-    // After the warm-up, the only misses are one for each lost key.
+    // After the warm-up, the only cache misses are one for each key that the crash or flush removed.
     assert_eq!(misses("Cache(entries: 100)", r#"Flush("it")"#), 100.0);
     assert_eq!(misses("Cache(entries: 100)", "Crash()"), 100.0);
     assert_eq!(misses("Cache(entries: 100, shared: true)", "Crash()"), 0.0);
@@ -133,7 +133,8 @@ fn lock_waiters_time_out_and_crashed_holders_release_the_lock() {
     let gave_up = value(&late, "component", "it", "gave_up");
     let failed = value(&late, "workload", "crowd", "failed");
     assert!(gave_up > 1_000.0 && (gave_up - failed).abs() < 3.0, "{gave_up} {failed}");
-    // At most ten requests per second get the lock, however many are waiting.
+    // Expect about nine successes per second: however many requests wait, the lock can be acquired at most ten times
+    // per second.
     near(value(&late, "workload", "crowd", "ok") / (115.0 * 60.0), 9.0, 0.1);
     // Holders and waiters crash every minute, and no lock is leaked.
     let crashes = r#"faults: [(what: Crash(), when: Every(interval: "1min")), (what: Pause(), when: Every(interval: "7min"), lasts: "5s")]"#;
@@ -189,7 +190,8 @@ fn a_stream_consumer_resumes_from_its_committed_offset_after_a_crash() {
 
 #[test]
 fn a_consumer_that_exceeds_max_poll_interval_reprocesses_its_batch() {
-    // A poll returns up to 20 s of work in the first run and 50 s in the second. The poll interval is 30 s.
+    // One poll returns up to 20 s of work with 200 records and 50 s with 500, so only the second run exceeds the 30 s
+    // `max_poll_interval`.
     let [in_time, too_late] = [200, 500].map(|records| {
         let stream =
             format!(r#"Stream(to: "store/get", partitions: 4, max_poll_records: {records}, max_poll_interval: "30s")"#);
@@ -254,7 +256,8 @@ fn a_leased_lock_is_exclusive_unless_a_pause_outlasts_the_lease() {
         let metric = |name| value(&results, "component", "it", name);
         (metric("expired") > 0.0, metric("overrun") > 0.0)
     };
-    // A holder that crashes leaves a lease that expires. A holder that resumes within its lease keeps the lock.
+    // A crashed holder's lease expires in both runs. A paused holder keeps its lock after the 5 s pause, but loses it
+    // during the 20 s pause, which outlasts the lease.
     assert_eq!(overrun("5s"), (true, false));
     assert_eq!(overrun("20s"), (true, true));
 }
@@ -294,7 +297,7 @@ fn opening_a_connection_adds_handshake_latency() {
     let latency = |pool: &str| value(&run_remote(pool, "", ""), "workload", "crowd", "latency.mean");
     let trip = latency(r#"Pool(to: "store")"#) - 1.0;
     assert!(trip > 50.0, "an ocean lies between them: {trip}");
-    // Each request finds that the previous connection has exceeded its lifetime.
+    // The 30 s connection lifetime expires between requests, so every request pays for a new handshake.
     near(latency(r#"Pool(to: "store", min: 0, lifetime: "30s")"#), 1.0 + 5.0 * trip, 0.02);
     near(latency(r#"Pool(to: "store", min: 0, lifetime: "30s", round_trips: 1)"#), 1.0 + 2.0 * trip, 0.02);
     let login = latency(r#"Pool(to: "store", min: 0, lifetime: "30s", round_trips: 1, connect: "store/login")"#);

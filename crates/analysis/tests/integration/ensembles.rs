@@ -45,8 +45,9 @@ fn majority_vote_accuracy_matches_theory_for_correlated_errors() {
     }
 }
 
-/// When two models disagree, a vote picks at random, whereas an average follows the more confident one. It is correct
-/// if the sum of two logistic variables is below twice the log-odds, ln 16.
+/// When two models disagree, a vote picks at random, whereas averaging follows the more confident model. The expected
+/// accuracy of averaging is the probability that two logistic variables sum to less than ln 16, which is twice the
+/// log-odds of each model's 80% accuracy.
 #[test]
 fn two_models_gain_accuracy_by_averaging_but_not_by_voting() {
     for (average, expected) in [(false, 0.8), (true, 16.0 * (15.0 - libm::log(16.0)) / 225.0)] {
@@ -111,7 +112,8 @@ fn routing_by_difficulty_improves_accuracy_at_the_same_load() {
 
 #[test]
 fn routing_by_length_separates_short_prompts() {
-    // Half of a LogNormal is under its median: 100 / sqrt(1 + cv^2).
+    // Split at the median of the log-normal prompt length, 100 / sqrt(1 + cv^2) or about 71, so that half of the
+    // requests go to `a`.
     let steps = r#"ByLength([(under: 71, steps: [Call(to: "a/ask")]), (steps: [Call(to: "b/ask")])])"#;
     let results = run(steps, ["80%"; 3], "0%");
     crate::helpers::near(value(&results, "service", "a", "requests"), 100_000.0, 0.02);

@@ -51,7 +51,7 @@ pub struct VersionCount {
 }
 
 impl VersionCount {
-    /// Adds another set of pods of the same version.
+    /// Adds the counts of `other`, which covers another set of pods of the same version.
     pub fn add(&mut self, other: &VersionCount) {
         self.ready += other.ready;
         self.requests += other.requests;

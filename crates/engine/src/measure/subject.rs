@@ -8,7 +8,8 @@ use super::{Measure, Meter};
 /// a prefix.
 const RUN_PREFIXES: [&str; 4] = ["run.", "latency.", "latency_all.", "failed."];
 
-/// The subject of a metric, by its index in the scenario. Variants are in the order in which metrics are listed.
+/// What a metric measures: the whole run, or a workload, region or service given by its index in the scenario. Metrics
+/// are listed in the order of these variants.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Subject {
     Run,
@@ -69,7 +70,8 @@ impl Subject {
     }
 }
 
-/// The parts of a metric's name that could be the name of its subject, which may contain dots and follow its kind.
+/// Returns the substrings of a metric name that could name a service, workload or region. Such a name may contain dots,
+/// and may follow a prefix such as `service.`.
 pub fn possible_names(metric: &str) -> impl Iterator<Item = &str> {
     let texts = [Some(metric), metric.split_once('.').map(|(_, rest)| rest)].into_iter().flatten();
     texts.flat_map(|text| text.match_indices('.').map(|(dot, _)| &text[..dot]))

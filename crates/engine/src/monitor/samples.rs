@@ -1,4 +1,4 @@
-//! The samples of one scrape, by group of series. Samples that end up with the same labels are added.
+//! Collects the samples of one Prometheus scrape, by group of series. Samples that have the same labels are summed.
 
 use std::ops::Range;
 
@@ -17,8 +17,8 @@ struct Entry {
     group: usize,
     /// The range of the group's values in `Samples::values`.
     values: Range<usize>,
-    /// The offset in `Samples::values` of the group's values excluding proxy-only requests. `None` if all its requests
-    /// are proxy-only.
+    /// The offset in `Samples::values` of the group's values without the requests that only a proxy counted. `None` if
+    /// the group has no other requests.
     without_proxy: Option<usize>,
 }
 
@@ -45,7 +45,7 @@ impl Samples {
     }
 }
 
-/// Collects the [`Samples`] of one scrape after the other.
+/// Builds the [`Samples`] of each scrape in turn, and tracks which series disappear between scrapes.
 #[derive(Clone, Default)]
 pub(super) struct Collector {
     samples: Samples,

@@ -42,7 +42,8 @@ impl Share {
 pub struct Work<'a> {
     /// The plan to execute.
     pub plan: &'a Plan,
-    /// The scenarios of the points for [`run`](Work::run). If empty, only stored results are used.
+    /// The scenario of each configuration in the plan, which [`run`](Work::run) simulates. If empty, only stored
+    /// results are used.
     pub scenarios: &'a [Loaded],
     /// The store for finished replications.
     pub store: &'a dyn Store,
@@ -54,7 +55,7 @@ pub struct Work<'a> {
     pub share: Share,
 }
 
-/// The values of the plan's metrics in one replication at one point.
+/// The values of the plan's metrics in one replication of one configuration.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Sample {
     pub(super) values: Vec<f64>,
@@ -62,10 +63,10 @@ pub struct Sample {
     pub(super) events: u64,
 }
 
-/// How the work ended.
+/// The outcome of executing a study's plan.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Finished {
-    /// The study is complete. Holds the samples of each point, in order.
+    /// The study is complete. Holds each configuration's results per replication, in the plan's order.
     Whole(Vec<Vec<Sample>>),
     /// This many replications are missing, and another process must run them.
     Missing(usize),
@@ -118,14 +119,15 @@ impl Work<'_> {
                 Some(elsewhere) => missing += elsewhere,
                 None => return Ok(Finished::Stopped),
             }
-            // A point with missing replications cannot be judged until another shard has run them.
+            // Keep only the configurations that need more replications. Skip those that still lack results from another
+            // shard, because their precision cannot be judged yet.
             open.retain(|&point| samples[point].len() as u32 == target && !self.is_settled(&samples[point]));
             target = (target + target.div_ceil(2)).min(self.plan.repeat.most());
         }
         Ok(if missing == 0 { Finished::Whole(samples) } else { Finished::Missing(missing) })
     }
 
-    /// Whether a point has been run often enough.
+    /// Whether a configuration with these `samples` needs no further replications.
     fn is_settled(&self, samples: &[Sample]) -> bool {
         let Repeat::Until(precision, metrics) = &self.plan.repeat else { return true };
         let narrow = |&metric: &usize| {
@@ -138,8 +140,9 @@ impl Work<'_> {
         samples.len() as u32 >= precision.cap || metrics.iter().all(narrow)
     }
 
-    /// Runs each of `points` up to `replications`, and returns the number of missing replications that belong to other
-    /// shards. Returns `None` if it was stopped; `samples` then holds the finished replications, without gaps.
+    /// Runs each configuration in `points` until it has `replications` results, and returns the number of missing
+    /// replications that belong to other shards. Returns `None` if interrupted; `samples` then holds the finished
+    /// replications, without gaps.
     pub(super) fn extend(
         &self,
         configurations: &Configurations,
@@ -151,14 +154,15 @@ impl Work<'_> {
         let mut wanted: Vec<(usize, u32)> = points.iter().flat_map(left).collect();
         let is_fixed = matches!(self.plan.repeat, Repeat::Times(_));
         if is_fixed {
-            // Sort by replication, so that each shard gets some runs of every point.
+            // Sort by replication, so that each shard gets some runs of every configuration.
             wanted.order_by_key(|(_, replication)| *replication);
         }
         self.progress.planned(wanted.len());
         let size = if is_fixed { wanted.len().div_ceil(FILES_MAX).next_power_of_two() } else { 1 };
         let batches: Vec<(usize, &[(usize, u32)])> = wanted.chunks(size).enumerate().collect();
         let all = gather(&batches, |&(number, cells)| {
-            // If the replication count depends on a point's own results, one shard must run all of that point.
+            // If the number of replications depends on a configuration's results, assign shards by configuration, so
+            // that one shard runs all its replications.
             let number = if is_fixed { number } else { cells[0].0 };
             let is_mine = !configurations.is_empty() && number % self.share.count == self.share.index;
             self.batch(configurations, cells, is_mine)
@@ -179,8 +183,8 @@ impl Work<'_> {
         Ok(stopped.is_empty().then_some(missing))
     }
 
-    /// Loads or runs a batch of (point, replication) pairs. A batch of one is stored with all its metrics, so that
-    /// other studies can reuse it.
+    /// Loads or runs a batch of (configuration index, replication) pairs. A batch with a single run is stored with all
+    /// its metrics, so that other studies can reuse it.
     fn batch(
         &self,
         configurations: &Configurations,
@@ -197,8 +201,8 @@ impl Work<'_> {
         };
         if let [cell] = cells {
             let mut got = once(shared, name(cell), reused, is_mine.then_some(|| self.cell(configurations, *cell)))?;
-            // Add and store the replica counts if a replication reused from another study lacks them. `merge` has no
-            // scenarios to derive them from.
+            // If a replication reused from another study lacks replica counts, add and store them now. `gameday merge`
+            // cannot derive them later, because it does not load the scenarios.
             if let ClaimResult::Done(found) = &mut got
                 && is_reused.get()
                 && !configurations.is_empty()
@@ -217,7 +221,7 @@ impl Work<'_> {
         once(shared, CellName { point: Fingerprint(all), replication: cells[0].1 }, reused, is_mine.then_some(run))
     }
 
-    /// Simulates one replication of one point. Returns `None` if it was stopped.
+    /// Simulates one replication of the configuration with index `point`. Returns `None` if the run was interrupted.
     fn cell(&self, configurations: &Configurations, (point, replication): (usize, u32)) -> Option<Cell> {
         let loaded = &configurations.get(point);
         if self.plan.metrics.iter().all(|metric| metric.kind != CHECK) {

@@ -1,4 +1,5 @@
-//! Turns a request into a plan: loads and validates the scenario of every point, and resolves metric names.
+//! Turns a study request into a plan: loads and validates the scenario of every configuration (point), and resolves
+//! metric names.
 
 use std::borrow::Cow;
 use std::collections::BTreeSet;
@@ -24,22 +25,23 @@ use super::plan::{Plan, PlannedPoint};
 use super::request::Request;
 use super::schema::{Design, WarmUp};
 
-/// A plan, and the scenarios of its points.
+/// A study plan, with the loaded scenario of each configuration that it compares.
 #[derive(Clone, Debug)]
 pub struct Prepared {
-    /// What is run and reported.
+    /// The configurations to run and the metrics to report.
     pub plan: Plan,
-    /// The scenario of each point.
+    /// The scenario of each configuration in the plan.
     pub scenarios: Vec<Loaded>,
 }
 
-/// A plan, and the scenarios of its points. Unlike in [`Prepared`], they need not all be in memory.
+/// A study plan, with the scenario of each configuration. Unlike in [`Prepared`], the scenarios need not all be in
+/// memory.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Study {
-    /// What is run and reported.
+    /// The configurations to run and the metrics to report.
     pub plan: Plan,
-    /// The scenario of each point.
+    /// The scenario of each configuration in the plan.
     pub configurations: Configurations,
 }
 
@@ -55,15 +57,15 @@ impl From<Prepared> for Study {
     }
 }
 
-/// A point's label and its setting of each factor.
+/// A configuration's label, and its value for each setting that the study varies.
 type Labelled = (String, Vec<Level>);
 
-/// What a plan needs to know about the scenario of a point.
+/// The settings of one configuration's scenario that are needed to build the study plan.
 struct PointInfo {
     seed: u64,
     duration: SimDuration,
     warm_up: SimDuration,
-    /// The latency thresholds of its workloads.
+    /// The latency thresholds of the scenario's workloads.
     thresholds: BTreeSet<SimDuration>,
 }
 
@@ -84,8 +86,8 @@ struct Stops<'a> {
 }
 
 impl Request {
-    /// Reads and checks everything that the study needs; with [`WarmUp::Auto`] every point is run once. Returns `None`
-    /// if it was stopped.
+    /// Reads and validates everything that the study needs. With [`WarmUp::Auto`], each configuration is run once to
+    /// detect its warm-up period. Returns `None` if interrupted.
     ///
     /// # Errors
     ///
@@ -227,8 +229,8 @@ impl Request {
         Err(self.error_at(Code::InvalidValue, "scenario", message))
     }
 
-    /// Returns the study's description, with a note that defines a good request. If the points' latency thresholds
-    /// differ, it removes `good_share` from the default `metrics` instead.
+    /// Returns the study's description, with a note that defines a good request. If the configurations have different
+    /// latency thresholds, removes `good_share` from the default `metrics` instead.
     fn describe(&self, infos: &[PointInfo], metrics: &mut Vec<Metric>) -> String {
         let thresholds = &infos[0].thresholds;
         let note = match thresholds.first() {
@@ -243,7 +245,7 @@ impl Request {
         if self.description.is_empty() { note } else { format!("{} {note}", self.description) }
     }
 
-    /// Keeps the points that satisfy every constraint.
+    /// Keeps the configurations in `rows` that satisfy all of the study's constraints.
     fn constrained(&self, rows: Vec<Vec<Level>>) -> Result<Vec<Vec<Level>>, Diagnostics> {
         let mut kept = rows;
         for (index, text) in self.constraints.iter().enumerate() {
@@ -262,8 +264,8 @@ impl Request {
         Ok(kept)
     }
 
-    /// Sets the warm-up of all points. Returns the longest warm-up and, with automatic detection, the points that never
-    /// reach a steady state.
+    /// Sets the warm-up period of all configurations. Returns the longest warm-up and, with automatic detection, the
+    /// configurations that never reach a steady state.
     fn warm_up(
         &self,
         configurations: &mut Configurations,
@@ -294,7 +296,7 @@ impl Request {
         Ok(Some((length, unsettled)))
     }
 
-    /// Groups the points that compete with each other, and returns whether they are compared pairwise.
+    /// Groups the configurations that are ranked against each other. Also returns whether they are compared pairwise.
     fn groups(&self, points: &[Labelled]) -> Result<(Vec<Vec<usize>>, bool), Diagnostics> {
         let whole = vec![(0..points.len()).collect::<Vec<_>>()];
         let compared = match &self.compare {

@@ -1,4 +1,4 @@
-//! Records variables, options and configuration keys in the ledger by name.
+//! Records in the import ledger whether each environment variable, command-line option and configuration key was used.
 //!
 //! The file readers cannot do this: one shell command holds many options, and which are used depends on the product.
 //! `fields/process.txt` lists the names that look like resilience settings. All others are treated as harmless.

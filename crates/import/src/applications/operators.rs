@@ -161,8 +161,8 @@ impl Values<'_> {
     }
 }
 
-/// Copies a field of a custom resource and marks the original as handled. The import ledger then tracks the copy, which
-/// has the same source position.
+/// Copies a field of a custom resource, and marks the original as handled so that it is not reported as unmodelled. The
+/// copy keeps the source position, and is reported instead if it goes unused.
 fn take(field: &Node) -> Node {
     field.accept();
     field.clone()

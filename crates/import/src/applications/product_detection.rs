@@ -40,7 +40,8 @@ impl<'a> Launch<'a> {
     pub(super) fn new(program: &'a Program) -> Launch<'a> {
         let stage = program.dockerfile.as_ref().map(|file| dockerfile::read(&file.text, &file.origin));
         let stage = stage.unwrap_or_default();
-        // An entry point replaces the image's entry point and its command; arguments replace only the command.
+        // Use the image's entry point only if the container sets none. A container's entry point overrides both the
+        // image's entry point and its command, whereas its arguments override only the command.
         let mut arguments = if program.command.is_empty() { stage.entrypoint.clone() } else { Vec::new() };
         let entrypoint = arguments.len();
         command::append(&mut arguments, &program.command);
@@ -95,8 +96,8 @@ impl<'a> Launch<'a> {
         let shared = || self.program.lists.iter().flat_map(|list| list.iter()).map(|variable| &variable.name);
         let matching = |product: &'static Product| {
             let is_identifying = |name: &&String| product.matches("variables", name);
-            // Clients share variable lists with the products that they call, so a shared variable may identify only a
-            // runtime or an application server.
+            // Accept a variable from a shared list as evidence only for a runtime or an application server. Other
+            // products, such as databases, share their variables with their clients, which would be misidentified.
             let is_runtime = product.role().is_none_or(|role| role == Role::Server);
             let name = own().find(is_identifying).or_else(|| shared().filter(|_| is_runtime).find(is_identifying))?;
             Some(weak(product, &format!("its variable {name}")))

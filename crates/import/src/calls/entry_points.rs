@@ -1,4 +1,4 @@
-//! Decides which workloads get traffic.
+//! Decides which imported workloads are entry points and so receive generated client traffic.
 
 use std::collections::BTreeSet;
 
@@ -30,7 +30,8 @@ pub(super) fn traffic(survey: &Survey<'_>, nodes: &[Node], clues: &[Vec<Clue>]) 
     let servers: Vec<usize> = survey.serving().filter(|index| survey.role(*index) != Role::Worker).collect();
     let with_ports = servers.iter().filter(|index| survey.exposure[**index] != Exposure::Internal).count();
     let are_ports_for_developers = 2 * with_ports > servers.len();
-    // Behind a gateway or a front end, another service is not an entry point just because it has a port.
+    // Check whether the system has a gateway or front end. If it does, an exposed port alone does not make another
+    // service an entry point.
     let is_front = |index: &usize| survey.exposure[*index] == Exposure::Public || survey.names[*index].is_front();
     let is_entry = |index: &&usize| survey.exposure[**index] != Exposure::Internal && !called.contains(*index);
     let has_front = servers.iter().filter(is_entry).any(|index| is_front(index) && nodes[*index].links.len() > 1);

@@ -24,12 +24,12 @@ const COINCIDENT_HOLDERS_MAX: usize = 2;
 /// How likely a workload with a shared address list is to call the listed services, most likely first.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Rank {
-    /// The workload is exposed, and is not itself in a shared list.
+    /// The workload is exposed to external clients, and no shared address list names it.
     Entry,
     ExposedMember,
     /// An entry point or a proxy calls the workload.
     Fronted,
-    /// Another workload has this workload's address, and this workload is not in a shared list.
+    /// Another workload has this workload's address, and no shared address list names this workload.
     Called,
     Uncalled,
     Member,
@@ -67,8 +67,8 @@ pub(super) fn mark(survey: &Survey<'_>, clues: &mut [Vec<Clue>]) {
         let is_shared = |clue: &Clue| {
             let Mention { origin, by, .. } = &*clue.mention;
             let holders = clue.mention.service().and_then(|to| Some((to, variables.get(&(by.as_str(), to))?)));
-            // Treat the variable as shared if its target has it too: a service gets its own address only when all
-            // services get the same variables.
+            // Treat an address variable as shared if the service that it points to has the variable too. A service is
+            // given its own address only when all services get the same variables.
             let is_copied = holders
                 .is_some_and(|(to, all)| is_identical || (all.len() > COINCIDENT_HOLDERS_MAX && all.contains(to)));
             let has_others = origin.location().and_then(|place| places.get(place)).is_some_and(|all| all.len() > 1);

@@ -39,7 +39,8 @@ pub struct Change {
     pub before: Option<String>,
     /// The new value, without anything that could be a secret.
     pub after: Option<String>,
-    /// For rendered text whose template is unchanged: the changed value or patch that most likely causes it.
+    /// If the change is in rendered Helm or Kustomize output whose template is unchanged, the position of the edited
+    /// value or patch that most likely caused it.
     pub set_by: Option<Position>,
     /// Why the import omits all or part of the change, if the omission can affect traffic.
     pub omitted: Option<String>,
@@ -137,7 +138,7 @@ impl Snapshot {
         Position::new(location.file(), location.line().into(), &self.imported.inputs.renderings)
     }
 
-    /// The files that could describe traffic, but could not be read.
+    /// The input files that could not be read, and whose content might affect traffic.
     pub fn unread(&self) -> &[ImportError] {
         &self.imported.system.unread
     }

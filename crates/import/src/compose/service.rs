@@ -70,7 +70,8 @@ pub(super) fn read(
     Ok(())
 }
 
-/// Reads the first of several equivalent settings that is present. Reports any that an unset variable left empty.
+/// Reads the first setting in `nodes` that is present; they are alternative spellings of one setting. Reports any that
+/// is empty because it refers to an unset variable.
 fn first<T, const N: usize>(
     nodes: [&Node; N],
     read: impl Fn(&Node) -> Result<Option<Sourced<T>>, ParseError>,

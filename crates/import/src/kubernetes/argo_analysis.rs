@@ -88,7 +88,7 @@ fn metric(node: &Node) -> Result<Metric, ParseError> {
     if !failure.is_null() {
         unmodelled(success, "a measurement passes unless it meets failureCondition");
     }
-    // Any setting may be a `{{args.…}}` reference. Report such a setting and treat it as unset.
+    // Any setting may be a `{{args.…}}` reference. Report such a setting as not imported, and treat it as unset.
     let literal = |key: &str| {
         let setting = node.key(key);
         if !setting.peek().is_some_and(|text| text.contains("{{")) {

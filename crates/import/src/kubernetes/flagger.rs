@@ -112,7 +112,7 @@ fn progressive(analysis: &Node, origins: &mut Origins) -> Result<Strategy, Parse
         let weight = count(node, f64::from(lowest)..=100.0)?;
         step_weights.extend(weight.map(|weight| origins.keep("step_weights", weight)));
     }
-    // Flagger treats zero as unset.
+    // Read a setting of zero as unset, as Flagger does.
     let mut positive = |key: &str, field: &str, max: f64| {
         Ok(count(analysis.key(key), 0.0..=max)?.map(|count| origins.keep(field, count)).filter(|count| *count > 0))
     };
@@ -149,7 +149,8 @@ fn threshold(node: &Node, origins: &mut Origins, index: usize) -> Result<Thresho
         let bound = number(node.at(path), range.clone())?;
         Ok(bound.map(|bound| if is_used { origins.keep(&format!("metrics[{index}]"), bound) } else { bound.value }))
     };
-    // The older `threshold` is a minimum for the success rate, and otherwise a maximum.
+    // Read both `thresholdRange` and Flagger's older `threshold` field. The latter is a minimum for the success rate,
+    // and a maximum for any other metric.
     let min = bound("thresholdRange.min", is_minimum)?;
     let max = bound("thresholdRange.max", !is_minimum)?;
     let threshold = bound("threshold", true)?;

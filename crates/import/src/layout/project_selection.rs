@@ -57,8 +57,8 @@ pub(super) fn folder(root: &Path, request: &Request, inputs: &mut Inputs) -> Res
     }
     let mut failures: Vec<Failure> = Vec::new();
     while !candidates.is_empty() && failures.len() < MAX_ATTEMPTS {
-        // Object to a folder that has no application only if it is the sole input. Otherwise, another input may contain
-        // the application.
+        // Ask the user to choose if the folder has several deployments, or if it has no application and is the only
+        // input. With several inputs, another one may contain the application.
         let question = match repository.doubt(&candidates[0]).filter(|_| request.inputs.len() == 1) {
             Some(found) => Some(format!("{} has {found}. To import one of these, run:", shown(root))),
             None if repository.is_clear(&candidates[0], &candidates[1..]) => None,
@@ -117,7 +117,7 @@ pub(super) fn folder(root: &Path, request: &Request, inputs: &mut Inputs) -> Res
     Err(failure((report(&failures) + &list).trim_end().to_owned()))
 }
 
-/// The projects that the options allow, best first.
+/// Lists the repository's projects that fit the command-line options, best first.
 fn candidates(repository: &Repository, request: &Request) -> Vec<Project> {
     let mut projects = repository.projects.clone();
     let wants_compose = !request.options.profiles.is_empty() || !request.options.env_files.is_empty();
@@ -144,7 +144,8 @@ fn commands(repository: &Repository, projects: &[Project], request: &Request) ->
         let options = options(project, request);
         format!("\n  {}{options}{}", repository.alternative(project).command, request.command_suffix)
     };
-    // A merge of neighbouring charts is only a guess, so list it last.
+    // List projects formed by merging neighbouring Helm charts last, because it is only a guess that the charts belong
+    // together.
     let (merges, others): (Vec<&Project>, Vec<&Project>) = projects.iter().partition(|project| project.is_uncertain);
     let mut text: String = others.into_iter().chain(merges).take(MAX_LISTED).map(line).collect();
     if projects.len() > MAX_LISTED {

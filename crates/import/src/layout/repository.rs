@@ -101,8 +101,8 @@ impl Repository {
 
     fn rank(&self, project: &Project) -> Rank {
         let stage = stage(project.environment.as_deref());
-        // Let a production project be smaller before it counts as a fragment, because it lacks the mocks and tools used
-        // in development.
+        // A project with far fewer applications than the largest ranks lower, as it is probably incomplete. Allow a
+        // production project to be smaller, because it lacks development mocks and tools.
         let fragment_ratio = if stage < Stage::Default { 4 } else { 2 };
         Rank {
             is_empty: project.workloads == 0,
@@ -146,8 +146,8 @@ impl Repository {
             && !others.iter().any(is_other_system)
     }
 
-    /// If `best` is only an example or has no application, returns a phrase that tells the user so. Returns `None` if
-    /// `best` is the whole folder.
+    /// Returns a phrase for the user if the top-ranked project `best` is only an example or has no application. Returns
+    /// `None` otherwise, or if `best` is the whole folder or has no workloads.
     pub(super) fn doubt(&self, best: &Project) -> Option<&'static str> {
         let is_whole = self.is_root(best) || self.paths(best) == [self.root.as_path()];
         if is_whole || best.workloads == 0 {
@@ -204,7 +204,8 @@ impl Repository {
     pub(super) fn companions<'a>(&'a self, project: &'a Project) -> Vec<&'a Found> {
         let fits = |file: &&Found| project.kind == Kind::Rules || goes_with(file, project);
         let mut companions: Vec<&Found> = self.proxy_files(project).filter(fits).collect();
-        // Several main proxy configurations are alternatives with no way to choose, so include none of them.
+        // If there are several top-level proxy configurations, include no proxy files: they are alternatives, and
+        // nothing shows which is used.
         if companions.iter().filter(|file| is_main_configuration(file)).count() > 1 {
             companions.clear();
         }
@@ -340,7 +341,8 @@ fn folders<'a>(path: &'a Path, root: &'a Path) -> impl Iterator<Item = &'a Path>
     std::iter::successors(Some(parent(path)), outer)
 }
 
-/// Joins the charts or overlays of a repository that has one for each service.
+/// Merges Helm charts or Kustomize overlays into one project, for repositories that have a separate chart or overlay
+/// per service.
 ///
 /// Folders with the same name and environment, such as `*/overlays/prod`, are merged. Siblings such as `charts/*` are
 /// offered as an uncertain group.

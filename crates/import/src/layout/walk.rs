@@ -46,7 +46,7 @@ pub(super) struct Found {
     pub(super) path: PathBuf,
     pub(super) format: Format,
     pub(super) position: Position,
-    /// The content, for the formats that are read without a tool.
+    /// The file's content, if its format can be read without running a tool such as Helm or Kustomize.
     pub(super) text: String,
 }
 

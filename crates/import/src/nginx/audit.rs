@@ -8,10 +8,12 @@ const STRUCTURE: [&str; 6] = ["events", "http", "stream", "upstream", "server", 
 /// Directives whose further arguments are named parameters.
 const PARAMETERISED: [&str; 7] =
     ["server", "listen", "keepalive", "limit_req", "limit_req_zone", "limit_conn_zone", "random"];
-/// Supported inheritable directives. An unread one is overridden or applies to no request, so it is not reported.
+/// The supported nginx directives that nested blocks inherit. If the importer never reads one, it is overridden or
+/// applies to no request, so it is not reported as unmodelled.
 const INHERITED: &str = "error_page recursive_error_pages limit_req limit_req_zone limit_req_status limit_req_dry_run \
     limit_conn limit_conn_zone limit_conn_status limit_conn_dry_run auth_request proxy_timeout";
-/// Supported inheritable directives that take a module prefix such as `proxy_`. An unread one is not reported.
+/// The supported inheritable nginx directives that take a module prefix such as `proxy_`. They are not reported as
+/// unmodelled even if the importer never reads them.
 const INHERITED_IN_FAMILY: &str = "connect_timeout read_timeout next_upstream next_upstream_tries \
     next_upstream_timeout intercept_errors http_version keep_conn cache cache_path cache_valid cache_lock \
     cache_lock_timeout cache_use_stale cache_background_update";

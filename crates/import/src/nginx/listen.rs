@@ -10,7 +10,8 @@ use crate::system::Program;
 /// The ports of the `default.conf` in the official images.
 const DEFAULT_SITE: [u16; 2] = [80, 8080];
 
-/// The listening ports, with the first `listen` as origin. `None` if any is unknown or a script may edit them.
+/// Returns the ports on which nginx listens, attributed to the first `listen` directive. Returns `None` if any port is
+/// unknown or a script may edit the directives.
 pub(super) fn ports(root: &Directive, program: &Program) -> Option<Sourced<BTreeSet<u16>>> {
     let scripts = program.arguments().map(|word| word.value.as_str());
     let mut scripts = scripts.chain(program.dockerfile.iter().map(|file| &*file.text));

@@ -121,7 +121,7 @@ fn keepalive(block: &Directive, caches_by_default: bool) -> Option<Keepalive> {
     })
 }
 
-/// The public description of a declared upstream. `layer` is `http` or `tcp`.
+/// Converts a declared nginx upstream to the public `Upstream` type. `layer` is `http` or `tcp`.
 pub(super) fn describe(pool: &ServerPool, layer: &'static str) -> Upstream {
     let server = |server: &PoolServer| Server {
         to: server.address.value.clone(),

@@ -1,4 +1,4 @@
-//! Directives and their arguments, each of which records how it was used.
+//! The parsed directives of a proxy's configuration file. Each name and argument records how the importer used it.
 
 use std::cell::{Cell, OnceCell};
 use std::collections::BTreeMap;
@@ -11,7 +11,8 @@ use crate::system::System;
 /// The maximum length of a directive name that reports may show. A longer word could be a secret.
 const NAME_LENGTH_MAX: usize = 48;
 
-/// What the reader has done with a word. A later variant overrides an earlier one.
+/// How the importer has used a word of a proxy's configuration. If a word is marked more than once, the variant
+/// declared later wins.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Usage {
     Unread,
@@ -180,7 +181,7 @@ impl Directive {
 /// `on` or `off`.
 pub(crate) struct Recorder<'a> {
     pub(crate) system: &'a mut System,
-    /// The kind of object in `fields/nginx.txt`.
+    /// The object kind under which the field table `fields/nginx.txt` lists these directives.
     pub(crate) kind: &'static str,
     /// The workload that runs the configuration.
     pub(crate) name: &'a str,

@@ -26,7 +26,7 @@ pub(super) struct Stream {
     kind: &'static str,
     comment: String,
     inbound: Inbound,
-    /// Invisible entries that mark the entry point's published ports as modelled.
+    /// Entries that write nothing to the scenario, but record that the entry point's published ports are modelled.
     ports: Vec<Entry>,
     is_placeholder: bool,
 }
@@ -36,7 +36,7 @@ impl Stream {
         Stream { kind, comment, inbound, ports: Vec::new(), is_placeholder: false }
     }
 
-    /// A stream that calls services directly, each equally often.
+    /// Creates a traffic stream that calls services directly, sending an equal number of requests to each.
     fn direct(front: &str, comment: &str, targets: Entry, reached: Vec<(f64, String)>) -> Stream {
         let front = front.to_owned();
         let fields = vec![targets];
@@ -178,7 +178,8 @@ impl System {
     }
 }
 
-/// A stream for each unused store, so that its loss fails a check. Stores beyond `STORE_STREAMS_MAX` share one stream.
+/// Creates a traffic stream for each data store without a known caller, so that losing the store fails a check. Stores
+/// beyond `STORE_STREAMS_MAX` share one stream.
 fn store_callers(stores: &Stores<'_>) -> Vec<Stream> {
     let unused = stores.unused();
     let stream = |(front, group): (&str, &[UnusedStore<'_>])| {
@@ -194,7 +195,8 @@ fn store_callers(stores: &Stores<'_>) -> Vec<Stream> {
     own.chunks(1).map(|group| (group[0].name, group)).chain(rest).map(stream).collect()
 }
 
-/// A check on message age. No request waits for a consumer, so no SLO would show that it is down or too slow.
+/// Builds a check on the age of the messages in `queue`. Requests do not wait for consumers, so no SLO would reveal a
+/// consumer that is down or too slow.
 fn message_age(queue: &String) -> Entry {
     let metric = field("metric", text(format!("{queue}.message_age.max")));
     element(fields("", vec![metric, field("below", span(MESSAGE_AGE_SECONDS))]))

@@ -66,7 +66,8 @@ impl Requirement {
     }
 }
 
-/// The zones and nodes of the scenario. There are none unless the files need them.
+/// The zones and node pools of the generated scenario. Both are empty unless the imported configuration depends on
+/// them.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Infrastructure {
     /// The name of each zone; empty for a zone that the imported files do not name.
@@ -131,7 +132,7 @@ pub(crate) struct Placement {
     pub(crate) priority: Option<Sourced<i32>>,
 }
 
-/// A topology domain. The variants have the same names in a scenario.
+/// A topology domain for scheduling constraints. The variant names match those of the scenario language.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Scope {
     Node,

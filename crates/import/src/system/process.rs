@@ -13,7 +13,8 @@ use crate::origin::{Origin, Sourced};
 pub(crate) struct Process {
     /// The main container comes first.
     pub(crate) containers: Vec<Program>,
-    /// The ports on which the main container listens, if it is an nginx whose configuration gives them all.
+    /// The ports on which the main container listens. Set only if it runs nginx and all its ports can be read from the
+    /// configuration.
     pub(crate) listens: Option<Sourced<BTreeSet<u16>>>,
     /// A Compose service's other host names, from `container_name`, `hostname`, network aliases and other services'
     /// `links`.
@@ -61,7 +62,7 @@ pub(crate) struct Variable {
     pub(crate) secret: Option<Secret>,
 }
 
-/// A value that must not reach any output. It can only be searched for the names of services.
+/// A secret value that must not appear in any output. It may be used only to search for service names.
 #[derive(Clone)]
 pub(crate) struct Secret(Option<Arc<str>>);
 
@@ -86,9 +87,9 @@ pub(crate) struct PublishedPort {
 pub(crate) struct MountedFile {
     /// The absolute path in the container.
     pub(crate) path: String,
-    /// Empty if the file comes from a Secret.
+    /// The file's content. Empty if the file comes from a Secret.
     pub(crate) text: Arc<str>,
-    /// The position of the text's first line.
+    /// The location of the first line of `text` in the imported files.
     pub(crate) origin: Origin,
     pub(crate) secret: Option<Secret>,
 }
@@ -133,7 +134,8 @@ impl Secret {
         Secret(text.map(Arc::from))
     }
 
-    /// The value, to be compared with the names of services. No part of it may be stored or written.
+    /// Returns the secret text, only for matching against service names. Callers must not store or output any part of
+    /// it.
     pub(crate) fn expose(&self) -> Option<&str> {
         self.0.as_deref()
     }

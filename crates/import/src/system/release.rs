@@ -85,7 +85,7 @@ impl Schedule {
 /// The value of `traffic_routing` for a canary without a traffic router.
 pub(crate) const BY_REPLICA_COUNT: &str = "by replica count";
 
-/// The name of the step that lets the canary's size follow its weight again.
+/// The name of the Argo Rollouts step that makes the canary's replica count follow its traffic weight again.
 pub(crate) const MATCH_TRAFFIC: &str = "setCanaryScale";
 
 /// Whether a pod count, such as "2" or "25%", is zero.

@@ -58,7 +58,7 @@ pub struct Definition {
 pub struct Description {
     /// The text without the "Upstream:" sentence.
     pub text: String,
-    /// The equivalent in the modelled product; empty if there is none.
+    /// The equivalent setting in the real product that is modelled, such as Kubernetes. Empty if there is none.
     pub upstream: String,
 }
 
@@ -98,7 +98,7 @@ pub struct Variant {
 pub struct TypePart {
     /// The segment's displayed text.
     pub text: String,
-    /// The key of the definition that the text names.
+    /// If this segment names a struct or enum, the key of that type's definition.
     pub definition: Option<String>,
     /// The units as Markdown, if the text names a quantity.
     pub unit: Option<&'static str>,
@@ -310,7 +310,7 @@ mod tests {
     }
 
     #[test]
-    fn fields_have_their_type_and_their_shortest_default() {
+    fn catalogue_fields_show_their_type_and_a_compact_default_value() {
         let all = all();
         for (owner, name, value, default) in [
             ("Scenario", "duration", "duration", None),

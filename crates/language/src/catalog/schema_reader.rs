@@ -1,4 +1,4 @@
-//! Reads a JSON schema in the terms of a RON file: variants and fields, with defaults and examples as RON.
+//! Reads the variants and fields of types from a JSON schema, and formats their defaults and examples as RON.
 
 use std::slice;
 
@@ -153,7 +153,7 @@ impl<'a> Types<'a> {
         self.variants(schema).into_iter().map(choice).collect()
     }
 
-    /// The struct that `schema` describes, or `None` if it is not a struct.
+    /// Builds the catalogue entry for the struct that `schema` describes. Returns `None` for any other type.
     pub(super) fn part(&self, schema: &'a Value, name: &str) -> Option<Choice> {
         let name = name.to_owned();
         let about = about(schema);
@@ -269,7 +269,8 @@ impl<'a> Types<'a> {
         }
     }
 
-    /// Converts a JSON value to RON, which needs its type: `{"Hpa": {}}` is `Hpa()`, not a map.
+    /// Converts a JSON value to RON. The conversion needs the value's `schema`: for example, `{"Hpa": {}}` is the
+    /// variant `Hpa()` and not a map.
     fn value(&self, schema: &'a Value, value: &Value) -> String {
         let list = |of: &[Value], item: &dyn Fn(usize) -> &'a Value| {
             of.iter().enumerate().map(|(index, value)| self.value(item(index), value)).collect::<Vec<_>>().join(", ")
@@ -348,7 +349,7 @@ impl<'a> Types<'a> {
     }
 }
 
-/// The reference to the named type of a value, of an optional value, or of the items of a list or map.
+/// Finds the `$ref` to a named type in `schema`, looking inside optional values, lists and maps.
 fn reference(schema: &Value) -> Option<&Value> {
     let inner = schema["anyOf"].get(0).or(schema.get("items")).or(schema.get("additionalProperties"));
     if schema.get("$ref").is_some() { Some(schema) } else { reference(inner?) }

@@ -118,8 +118,8 @@ impl Scenario {
         self.metric_specs(component)
     }
 
-    /// Whether the replicas of `service` store the data of `component`. They do if one of their steps performs an
-    /// operation on it that does not wrap nested steps.
+    /// Whether the replicas of `service` store the data of `component`. This is the case if the service has a `Use`
+    /// step on the component whose operation takes no nested steps.
     pub fn keeps(&self, service: &Service, component: &str) -> bool {
         let data = self.components.get_full(component).filter(|(.., component)| component.divides(1).is_some());
         data.is_some_and(|(index, ..)| self.kept_by(service).contains(&index))
@@ -325,7 +325,8 @@ impl Service {
         ]
     }
 
-    /// The index of the endpoint that a call reaches if it names none: the only one, or the one called `request`.
+    /// The index of the endpoint used when a call names only the service: its sole endpoint, or else the endpoint named
+    /// `request`.
     pub(crate) fn default_endpoint(&self) -> Option<usize> {
         if self.endpoints.len() == 1 { Some(0) } else { self.endpoints.get_index_of("request") }
     }
@@ -359,7 +360,7 @@ impl Service {
         self.shared_cores().or(self.workers).map(f64::from)
     }
 
-    /// The cores that the requests of each replica share. `None` if each worker has its own.
+    /// The number of cores that a replica's requests share. `None` if each worker has a dedicated core.
     pub fn shared_cores(&self) -> Option<u32> {
         match self.discipline {
             Discipline::Sharing { cores } => Some(cores),

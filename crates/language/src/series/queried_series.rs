@@ -31,7 +31,8 @@ pub struct Output {
     pub per_second: f64,
     /// For [`Part::Buckets`], each upper bound in seconds with its `le` label, in ascending order.
     pub bounds: Vec<(f64, String)>,
-    /// The `le` labels that rules name but that are not exported, because other rules spell the bound differently.
+    /// The `le` label values that rules query but that are not exported, because another rule writes the same bucket
+    /// bound differently, such as "1" and "1.0".
     pub conflicts: Vec<String>,
     metric: usize,
     /// The rules' selectors for this name. A series is exported only if it matches at least one of them.
@@ -161,7 +162,8 @@ impl Metric {
         self.family.buckets.map_or(1.0, |buckets| buckets.per_second)
     }
 
-    /// The default bounds in the metric's unit, spelt as Prometheus 3 stores them: "1.0".
+    /// Returns the histogram's default bucket bounds in the metric's unit, each with its `le` label as Prometheus 3
+    /// formats it, such as "1.0".
     fn default_bounds(&self) -> Vec<(f64, String)> {
         let bounds = self.family.buckets.map_or(&[][..], |buckets| buckets.bounds).iter();
         bounds.map(|bound| (*bound, format!("{bound:?}"))).chain([(f64::INFINITY, "+Inf".to_owned())]).collect()

@@ -10,7 +10,7 @@ use super::Check;
 use crate::schema::{Cluster, ControlPlane, Pod, RaftGroup, Service};
 use crate::text::{Code, did_you_mean, key};
 
-// A generous upper limit, meant only to catch mistakes in a scenario.
+// The maximum number of deployments. It is generous, and meant only to catch mistakes in a scenario.
 const DEPLOYMENTS_MAX: usize = 10_000;
 /// The maximum size of a Raft group. Real groups are no larger, because each member slows down commits.
 const MEMBERS_MAX: u32 = 9;

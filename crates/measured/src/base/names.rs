@@ -72,8 +72,8 @@ impl Names {
         self.services.len() - 1
     }
 
-    /// The only one of `candidates` whose name differs from `name` by a prefix or a suffix, as in `shop-cart` or
-    /// `cartservice` for `cart`.
+    /// Finds the candidate service whose name differs from `name` only by a prefix or suffix, such as `shop-cart` or
+    /// `cartservice` for `cart`. Returns `None` unless exactly one matches.
     pub(crate) fn similar(&self, name: &str, candidates: &[usize]) -> Option<usize> {
         let stem = |name: &str| {
             let name = canonical(name);

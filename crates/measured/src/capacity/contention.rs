@@ -15,8 +15,8 @@ use crate::samples::{mean, sorted};
 
 /// A service is CPU-bound if its CPU usage exceeds this fraction of its busy time.
 const CPU_BOUND_SHARE: f64 = 0.5;
-/// An inferred lock with one holder per core is interpreted as CPU saturation if it covers more than this fraction of a
-/// request's time outside calls.
+/// If an inferred lock admits exactly as many requests as the service has cores, and covers more than this fraction of
+/// a request's time outside calls, it is treated as CPU saturation instead of a lock.
 const CORE_LOCK_SHARE: f64 = 0.7;
 
 pub(super) fn infer(subject: &Subject<'_>, base: &Base<'_>, model: &mut Model) {
@@ -25,8 +25,8 @@ pub(super) fn infer(subject: &Subject<'_>, base: &Base<'_>, model: &mut Model) {
     let cores = service.cores.map(|cores| (cores / subject.processes as f64).ceil().max(1.0) as usize);
     let busy = groups.iter().flatten().map(|period| period.seconds()).sum::<f64>()
         / (subject.traced.period.end - subject.traced.period.start);
-    // The simulation already models waiting for a core. A CPU-bound service needs a lock only if its requests run one
-    // after another, whereas simulated threads would share the core.
+    // Look for a lock in a CPU-bound service only if its simulated threads would share cores: a lock is then needed to
+    // make requests run one after another. Waiting for a core is already simulated without one.
     let shares_cores = !service.is_event_loop && !subject.is_dependency;
     let is_computing = matches!(service.cpu, Cpu::Measured { cores, .. } if cores > CPU_BOUND_SHARE * busy)
         || service.cpu == Cpu::Saturating;
@@ -35,7 +35,8 @@ pub(super) fn infer(subject: &Subject<'_>, base: &Base<'_>, model: &mut Model) {
         .then(|| Serialisation::find(&groups, overlap.peak()))
         .flatten()
         .filter(|lock| !is_computing || Some(lock.holders) == cores && lock.share > CORE_LOCK_SHARE);
-    // Ignore an uncertain lock in a CPU-bound service, because its cores impose the same limit.
+    // If the evidence for a lock is inconclusive, ignore the lock in a CPU-bound service, whose cores already impose
+    // the same limit.
     let uncertain = lock.take_if(|lock| !lock.is_certain).filter(|_| !is_computing);
     let is_at_cores = |limit: usize| Some(limit) == cores && service.cpu == Cpu::Unknown;
     let has_ceiling = subject.is_complete && overlap.ceiling().is_some_and(|ceiling| is_at_cores(ceiling.limit));
@@ -87,7 +88,7 @@ fn is_mostly_network(subject: &Subject<'_>, base: &Base<'_>) -> bool {
     subject.is_dependency && (has_no_cores || is_light)
 }
 
-/// Subtracts the wait for the lock from each endpoint's own time.
+/// Subtracts the estimated wait for the inferred lock from the time that each endpoint spends outside its calls.
 fn remove_waits(subject: &Subject<'_>, groups: &[Group], lock: &Serialisation, model: &mut Model) {
     let mut times: BTreeMap<u32, (Vec<f64>, Vec<f64>)> = BTreeMap::new();
     for group in groups {

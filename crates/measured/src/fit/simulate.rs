@@ -22,14 +22,15 @@ use sim_core::{Rate, SimDuration, Time};
 
 use crate::model::{Body, Model};
 
-/// The target number of client requests in a run. The maximum applies if an autoscaler needs an uncompressed timeline.
+/// The target number of client requests in a calibration run. Up to `REQUESTS_MAX` are allowed if an autoscaler
+/// prevents the recording's timeline from being shortened.
 const REQUESTS: f64 = 30_000.0;
 const REQUESTS_MAX: f64 = 500_000.0;
 /// A run is shortened if it would make more calls than this, but keeps at least `REQUESTS_MIN` requests.
 const CALLS_MAX: f64 = 1_500_000.0;
 const REQUESTS_MIN: f64 = 30.0;
-/// Limits on the simulated duration: for a run whose idle time costs nothing, for other runs, and for runs with an
-/// autoscaler.
+/// The maximum simulated duration of a calibration run. `PLAIN_SECONDS_MAX` applies to a scenario with no background
+/// activity to simulate, `SCALED_SECONDS_MAX` to one with an autoscaler, and `SECONDS_MAX` to all others.
 const PLAIN_SECONDS_MAX: f64 = 100.0 * SECONDS_MAX;
 const SECONDS_MAX: f64 = 86_400.0;
 const SCALED_SECONDS_MAX: f64 = 7_200.0;

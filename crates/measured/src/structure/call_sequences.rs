@@ -33,7 +33,7 @@ const STARTS_CHECKED_MAX: usize = 100;
 /// One position in the common call sequence to which all requests of an endpoint are aligned.
 struct Slot<'a> {
     token: &'a Token,
-    /// For each request, how many calls or connection holds it has at this position.
+    /// For each request, how many times it makes a call or holds a connection at this position of the sequence.
     counts: Vec<usize>,
     items: Vec<&'a Item>,
 }
@@ -155,7 +155,8 @@ fn last_dependent(slots: &[Slot<'_>], first: usize) -> usize {
     last
 }
 
-/// Pearson's chi-squared test of independence, at about four standard deviations.
+/// Whether the call counts in `next` depend on those in `group`, by Pearson's chi-squared test with a threshold of
+/// about four standard deviations.
 fn are_dependent(group: &[Slot<'_>], next: &Slot<'_>) -> bool {
     let rows = patterns(group);
     let columns = patterns(std::slice::from_ref(next));

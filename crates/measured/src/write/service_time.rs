@@ -1,4 +1,4 @@
-//! Writes an endpoint's own time as `Work` and `Sleep` steps.
+//! Writes the time that an endpoint spends outside its calls as `Work` and `Sleep` steps.
 //!
 //! The larger of the two has the measured distribution and the other is constant, so that their sum keeps its variance.
 
@@ -31,7 +31,7 @@ const MOSTLY_CPU: f64 = 0.5;
 const LOCKABLE_SHARE_MIN: f64 = 0.05;
 /// A lock held for more than this fraction of an endpoint's time is written as covering all of that time.
 const FULLY_LOCKED: f64 = 0.98;
-/// A `Work` or `Sleep` below this fraction of the total gets no step of its own.
+/// A `Work` or `Sleep` step is omitted if it is below this fraction of the two steps' combined duration.
 const NEGLIGIBLE_SHARE: f64 = 0.002;
 
 pub(super) fn step(name: &str, shape: &Shape) -> Item {
@@ -92,7 +92,8 @@ impl Writer<'_, '_> {
         };
         let shape = self.simplified(index, &own.measured).moved(own.spread, total);
         let Some(lock) = service.lock.as_ref().filter(|_| !matches!(endpoint.body, Body::Forward(_))) else {
-            // CPU time that fitting had to reduce is only an upper bound, so mark it as a guess.
+            // Mark the `Work` step as a guess if calibration had to reduce the service's CPU time, because the reduced
+            // value is only an upper bound.
             let is_guess = |item: &Item| service.refuted_cpu > 0.0 && item.contains("Work(");
             let steps = split(&shape, cpu, [&cpu_source, &source]).into_iter();
             return steps.map(|item| if is_guess(&item) { item.marked(&Mark::Guess) } else { item }).collect();

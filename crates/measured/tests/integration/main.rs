@@ -1,4 +1,5 @@
-//! Calibration, end to end: telemetry with a known truth is imported, and the scenario is run or inspected.
+//! End-to-end calibration tests. They import telemetry from a system with known parameters, then run or inspect the
+//! resulting scenario.
 
 mod calls;
 mod capacity;

@@ -77,7 +77,7 @@ fn a_client_span_with_only_a_url_is_a_call() {
 }
 
 #[test]
-fn the_time_between_client_and_server_spans_is_kept() {
+fn calibration_preserves_the_latency_between_client_and_server_spans() {
     let recording = traces(10, 60, |trace, start| {
         let length = trace.about(20.0);
         let end = trace.delayed_call("a", start, 40.0, length);

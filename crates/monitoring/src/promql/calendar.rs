@@ -19,12 +19,13 @@ fn date(seconds: f64) -> Option<(Date, i64)> {
     Some((date, 400 * days.div_euclid(CYCLE_DAYS)))
 }
 
-/// A part of the date that repeats with the calendar, such as the month. NaN if the time has no date.
+/// Extracts a date component other than the year, such as the month, from a Unix time. Returns NaN if the time is not
+/// finite or is out of range.
 pub(super) fn part(seconds: f64, part: fn(Date) -> i16) -> f64 {
     date(seconds).map_or(f64::NAN, |(date, _)| part(date).into())
 }
 
-/// The year. NaN if the time has no date.
+/// Returns the UTC year of a Unix time, or NaN if the time is not finite or is out of range.
 pub(super) fn year(seconds: f64) -> f64 {
     date(seconds).map_or(f64::NAN, |(date, years)| (i64::from(date.year()) + years) as f64)
 }

@@ -35,8 +35,8 @@ impl<'a, T: Copy> Writers<'a, T> {
         self.rules.push((rule, more));
     }
 
-    /// The rules that may write series that match `selector`, in order. If the index excludes all of them, the first
-    /// rule is tried, so that its query can explain the mismatch.
+    /// Returns the rules that may write series matching `selector`, in order. If the index rules them all out, falls
+    /// back to the first rule, whose query can then be used to explain why nothing matches.
     pub(super) fn for_selector(&mut self, selector: &Selector) -> Vec<(&'a Rule, T)> {
         let mut fewest: Option<Vec<usize>> = None;
         for matcher in

@@ -1,5 +1,5 @@
-//! Tests of the resource limits. A rule that exceeds one fails with a message that names it, and is not evaluated
-//! again.
+//! Tests the resource limits on rule evaluation. A rule that exceeds a limit fails with a message that names the limit,
+//! and is not evaluated again.
 
 use sim_core::SimDuration;
 

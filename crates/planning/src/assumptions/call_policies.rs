@@ -53,7 +53,8 @@ pub(super) fn replace_endpoints(endpoints: &mut Item, assumed: &Item) {
     }
 }
 
-/// The `steps` of an endpoint without the policies that the `imported` endpoints have.
+/// Copies an endpoint's `steps`, removing each call policy that the `imported` endpoints already set for the same
+/// callee.
 pub(super) fn without_configured(steps: &Item, imported: &Item) -> Item {
     let mut own = steps.clone();
     edit(&mut own, &policies(imported, &steps.name), |own, configured| {

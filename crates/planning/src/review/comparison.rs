@@ -1,5 +1,5 @@
-//! Runs fault drills on the old and new versions with the same seeds, adding seeds until each harm metric clearly
-//! differs or clearly does not.
+//! Runs the same fault tests (drills) on the old and new versions of a system, with the same seeds. It adds seeds until
+//! each harm metric clearly differs or clearly does not.
 
 use std::rc::Rc;
 
@@ -27,7 +27,7 @@ impl Runs {
         &self.0[0][0]
     }
 
-    /// Why the drill cannot be run, if it cannot.
+    /// Returns the error of the first simulation run that could not be completed, if any.
     pub(super) fn error(&self) -> Option<&str> {
         self.0.iter().flatten().find_map(|trial| trial.error.as_deref())
     }
@@ -61,7 +61,7 @@ impl Difference {
 pub(super) struct DrillComparison<'a> {
     pub(super) runner: &'a TrialRunner<'a>,
     pub(super) seed: u64,
-    /// The maximum number of seeds per drill.
+    /// The maximum number of seeds per fault test.
     pub(super) cap: u32,
     pub(super) is_imported: bool,
     /// The workloads that both versions have.

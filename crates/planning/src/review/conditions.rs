@@ -21,9 +21,9 @@ use crate::ron_tree::Item;
 const MEMORY_USED: f64 = 0.6;
 /// The maximum size to which a guessed node pool is enlarged.
 const NODES_MAX: u32 = 3_000;
-/// A guessed cluster has this many nodes per pod.
+/// If the node count is guessed, the review's cluster gets this many nodes per pod.
 const NODES_PER_POD: u32 = 2;
-/// A guessed cluster has this many nodes beyond those for its pods.
+/// If the node count is guessed, the review's cluster gets this many spare nodes in addition to those for its pods.
 const SPARE_NODES: u32 = 6;
 
 /// One version of the system, prepared with the review's shared traffic and checks and ready to simulate.
@@ -34,7 +34,7 @@ pub(super) struct Candidate {
     pub(super) mistakes: Vec<Flaw>,
     /// Whether this version has a node pool that is configured instead of guessed.
     pub(super) has_real_nodes: bool,
-    /// The services that only the assumptions define, and the assumptions without effect.
+    /// The services that only the user's assumptions file defines. `unused` lists the assumptions that had no effect.
     pub(super) added: Vec<String>,
     pub(super) unused: Vec<String>,
 }
@@ -62,7 +62,8 @@ impl Candidate {
         own.inputs.extensions.differences(&other.inputs.extensions).into_iter().collect()
     }
 
-    /// Whether both simulate the same system. Names in metrics do not count.
+    /// Whether this version and `other` simulate the same system, ignoring service metadata such as the names used in
+    /// metrics.
     pub(super) fn is_like(&self, other: &Candidate) -> bool {
         let plain = |scenario: &Scenario| {
             let mut scenario = scenario.clone();
@@ -84,7 +85,7 @@ pub(super) struct Conditions<'a> {
     /// Whether to apply the user's assumptions file to each version.
     is_assumed: bool,
     base: Item,
-    /// The guessed regions of whichever version has more zones.
+    /// The guessed `regions` setting, taken from the old or the new version, whichever has more zones.
     regions: Option<Item>,
     /// The checks of the old version, and then those that only the new one has.
     checks: Vec<Expect>,
@@ -157,7 +158,8 @@ impl<'a> Conditions<'a> {
         Ok((Item::parse(&source)?, added, unused))
     }
 
-    /// Applies the shared conditions to `version`, whose data files are in `folder`.
+    /// Gives `version` the traffic, checks and guessed values that all versions in the review share. Its data files are
+    /// in `folder`.
     pub(super) fn prepare(&self, version: &Version, name: &str, folder: &Path) -> Result<Candidate, Diagnostics> {
         let (mut scenario, added, unused) = self.assumed(version, name)?;
         self.same_traffic(&mut scenario);

@@ -97,7 +97,8 @@ impl Scope {
         for path in extensions {
             match path[..] {
                 ["services", name, ..] => changed.extend([name.to_owned()]),
-                // A setting outside the services can affect any of them.
+                // Mark every service as changed, because a setting that belongs to no single service can affect any of
+                // them.
                 _ => changed.extend(head.services.keys().cloned()),
             }
         }

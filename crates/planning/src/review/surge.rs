@@ -37,7 +37,7 @@ const PEAK_TOLERANCE: f64 = 0.1;
 const SATURATED: f64 = 0.95;
 /// The load on a saturated service is taken as this multiple of its utilisation.
 const SATURATED_LOAD_FACTOR: f64 = 2.0;
-/// The minimum factor by which a guessed service time may be multiplied.
+/// When a traffic surge is sized, a guessed service time is never scaled below this fraction of its original value.
 const STRETCH_MIN: f64 = 0.01;
 
 #[derive(Clone, Debug, PartialEq)]

@@ -38,16 +38,16 @@ pub(super) enum Kind {
     /// An autoscaler's maximum. It is never set below the preceding setting in the list: the minimum replica count or
     /// the initial node count.
     Maximum,
-    /// The CPU target of an HPA. The value is the number of steps below `highest`, which is in percent.
+    /// The CPU target of an HPA. A setting value of N means a target of `highest - N * TARGET_STEP` percent.
     Target {
         highest: u32,
     },
-    /// Connections or partitions, which cost next to nothing.
+    /// A number of pool connections or stream partitions. Raising it costs almost nothing.
     Slots,
     Nodes,
 }
 
-/// The sizing knobs of a scenario. Lists of knob values use the same order.
+/// The settings that determine a scenario's capacity. Lists of values for these settings use the same order.
 pub(crate) struct Knobs(pub(super) Vec<Knob>);
 
 impl Knobs {

@@ -17,7 +17,7 @@ const TOLERANCE: f64 = 1.5;
 /// Why a log entry is dropped as a duplicate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Reason {
-    /// Another file has the same run of lines.
+    /// Another file contains the same sequence of consecutive lines.
     Copy,
     /// Another proxy logged the same request ID.
     SameId,
@@ -35,7 +35,7 @@ fn in_order(keyed: impl Iterator<Item = (u64, usize)>) -> Vec<(u64, usize)> {
     keyed
 }
 
-/// The lines that two streams share, with the first and last position in each.
+/// The lines that two log streams have in common, with the index of the first and last such line in each stream.
 #[derive(Clone, Copy)]
 struct Overlap {
     lines: u32,
@@ -43,8 +43,9 @@ struct Overlap {
     times: (f64, f64),
 }
 
-/// Marks the lines that an earlier stream has too. Replicas can write equal lines by chance, so the shared lines must
-/// be an unbroken run that reaches the start of one stream and the end of one.
+/// Marks log lines as duplicates if an earlier log stream also contains them. Replicas can write identical lines by
+/// chance, so the common lines must be consecutive, and must include the start of either stream and the end of either
+/// stream.
 pub(super) fn copies(entries: &[Entry], streams: usize) -> Marks {
     let mut marks = vec![None; entries.len()];
     let mut lengths = vec![0_u32; streams];
@@ -95,13 +96,13 @@ pub(super) fn copies(entries: &[Entry], streams: usize) -> Marks {
     marks
 }
 
-/// What is needed to compare the entries of different proxies.
+/// The log entries and lookup tables used to detect a request that several proxies logged.
 pub(super) struct Hops<'a> {
     pub(super) entries: &'a [Entry],
     pub(super) streams: &'a [Stream],
     /// The service of each backend.
     pub(super) services: &'a [Option<ServiceName>],
-    /// The collapsed route of each route.
+    /// For each route index, the index of that route after similar routes have been merged.
     pub(super) routes: &'a [u16],
     /// The fraction of all requests that was sampled into `entries`.
     pub(super) share: f64,
@@ -171,7 +172,8 @@ impl Hops<'_> {
         }
     }
 
-    /// Whether two lines with one ID are the same request. A mesh passes the ID on to all calls that a request causes.
+    /// Whether two log lines with the same request ID describe the same request. They need not, because a service mesh
+    /// passes the ID on to downstream calls.
     fn is_same_request(&self, a: usize, b: usize) -> bool {
         let first = &self.entries[a];
         let second = &self.entries[b];
@@ -210,7 +212,8 @@ impl Hops<'_> {
         linked
     }
 
-    /// The entries of a format, in the order of their route, outcome and arrival.
+    /// Returns a sort key and an index for each unmarked log entry in `format`, sorted by route, outcome and arrival
+    /// time.
     fn traffic(&self, format: Format, marks: &Marks) -> Vec<(u64, usize)> {
         let own = (0..self.entries.len()).filter(|at| self.format(*at) == format && marks[*at].is_none());
         in_order(own.map(|at| {

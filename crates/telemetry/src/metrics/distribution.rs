@@ -101,7 +101,8 @@ fn quantile_of(buckets: &[Bucket], rank: f64, edge: fn(&Bucket) -> f64) -> f64 {
     sorted.iter().find(reaches).map_or(f64::INFINITY, edge)
 }
 
-/// Adds points of a log-normal distribution that is truncated to a bucket with the probability `share`.
+/// Appends points to `points` that approximate a log-normal distribution truncated to `bucket`. Their weights sum to
+/// `share`, the bucket's probability.
 fn fill(points: &mut Vec<Point>, bucket: &Bucket, share: f64, mu: f64, sigma: f64) {
     let Bucket { lower, upper, .. } = *bucket;
     let [from, to] = [lower, upper].map(|bound| normal_cdf((libm::log(bound) - mu) / sigma));
@@ -116,7 +117,8 @@ fn fill(points: &mut Vec<Point>, bucket: &Bucket, share: f64, mu: f64, sigma: f6
     }
 }
 
-/// Mixes summaries, each with its `(quantile, seconds)` in ascending order and its weight.
+/// Estimates one latency distribution from several Prometheus summaries. Each is given as ascending `(quantile,
+/// seconds)` pairs, with its weight in the mixture.
 pub(super) fn from_quantiles(summaries: &[(Vec<(f64, f64)>, f64)], mean: Option<f64>) -> Option<Latency> {
     let total: f64 = summaries.iter().map(|(_, weight)| weight).sum();
     let mut points = Vec::new();
@@ -151,8 +153,8 @@ pub(super) fn from_mean(mean: f64) -> Latency {
     finish(points, Some(mean))
 }
 
-/// Moves the points within their ranges until they have `mean`, and reduces them to equally likely samples. A mean
-/// that the ranges rule out is ignored.
+/// Adjusts the latency `points` within their bounds until their mean equals `mean`, and converts them to equally likely
+/// samples. Ignores `mean` if the bounds make it unreachable.
 fn finish(mut points: Vec<Point>, mean: Option<f64>) -> Latency {
     let mean_at = |factor: f64| points.iter().map(|point| point.weight * point.tilted(factor)).sum::<f64>();
     let mut low = 1e-4;
@@ -166,7 +168,8 @@ fn finish(mut points: Vec<Point>, mean: Option<f64>) -> Latency {
         points.iter_mut().for_each(|point| point.value = point.tilted(low));
     }
     points.order_by(|a, b| a.value.total_cmp(&b.value));
-    // Each sample is the mean of its slice of probability, so that rare slow requests keep their weight.
+    // Divide the distribution into equal quantile ranges and use each range's mean as a sample, so that rare slow
+    // requests still contribute to the overall mean.
     let mut samples = vec![0.0; SAMPLES];
     let scale = SAMPLES as f64 / points.iter().map(|point| point.weight).sum::<f64>();
     let mut from = 0.0;

@@ -23,7 +23,7 @@ const GRPC_CODES: &str = "ok cancelled unknown invalidargument deadlineexceeded 
     dataloss unauthenticated";
 /// The gRPC codes whose HTTP equivalent is 429, 499 or 5xx.
 const GRPC_FAILURES: [usize; 8] = [1, 2, 4, 8, 12, 13, 14, 15];
-/// Outcomes that are not failures. The last three are gameday's own.
+/// The values of an outcome label that do not count as failures. The last three occur in metrics that gameday exports.
 const SERVED: &str = "success successful succeeded completed true hit miss unset statuscodeunset statuscodeok \
     informational redirection clienterror degraded invalid wrong";
 

@@ -20,12 +20,12 @@ pub(super) struct Store {
     pub(super) limit: usize,
     /// Traces whose hash is at least this are dropped to stay within `limit`. `None` until a trace does not fit.
     pub(super) threshold: Option<u64>,
-    /// The traces with more than [`MAX_TRACE_SPANS`].
+    /// The traces that have more than [`MAX_TRACE_SPANS`] spans.
     pub(super) oversized: BTreeSet<u64>,
     pub(super) duplicates: u64,
-    /// No span before this index has a pending process.
+    /// The index from which spans may still have a provisional (`PENDING`) process index.
     first_without_process: usize,
-    /// No span before this index has a pending operation.
+    /// The index from which spans may still have a provisional (`PENDING`) operation index.
     first_without_operation: usize,
 }
 
@@ -83,7 +83,8 @@ impl Store {
         (self.first_without_process, self.first_without_operation) = (0, 0);
     }
 
-    /// Replaces each pending process by the index that `resolve` gives for it. Spans without one are removed.
+    /// Replaces each span's provisional process index by the final index from `resolve`. Removes the span if `resolve`
+    /// returns `None`.
     pub(super) fn resolve_processes(&mut self, resolve: &dyn Fn(usize) -> Option<u32>) {
         let mut kept = self.first_without_process;
         for index in self.first_without_process..self.spans.len() {
@@ -99,7 +100,8 @@ impl Store {
         (self.first_without_process, self.first_without_operation) = (kept, kept);
     }
 
-    /// Replaces each pending operation by its entry in `indices`. This must precede [`Store::resolve_processes`].
+    /// Replaces each span's provisional operation index by its entry in `indices`. Call this before
+    /// [`Store::resolve_processes`].
     pub(super) fn resolve_operations(&mut self, indices: &[u32]) {
         for span in self.spans[self.first_without_operation..].iter_mut().filter(|span| span.operation & PENDING != 0) {
             span.operation = indices[(span.operation ^ PENDING) as usize];

@@ -21,7 +21,8 @@ pub struct Replace {
     pub boot: SimDuration,
 }
 
-/// The minimum boot time. By then, the old member's messages have arrived and cannot be mistaken for the new member's.
+/// The minimum boot time of a replacement Raft member. It lets the old member's in-flight messages arrive first, so
+/// that they are not mistaken for the new member's.
 const BOOT_MIN: SimDuration = SimDuration::from_secs(1);
 
 impl Default for Replace {
@@ -48,7 +49,7 @@ impl Settings for Replace {
 }
 
 impl Act for Replace {
-    /// Operators manage members directly on their machines, without the control plane.
+    /// Replacing a Raft member is not a control plane command, because operators do it directly on the machines.
     fn is_command(&self) -> bool {
         false
     }

@@ -1,4 +1,4 @@
-//! The GPU time of one step of a language model.
+//! Estimates the GPU time of one inference step (forward pass) of a language model.
 //!
 //! Every step reads all weights once, so up to a few hundred tokens cost the same as one. Beyond that, the step is
 //! compute-bound (a **roofline** model with a rounded corner). Attention also reads the keys and values of all earlier
@@ -294,8 +294,8 @@ impl Speed {
     /// The normal speed.
     pub const USUAL: Speed = Speed { cpu: 1.0, gpus: 1.0 };
 
-    /// Returns the effective speed of steps whose CPU work can slow down by the factor `slack` before the GPUs have to
-    /// wait.
+    /// Returns the effective speed factor of an inference step. The GPUs set the speed, unless the CPU is more than
+    /// `slack` times slower than they are and makes them wait.
     pub(super) fn with(self, slack: f64) -> f64 {
         self.gpus.min(self.cpu * slack)
     }
@@ -350,7 +350,7 @@ impl Hardware {
         }
         let GpuSpec { all_reduce_latency, all_reduce_per_byte, .. } = self.gpu.spec();
         let gpus = f64::from(self.gpus);
-        // Each GPU sends its part to all the others and receives theirs.
+        // Count the bytes that each GPU transfers: it sends its partial result to all other GPUs and receives theirs.
         let bytes = 2.0 * (gpus - 1.0) / gpus * 2.0 * f64::from(tokens) * f64::from(self.model.hidden_size);
         2.0 * (all_reduce_latency + all_reduce_per_byte * bytes)
     }

@@ -28,7 +28,7 @@ impl Groups {
         is_behind
     }
 
-    /// Removes a message, and returns the message that it blocked.
+    /// Removes a message from its group. Returns the group's next message if this unblocks it.
     pub(super) fn remove(&mut self, group: u64, message: u32) -> Option<u32> {
         self.members.remove(&(group, message));
         self.blocked.remove(&message);

@@ -96,10 +96,11 @@ const GET: u8 = 0;
 const PUT: u8 = 1;
 const PEEK: u8 = 2;
 const LOCK: u8 = 3;
-/// The operation of a replica that campaigns for leadership. Steps cannot use it.
+/// The operation code for a replica's request to become its service's leader. Scenario steps cannot use this operation.
 const CAMPAIGN: u8 = u8::MAX;
 
-// Metrics 0 to 3 are the latencies of the operations above.
+// The indices of the store's counter metrics. They start at 4, because 0 to 3 are the latencies of the store's
+// operations.
 const STALE: u8 = 4;
 const COMMITTED: u8 = 5;
 const GAVE_UP: u8 = 6;
@@ -141,7 +142,8 @@ impl Settings for Store {
             CandidateChange::new("timeout", format!("\"{soon}\""), format!("a timeout of {soon}")),
             CandidateChange::new("lease", format!("\"{lease}\""), format!("a lease of {lease}")),
         ];
-        // With a timeout of three heartbeat intervals, one lost heartbeat does not cause an election.
+        // Suggest an election timeout of three to six heartbeat intervals, so that one lost heartbeat does not cause an
+        // election.
         let least = self.group.raft.heartbeat * 3;
         let most = self.group.raft.heartbeat * 6;
         if least < self.group.raft.election_timeout.0 {
@@ -293,7 +295,7 @@ const PAUSE: SimDuration = SimDuration::from_millis(25);
 /// The smallest allowed value of the `timeout` setting.
 const TIMEOUT_MIN: SimDuration = SimDuration::from_millis(1);
 
-/// The minimum timeout before a candidate repeats its campaign request.
+/// The minimum time that a replica waits before it repeats its request to become its service's leader.
 const CAMPAIGN_MIN: SimDuration = SimDuration::from_secs(1);
 
 /// The smallest allowed value of the `lease` setting.
@@ -651,7 +653,8 @@ impl StoreState {
         }
         if let Some(rule) = self.group.violation().filter(|_| !self.is_broken) {
             self.is_broken = true;
-            // Do not count a linearizability violation here, because it was already counted with its response.
+            // Do not count a linearizability violation here, because it was already counted when the offending response
+            // was delivered.
             env.emit(VIOLATIONS, u64::from(rule != Rule::Linearizable));
             env.emit_violation(rule);
         }

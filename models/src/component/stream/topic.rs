@@ -21,7 +21,7 @@ pub(super) struct Topic {
 #[derive(Clone)]
 struct Partition {
     log: Log<Record>,
-    /// The group member that currently consumes this partition. The position in `log` is that member's.
+    /// The consumer group member that currently reads this partition. `log` tracks this member's read offset.
     member: Option<u32>,
     /// Whether the partition's consumer is waiting to retry a failed record.
     is_backing_off: bool,
@@ -75,7 +75,8 @@ impl Topic {
         })
     }
 
-    /// Pauses a partition after `member` has failed a record. Returns false if the member has lost the partition.
+    /// Pauses a partition after consumer `member` has failed to process a record. Returns false if the partition is no
+    /// longer assigned to that consumer.
     pub(super) fn back_off(&mut self, number: usize, member: u32) -> bool {
         let partition = &mut self.partitions[number];
         let is_reader = partition.member == Some(member);

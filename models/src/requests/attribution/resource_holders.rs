@@ -24,10 +24,10 @@ const SCAN_BUDGET: (u64, u64) = (1_024, 4);
 pub enum Held {
     /// A worker or the CPU of a saturated replica, or a slot in a component.
     Place(Part),
-    /// A concurrency slot at a call site.
+    /// A slot in the concurrency limit of an outgoing call, such as a bulkhead.
     Call(SiteId),
-    /// The failures that a call site's circuit breakers tolerate before opening. Each attempt that failed since the
-    /// last sample counts as a holder.
+    /// The failure allowance of a call site's circuit breakers, treated as a limited resource. Each attempt that failed
+    /// since the last sample counts as holding part of it.
     Failure(SiteId),
 }
 

@@ -345,7 +345,8 @@ impl Runtime<'_, '_> {
         }
     }
 
-    /// Stops new requests on a connection. A channel closes it when its last request has ended.
+    /// Stops sending new requests on a connection. If a client channel owns the connection, it is closed once its last
+    /// request has ended.
     pub(super) fn drain(&mut self, id: ConnectionId) {
         self.retire(id);
         if self.group_of(id).is_some() && self.table()[id].streams() == 0 { self.close(id) } else { self.arm(id) }

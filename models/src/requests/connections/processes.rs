@@ -60,8 +60,8 @@ impl Runtime<'_, '_> {
         for id in table.to(replica).filter(|id| table[*id].is_accepted()).collect::<Vec<ConnectionId>>() {
             match self.table()[id].owner {
                 Owner::Channel(_) => self.close_at_server(id, closure),
-                // Leave pooled connections open on a silent closure: nothing closes them while the server's node is
-                // lost.
+                // Close a pooled connection unless the closure is silent. A silent closure means that the server's node
+                // is lost, so nothing tells the pool to close the connection.
                 Owner::Pool if closure != Closure::Silent => {
                     self.release_server(id, closure);
                     has_pools = true;

@@ -1,4 +1,4 @@
-//! The state of the connection runtime: the table, the settings of both ends, and the statistics.
+//! The state of all simulated connections: the connection table, the client and server settings, and the statistics.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -108,7 +108,7 @@ impl Connections {
         self.table.stream(call).is_some()
     }
 
-    /// Whether a pool has a connection to a replica, even a closed one.
+    /// Whether any connection pool holds a connection to `replica`, including connections that the server has closed.
     pub(crate) fn has_pooled_to(&self, replica: ReplicaId) -> bool {
         self.table.is_pooled(replica)
     }
@@ -118,7 +118,8 @@ impl Connections {
         !self.table[id].is_accepted()
     }
 
-    /// Lends a pooled connection to a task. Its calls to that service bypass the balancer.
+    /// Lends a pooled connection to a task. The task's calls to the connected service then use it and bypass the load
+    /// balancer.
     pub(crate) fn lend(&mut self, id: ConnectionId, task: TaskId) {
         self.leases.lend(id, task);
     }
@@ -176,7 +177,8 @@ impl Connections {
     }
 }
 
-/// Whether a replica is among the addresses of its service: it is ready, and its version receives traffic.
+/// Whether clients that resolve the replica's service get this replica's address: the replica is ready, and its version
+/// receives traffic.
 pub(super) fn is_published(servers: &Servers, id: ReplicaId) -> bool {
     let replica = &servers[id];
     let service = &servers[replica.service];

@@ -61,7 +61,7 @@ fn the_cluster_recovers_from_four_faults_without_failed_requests() {
 }
 
 #[test]
-fn a_tight_liveness_probe_kills_a_fleet_that_a_spike_made_slow() {
+fn strict_liveness_probe_keeps_restarting_pods_after_a_traffic_spike() {
     let run = |experiment: &str| support::run("tight-liveness", &[experiment]);
     for seed in ["seed=1", "seed=2", "seed=3"] {
         let results = run(seed);
@@ -224,7 +224,7 @@ fn losing_the_control_plane_quorum_stops_the_autoscaler() {
     // The autoscaler decides 30 s after the zone is lost, but cannot act until the zone returns.
     assert_between(value(&results, "", "leaderless"), 300.0, 304.0);
     assert_between(value(&results, "", "decisions.wait.max"), 270.0, 274.0);
-    // Without a leader, the six lost pods are never marked unready.
+    // The six lost pods still count as ready, because a control plane without a leader cannot mark them unready.
     assert_eq!((at(&ready(&results), 595.0), at(&ready(&results), 660.0) > 24.0), (12.0, true));
     let lost = points(&results, "traffic", "customers", "failed");
     assert_eq!((mean_between(&lost, 0.0, 300.0), mean_between(&lost, 660.0, 900.0)), (0.0, 0.0));
@@ -234,7 +234,7 @@ fn losing_the_control_plane_quorum_stops_the_autoscaler() {
     let message = "The control plane had no leader for 5 min 1 s; its decisions were delayed by up to 4 min 31 s.";
     assert!(reports::terminal::summary(&results, 200, false).contains(message));
 
-    // Losing as many replicas is harmless if the control plane keeps a leader.
+    // Losing the same number of replicas fails almost no requests if the control plane keeps its leader.
     assert!(failed(&run(&["cluster.control_plane=Instant"])) < 0.1);
     assert!(failed(&run(&["faults[0].target.zone=1"])) < 0.1);
     // More members in the same two zones do not help, but a third zone does.

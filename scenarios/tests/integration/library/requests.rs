@@ -35,7 +35,7 @@ fn balancers_differ_in_what_they_send_to_the_slow_server() {
         assert_between(value(results, "web[9]", "working"), 3.99, 4.0);
         assert_between(value(results, "web[0]", "working"), 1.6, 1.9);
     }
-    // Random variation makes a random split worse than an even one.
+    // Random load balancing has a higher mean latency than an even split, because it loads the servers unevenly.
     assert!(value(&blind[0], "", "latency.mean") < value(&blind[1], "", "latency.mean"));
 
     let weights = ["services.web.groups[0].weight=4", "services.web.groups[1].weight=2"];
@@ -82,7 +82,8 @@ fn a_flushed_cache_fails_requests_until_the_database_refills_it() {
 fn after_the_spike(name: &str, experiment: &str) -> (f64, f64) {
     let whole = support::run(name, &[experiment]);
     let after = support::run(name, &[experiment, "warm_up=60s"]);
-    // Count only completed requests, because a tenth of those sent in these 20 s are still in flight at the end.
+    // Count only completed requests, because a tenth of the requests sent in the 20 s after the warm-up are still in
+    // flight when the run ends.
     let share = value(&after, "clients", "ok_share") / 100.0;
     (share, value(&whole, "server", "attempts") / value(&whole, "clients", "requests"))
 }
@@ -90,7 +91,8 @@ fn after_the_spike(name: &str, experiment: &str) -> (f64, f64) {
 #[test]
 fn a_retry_storm_outlasts_its_cause_unless_clients_back_off() {
     let (storm, attempts) = after_the_spike("retry-storm", "seed=7");
-    // In the published simulation, 15 of 20 runs collapse. Here, 35 of 50 do.
+    // Expect a low mean success rate, because most runs collapse into a retry storm: 35 of 50 here, and 15 of 20 in the
+    // published simulation that this scenario reproduces.
     assert_between(storm, 0.1, 0.45);
     assert_between(attempts, 1.6, 2.1);
     assert_between(after_the_spike("retry-storm", "workloads.clients.rate.hold=7s").0, 0.0, 0.03);
@@ -108,7 +110,7 @@ fn a_retry_storm_outlasts_its_cause_unless_clients_back_off() {
 }
 
 #[test]
-fn the_plotted_replication_shows_the_described_retry_storm() {
+fn first_replication_shows_the_retry_storm_that_the_scenario_describes() {
     // Run only one replication, because series and plots show the first.
     let served = |name| {
         let points = points(&support::run(name, &["replications=1"]), "traffic", "clients", "ok");

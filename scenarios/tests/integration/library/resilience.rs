@@ -14,10 +14,11 @@ fn a_breaker_protects_requests_that_do_not_need_the_failing_dependency() {
     assert!(failed(&with, "buyers") < 0.2, "{}", failed(&with, "buyers"));
     let without = instead(r#"[Timeout("2s")]"#);
     assert_between(failed(&without, "buyers"), 20.0, 30.0);
-    // Requests that need recommendations fail in both cases.
+    // Requests that need recommendations fail both with and without the circuit breaker.
     assert_between(failed(&with, "browsers"), 31.0, 35.0);
     assert_between(failed(&without, "browsers"), 31.0, 35.0);
-    // At most 12 of each server's 50 workers wait for recommendations, and the others serve buyers.
+    // The bulkhead lets at most 12 of each server's 50 workers wait for recommendations, so the rest can still serve
+    // buyers.
     assert!(failed(&instead(r#"[Bulkhead(at_once: 12), Timeout("2s")]"#), "buyers") < 0.1);
     // With a timeout that suits the call, no breaker is needed.
     assert_eq!(failed(&instead(r#"[Timeout("100ms")]"#), "buyers"), 0.0);
@@ -59,7 +60,8 @@ fn a_concurrency_limit_protects_a_slow_database() {
     assert!(with(r#"[Bulkhead(at_once: 8), Timeout("1s")]"#).0 > 99.9);
     let (served, degraded) = with(r#"[CircuitBreaker(), Timeout("1s")]"#);
     assert!(served > 98.0 && degraded > 25.0, "a breaker asks all or nothing: {served}, {degraded}");
-    // Policies that adapt to recent calls come to treat the slowdown as normal.
+    // Adaptive policies can fail here, because they learn from recent calls and come to treat the slow database as
+    // normal.
     assert!(with("[AdaptiveTimeout()]").0 < 40.0);
     assert!(with(r#"[AdaptiveConcurrency(by: Gradient2(min: 4)), Timeout("1s")]"#).0 < 40.0);
     assert!(with(r#"[AdaptiveConcurrency(by: Gradient2(min: 4), window: "1s"), Timeout("1s")]"#).0 > 99.9);
@@ -110,7 +112,8 @@ fn each_layer_of_a_policy_stack_improves_the_result() {
     };
     let whole = run(&[]);
     let [buyers, visitors] = served(&whole);
-    // Buyers cannot do much better: over half of the payments are late during the slow period, which is 15% of the run.
+    // Require only 89% good requests for buyers: over half of the payments are late during the slow period, which is
+    // 15% of the run.
     assert!(buyers > 89.0 && visitors > 99.9, "{buyers}, {visitors}");
     assert!(with(&layers[1..])[1] < 99.8, "without a bulkhead those wait who only look");
     assert!(with(&[layers[0], layers[2], layers[3]])[0] < buyers - 1.5, "without a breaker each tries the dead first");

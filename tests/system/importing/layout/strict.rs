@@ -67,7 +67,7 @@ fn a_missing_or_malformed_env_file_is_reported() {
 }
 
 #[test]
-fn a_skipped_file_that_can_shape_traffic_is_reported() {
+fn import_reports_a_skipped_file_that_could_affect_traffic() {
     for (file, text) in [
         ("broken.yaml", "apiVersion: v1\nkind: Service\nspec: [\n"),
         ("envoy.yaml", "static_resources:\n  listeners: []\n"),

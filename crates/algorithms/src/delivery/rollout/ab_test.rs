@@ -228,7 +228,8 @@ impl RollOut for Testing {
         let over = (promoted && view.stable.pods == 0) || (rolled_back && view.canary.pods == 0);
         Plan {
             stable: if promoted { 0 } else { view.replicas },
-            // The new version keeps its pods for as long as it may still receive requests.
+            // After a rollback, keep the new version's pods until its traffic weight reaches zero, because they may
+            // still receive requests.
             canary: match rolled_back {
                 true if view.weight > 0 => view.canary.spec,
                 true => 0,
@@ -336,7 +337,7 @@ impl Testing {
             let is_over = (sizes[0] + sizes[1]) as f64 >= 2.0 * self.needed;
             return is_over.then(|| self.seems_better());
         }
-        // Make no decision until the dependence between requests can be estimated.
+        // Make no decision until there are enough intervals to estimate how strongly request outcomes are correlated.
         let design_effect = dependence(&self.intervals)?;
         let mut difference = Difference::of_shares(control, variant);
         difference.error *= design_effect.sqrt();
@@ -399,7 +400,8 @@ fn dependence(intervals: &[[[u64; 2]; 2]]) -> Option<f64> {
         degrees_of_freedom += batch_totals.count() as f64 - 1.0;
     }
     let found = excess / degrees_of_freedom;
-    // Sampling noise alone moves the estimate around 1, so treat requests as independent unless it is clearly above 1.
+    // Treat requests as independent unless the estimated design effect is clearly above 1, because sampling noise alone
+    // moves it around 1.
     let is_significant = degrees_of_freedom > 0.0 && found > 1.0 + 1.5 * (2.0 / degrees_of_freedom).sqrt();
     Some(if is_significant { found } else { 1.0 })
 }

@@ -66,7 +66,7 @@ impl Groups {
         &self.cluster
     }
 
-    /// The groups whose pods fit on an empty new node.
+    /// Returns the groups of pending pods that would fit on an empty node built from `template`.
     pub(super) fn fitting(&self, template: &NodeSpec, filters: &mut FilterChain) -> Vec<PodGroup> {
         let mut cluster = self.cluster.clone();
         let node = cluster.add_node(&template.named("new"));

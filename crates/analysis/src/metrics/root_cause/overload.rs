@@ -15,7 +15,8 @@ use super::baseline::CHANGED;
 use super::chain::Chain;
 use super::{Analysis, is_overload, ranked};
 
-/// A service whose baseline utilisation is below this value does not become saturated by chance.
+/// If a service becomes saturated although its baseline utilisation was below this fraction, random variation is ruled
+/// out as the cause.
 const MOSTLY_IDLE: f64 = 0.6;
 
 /// One of the three quantities that determine a service's utilisation.
@@ -54,15 +55,16 @@ impl Analysis<'_> {
         {
             return;
         }
-        // Mark the root cause as uncertain in two cases. A short queue at a service with spare capacity is usually an
-        // effect. And if a mostly idle service became saturated, something changed that the analysis did not find.
+        // Mark the root cause as uncertain in two cases. If the service has spare capacity, its short queue is probably
+        // a symptom of another problem. If it was mostly idle before, the analysis has missed the change that saturated
+        // it.
         if self.has_headroom(id) || self.before(|steps| self.utilisation(id, steps)) < MOSTLY_IDLE {
             chain.root().is_certain = false;
         }
     }
 
-    /// The steps before `onset` in which a service already held more requests than usual. A short trigger can be over
-    /// before the service is saturated.
+    /// Returns the sampling intervals just before `onset` in which a service already held more requests than usual.
+    /// They matter because a brief trigger can end before the service saturates.
     fn build_up(&self, id: ServiceId, onset: usize) -> Option<Range<usize>> {
         let held = |steps: &Range<usize>| self.gauge(id, Gauge::Busy, steps) + self.gauge(id, Gauge::Waiting, steps);
         let usual = self.before(held);

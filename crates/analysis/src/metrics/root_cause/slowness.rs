@@ -16,7 +16,8 @@ use super::baseline::CHANGED;
 use super::chain::Chain;
 use super::{Analysis, Link, MENTIONED, ranked, versioned};
 
-/// A service is a suspect if its service time rose by at least the largest rise of any service divided by this number.
+/// A service is a candidate cause of a slowdown if its rise in service time is within this factor of the largest rise
+/// of any service.
 const RISE_RATIO_MAX: f64 = 2.0;
 
 impl Analysis<'_> {
@@ -76,7 +77,8 @@ impl Analysis<'_> {
         Some((id, Cause { is_certain: false, ..self.finding("slower", at, claim, evidence) }))
     }
 
-    /// The version of a service that serves requests in the period, but served none for most of the baseline.
+    /// Finds a version of the service that serves requests during the analysed period, but served none for most of the
+    /// baseline period.
     pub(super) fn new_version(&self, id: ServiceId) -> Option<ReplicaSetId> {
         let served_until = |set: ReplicaSetId, step: usize| {
             let counts = self.measure.releases.versions.get(&set.0).map_or(&[][..], Vec::as_slice);

@@ -28,7 +28,8 @@ enum Place {
     Inside(&'static str),
 }
 
-/// The declaration of the component `part`, and where it is used.
+/// Returns the RON declaration for a component of the given type, and where the test scenario uses it. The scenario
+/// names it `part`.
 fn fixture(component: &str) -> (&'static str, Place) {
     let plain = Place::Inside(r#"Use(of: "part")"#);
     let around_work = Place::Inside(r#"Use(of: "part", steps: [Work("20ms")])"#);
@@ -50,7 +51,7 @@ fn fixture(component: &str) -> (&'static str, Place) {
     }
 }
 
-/// A call policy as written in a file. Those without required settings use their defaults.
+/// Returns the RON text of the call policy `name`. Policies without required settings use their defaults.
 fn policy(name: &str) -> String {
     let settings = match name {
         "Timeout" | "Deadline" => r#""60ms""#,
@@ -64,7 +65,8 @@ fn policy(name: &str) -> String {
     format!("{name}({settings})")
 }
 
-/// A caller and a balanced service. With `has_data`, a database also decides which of its replicas may respond.
+/// Builds a scenario in which one service calls a load-balanced service. With `has_data`, the callee hosts a database,
+/// which restricts the replicas that may respond.
 fn scenario(component: &str, balancer: &str, policy: &str, has_data: bool) -> String {
     let (part, place) = fixture(component);
     let call = format!(r#"Call(to: "back/get", policies: [{policy}])"#);
@@ -85,7 +87,7 @@ fn scenario(component: &str, balancer: &str, policy: &str, has_data: bool) -> St
         "Script" => script,
         _ => "",
     };
-    // The replicas of a database hold its data, so the caller is scaled instead.
+    // Autoscale the callee, unless its replicas hold a database's data. In that case, autoscale the caller instead.
     let scaled =
         r#"autoscaler: Scheduled(min: 3, max: 5, period: "1s", windows: [(from: "8s", until: "16s", replicas: 5)]),"#;
     let (front_scaling, back_scaling) = if has_data || component == "Database" { (scaled, "") } else { ("", scaled) };
@@ -142,7 +144,8 @@ fn assert_all_run(strategies: &[(&str, String)]) {
             for &has_data in variants {
                 let text = scenario(component, balancer, policy, has_data);
                 if *balancer == "Tiers" && (has_data || component == "Database") {
-                    // The only combination that is not supported must be refused with a diagnostic.
+                    // A tiered balancer is not supported in this combination, so expect a validation error instead of
+                    // running the scenario.
                     let error = gameday_analysis::parse(&Source::new("pair.ron", &text), Path::new("")).unwrap_err();
                     assert!(error.render(false).contains("cannot use a tiered balancer"));
                 } else if catch_unwind(AssertUnwindSafe(|| run_checked(&text))).is_err() {
@@ -175,7 +178,8 @@ fn a_pool_in_front_of_a_replicated_database_works_with_stateful_balancers() {
     }
 }
 
-/// While the provider is paused, retries fill its queue. Afterwards, each of them ends at once.
+/// Retries fill a paused service's queue. When the service resumes, every queued request completes instantly, which
+/// must not cause deep recursion.
 #[test]
 fn a_long_queue_of_instant_requests_does_not_overflow_the_stack() {
     let ledgers = r#"Use(of: "keys", steps: [Use(of: "money", steps: [Sleep("200ms")])])"#;

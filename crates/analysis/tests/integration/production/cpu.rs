@@ -14,7 +14,7 @@ fn assert_near(found: f64, expected: f64, tolerance: f64) {
     assert!((found / expected - 1.0).abs() <= tolerance, "expected {expected}, found {found}");
 }
 
-/// The kinds and places of the causal chain of the worst incident.
+/// Formats the causal chain of the worst incident, with each cause as "KIND at SERVICE".
 fn chain(results: &Results) -> String {
     let causes = results.troubles.first().expect("there is an incident").why.chain.iter();
     causes.map(|cause| format!("{} at {}", cause.kind, cause.at)).collect::<Vec<_>>().join(" < ")
@@ -32,7 +32,8 @@ fn a_limit_does_not_slow_down_a_pod_that_stays_within_its_quota() {
 
 #[test]
 fn work_beyond_the_quota_waits_for_the_next_periods() {
-    // 50 ms of work needs three quotas of 20 ms. The latency depends on the phase of the period.
+    // 50 ms of work needs the 20 ms CPU quota of three CFS periods. The latency depends on when in a period the request
+    // arrives.
     let results = run("idle-limit", &[r#"services.proxy.endpoints.get=[Work("50ms")]"#, "workloads.users.rate=0.47/s"]);
     let [mean, p99] = ["latency.mean", "latency.p99"].map(|name| metric(&results, "workload", "users", name));
     assert!((160.0..180.0).contains(&mean) && (205.0..211.0).contains(&p99), "{mean}, {p99}");
@@ -75,18 +76,19 @@ fn a_cpu_bound_start_up_takes_longer_under_a_cpu_limit() {
         let results = run("idle-limit", &[&pod, crash, "services.proxy.discipline=Sharing(cores: 2)"]);
         results.troubles[0].failed as f64
     };
-    // One request arrives per second, and 10 CPU seconds take 50 s at 200m.
+    // A start-up of 10 CPU seconds takes 50 s under a 200m limit instead of 10 s. At one request per second, the longer
+    // downtime affects 40 more requests.
     assert_near(downtime("200m") - downtime("2"), 40.0, 0.03);
     assert_eq!(downtime("1100m"), downtime("2"));
 }
 
 #[test]
-fn warm_up_decays_after_each_start_but_spares_the_initial_pods() {
+fn warm_up_slowdown_fades_after_a_restart_and_does_not_affect_initial_pods() {
     let pod = r#"services.proxy.pod=(warm_up: (slowdown: 5, duration: "100s"))"#;
     let crash = r#"faults=[(what: Crash, target: (service: "proxy"), when: At("10s"))]"#;
     for cores in ["services.proxy.discipline=Fifo", "services.proxy.discipline=Sharing(cores: 2)"] {
         assert_near(metric(&run("idle-limit", &[pod, cores]), "workload", "users", "latency.p99"), 5.0, 0.01);
-        // Of 300 requests, 100 take 10 ms longer on average.
+        // Warm-up slows 100 of the 300 requests by 10 ms on average, which raises the mean latency by 10/3 ms.
         let results = run("idle-limit", &[pod, cores, crash]);
         assert_near(metric(&results, "workload", "users", "latency.mean"), 5.0 + 10.0 / 3.0, 0.03);
     }

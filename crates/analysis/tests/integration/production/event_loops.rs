@@ -36,7 +36,7 @@ fn the_latency_of_several_event_loops_matches_an_mmc_queue() {
     let results = run_loops(240, &[work, "services.proxy.cores=2"]);
     // Erlang C for two servers at ρ = 0.6: 45% of requests wait, for an exponential time with a mean of 6.25 ms.
     assert_near(&results, MEAN, 5.0 + 0.45 * 6.25, 0.03);
-    // The tail is 2.25 exp(-t / 6.25) - 1.25 exp(-t / 5), which is 1% at t = 32.8 ms.
+    // The probability that latency exceeds t ms is 2.25 exp(-t / 6.25) - 1.25 exp(-t / 5), so the p99 is 32.8 ms.
     assert_near(&results, ("workload", "users", "latency.p99"), 32.8, 0.04);
 }
 

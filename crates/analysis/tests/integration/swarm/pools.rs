@@ -15,7 +15,8 @@ const POOLS: &[&str] = &[
 const FAULTS: &[&str] =
     &["Crash", "DeletePods", r#"LoseNodes, lasts: "40s""#, r#"Pause, lasts: "40s""#, r#"Partition, lasts: "40s""#];
 
-/// The extended scenario, or `None` if it has no database that a pool can connect to.
+/// Adds a connection pool, a cache and a primary failure to the generated scenario `text`. Returns `None` if it has no
+/// database that a pool can connect to.
 pub(super) fn extend(seed: u64, text: &str) -> Option<String> {
     let mut rng = RequestRng::new(seed).branch(2);
     let load = |source: &Source| gameday_analysis::parse(&Source::new("swarm", source.text()), Path::new(".")).ok();

@@ -1,4 +1,5 @@
-//! Orders the candidates, so that a small budget is spent on those most likely to help.
+//! Orders the candidate changes of `gameday advise`, so that a small simulation budget is spent on those most likely to
+//! help.
 //!
 //! The user's own candidates come first. Then come the changes at the root cause, the limits along the causal chain,
 //! the limits that the baseline reached elsewhere, and the other changes along the chain. The rest are unrelated to the
@@ -21,7 +22,8 @@ use crate::study::Level;
 
 /// The number of incidents whose causal chains are followed.
 const INCIDENTS: usize = 3;
-/// From this utilisation, in percent over the whole run, a service was probably saturated for some time.
+/// A service whose utilisation over the whole run is at least this percentage was probably saturated for part of the
+/// run.
 const BUSY: f64 = 60.0;
 
 /// The indices of the candidates in the order of testing.
@@ -54,7 +56,8 @@ pub(super) fn by_cause(offers: &[Offer], configs: &ConfigurationSet, baseline: &
     let shares: BTreeSet<Vec<String>> = scenario.cpu_share_changes().chunks(1).map(overrides).collect();
     let mut causes = baseline.troubles.iter().flat_map(|incident| &incident.why.chain);
     let is_starved = causes.any(|cause| cause.kind == "node cpu");
-    // Traffic cannot be changed, so the first part that it overloads counts as the root too.
+    // No candidate changes the traffic. If the causal chain starts at a workload, also treat the first service or
+    // component on it as a root cause.
     let root = chain.iter().position(|name| !scenario.workloads.contains_key(name)).unwrap_or(0);
     let priority = |offer: &Offer| {
         let Level { label, settings } = &offer.change;
@@ -65,7 +68,7 @@ pub(super) fn by_cause(offers: &[Offer], configs: &ConfigurationSet, baseline: &
         let is_limit =
             is_share || limits.contains(settings) || part.is_some_and(|name| scenario.components.contains_key(name));
         let priority = match (place, part) {
-            // The user's own changes are labelled with their override.
+            // Recognise a user-supplied change by its label, which is the text of its override.
             _ if settings.contains(label) => Priority::Own,
             _ if is_share && !is_starved => Priority::Unrelated,
             (Some(place), _) if place <= root => Priority::AtRoot,
@@ -89,7 +92,8 @@ pub(super) fn by_cause(offers: &[Offer], configs: &ConfigurationSet, baseline: &
     Ordered { unrelated: related.split_off(count), related, by_suspicion }
 }
 
-/// The parts on the causal chains of the worst incidents, root first. Each is followed by its close neighbours.
+/// Lists the services, components and workloads on the causal chains of the worst incidents, root cause first. Each is
+/// followed by its directly linked components or services.
 fn involved(scenario: &Scenario, baseline: &Results) -> Vec<String> {
     let layout = Layout::of(scenario);
     let mut chain: Vec<String> = Vec::new();
@@ -107,7 +111,8 @@ fn involved(scenario: &Scenario, baseline: &Results) -> Vec<String> {
     chain
 }
 
-/// The components that a service uses or is reached through, or the services that a component leads to or is used by.
+/// For a service, returns the components that it uses or that call it. For a component, returns the services that it
+/// calls, connects to or is used by.
 fn neighbours<'a>(scenario: &'a Scenario, name: &str) -> Vec<&'a str> {
     let mut links: Vec<(&str, &str)> = Vec::new();
     for (component, settings) in &scenario.components {
@@ -167,7 +172,8 @@ fn parts_by_path(scenario: &Scenario) -> BTreeMap<String, &str> {
     parts
 }
 
-/// The innermost of `parts` that the override `set` changes.
+/// Returns the name of the service, component or workload that the override `set` changes, by the longest matching path
+/// in `parts`.
 fn part_of<'a>(set: &str, parts: &BTreeMap<String, &'a str>) -> Option<&'a str> {
     set.rmatch_indices(['.', '[', '=']).find_map(|(end, _)| parts.get(&set[..end])).copied()
 }

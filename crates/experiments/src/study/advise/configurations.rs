@@ -1,4 +1,4 @@
-//! The configurations that have been loaded so far, and what the ranking needs to know about each.
+//! Holds the candidate configurations that `gameday advise` has loaded, with the details needed to rank them.
 
 use std::sync::Arc;
 
@@ -17,7 +17,7 @@ use crate::study::{Configurations, Fingerprint, Level, Plan, PlannedPoint, Study
 pub(super) struct ConfigurationSet {
     pub(super) plan: Plan,
     pub(super) configurations: Configurations,
-    /// How each point differs from the baseline.
+    /// How each configuration in `plan` differs from the baseline.
     pub(super) differences: Vec<Differences>,
     pub(super) baseline: Arc<Loaded>,
     /// The template that changes are applied to, or the errors from reading it.
@@ -59,7 +59,7 @@ impl ConfigurationSet {
         }
     }
 
-    /// The scenario without a change.
+    /// The baseline scenario, with no candidate change applied.
     pub(super) fn base(&self) -> &Scenario {
         &self.baseline.scenario
     }
@@ -78,7 +78,7 @@ impl ConfigurationSet {
         })
     }
 
-    /// Adds a configuration unless it is already there. Returns its point, and whether it is new.
+    /// Adds a configuration unless the set already has it. Returns its index in the plan, and whether it was added.
     pub(super) fn add(
         &mut self,
         Applied { change, template, loaded, fingerprint, differences }: Applied,
@@ -107,7 +107,7 @@ pub(super) struct Differences {
     pub(super) new_strategies: Vec<bool>,
     /// The first service with a memory leak whose memory limit this configuration raises.
     pub(super) postponed_leak: Option<String>,
-    /// The number of ledgers with idempotency keys.
+    /// The number of `Ledger` components that deduplicate operations by idempotency key.
     pub(super) idempotent: usize,
     /// The services whose replicas may use more CPU.
     pub(super) more_cores: Vec<String>,
@@ -121,7 +121,8 @@ pub(super) struct Differences {
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Size {
     Fixed(u32),
-    /// The service is autoscaled, so its size is measured. Holds its index in the baseline, if it exists there.
+    /// The service is autoscaled, so its replica count must be read from the results. Holds the service's index in the
+    /// baseline scenario, if it exists there.
     Scaled(Option<u32>),
 }
 

@@ -7,11 +7,12 @@ use super::configurations::ConfigurationSet;
 use crate::study::tune::Race;
 use crate::study::{Level, Sample, Work};
 
-/// Configurations and their samples.
+/// Runs candidate configurations, and holds the metric values of each replication.
 pub(super) struct Runner<'a> {
     pub(super) configs: ConfigurationSet,
     pub(super) samples: Vec<Vec<Sample>>,
-    /// The store, the progress receiver and the stop flag. Its plan and scenarios are not used.
+    /// Supplies the result store, the progress receiver and the stop flag. The plan and scenarios in `work` are
+    /// ignored.
     work: &'a Work<'a>,
 }
 
@@ -37,7 +38,8 @@ impl<'a> Runner<'a> {
         result
     }
 
-    /// Adds a change as [`ConfigurationSet::add`] does. `None` if it is invalid, or if the work was stopped.
+    /// Applies `change` to the baseline and adds the resulting configuration. Returns its index and whether it is new,
+    /// or `None` if the change is invalid or the study was interrupted.
     pub(super) fn add(&mut self, change: Level) -> Option<(usize, bool)> {
         let applied = (!self.is_stopped()).then(|| self.configs.apply(change))?.ok()?;
         Some(self.grow(|configs, _| configs.add(applied)))
@@ -56,7 +58,7 @@ impl<'a> Runner<'a> {
         result
     }
 
-    /// Runs each of `points` up to `replications`. Returns false if it was stopped.
+    /// Runs each configuration in `points` until it has `replications` results. Returns false if interrupted.
     pub(super) fn extend(&mut self, points: &[usize], replications: u32) -> io::Result<bool> {
         self.race(|race| race.extend(points, replications))
     }
@@ -70,12 +72,13 @@ impl<'a> Runner<'a> {
         self.samples.iter().map(|samples| samples.len() as u64).sum()
     }
 
-    /// The value of a metric in each replication of `point`.
+    /// Returns a metric's value in each replication of the configuration with index `point`.
     pub(super) fn values(&self, point: usize, metric: usize) -> Vec<f64> {
         self.samples[point].iter().map(|sample| sample.values[metric]).collect()
     }
 
-    /// The values of a metric in the baseline and at `point`, in the replications that both have had.
+    /// Returns a metric's values for the baseline and for configuration `point`, limited to the replications that both
+    /// have run.
     pub(super) fn paired(&self, point: usize, metric: usize) -> (Vec<f64>, Vec<f64>) {
         self.values(0, metric).into_iter().zip(self.values(point, metric)).unzip()
     }

@@ -137,7 +137,8 @@ impl Settings<'_> {
         Balancing { algorithm, ..Balancing::default() }
     }
 
-    /// Adds `backend` to `rule` with the canary weight. It inherits all settings except load balancing.
+    /// Adds the canary `backend` to `rule` with its canary weight. The canary inherits the rule's settings, except for
+    /// load balancing.
     pub(super) fn add_canary(&self, rule: &mut RouteRule, mut backend: Backend) {
         let (weight, total) = (self.number_or("canary-weight", 0), self.number_or("canary-weight-total", 100));
         let sum = total.value.max(100);

@@ -1,4 +1,5 @@
-//! The connections that the inferred calls and the entry points need, for comparison with policies.
+//! Lists the network connections that inferred calls and entry points need, so that they can be checked against
+//! policies.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -15,7 +16,7 @@ pub(super) enum Client<'a> {
     Gateway(&'a str),
     /// The clients of this LoadBalancer or NodePort.
     Outside(&'a Service),
-    /// Callers that are not in the files.
+    /// Callers that the imported manifests do not define.
     Unknown,
 }
 
@@ -28,11 +29,11 @@ pub(super) struct Connection<'a> {
     pub(super) client: Client<'a>,
     /// The name of the callee in the scenario.
     pub(super) callee: &'a str,
-    /// `None` if the callee is not in the files.
+    /// The workload that accepts the connection, or `None` if the imported manifests do not define the callee.
     pub(super) server: Option<&'a Workload>,
     /// The candidate server ports, at least one of which must be reachable. Empty if unknown.
     pub(super) ports: Vec<u16>,
-    /// The position of the address from which a call is inferred.
+    /// The source location of the address from which the call was inferred.
     pub(super) address: Option<&'a Location>,
     /// Whether all the caller's addresses for the callee [are guesses](UsedAddress::is_guess).
     pub(super) is_guess: bool,

@@ -17,11 +17,11 @@ pub(super) const TARGET_SHARE: f64 = 0.5;
 /// The limits that apply to a call or a workload.
 #[derive(Clone, Copy, Debug, Default)]
 pub(in crate::scenario) struct LoadLimits {
-    /// The rate that must not be reached.
+    /// The request rate that the guessed traffic must stay below.
     pub(in crate::scenario) rate_per_second: Option<f64>,
     /// Whether the rate limit rejects requests that arrive close together.
     pub(in crate::scenario) needs_even_arrivals: bool,
-    /// The requests in progress above which further ones may be rejected.
+    /// The number of concurrent requests above which further requests may be rejected.
     pub(in crate::scenario) concurrency: Option<f64>,
     pub(in crate::scenario) timeout_seconds: Option<f64>,
     /// The delay that fault injection adds to each call, in seconds.
@@ -52,7 +52,7 @@ impl LoadLimits {
         }
     }
 
-    /// The mean number of in-flight requests at which almost none is rejected.
+    /// Returns the highest mean number of in-flight requests at which the concurrency limit rejects almost no requests.
     pub(super) fn safe_concurrency(&self) -> f64 {
         self.concurrency.map_or(f64::INFINITY, |limit| limit * safe_share((limit as u32).saturating_sub(1)))
     }
@@ -122,7 +122,7 @@ fn scaling_point(system: &System, workload: &Workload, measure: Measure) -> Opti
     metrics.filter_map(point).reduce(f64::min)
 }
 
-/// The rate at which a proxy sidecar uses up its CPU limit.
+/// Returns the request rate limit at which the workload's proxy sidecars would use up their CPU limit.
 fn sidecar_limits(workload: &Workload, replicas: f64) -> LoadLimits {
     let proxies = workload.members.iter().filter(|member| member.is_proxy());
     let millis = proxies.filter_map(|member| member.container.effective_limits().cpu_millis).reduce(f64::min);
@@ -132,7 +132,8 @@ fn sidecar_limits(workload: &Workload, replicas: f64) -> LoadLimits {
     }
 }
 
-/// The tightest limits of the locations of a proxy. A limit that locations share is divided among them.
+/// Returns the tightest load limits across a proxy's routes (nginx locations). A limit that several routes share is
+/// divided among them.
 fn proxy_limits(system: &System, workload: &Workload) -> LoadLimits {
     let Some(proxy) = system.proxies.get(&workload.name) else { return LoadLimits::default() };
     let timeouts = proxy.forwards().map(|forward| forward.timeout_seconds.value);

@@ -28,7 +28,7 @@ const RATE_PER_SECOND_MIN: f64 = 1e-3;
 /// A guessed SLO threshold is at least this multiple of the estimated latency.
 const SLO_LATENCY_FACTOR: f64 = 2.0;
 
-/// The calls of a workload, or the requests of a stream, that go to one host.
+/// An edge of the call graph: the calls from one workload or client traffic stream to one host.
 pub(super) struct Path {
     /// (Calls per request, workload index) for each workload behind the host.
     pub(super) callees: Vec<(f64, usize)>,
@@ -57,12 +57,12 @@ struct Node {
     paths: Vec<Path>,
     /// The indices of the stores from which the workload consumes messages.
     queues: Vec<usize>,
-    /// Whether the workload forwards each request along just one of its paths.
+    /// Whether the workload forwards each request to just one of the hosts that it calls.
     is_router: bool,
     capacity: Capacity,
     work_seconds: f64,
     is_work_fixed: bool,
-    /// The part of the workload's latency that cannot be reduced to fit a limit.
+    /// The fixed part of the workload's latency, which stays the same when guessed service times are reduced.
     fixed_seconds: f64,
     load: f64,
     latency_seconds: f64,
@@ -147,7 +147,7 @@ impl<'a> Model<'a> {
         }
     }
 
-    /// The time that the calls of a path take, at worst, without injected delays.
+    /// Estimates the latency in seconds of a call along `path`, using its slowest callee and ignoring injected delays.
     fn seconds(&self, path: &Path) -> f64 {
         let slowest = path.callees.iter().map(|(_, to)| self.nodes[*to].latency_seconds).fold(0.0, f64::max);
         if path.is_external { self.external_seconds } else { slowest }

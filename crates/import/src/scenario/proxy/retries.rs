@@ -37,8 +37,8 @@ impl Retries {
         let is_idempotent_only = forward.is_idempotent_only;
         let mut retries = Retries { attempts, on, origins, same_server_seconds, is_idempotent_only };
         retries.origins.extend(forward.retry_seconds.iter().map(|limit| limit.origin.clone()));
-        // Convert the total retry time limit to a number of attempts that can time out. Other failures take almost no
-        // time.
+        // Convert the total retry time limit to a maximum number of attempts. Count only attempts that time out,
+        // because other failures take almost no time.
         let limit = forward.retry_seconds.as_ref().map(|limit| limit.value).filter(|limit| *limit > 0.0);
         if let Some(limit) = limit.filter(|_| retries.on.contains(&Failure::Timeout)) {
             let timeouts = (limit / forward.timeout_seconds.value.max(TIMEOUT_SECONDS_MIN)).ceil() as u32;

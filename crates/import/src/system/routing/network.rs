@@ -1,4 +1,4 @@
-//! What routes the requests of a cluster: its gateways, its mesh, and the ways in which its Services are reached.
+//! A cluster's routing configuration: its gateways, its service mesh, and how each Service is reached.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::OnceLock;
@@ -17,7 +17,7 @@ pub(crate) struct Network {
     pub(crate) mesh_routes: ByHost<RouteTable>,
     pub(crate) destination_rules: ByHost<DestinationRule>,
     pub(crate) mesh_config: MeshConfig,
-    /// Whether the files configure Istio, so that pods of unknown membership are taken to be in its mesh.
+    /// Whether the manifests configure Istio. If so, a pod is assumed to be in the mesh when the manifests do not say.
     pub(crate) has_istio: bool,
     /// Whether a DestinationRule balances by a hash.
     pub(crate) has_hashing: bool,
@@ -76,7 +76,8 @@ pub(crate) enum Protocol {
     Http,
     Http2,
     Grpc,
-    /// A protocol in which a proxy sees no requests, such as TLS or that of a database.
+    /// A protocol that a proxy forwards as plain bytes without seeing individual requests, such as TLS or a database
+    /// protocol.
     Opaque,
 }
 
@@ -85,7 +86,7 @@ impl Protocol {
     pub(crate) fn named(name: &str) -> Option<Protocol> {
         let name = name.rsplit('/').next().unwrap_or_default().to_ascii_lowercase();
         Some(match name.split('-').next()? {
-            // gRPC-Web also works over HTTP/1.1.
+            // Treat gRPC-Web as plain HTTP, because it also works over HTTP/1.1.
             "grpc" if name.starts_with("grpc-web") => Protocol::Http,
             "grpc" | "grpcs" => Protocol::Grpc,
             "http2" | "h2c" | "h2" => Protocol::Http2,

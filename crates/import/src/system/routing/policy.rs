@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 
 use crate::origin::{Origin, Sourced};
 
-/// The settings of a proxy for one group of pods. A more specific policy replaces whole blocks.
+/// A proxy's traffic settings for one group of pods. A more specific policy replaces each field as a whole, without
+/// merging nested settings.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct TrafficPolicy {
     pub(crate) balancing: Option<Balancing>,
@@ -35,7 +36,7 @@ pub(crate) enum Algorithm {
     /// The least loaded of all pods.
     LeastOutstanding,
     PeakEwma,
-    /// nginx's hash ring, which also stands for sticky sessions.
+    /// nginx's consistent hashing. The importer also uses it to model sticky sessions.
     Hash,
     RingHash,
     Maglev,

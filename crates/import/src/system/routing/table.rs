@@ -19,7 +19,8 @@ pub(crate) enum Router {
     Istio,
 }
 
-/// The rules of one object for one kind of caller. The first rule that matches a request applies.
+/// The routing rules that one Kubernetes object defines for one kind of caller. The first rule that matches a request
+/// applies.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct RouteTable {
     /// The kind and name of the Kubernetes object that defines these rules.
@@ -38,7 +39,7 @@ pub(crate) struct RouteRule {
     /// Whether the rule routes TCP or TLS connections instead of HTTP requests.
     pub(crate) is_opaque: bool,
     pub(crate) backends: Vec<Backend>,
-    /// The status with which the proxy responds by itself.
+    /// The HTTP status of a direct response, which the proxy sends without calling a backend.
     pub(crate) response: Option<Sourced<u16>>,
     /// The timeout for all attempts together, in seconds.
     pub(crate) timeout: Option<Sourced<f64>>,
@@ -62,7 +63,7 @@ pub(crate) struct RouteRule {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct RequestMatch {
     pub(crate) path: PathMatch,
-    /// The host, method and scheme, as far as they are given.
+    /// The host, method and scheme that a request must have. Any that the match does not specify are omitted.
     pub(crate) scope: Vec<String>,
     /// Whether the match also requires a header or a query parameter.
     pub(crate) needs_header: bool,
@@ -99,7 +100,7 @@ pub(crate) struct Backend {
     pub(crate) is_http: bool,
     /// Why the proxy rejects the reference, if it does.
     pub(crate) rejection: Option<&'static str>,
-    /// The status of the response if the reference cannot be resolved.
+    /// The HTTP status that the proxy returns if this backend reference cannot be resolved.
     pub(crate) missing_status: u16,
     /// The traffic policy for routers other than Istio. Istio uses DestinationRules instead.
     pub(crate) policy: TrafficPolicy,
@@ -107,7 +108,7 @@ pub(crate) struct Backend {
 
 #[derive(Clone, Debug)]
 pub(crate) struct RetryPolicy {
-    /// Attempts after the first.
+    /// The maximum number of retries, not counting the first attempt.
     pub(crate) retries: Sourced<u32>,
     pub(crate) on: Vec<Sourced<RetryOn>>,
     /// The first backoff, in seconds.
@@ -115,13 +116,14 @@ pub(crate) struct RetryPolicy {
     /// The longest backoff in seconds; by default ten times the first, as in Envoy.
     pub(crate) backoff_max: Option<Sourced<f64>>,
     pub(crate) has_jitter: bool,
-    /// Whether a retry avoids the pods that were tried.
+    /// Whether a retry avoids the pods that earlier attempts of the request went to.
     pub(crate) avoids_tried: Sourced<bool>,
     /// Whether a request that is not idempotent is no longer retried once it is sent, as in nginx.
     pub(crate) is_idempotent_only: bool,
 }
 
-/// A kind of failure that is retried. All but `Grpc` have the names of the scenario's error classes.
+/// A kind of failure that is retried. Each variant except `Grpc` is named after the matching error class of the
+/// scenario language.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum RetryOn {
     ConnectFailure,
@@ -216,7 +218,7 @@ impl PathMatch {
 }
 
 impl RequestMatch {
-    /// Whether every request that meets `other` meets this one too, given a caller to which both apply.
+    /// Whether this match accepts every request that `other` accepts, assuming that both apply to the caller.
     pub(crate) fn covers(&self, other: &RequestMatch) -> bool {
         !self.needs_header
             && self.path.covers(&other.path)

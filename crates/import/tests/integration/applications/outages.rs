@@ -1,11 +1,12 @@
-//! The outage of a store harms its callers, is named as the root cause, and ends when the store is back.
+//! Tests that an imported data store's outage causes an incident for its callers, that the store is diagnosed as the
+//! root cause, and that the incident ends when the store recovers.
 
 use sim_core::results::{DegradedPeriod, Results};
 
 use super::{compose, deployment, failed, failed_checks, fault, metric};
 use crate::support::{Imported, import};
 
-/// A store's replicas and container, and the variables of its callers.
+/// A data store under test: its replica count, its container's YAML, and the environment variables of its callers.
 type Store = (u32, &'static str, &'static str);
 
 const POSTGRES: Store = (1, "image: postgres", "{name: DB_URL, value: 'postgres://store/shop'}");
@@ -101,7 +102,7 @@ fn kafka_fails_and_recovers() {
 }
 
 #[test]
-fn callers_find_the_replacement_of_a_pod_whose_node_never_returns() {
+fn callers_reconnect_to_the_replacement_pod_after_a_permanent_node_loss() {
     for store in [POSTGRES, HIKARI, REDIS, RABBITMQ] {
         let results = system(store, "Deployment").run(&["duration=10min", &fault("LoseNodes", "store")]);
         assert_eq!(flaws(&results, 520.0), [""; 0], "{store:?}");

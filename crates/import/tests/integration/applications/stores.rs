@@ -3,7 +3,7 @@
 use super::{components, compose, crash, deployment, failed, metric, shown, total};
 use crate::support::{Imported, import};
 
-/// A server with the variables `environment`, beside other services.
+/// Imports a Compose file with a web server that has the variables `environment`, plus the services in `others`.
 fn web_with(environment: &str, others: &[&str]) -> Imported {
     let web = format!("web: {{image: example/web, ports: ['80:80'], environment: {{{environment}}}}}");
     compose(&[&[web.as_str()], others].concat())
@@ -253,7 +253,7 @@ fn queries_fail_while_the_database_restarts_unless_the_pool_is_hikari() {
 }
 
 #[test]
-fn minio_has_the_quorums_of_its_default_parity() {
+fn imported_minio_quorums_follow_from_its_default_parity() {
     let minio = |replicas: u32| {
         let service = format!("files: {{image: minio/minio, deploy: {{replicas: {replicas}}}}}");
         web_with("S3_URL: 'http://files:9000'", &[&service]).text.split_whitespace().collect::<Vec<_>>().join(" ")

@@ -36,7 +36,7 @@ fn written_scenarios_round_trip_and_mark_defaults() {
 
 #[test]
 fn many_shorthands_are_expanded_in_few_passes() {
-    // Repairing these 20,000 shorthands one at a time would take hours.
+    // Use so many shorthands that expanding one per parsing pass would take hours.
     let steps = "Work(\"5ms\"), ".repeat(20_000);
     let text = GOOD.replace("Work(\"5ms\"), ", &steps);
     let scenario: Scenario = deserialize(&Source::new("large.ron", text)).unwrap();

@@ -82,7 +82,8 @@ pub(super) fn apply(counted: &[Counted], traced: &Traced<'_>, base: &Base<'_>, m
     }
 }
 
-/// Uses the counts as the reference measurements of a traced endpoint, because logs and metrics are not sampled.
+/// Updates a traced endpoint's measurements from `counted`. Logs and metrics take precedence because, unlike traces,
+/// they are not sampled.
 fn add_to_traced(endpoint: &mut Endpoint, counted: Observed, traced: &Traced<'_>, index: usize) {
     let own = &mut endpoint.observed;
     (own.rate, own.failed) = (counted.rate.or(own.rate), counted.failed.or(own.failed));

@@ -14,7 +14,8 @@ use crate::matcher::{Comparison, Matcher, re2};
 /// The maximum number of subexpressions. It prevents stack overflow, and is far above any hand-written query.
 const PARTS_MAX: usize = 200;
 
-/// Parses any valid expression. The query records the first part of it that cannot be evaluated here.
+/// Parses any valid PromQL expression. If it uses features that gameday cannot evaluate, the returned query records the
+/// first of them.
 pub(super) fn parse(text: &str) -> Result<Query, ParseError> {
     let mut parser = Parser { tokens: lex::tokens(text)?, next: 0, parts: 0, unsupported: None };
     if let [(at, Token::Text(_)), _] = parser.tokens[..] {

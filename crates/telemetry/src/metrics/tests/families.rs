@@ -89,7 +89,7 @@ const KNOWN: &str = "
     result success error ms Server";
 
 #[test]
-fn known_families_give_rate_failures_and_latency() {
+fn well_known_metrics_yield_request_rate_failures_and_latency() {
     for case in KNOWN.split("\n\n") {
         let words: Vec<&str> = case.split_whitespace().collect();
         let [count, duration, labels, status, success, failure, unit, vantage] = words[..] else { panic!("{case}") };
@@ -191,7 +191,7 @@ fn the_prometheus_operator_endpoint_label_is_not_read_as_a_route() {
 }
 
 #[test]
-fn a_grpc_service_is_not_measured_by_its_few_http_requests() {
+fn grpc_metrics_are_preferred_for_a_service_with_few_http_requests() {
     let row = only(&read(&[
         counter("http_requests_total{job='shop',code='200',handler='/admin'}", 0.1),
         counter("grpc_server_handled_total{job='shop',grpc_code='OK',grpc_service='a.Shop',grpc_method='Buy'}", 100.0),

@@ -46,8 +46,8 @@ pub(in crate::metrics) fn rollouts(layout: &Layout<'_>, replication: &Replicatio
         let rollout = Rollout { layout, replication, release, service: layout.service(&settings.service) };
         let mut stalls = rollout.own_stalls();
         let mut waits = rollout.control_plane_waits();
-        // A rollout can miss its deadline while it waits for the control plane. The stall that began first is the
-        // incident.
+        // A rollout can miss its progress deadline while it waits for the control plane. When these two stalls overlap,
+        // report only the one that began first.
         let overlap = |own: &Stall, wait: &Stall| {
             wait.until.is_none_or(|until| own.from < until) && own.until.is_none_or(|until| wait.from < until)
         };
@@ -89,7 +89,7 @@ impl Rollout<'_> {
         Stall { release: self.release, obstacle, from, until }
     }
 
-    /// The time in seconds for which the rollout may show no progress.
+    /// How many seconds the rollout may go without progress before it counts as blocked.
     fn progress_timeout(&self) -> f64 {
         let settings = &self.layout.scenario.releases[usize::from(self.release.0)];
         UNRESOLVED + startup(&self.layout.scenario.services[&settings.service], settings.version.startup.as_ref())
@@ -122,7 +122,8 @@ impl Rollout<'_> {
         let mut found = Vec::new();
         for (index, &&(at, _, entry)) in log.iter().enumerate() {
             let until = log.get(index + 1).map(|(at, ..)| *at);
-            // A rollback waits for the pods of the old version, and a StatefulSet for those of any version.
+            // Consider only the pods that the rollout waits for: normally the new version's, in a rollback the old
+            // version's, and for a StatefulSet those of any version.
             let is_awaited = |(set, _): &(ReplicaSetId, Unready)| {
                 (of_service.stateful.is_some() || sets.contains(set) != (entry.phase == Phase::Aborting))
                     && layout.pods[usize::from(set.0)].service == service
@@ -189,8 +190,8 @@ impl Rollout<'_> {
         let cluster = &self.replication.measure.cluster;
         let reverts = cluster.reverted.iter().filter(|revert| revert.release == Some(self.release));
         let follows_rollback = |at: &Time| {
-            // Of the phase changes at the instant of the revert, keep only the rollback's, because the new rollout can
-            // start at that instant too.
+            // Find the release's phase just before the GitOps controller reverted it. Of the phase changes at that
+            // exact instant, keep only rollback phases, because the redeployment can start at the same instant.
             let until_then = self
                 .phases()
                 .take_while(|(time, ..)| time <= at)
@@ -210,7 +211,7 @@ impl Rollout<'_> {
     }
 }
 
-/// The last time from `from` to `to` at which `sets` had more ready pods than before.
+/// Returns the last time between `from` and `to` at which one of `sets` reached a new maximum of ready pods.
 fn last_progress(replication: &Replication, sets: &[ReplicaSetId], from: Time, to: Time) -> Time {
     let progress = |set: &ReplicaSetId| {
         let counts = replication.measure.releases.versions.get(&set.0)?.iter();

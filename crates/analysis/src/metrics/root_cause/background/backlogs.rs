@@ -20,9 +20,10 @@ use crate::metrics::root_cause::{Analysis, DOMINANT_SHARE, REPLICA_PRESENT, name
 pub(super) const WASTED: f64 = 0.2;
 /// Rebalances explain a backlog if this fraction of the partitions has no consumer.
 const STOPPED: f64 = 0.1;
-/// Consumers are slower if their service time is this many times what it was.
+/// Consumers count as having slowed down if their service time has risen by this factor over the baseline.
 const SLOWER: f64 = 1.25;
-/// Above this mean number of running replicas, a single active consumer leaves others idle.
+/// A consumer service counts as having several replicas if it runs more than this many on average. A single active
+/// consumer then leaves the others idle.
 const SEVERAL_REPLICAS: f64 = 1.5;
 /// A prefetch or partition limit is the bottleneck once consumers use this fraction of it.
 const LIMIT_REACHED: f64 = 0.8;
@@ -45,7 +46,7 @@ impl<'a> Analysis<'a> {
         self.sites(&|caller, _| caller == Caller::Component(id))
     }
 
-    /// The number of messages that a component delivered again during the incident, and that of all its deliveries.
+    /// Returns a component's number of redeliveries and its total number of deliveries during the incident.
     pub(super) fn redeliveries(&self, id: ComponentId) -> (f64, f64) {
         let counts = self.settings_of(id).1.harms().into_iter().find_map(|signal| match signal {
             HarmSignal::Rate { harm: Harm::Redelivery, events, total, .. } => {
@@ -85,8 +86,8 @@ impl<'a> Analysis<'a> {
         }
         let surge = rise("publish rate", "1/s", arrived).filter(|_| processed.1 >= processed.0);
         let mut fault = self.consumer_fault(id, service);
-        // Do not blame the backlog on itself: consumers that drain it can saturate a dependency, but that did not start
-        // it.
+        // Remove the backlog from its own causal chain. Consumers that drain a backlog can saturate a dependency, but
+        // that is an effect of the backlog and not its cause.
         let is_own = fault.1 == Some(Part::Service(service));
         if fault.0.chain.pop_if(|root| is_own && root.kind == "backlog").is_some() {
             let (source, root) =
@@ -126,8 +127,8 @@ impl<'a> Analysis<'a> {
         (waiting >= DOMINANT_SHARE * self.gauge(service, Gauge::Busy, &self.during)).then_some(id)
     }
 
-    /// Explains a backlog by a consumer group that waits for a terminated member before it rebalances, if that stopped
-    /// partitions.
+    /// Blames a backlog on a delayed rebalance, if partitions went unconsumed while the consumer group waited for a
+    /// terminated member's session to time out.
     fn rebalance_after_failure(&self, id: ComponentId, service: ServiceId) -> Option<Chain> {
         let (at, Component::Stream(stream)) = self.settings_of(id) else { return None };
         let recent = self.looking_back(stream.session_timeout.as_secs_f64());

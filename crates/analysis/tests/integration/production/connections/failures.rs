@@ -1,10 +1,10 @@
-//! Terminating, crashed and unreachable servers.
+//! Tests how client connections behave when a server terminates, crashes or becomes unreachable.
 
 use models::outcome::Outcome;
 
 use super::{ConnectionRun, assert_near, run};
 
-/// One client calls two replicas with a round-trip time of 10ms. The fault starts after 10s.
+/// Runs a scenario in which one client calls two replicas with a round-trip time of 10ms, and `fault` starts after 10s.
 fn disturbed(client: &str, policies: &str, fault: &str) -> ConnectionRun {
     run(&format!(
         r#"duration: "100s", network: (same_region: "5ms"),
@@ -115,7 +115,7 @@ fn grpc_backs_off_between_attempts_to_connect() {
 }
 
 #[test]
-fn the_connections_of_a_caller_end_with_its_process() {
+fn client_connections_close_when_the_client_process_exits() {
     let run = run(r#"duration: "60s",
         services: {
             "api": (workers: None, server: (max_streams: 1), endpoints: { "get": [Sleep("200ms")] }),

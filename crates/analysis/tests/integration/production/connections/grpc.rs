@@ -4,7 +4,7 @@ use models::outcome::Outcome;
 
 use super::{ConnectionRun, run};
 
-/// Clients call ten replicas, which suffer a fault from the start.
+/// Runs a scenario in which gRPC clients call ten replicas that are affected by `fault` from the start.
 fn outage(load: &str, client: &str, fault: &str) -> ConnectionRun {
     run(&format!(
         r#"duration: "400s",
@@ -31,14 +31,14 @@ fn calls_fail_at_once_after_the_first_attempt_to_connect_has_timed_out() {
 #[test]
 fn the_reconnect_backoff_keeps_growing_while_the_channel_has_no_calls() {
     let fault = r#"what: ExpiredCertificate(), lasts: "215s""#;
-    // Failures must outlast the fault. If the channel reconnected only for calls, its backoff would stay below the
-    // think time and they would not.
+    // Expect calls to keep failing well after the fault ends, which shows that the backoff grew while the channel was
+    // idle. If the channel reconnected only when called, its backoff would stay below the users' think time.
     let run = outage(r#"users: (count: 50, think: "30s")"#, "", fault);
     assert!((245.0..215.0 + 1.2 * 120.0).contains(&run.last_failure()), "{}", run.last_failure());
 }
 
 #[test]
-fn the_connections_of_a_pool_do_not_multiply_the_backoff() {
+fn multiple_connections_do_not_make_the_reconnect_backoff_grow_faster() {
     let client = "clients: 1, min_connections: 12, connect_timeout: \"5s\"";
     let run = outage(r#"rate: "5/s""#, client, r#"what: Partition, lasts: "8s""#);
     assert!(run.stats.connect_timeouts >= 12 && run.last_failure() < 12.0, "{}", run.last_failure());
@@ -63,7 +63,7 @@ fn a_refused_call_is_resent_only_once() {
 }
 
 #[test]
-fn a_server_that_exits_without_a_goaway_resets_the_calls_on_their_way() {
+fn server_exit_without_goaway_resets_calls_in_transit() {
     let run = |on_term: &str| {
         run(&format!(
             r#"duration: "12s", network: (same_region: "50ms"),

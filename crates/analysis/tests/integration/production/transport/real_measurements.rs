@@ -18,7 +18,8 @@ fn parse(text: &str) -> Loaded {
     loaded.unwrap_or_else(|problems| panic!("{}", problems.render(false)))
 }
 
-/// Each server's share of the requests, in percent, before and after the scale-out of `grpc_scale_out.py`.
+/// Simulates the experiment in `grpc_scale_out.py`, and returns each server's percentage of the requests before and
+/// after the scale-out.
 fn grpc_shares(server: &str) -> [[f64; 4]; 2] {
     let loaded = parse(&format!(
         r#"Scenario(name: "gRPC through a TCP proxy", duration: "44s",
