@@ -116,8 +116,8 @@ fn judge(session: &Session, file: &Path) -> Result<String, Diagnostics> {
 /// Saves a scenario under an unused name beside the `original`, so that its relative paths still work.
 fn save(text: &str, original: &Path) -> anyhow::Result<PathBuf> {
     if gameday_analysis::built_in::provides(&original.to_string_lossy()) {
-        // Extract only the built-in data files that do not exist locally, because the session used the local ones where
-        // they did.
+        // Extract only the built-in data files that have no local copy. If a local copy exists, the session used it, so
+        // it must be kept.
         let mut missing = data::built_in_files(text);
         missing.retain(|(name, _)| !original.with_file_name(name).exists());
         data::extract(&missing, original)?;

@@ -149,7 +149,8 @@ impl Progress for Timed<'_> {
     }
 }
 
-/// The failing schedules of earlier searches. All shards use those that were known when the first shard started.
+/// Loads the failing fault schedules that earlier searches stored. In a sharded search, every shard uses the list as it
+/// was when the first shard started.
 fn known(folder: &Folder, subject: &Subject, args: &SearchArgs) -> anyhow::Result<Vec<Vec<ScheduledFault>>> {
     let of = args.shard.as_ref().map(|_| json!([Fingerprint::of(&subject.given), args.expect, args.runs]));
     let plan = folder::plan(folder.place()).filter(|plan| Some(&plan["of"]) == of.as_ref()).unwrap_or_else(|| {

@@ -77,7 +77,8 @@ struct Named {
     name: String,
 }
 
-/// Compares each constant in the unit that the case names. Any text after the unit is a comment.
+/// Compares the expected constants in the case file with gameday's defaults, in the unit that each case specifies. Any
+/// text after the unit is a comment.
 pub(crate) fn constants(file: &str) -> Vec<Case> {
     let table = table();
     json::cases(file, |kind, input, expected| {

@@ -5,7 +5,7 @@
 
 use sim_core::rng::{hash_name, mix};
 
-/// Why a case outside the sample is skipped.
+/// The message shown for a slow test case that is skipped because this run's random subset does not include it.
 pub const REASON: &str = "not in the sample; GAMEDAY_FULL=all runs it";
 
 const SUITES: [&str; 4] = ["all", "conformance", "scenarios", "swarm"];

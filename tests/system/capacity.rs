@@ -101,7 +101,7 @@ fn a_growing_backlog_limits_capacity_even_if_checks_pass() {
 }
 
 #[test]
-fn a_saturated_dependency_is_the_bottleneck_and_its_caller_the_next() {
+fn capacity_reports_a_saturated_dependency_as_first_bottleneck_and_its_caller_as_second() {
     let scratch = Scratch::new("capacity-chain", "s.ron", CHAIN);
     let (_, found) = capacity(&scratch, "--reps 4");
     let [first, next] = &found["bottlenecks"].as_array().unwrap()[..] else { panic!("{found}") };
@@ -112,7 +112,7 @@ fn a_saturated_dependency_is_the_bottleneck_and_its_caller_the_next() {
 }
 
 #[test]
-fn a_small_pool_is_the_bottleneck_and_is_enlarged() {
+fn capacity_reports_a_small_pool_as_the_bottleneck_and_recommends_a_larger_pool() {
     let text = CHAIN
         .replace(r#"Call(to: "db")"#, r#"Use(of: "pool", steps: [Call(to: "db")])"#)
         .replace("replicas: 2, workers: 1", "replicas: 1, workers: 50")
@@ -133,14 +133,15 @@ fn retries_prevent_recovery_from_overload_even_below_the_capacity_limit() {
         &retried.replace("workers: 32", "workers: None").replace("15/s", "25/s"),
     );
     let (_, found) = capacity(&scratch, "--reps 4");
-    // In a retry storm each request makes three attempts, so it ends only below a third of the 50 req/s.
+    // In a retry storm each request makes three attempts, so the system recovers only when load falls below a third of
+    // its 50 req/s capacity.
     let recovery = &found["recovery"];
     assert!(recovery["is_metastable"] == true && (10.0..17.5).contains(&number(&recovery["max_rate"])), "{found}");
     assert!(scratch.expect(0, "capacity s.ron --reps 4").contains("does not recover"));
 }
 
 #[test]
-fn a_lost_pod_node_or_zone_lowers_the_limit() {
+fn losing_a_pod_node_or_zone_lowers_capacity() {
     let zoned =
         CHAIN.replace("replicas: 2", "replicas: 3").replace("services:", r#"regions: { "eu": (zones: 3) }, services:"#);
     let scratch = Scratch::new("capacity-survive", "s.ron", &zoned.replace("workers: 32", "workers: None"));

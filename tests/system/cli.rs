@@ -148,7 +148,8 @@ fn the_chaos_template_detects_and_recovers_from_a_lost_zone() {
     let faults = fs::read_to_string(scratch.0.join("results/chaos/faults.csv")).unwrap();
     let injections: Vec<Vec<&str>> = faults.lines().skip(1).map(|line| line.split(',').collect()).collect();
     let [zone, stock] = &injections[..] else { panic!("{faults}") };
-    // The start, end and number of targets: four of twelve nodes, then the three replicas of the other service.
+    // Check each fault's start, end and number of targets. The zone loss hits four of twelve nodes, and the second
+    // fault hits three replicas.
     assert_eq!((&zone[2..5], &stock[2..5]), (&["120", "240", "4"][..], &["360", "420", "3"][..]));
     let seconds = |cell: &str| cell.parse::<f64>().unwrap_or(f64::INFINITY);
     assert!(seconds(zone[6]) < 10.0 && seconds(zone[7]) < 30.0, "noticed, and over before its end: {faults}");
@@ -255,7 +256,7 @@ fn durability_of_replicas_and_backups_matches_theory() {
     let backups: serde_json::Value = serde_json::from_str(&backups).expect("one object");
     assert_eq!(backups["lost_seconds_worst"], 6.5 * 3600.0);
 
-    // Three copies lose data at a rate of 3 f^3 r^2, which is 3.1e-13 per year.
+    // With failure rate f and repair time r, three copies lose data at a rate of 3 f^3 r^2, which is 3.1e-13 per year.
     let eleven = "durability --failures 2%/year --repair 1h --nines 11";
     let met = scratch.expect(0, eleven);
     assert!(met.contains("1 in 3.2 trillion (12 nines)") && met.contains("met if failures are independent"), "{met}");
@@ -375,7 +376,8 @@ fn suggested_commands_repeat_the_overrides() {
         assert_eq!(scratch.read(&format!("first/{file}")), scratch.read(&format!("second/{file}")), "{advise}");
     }
 
-    // Without the overrides, `advise` would analyse a healthy system.
+    // Check that the suggested `advise` command finds the problem. Without the overrides, it would analyse a healthy
+    // system.
     let advice = paste(&scratch, &format!("{advise} --runs 40 --format json"));
     let data: serde_json::Value =
         serde_json::from_slice(&advice.stdout).unwrap_or_else(|_| panic!("{}", text(&advice.stderr)));

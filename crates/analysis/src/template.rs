@@ -9,8 +9,8 @@ use language::text::{Diagnostics, Source};
 use crate::cell::Fingerprint;
 use crate::{built_in, metrics};
 
-/// A parsed scenario. A variant gives the same result as [`load`](crate::load) with its overrides, but only the parts
-/// that they change are parsed again.
+/// A scenario that is parsed once, so that variants with different overrides load quickly. Each variant equals the
+/// result of [`load`](crate::load), but only the overridden parts are parsed again.
 ///
 /// ```
 /// let template = gameday_analysis::Template::read("hello", &[]).unwrap();
@@ -61,7 +61,7 @@ impl Template {
         self.0.load(overrides, |loaded| metrics::expectations(&loaded.scenario, &loaded.inputs))
     }
 
-    /// Builds a variant again that [`load`](Template::load) has accepted.
+    /// Rebuilds the scenario with `overrides`, which [`load`](Template::load) must already have accepted.
     #[doc(hidden)]
     pub fn reload(&self, overrides: &[String]) -> Loaded {
         self.0.reload(overrides)

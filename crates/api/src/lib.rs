@@ -81,7 +81,7 @@ pub enum Error {
     Script(Failure),
     /// A run could not be completed.
     Run(String),
-    /// A name matches no metric or several, or cannot be given to a strategy.
+    /// A metric name is unknown or ambiguous, or a strategy cannot be registered under the requested name.
     Name(String),
 }
 

@@ -99,7 +99,8 @@ impl Observer<World> for Telemetry {
             Fact::Called { service, customer, call, parent, number, .. } => {
                 let caller = parent.map(|parent| calls.find(parent).and_then(|caller| caller.link.clone()));
                 let link = match (traces, caller) {
-                    // Tracing is off, or the parent call has already ended and its slot was reused.
+                    // Start no span if tracing is off, or if the parent call has ended and its record has been
+                    // overwritten.
                     (None, _) | (_, Some(None)) => None,
                     (Some(traces), caller) => {
                         let is_counted = customer.is_some() && now >= *from;
@@ -146,14 +147,15 @@ struct Calls(Vec<Option<Call>>);
 #[derive(Clone)]
 struct Call {
     id: CallId,
-    /// The original call if this one is a fork, and otherwise `id`.
+    /// For a parallel attempt such as a hedge, the ID of the call that started it. Otherwise equal to `id`.
     original: CallId,
     taken_by: Option<ReplicaId>,
     link: Option<Link>,
 }
 
 impl Calls {
-    /// The call `id`, or its original if it is a fork. `None` if the slot has been reused.
+    /// Looks up the call `id` or, for a parallel attempt such as a hedge, the call that started it. Returns `None` if a
+    /// newer call has overwritten the record.
     fn find(&mut self, id: CallId) -> Option<&mut Call> {
         let original = self.0.get(id.index())?.as_ref().filter(|call| call.id == id)?.original;
         self.0.get_mut(original.index())?.as_mut().filter(|call| call.id == original)

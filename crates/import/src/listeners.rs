@@ -60,7 +60,8 @@ fn option<'a>(program: &'a Program, names: &[&str]) -> Option<Sourced<Vec<&'a st
     let words = words(program);
     if let Some(at) = words.iter().rposition(|word| names.contains(&word.value)) {
         let values = words[at + 1..].iter().map(|word| word.value);
-        // Redis marks an optional address with a dash, as in `-::1`.
+        // Treat a word such as `-::1` as a value rather than an option, because Redis marks an optional bind address
+        // with a dash.
         let is_value = |word: &&str| !word.starts_with('-') || word.starts_with("-:");
         return Some(words[at].with(values.take_while(is_value).collect()));
     }
@@ -72,7 +73,7 @@ fn option<'a>(program: &'a Program, names: &[&str]) -> Option<Sourced<Vec<&'a st
     Some(Sourced::new(values?, file.origin.clone()))
 }
 
-/// The options of a store that set its port, and those that set its addresses.
+/// Returns the names of a data store's command-line options for its port and for its bind addresses.
 fn option_names(workload: &Workload) -> Option<[&'static [&'static str]; 2]> {
     let names: [&[&str]; 2] = match workload.application.store.as_ref()?.engine {
         Engine::Redis => [&["--port"], &["--bind"]],

@@ -63,7 +63,7 @@ pub struct Loaded {
     pub inputs: Inputs,
     /// The text of the scenario file, with overrides applied.
     pub text: String,
-    /// The placeholder values, marked `// guess` in the file.
+    /// The input values that are assumptions rather than measurements, marked `// guess` in the file.
     pub guesses: Vec<Guess>,
 }
 

@@ -60,7 +60,7 @@ impl Model {
         nodes.iter().map(|node| value(node) + inside(node)).sum()
     }
 
-    /// The mean number of calls and messages that a request of an endpoint sends to each other one.
+    /// Returns the mean number of calls and messages that one request to `endpoint` sends to each other endpoint.
     pub(crate) fn callees(&self, endpoint: usize) -> BTreeMap<usize, f64> {
         let mut callees = BTreeMap::new();
         let mut add = |callee: usize, times: f64| *callees.entry(callee).or_default() += times;

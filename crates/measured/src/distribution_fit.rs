@@ -13,10 +13,11 @@ pub(crate) const SHORTEST: f64 = 1e-6;
 const CV_MIN: f64 = 0.02;
 /// The minimum number of samples for each additional mixture component.
 const SAMPLES_PER_COMPONENT: usize = 25;
-/// The Kolmogorov-Smirnov distance above which the longest samples may get a component of their own.
+/// If a fit's Kolmogorov-Smirnov distance exceeds this value plus sampling error, a separate mixture component is tried
+/// for the longest durations.
 const DISTANCE_MAX: f64 = 0.05;
 const ITERATIONS: usize = 25;
-/// A separate tail component is tried for the slowest one in this many values.
+/// For each N in this list, the fit tries a separate mixture component for the slowest 1/N of the durations.
 const TAILS_ONE_IN: [usize; 3] = [1_000, 200, 50];
 /// The gamma distribution is penalised as if it had this many parameters, which favours the log-normal.
 const GAMMA_PENALTY: f64 = 3.0;
@@ -51,7 +52,7 @@ impl Shape {
         Shape { parts: vec![Part { weight: 1.0, mean: seconds.max(SHORTEST), deviation: 0.0 }], is_gamma: false }
     }
 
-    /// Fits sorted durations.
+    /// Fits a distribution to durations that are sorted in ascending order.
     pub(crate) fn fit(sorted: &[f64]) -> Shape {
         let values: Vec<f64> = condensed(sorted).into_iter().map(|value| value.max(SHORTEST)).collect();
         let shape = Shape::most_likely(&values, true);
@@ -148,7 +149,7 @@ impl Shape {
     pub(crate) fn moved(&self, spread: f64, mean: f64) -> Shape {
         let old = self.mean();
         let moved = self.map(|part| {
-            // The floor keeps a component from becoming negative.
+            // Apply a lower bound, so that the shift cannot make a mixture component's mean negative.
             let moved = (mean + spread * (part.mean - old)).max(MOVED_MEAN_MIN * part.mean * mean / old);
             let cv_max = (CV_GROWTH_MAX * part.deviation / part.mean).max(1.0);
             Part { mean: moved, deviation: (part.deviation * spread).min(cv_max * moved), ..part }

@@ -23,7 +23,8 @@ pub struct ImportSummary {
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Calibration {
-    /// The scenario file. Its field `calibration` has the verdict, the summary and the unknowns.
+    /// The calibrated scenario file. Its `calibration` field records the verdict, the summary and the capacity limits
+    /// that could not be determined.
     pub source: Source,
     /// The result of the validation.
     pub verdict: Verdict,

@@ -22,7 +22,8 @@ pub(crate) const INITIAL_REPLICATIONS: u32 = 2;
 const SIZE_MAX: usize = 2_000;
 /// Replications are added to a test only until they total this many requests.
 const REQUESTS_MAX: f64 = 3e6;
-/// An uncertain test is repeated with this many times the replications.
+/// If it is statistically uncertain whether a configuration passes, it is rerun with this many times as many
+/// replications.
 pub(crate) const REPLICATION_GROWTH: u32 = 4;
 
 /// A configuration to test: a multiple of the current load, and overrides of the scenario's settings.

@@ -15,7 +15,8 @@ use sim_core::metric_value::Better;
 use sim_core::search::Coverage;
 use sim_core::{Observer, Time};
 
-/// The maximum number of other changes in the same step with which a change is paired.
+/// Coverage tracks pairs of simultaneous state changes. Each change is paired with at most this many others from the
+/// same sampling interval.
 const PAIRED_MAX: usize = 12;
 /// The number of equal buckets into which a ratio is divided. Each bucket is one coverage state.
 const RATIO_LEVELS: u64 = 4;

@@ -15,7 +15,7 @@ use crate::fault::{Effect, Extent, Kind, ScheduledFault};
 /// a replica running.
 pub(crate) const UNCONFINED: [Kind; 4] = [Kind::Drain, Kind::MemoryStress, Kind::DnsFailure, Kind::ExpiredCertificate];
 
-/// What every schedule must leave running.
+/// The services and components that every generated fault schedule must leave running.
 #[derive(Clone)]
 pub(crate) struct Redundancy {
     /// The services that must keep a replica.
@@ -27,8 +27,9 @@ pub(crate) struct Redundancy {
     pub(crate) allows_unconfined: bool,
     /// `single_points` as a set, for look-ups.
     is_single: BTreeSet<String>,
-    /// One representative of each group of single points of failure with the same replica count, regions and use of a
-    /// disruption budget. A fault that does not name them, such as a zone loss, affects all in a group equally.
+    /// Services that are single points of failure are grouped by replica count, regions and use of a disruption budget.
+    /// This lists one service per group, because an untargeted fault, such as a zone loss, affects a group's services
+    /// equally.
     representatives: Vec<String>,
 }
 
@@ -74,8 +75,8 @@ impl Redundancy {
                 first.part.as_ref().map_or(scenario.raft_group(), |name| scenario.components.get(name)?.group());
             let members = |fault: &ScheduledFault| if let Extent::Members(count) = fault.extent { count } else { 0 };
             let lost: u32 = concurrent().filter(|fault| fault.part == first.part).map(members).sum();
-            // Check each targeted service as well as the group representatives: it can lose more replicas than the rest
-            // of its group.
+            // Check each service that a fault names, not only one representative per group of similar services, because
+            // a targeted service can lose more replicas than the others.
             let named = concurrent().filter_map(|fault| fault.part.as_ref()).filter(|name| self.is_single_point(name));
             named.chain(&self.representatives).all(keeps_replica) && group.is_none_or(|group| 2 * lost < group.members)
         })
@@ -118,8 +119,8 @@ pub(crate) fn dependencies(scenario: &Scenario) -> (Vec<String>, Vec<String>) {
     (services.map(|(_, name)| name.clone()).collect(), components.map(|(_, (name, _))| name.clone()).collect())
 }
 
-/// The services and components that an endpoint needs, by index, with the components numbered after the services. Of
-/// alternative calls, only what all of them need counts.
+/// Returns the indices of the services and components that the endpoint `to` depends on, with components numbered after
+/// services. If a step has alternative calls, only the dependencies common to all alternatives count.
 fn needed<'a>(scenario: &'a Scenario, to: &'a str, known: &mut BTreeMap<&'a str, BTreeSet<usize>>) -> BTreeSet<usize> {
     if let Some((service, endpoint)) = scenario.resolve(to).filter(|_| !known.contains_key(to)) {
         let mut all = BTreeSet::from([service]);

@@ -49,7 +49,7 @@ struct Excerpt {
     marked: Range<usize>,
 }
 
-/// The bytes `span` of the text of `file`.
+/// A position in a source file: the byte range `span` within the file's `text`.
 #[derive(Clone, Debug)]
 pub(crate) struct Location<'a> {
     pub(crate) file: &'a str,

@@ -257,8 +257,8 @@ impl World {
                 let among = Target { count, ..target.clone() };
                 let mut places = self.cluster.places_in(&target);
                 let hosting = self.hosting_places(&target);
-                // Consider zones that host only Raft members or remote components only if the target matches no zone
-                // with nodes.
+                // If the target matches no zone with nodes, fall back to the zones that host Raft members or remote
+                // components.
                 if places.is_empty() {
                     places.clone_from(&hosting);
                 }
@@ -359,7 +359,8 @@ impl World {
         broken.into_iter().for_each(|id| self.end(cx, id));
     }
 
-    /// Makes new nodes unavailable in the injection's node pool, or else in its zones.
+    /// Prevents new nodes from being provisioned in the targeted node pool or, if no pool is targeted, in the affected
+    /// zones.
     pub(super) fn close_places(&mut self, injection: &mut Injection) {
         match injection.target.pool {
             Some(pool) => injection.pools.push(pool),

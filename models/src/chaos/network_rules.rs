@@ -66,7 +66,7 @@ pub(super) struct Rule {
     fault: u64,
     from: Target,
     to: Target,
-    /// The selected victims, if `to` selects a random subset.
+    /// The randomly chosen destinations that this rule affects, if `to` selects a random subset.
     drawn: Option<Drawn>,
     both_ways: bool,
     disturbance: Disturbance,
@@ -104,8 +104,9 @@ impl Rule {
             (Disturbance::Unresolved(share), _) => {
                 seed.branch(self.fault).chance(*share) && self.applies_to_call(ends, servers, cluster)
             }
-            // Only replicas are affected, since workloads use DNS outside the cluster. A lookup fails if the node is
-            // too new to have a cache, or its entry has expired, which happens at a different time on each node.
+            // A cluster DNS outage affects only calls from replicas, because external clients use DNS outside the
+            // cluster. A lookup fails if the caller's node is too new to have a DNS cache, or if its cache entry has
+            // expired, which happens at a different time on each node.
             (&Disturbance::DnsOutage { since, cache }, (Side::Replica(client), service)) => {
                 let node = servers[client].settings.place.node;
                 let entry = hash_words(&[cluster.identity_of_node(node), servers[service].settings.identity]);

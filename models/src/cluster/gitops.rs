@@ -43,7 +43,7 @@ struct Application {
     commits: Vec<Commit>,
     /// The polled commits that are not applied yet, oldest first, each with the time of its poll.
     polled: VecDeque<(Commit, Time)>,
-    /// Whether a committed action is on its way through the control plane.
+    /// Whether the control plane is still applying an operator action that was committed to Git.
     is_applying: bool,
     backoff: Backoff,
     is_heal_scheduled: bool,
@@ -70,15 +70,16 @@ impl Application {
         self.polled.iter().map(|(commit, _)| *commit).chain(self.commits.iter().copied())
     }
 
-    /// Whether a release was polled and is not applied yet.
+    /// Whether the controller has fetched a release from Git but not applied it yet.
     fn has_waiting_release(&self) -> bool {
         self.polled.iter().any(|(commit, _)| matches!(commit, Commit::Release(_)))
     }
 }
 
 impl Controllers {
-    /// The polled commits that are not applied yet, each with its poll time. `is_suspended` selects those of suspended
-    /// controllers, or else those queued behind a committed action.
+    /// Returns the commits that were fetched from Git but not applied yet, each with its fetch time. If `is_suspended`
+    /// is true, it covers only suspended controllers. Otherwise it covers active controllers, where commits wait for an
+    /// earlier operator action to be applied.
     pub(super) fn waiting_commits(&self, is_suspended: bool) -> impl Iterator<Item = (Command, Time)> {
         let applications = self.applications.values().filter(move |app| app.is_suspended == is_suspended);
         applications.flat_map(|app| &app.polled).map(|(commit, at)| (commit.command(), *at))
@@ -197,7 +198,7 @@ impl World {
         application.commits.push(commit);
     }
 
-    /// Starts the release of a fault or an operator action.
+    /// Starts a release that was triggered by the fault or operator action `by`.
     pub(crate) fn release_by(&mut self, cx: &mut Cx<'_, World>, by: FaultId, release: ReleaseId) {
         let Some(&(service, route)) = self.cluster.gitops.actions.get(&by) else {
             return self.publish_release(cx, release);
@@ -217,7 +218,7 @@ impl World {
         }
     }
 
-    /// Records the replica count that a `Scale` action has set, if that was a commit.
+    /// Updates the replica count declared in Git after a `Scale` action, if that action was made as a Git commit.
     pub(crate) fn note_scale(&mut self, action: FaultId, replicas: u32) {
         if let Some(&(service, ChangeRoute::Commit)) = self.cluster.gitops.actions.get(&action) {
             self.application(service).replicas.iter_mut().for_each(|(_, in_git)| *in_git = replicas);
@@ -284,7 +285,8 @@ impl World {
         }
     }
 
-    /// Applies the polled commits in order, and then reverts all other changes. It pauses for each committed action.
+    /// Applies the commits fetched from Git in order, and then reverts any drift from Git. After a commit that is an
+    /// operator action, it waits for the control plane before it continues.
     fn apply_commits(&mut self, cx: &mut Cx<'_, World>, service: ServiceId) {
         if self.application(service).is_suspended {
             return;

@@ -41,7 +41,7 @@ pub enum HarmSignal {
         harm: Harm,
         /// The counters of the events.
         events: Names,
-        /// The counters or durations of all operations, of which the events are a part.
+        /// The metrics (counters or durations) that count all operations. They are the denominator of the event rate.
         total: Names,
         /// The counters of failures that are never normal if they repeat, such as expelled consumers. While these
         /// failures repeat, even a low rate of `events` counts as harm.

@@ -9,7 +9,8 @@ use super::Env;
 pub(super) struct Timer(Option<(Time, EventHandle)>);
 
 impl Timer {
-    /// Schedules a wake-up with `number` for `at`, replacing the pending one. `None` cancels it.
+    /// Schedules a wake-up at `at`, replacing any pending one. The component receives `number` when it wakes. If `at`
+    /// is `None`, the timer is cancelled.
     pub(super) fn set(&mut self, env: &mut Env<'_, '_>, at: Option<Time>, number: u64) {
         if at == self.0.as_ref().map(|(at, _)| *at) {
             return;

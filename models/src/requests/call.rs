@@ -60,7 +60,7 @@ pub(crate) struct CallRecord {
     pub(crate) upstream: u16,
     /// Whether the traffic split has already assigned the call to a version.
     pub(crate) version_chosen: bool,
-    /// How a release was involved in the call's attempts.
+    /// Whether the call's attempts reached a new version or ran while a release was changing pods.
     pub(crate) blame: Blame,
     /// The number of attempts made so far.
     pub(crate) attempts: u32,

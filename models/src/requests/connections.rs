@@ -208,8 +208,8 @@ impl World {
         }
     }
 
-    /// When a request ends, makes its connection count towards the replica's connection limit again in the request's
-    /// place.
+    /// Counts a finished request's connection towards the replica's connection limit again. While the request ran, the
+    /// two were counted as one.
     #[inline]
     pub(super) fn return_connection_slot(&mut self, id: TaskId) {
         if let Some(replica) = self.requests.connections.table.unshare_slot(id) {

@@ -171,7 +171,8 @@ pub(crate) struct CallSite {
     pub(super) has_egress: bool,
     /// The key or shard that calls from this site request.
     pub(crate) asks: Asks,
-    /// This site's step and its index within that step, if the step has a [`Failover`].
+    /// The endpoint step that contains this call site, and the site's index within it. Set only if the step has a
+    /// [`Failover`].
     pub(super) failover: Option<FailoverCall>,
 }
 
@@ -273,7 +274,7 @@ impl Plan {
         })
     }
 
-    /// Sets the key or shard that the calls of a site request.
+    /// Sets the key or shard that calls from this call site request.
     pub fn ask(&mut self, site: SiteId, asks: Asks) {
         self.sites[site].asks = asks;
     }
@@ -403,12 +404,13 @@ impl Plan {
         self.append(steps);
         self.ops.push(Op::Leave);
         self.ops[enter + 1] = Op::AwaitAdmission { behind: self.position() };
-        // Record this component use for the operations inside it, except those that already belong to a nested use.
+        // Mark the operations nested in this `Use` step with the position of its `Enter`, unless an inner `Use` step
+        // has already marked them.
         self.entered.resize(self.ops.len(), None);
         self.entered[enter + 1..].iter_mut().for_each(|inside| _ = inside.get_or_insert(enter as Position));
     }
 
-    /// Returns the position of the innermost component use that contains the operation at `at`.
+    /// Returns the position of the `Enter` operation of the innermost `Use` step that contains the operation at `at`.
     #[inline]
     pub(crate) fn entered(&self, at: Position) -> Option<Position> {
         self.entered.get(at as usize).copied().flatten()

@@ -10,7 +10,7 @@ use gameday_algorithms::rollout::{Observed, Traffic};
 use sim_core::rng::hash_words;
 use sim_core::{Draw, RequestRng, SimDuration};
 
-/// The branch of a request's random stream that selects its version.
+/// Identifies the random substream with which a request is routed to the stable or the canary version.
 const SPLIT: u64 = u64::MAX;
 /// The salt of the hash that assigns request keys to an A/B test, so that it is independent of other hashes of the key.
 const USERS: u64 = 0x75_73_65_72;

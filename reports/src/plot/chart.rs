@@ -179,7 +179,8 @@ pub(crate) struct HeatChart {
     pub(crate) framed: Vec<Cell>,
     /// The cells that miss a constraint. Their values are shown in parentheses.
     pub(crate) infeasible: Vec<Cell>,
-    /// The cells that show "n/a", because their value includes the one-hour placeholder latency of failed requests.
+    /// The heat map cells that show "n/a". Their latency is meaningless, because it counts failed requests as taking
+    /// one hour.
     pub(crate) unavailable: Vec<Cell>,
     /// Whether the colour scale is logarithmic.
     pub(crate) logarithmic: bool,
@@ -467,7 +468,7 @@ impl HeatChart {
 }
 
 impl HealthChart {
-    /// Describes the periods in which a subject was degraded or down.
+    /// Describes the periods in which each service or other entity was degraded or down.
     fn describe(&self) -> String {
         let describe = |row: &HealthRow, period: &Period| {
             let Period { health, from_s, to_s, evidence } = period;

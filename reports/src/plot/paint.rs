@@ -108,7 +108,7 @@ impl<'a> Sheet<'a> {
     }
 }
 
-/// A part of the sheet that is addressed in data coordinates instead of pixels.
+/// A region of the SVG drawing that is addressed in data coordinates instead of pixels.
 pub(crate) struct Plane<'a> {
     area: DrawingArea<SVGBackend<'a>, Cartesian2d<Axis, Axis>>,
     /// The lowest value of the vertical axis.

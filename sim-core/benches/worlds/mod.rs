@@ -15,7 +15,7 @@ impl BenchRng {
         BenchRng(Seed::new(1).stream("engines"))
     }
 
-    /// Exponential with mean 1.
+    /// Samples an exponential distribution with mean 1.
     pub(crate) fn exponential(&mut self) -> f64 {
         ziggurat::exponential(&mut self.0)
     }
@@ -35,7 +35,7 @@ pub(crate) struct Tally {
     pub(crate) check: u64,
 }
 
-/// Arrivals per second, at one server with a mean service time of 1 s.
+/// The arrivals per second in the M/M/1 benchmark, whose server has a mean service time of 1 s.
 pub(crate) const ARRIVAL_RATE: f64 = 0.9;
 
 #[derive(Clone, Copy, Hash)]

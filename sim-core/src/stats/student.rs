@@ -75,7 +75,8 @@ pub fn normal_p_value(z: f64) -> f64 {
 
 /// The probability that the squares of `df` standard normal numbers add up to `x` or more.
 pub(super) fn chi_square_p_value(df: usize, x: f64) -> f64 {
-    // Start from one or two degrees of freedom, and add one term for every two more.
+    // Start from the closed-form tail probability for one or two degrees of freedom, and add one series term for every
+    // two further degrees.
     let half = x / 2.0;
     let (mut tail, mut a) = if df % 2 == 1 { (libm::erfc(half.sqrt()), 0.5) } else { (libm::exp(-half), 1.0) };
     while 2.0 * a < df as f64 {
@@ -194,7 +195,8 @@ mod tests {
     #[test]
     fn student_t_quantiles_match_their_closed_forms() {
         for level in [0.01, 0.5, 0.9, 0.95, 0.99, 0.9999] {
-            // One degree of freedom is Cauchy; two have t = level sqrt(2 / (1 - level^2)).
+            // With one degree of freedom, t has the Cauchy distribution. With two, the quantile is level * sqrt(2 / (1
+            // - level^2)).
             assert!(close(student(1.0, level), libm::tan(PI / 2.0 * level), 1e-9), "df 1, {level}");
             assert!(close(student(2.0, level), level * (2.0 / (1.0 - level * level)).sqrt(), 1e-9), "df 2, {level}");
             // For large df, t is nearly normal. The first Cornish-Fisher correction is z (z² + 1) / 4 df.

@@ -76,7 +76,7 @@ fn review_reads_the_old_version_from_git_without_changing_the_work_tree() {
 }
 
 #[test]
-fn a_change_that_is_not_modelled_is_listed_without_its_secret() {
+fn review_lists_an_unmodelled_change_without_revealing_secret_values() {
     let scratch = scratch();
     let new = edited(SHOP, "env: [", "env: [{name: TOKEN, value: hunter2}, ");
     let new = edited(&new, "  replicas: 3\n", "  replicas: 3\n  \"@team`<b>\": 1\n");
@@ -274,7 +274,7 @@ fn a_sharded_review_gives_the_same_result_as_a_single_process() {
 }
 
 #[test]
-fn review_does_not_pass_a_renamed_secret_a_new_kafka_setting_or_removed_requests() {
+fn review_does_not_pass_a_renamed_secret_a_new_kafka_setting_or_removed_resource_requests() {
     let scratch = scratch();
     let secret = "---\napiVersion: v1\nkind: Secret\nmetadata: {name: keys}\nstringData: {a: b, c: d}\n";
     let old = format!("{SHOP}{secret}");

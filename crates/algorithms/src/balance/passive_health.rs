@@ -82,7 +82,7 @@ pub enum FailureKind {
 #[derive(Clone, Copy, Debug, Default)]
 struct Record {
     fails: u32,
-    /// The last failure.
+    /// The time of the backend's last failure.
     failed_at: Time,
     /// The start of the current `fail_timeout` window: the last failure, or the first pick after the previous window.
     checked_at: Time,

@@ -115,7 +115,7 @@ fn weight_per_call(backends: &Backends, id: BackendId) -> f64 {
 #[derive(Clone)]
 struct Ring {
     choices: u32,
-    /// The points and their owners, in ascending order.
+    /// The points on the hash ring in ascending order, each with the backend that owns it.
     points: Vec<(u32, BackendId)>,
     /// The fallback for calls that have already tried the sampled backend.
     sample: Sample,

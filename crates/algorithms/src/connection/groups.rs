@@ -158,8 +158,8 @@ impl Groups {
     pub fn back_off(&mut self, (started, now): (Time, Time), key: GroupKey, error: ConnectError, jitter: f64) {
         let backoff = &mut self.0.entry(key).or_default().backoff;
         let (mut due, mut delay) = match *backoff {
-            // Do not lengthen the backoff again for an attempt that began before it ended: parallel connections fail
-            // together, and in a real client each has its own backoff.
+            // Do not lengthen the backoff if this attempt began before the current backoff expired. Parallel
+            // connections fail together, and a real client keeps a separate backoff for each.
             Some(last) if started < last.until => return,
             Some(last) => (last.until, next_backoff(last.delay)),
             None => (started, BACKOFF_FIRST),

@@ -8,7 +8,7 @@ use crate::ids::TaskId;
 #[derive(Clone, Copy, Debug, Default)]
 struct Lease {
     holder: Option<TaskId>,
-    /// The connection that the holder borrowed before this one and still has.
+    /// The previous connection that the same task borrowed and still holds, if any.
     before: Option<ConnectionId>,
     /// Whether an abandoned response may still arrive, which makes the connection unusable for others.
     is_tainted: bool,

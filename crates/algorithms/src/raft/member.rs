@@ -626,7 +626,8 @@ impl Member {
 
     // ---- The disk
 
-    /// Starts the undo record of this step's write. Must be called before any persistent state changes.
+    /// Opens the undo record that rolls back the current input's changes if a crash loses them. Must be called before
+    /// any persistent state changes.
     fn begin_write(&mut self) -> &mut Undo {
         let ballot = self.ballot;
         let kept = self.log.last_index();
@@ -887,7 +888,8 @@ impl Member {
 
     // ---- Heartbeats and reads (dissertation 6.4)
 
-    /// Starts a heartbeat round. A response proves that the member followed no other leader when the round was sent.
+    /// Starts a round of heartbeats. A follower's response proves that it recognised no other leader when the round was
+    /// sent.
     fn heartbeat(&mut self, cx: &mut Cx<'_>) {
         self.round = Round { number: self.round.number + 1, sent: cx.now };
         self.peers[self.id.index()].round = self.round;
@@ -913,8 +915,8 @@ impl Member {
         self.confirm(cx);
     }
 
-    /// Detects lost appends when no further ones will follow. It sends an empty append after the last entry sent, which
-    /// causes a conflict if any were lost.
+    /// Checks whether appends to member `to` were lost, when no later append would reveal that. Sends an empty append
+    /// after the last entry sent, which the follower rejects if it is missing entries.
     fn probe_for_loss(&mut self, cx: &mut Cx<'_>, to: MemberId) {
         let peer = &mut self.peers[to.index()];
         let index = peer.next - 1;

@@ -92,7 +92,8 @@ pub(super) fn metrics(layout: &Layout<'_>, replication: &Replication) -> Vec<Met
         metric("commands", "commands", cluster.commands as f64),
         metric("unschedulable", "attempts", cluster.unschedulable as f64).lower(),
     ];
-    // With a cluster per region, each of these metrics is that of the worst control plane.
+    // If each region has its own cluster, report the worst value of each leader election metric across the control
+    // planes.
     let planes = layout.control_planes().into_iter().map(|id| leaders(replication, id, metric));
     let worse = |mut worst: [MetricValue; 3], other: [MetricValue; 3]| {
         worst.iter_mut().zip(other).for_each(|(worst, other)| worst.value = worst.value.max(other.value));
@@ -189,7 +190,7 @@ fn knows_memory(scenario: &Scenario) -> bool {
 
 const ACTIONS: [Action; 4] = [Action::Restart, Action::Replace, Action::Drain, Action::Rejoin];
 
-/// The meters of a service's initial replica sets.
+/// Returns the recorded measurements of the replica sets with which a service starts the run.
 fn pods_of<'a>(
     layout: &Layout<'_>,
     index: usize,
@@ -201,7 +202,7 @@ fn pods_of<'a>(
     cluster.replica_sets.iter().skip(first.unwrap_or(usize::MAX)).take(groups)
 }
 
-/// Desired and ready replicas of several replica sets together, sample by sample.
+/// Sums the desired and ready replica counts of several replica sets at each sample time.
 fn totals(meters: &[&ReplicaSetMeter]) -> Vec<(Time, u32, u32)> {
     let mut totals: Vec<(Time, u32, u32)> = Vec::new();
     for meter in meters {

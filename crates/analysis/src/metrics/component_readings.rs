@@ -54,7 +54,7 @@ pub(super) fn metrics(layout: &Layout<'_>, replication: &Replication) -> Vec<Met
     components.chain(replication.measure.policies.values().flat_map(of_policy)).collect()
 }
 
-/// The largest size of a shard's data on each of its replicas.
+/// Computes a database shard's peak data size per replica. Returns `None` for other components.
 fn shard_size(subject: &str, component: &Component, meters: &[ReadingMeter]) -> Option<MetricValue> {
     let Component::Database(database) = component else { return None };
     let records = meters.iter().find(|meter| meter.reading.kind == Kind::Level("records"))?;
@@ -100,7 +100,7 @@ fn scaled(kind: Kind, sum: &Sum) -> f64 {
     }
 }
 
-/// The value of a reading in each step: a rate per second for counts, and otherwise the mean.
+/// Returns a component metric's value in each sampling interval: a rate per second for counts, and otherwise the mean.
 pub(super) fn over_time(meter: &ReadingMeter, steps: &[StepMetrics]) -> Vec<f64> {
     let value = |((_, sum), step): (&(Time, Sum), &StepMetrics)| match meter.reading.kind {
         Kind::Count(_) | Kind::Loss(_) => sum.sum as f64 / step.length.as_secs_f64(),

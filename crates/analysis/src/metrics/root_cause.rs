@@ -64,13 +64,14 @@ pub(super) use self::summary::{series, table};
 use super::{Replication, triggers};
 use crate::metrics::incidents::requests::pools::Pool;
 
-/// The fractions of the observations from which a cause counts as certain, as likely, and as a secondary cause.
+/// A cause counts as certain, likely or secondary if it explains at least these fractions of the observations,
+/// respectively.
 const CERTAIN: f64 = 2.0 / 3.0;
 const LIKELY: f64 = 1.0 / 3.0;
 const MENTIONED: f64 = 0.1;
 /// The minimum number of observations for a cause to be certain.
 const SEEN_MIN: f64 = 5.0;
-/// The number of incidents that are explained, from the worst down. The worst of each kind is explained too.
+/// Root-cause analysis covers this many of the worst incidents, plus the worst incident of each kind.
 const EXPLAINED: usize = 20;
 /// A service counts as having a replica in some state if the mean number of such replicas is at least this value.
 const REPLICA_PRESENT: f64 = 0.5;
@@ -126,7 +127,7 @@ struct Analysis<'a> {
     counted: Option<ServiceId>,
 }
 
-/// Observed causes that have the same [`subject`].
+/// A group of observed causes that have the same fix, as decided by [`subject`].
 #[derive(Clone)]
 struct Link {
     /// The most frequent cause in the group.
@@ -171,7 +172,7 @@ fn links(seen: impl Iterator<Item = (Option<DegradationCause>, f64)>) -> Vec<Lin
     let link = |(key, count): (_, f64)| {
         let alike = &by_subject[&key];
         let (mut cause, _) = alike[0];
-        // Name a version only if it accounts for nearly all observations.
+        // Blame a specific service version only if it accounts for nearly all observations of this cause.
         let same = alike.iter().filter(|(other, _)| other.version == cause.version);
         let is_usual = same.map(|(_, count)| count).sum::<f64>() >= (1.0 - MENTIONED) * count;
         cause.version = cause.version.filter(|_| is_usual);
@@ -212,7 +213,7 @@ impl<'a> Analysis<'a> {
             let is_pooled = pooled.binary_search(&usize::from(source.0)).is_ok();
             is_pooled || Some(*source) == workload || Some(usize::from(from.0)) == region
         });
-        // Slow responses count only if they are part of the incident.
+        // Count only failed requests, unless the incident also includes slow responses.
         let count = |bad: &BadRequests| if incident.late == 0 { bad.failed as f64 } else { bad.all() };
         let met = links(affected.map(|((cause, _), bad)| (Some(*cause), count(bad))));
         let (why, root) = self.explain_links(met, workload, &triggers::reached(self.layout, self.topology, incident));
@@ -255,13 +256,13 @@ fn name<'a>(layout: &Layout<'a>, part: Part) -> &'a str {
     })
 }
 
-/// The name of a part with its version, if one is to blame: "stock v2".
+/// Formats the name of a service or component, followed by the version to blame if there is one, as in "stock v2".
 fn versioned(layout: &Layout<'_>, part: Part, version: Option<ReplicaSetId>) -> String {
     let name = name(layout, part);
     version.map_or_else(|| name.to_owned(), |id| format!("{name} {}", layout.pods[usize::from(id.0)].version))
 }
 
-/// The name of whatever called the service, or used the component.
+/// Returns the name of the caller of the service or component at which `cause` occurred, or "" if it is unknown.
 fn caller<'a>(layout: &Layout<'a>, cause: &DegradationCause) -> &'a str {
     cause.site.map(|site| layout.sites[usize::from(site.0)]).map_or("", |site| match cause.at {
         Part::Service(_) => layout.caller(site.caller),

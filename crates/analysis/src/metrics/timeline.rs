@@ -11,7 +11,7 @@ use super::Replication;
 /// The maximum number of timelines that a chart can distinguish.
 pub const TIMELINES_MAX: usize = 8;
 
-/// One step of a timeline.
+/// The request rates and latency in one sampling interval.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Step {
     pub(crate) end_s: f64,

@@ -13,7 +13,7 @@ use sim_core::{Draw, Seed, SimDuration};
 use super::Assembly;
 
 impl Assembly<'_> {
-    /// Divides the replicas of a service into the shards of the data that it keeps.
+    /// If a service stores a component's data, divides the service's replicas among that component's shards.
     pub(super) fn keep_data(&self, world: &mut World, id: ServiceId) {
         for (component, division) in self.kept_by(id) {
             let regions = if division.by_region { self.regions_of(self.service(id)) } else { Vec::new() };

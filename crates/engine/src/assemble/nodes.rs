@@ -13,8 +13,8 @@ use models::world::World;
 
 use super::Assembly;
 
-/// The maximum length of a pool's rotation through regions and zones, after which it repeats. With a few zones per
-/// region, the full rotation is much shorter.
+/// The maximum length of the repeating list of regions and zones to which a pool's nodes are assigned round-robin. With
+/// a few zones per region, the list is much shorter.
 const PLACES_MAX: usize = 10_000;
 
 /// The Kubernetes resource name for GPUs.
@@ -81,7 +81,7 @@ impl Assembly<'_> {
         turns.map(place).take(PLACES_MAX).collect()
     }
 
-    /// The scheduling requirements of the pods of a group, or of a new version.
+    /// Builds the scheduling requirements for the pods of a replica group or of a newly released version.
     pub(super) fn class(
         &self,
         name: &str,

@@ -64,7 +64,7 @@ impl BadRequests {
 }
 
 impl Measure {
-    /// Copies the history of replica states from a world that has ended into the steps.
+    /// After the run, copies the history of replica states from `world` into the record of each sampling interval.
     pub(super) fn read_replica_states(&mut self, world: &World) {
         let mut changes = world.replica_states().iter().peekable();
         let mut declined = world.declined_failovers().iter().peekable();

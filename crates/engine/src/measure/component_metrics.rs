@@ -46,7 +46,7 @@ impl Sum {
     }
 }
 
-/// The readings of a policy.
+/// The aggregated metrics of one call policy, such as a circuit breaker.
 #[derive(Clone, Debug)]
 pub struct PolicyMeter {
     /// The display name, such as "CircuitBreaker from shop to stock".
@@ -112,7 +112,7 @@ impl ReadingMeter {
         }
     }
 
-    /// Closes a step, which is measured or part of the warm-up.
+    /// Ends a sampling interval. `is_measured` is false if the interval is part of the warm-up.
     pub(super) fn end_step(&mut self, now: Time, is_measured: bool) {
         self.integrate_level(now);
         let step = std::mem::take(&mut self.now);

@@ -8,7 +8,8 @@
 //!   time between two faults belongs to no window.
 //! - `Between` has the requests that ended, or passed their latency threshold, in it.
 //!
-//! A window measures only the subjects that its checks name. Gauges are only known for whole sampling steps.
+//! A window measures only the subjects (the whole run, a workload, a region or a service) that its checks name. Gauges
+//! are only known for whole sampling steps.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -22,14 +23,16 @@ use sim_core::{SimDuration, Time};
 use super::subject::Subject;
 use super::{StepMetrics, Tally};
 
-/// The maximum number of batches per window. When it is reached, adjacent batches are merged in pairs.
+/// A check window's requests are split into at most this many time batches, for its confidence interval. At the limit,
+/// adjacent batches are merged in pairs.
 const BATCHES_MAX: usize = 20;
 
 /// Measures the windows that a scenario's checks refer to.
 #[derive(Clone, Debug, Default)]
 pub struct Windows {
     windows: Vec<Window>,
-    /// The windows that measure each subject, each with the subject's position in it.
+    /// Maps each measured entity, such as a workload or service, to pairs of (window index, the entity's index in that
+    /// window).
     by_subject: BTreeMap<Subject, Vec<(usize, usize)>>,
     regions: usize,
     /// The end of the warm-up.
@@ -67,7 +70,7 @@ impl Stream {
     }
 }
 
-/// The requests of one subject in a window.
+/// The request counts of one workload, service or other entity during a check's time window.
 #[derive(Clone, Debug, Default)]
 pub struct WindowRequests {
     /// Batches of equal length, whose variance gives the confidence interval.
@@ -101,12 +104,13 @@ struct Window {
     during: During,
     spans: Vec<Span>,
     batch_length: SimDuration,
-    /// The measured subjects, sorted.
+    /// The workloads, services and other entities that this window measures, sorted.
     subjects: Vec<Subject>,
-    /// The requests of each subject, parallel to `subjects`.
+    /// The request counts of each measured entity, in the order of `subjects`.
     requests: Vec<WindowRequests>,
-    /// The longest latency of a successful request that did not outlast a span of the window. There is one entry per
-    /// subject, used only for services, followed by one per pair of workload and region.
+    /// The longest latency of any successful request that did not outlast a continuous part of this window. The list
+    /// starts with one entry per element of `subjects` (used only for services), followed by one per pair of workload
+    /// and region.
     slowest: Vec<SimDuration>,
     covered: Covered,
 }
@@ -158,7 +162,8 @@ impl Windows {
         self.find(during).map(|window| &window.covered)
     }
 
-    /// The subjects that the window `during` measures. `None` for the whole run.
+    /// Returns the workloads, services and other entities that the window `during` measures. `None` if `during` is the
+    /// whole run.
     pub fn subjects(&self, during: During) -> Option<&[Subject]> {
         self.find(during).map(|window| &window.subjects[..])
     }
@@ -195,8 +200,9 @@ impl Windows {
         }
     }
 
-    /// Calls `count` for each subject of `stream` in each window: with the window, the position of the subject, and the
-    /// index of the stream in [`Window::slowest`].
+    /// Calls `count` for every window and entity (run, workload, region or service) under which the requests of
+    /// `stream` are counted. Its arguments are the window, the entity's index in it, and the stream's index in
+    /// [`Window::slowest`].
     #[inline]
     fn each(&mut self, stream: Stream, count: impl Fn(&mut Window, usize, usize)) {
         let (subjects, clients): (&[Subject], _) = match stream {
@@ -244,8 +250,8 @@ impl Windows {
             let ends = if whole.is_empty() && window.during.follows_faults() { ends(&|_, _, _| true) } else { whole };
             let span: SimDuration = window.spans.iter().map(|span| span.to.min(end).since(span.from.min(end))).sum();
             window.covered = Covered { ends, span };
-            // Set the batch length from the window's duration, so that one subject's batches do not depend on the
-            // traffic of others.
+            // Derive the batch length from the window's duration, so that the batches of one workload or service do not
+            // depend on the traffic of others.
             while span > window.batch_length * BATCHES_MAX as u64 {
                 window.join();
             }
@@ -341,7 +347,8 @@ impl Window {
         }
     }
 
-    /// The batch of a subject that contains `time`, which lies in `span`.
+    /// Returns the request counts of the entity with index `subject` for the time batch that contains `time`, which
+    /// must lie in `span`.
     fn batch(&mut self, subject: usize, span: Span, time: Time) -> &mut Tally {
         let position = (span.offset + time.since(span.from)).as_nanos();
         while position / self.batch_length.as_nanos() >= BATCHES_MAX as u64 {
@@ -382,7 +389,8 @@ mod tests {
         Windows { windows, by_subject, step: STEP, active: vec![0], ..Windows::default() }
     }
 
-    /// The spans of a window in a run of 100 s with these facts, in seconds.
+    /// Replays the fault events `facts` in a 100 s run, and returns the (start, end) seconds of each part of the window
+    /// `during`.
     fn spans(during: During, facts: &[(u64, Fact)]) -> Vec<(f64, f64)> {
         let mut windows = windows(during);
         for (at, fact) in facts {

@@ -119,7 +119,8 @@ impl Prometheus {
         self.rules.watch.evaluate(now)
     }
 
-    /// Ends the run. Returns the rules with their alerts, and a caveat for each alert that depends on the proxy.
+    /// Ends the run. Returns the rules with their alerts, and a caveat for each alert that relies on an assumed proxy
+    /// counting requests that got no response.
     pub(super) fn finish(self, now: Time) -> (Watch, Vec<(String, String)>) {
         let mut watch = self.rules.watch;
         watch.finish(now);

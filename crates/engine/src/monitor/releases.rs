@@ -14,7 +14,7 @@ use super::scrape::{Observations, Scrape, Subject};
 
 #[derive(Clone)]
 pub(super) struct Releases {
-    /// By release: its service, and when it began if it is in progress.
+    /// For each release: the index of its service, and its start time if it is in progress.
     started: Vec<(usize, Option<Time>)>,
     /// By service: the duration of each finished release in seconds, and the reason if it was rolled back.
     finished: BTreeMap<usize, Vec<(f64, Option<Reason>)>>,

@@ -92,8 +92,8 @@ impl Registry {
         Names { metric: &text[..ends[0] as usize], labels, bounds }
     }
 
-    /// Registers the series to which the samples of `subject` contribute, and returns their range in `targets`. It
-    /// covers one metric `family` or, if that is `None`, all families of the subject's exporter.
+    /// Registers the time series for the monitored object `subject`, such as a pod, and returns their index range in
+    /// `targets`. Covers one metric `family` or, if that is `None`, all families that the object's exporter reports.
     #[inline(never)]
     pub(super) fn resolve(&mut self, subject: Subject<'_>, family: Option<&str>) -> Range<usize> {
         let Registry { demand, labellers, groups, targets, is_grouped } = self;

@@ -77,7 +77,8 @@ pub(super) struct TrialStats {
     pub(super) events: u64,
     /// The time from the injection to the first failed probe, lost node or failed steady-state check.
     pub(super) detected_after: Option<SimDuration>,
-    /// The operations that ledgers applied twice. `avoided` counts those that they deduplicated.
+    /// The number of operations that `Ledger` components applied twice. `avoided` counts the duplicates that they
+    /// detected and skipped.
     pub(super) done_again: u64,
     pub(super) avoided: u64,
     /// Calls that a server started to process more than once.

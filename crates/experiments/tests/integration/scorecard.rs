@@ -23,7 +23,7 @@ const BRITTLE: &str = r#"Scenario(
     },
 )"#;
 
-/// The same shop, hardened against faults.
+/// The `BRITTLE` shop, hardened against faults.
 const STURDY: &str = r#"Scenario(
     name: "A sturdy shop",
     duration: "4min",
@@ -70,7 +70,8 @@ fn brittle_and_resilient_systems_differ_on_every_principle() {
     assert_eq!(brittle.len(), 15);
     for (brittle, sturdy) in brittle.iter().zip(&sturdy) {
         assert!(matches!(brittle.mark, Mark::Not | Mark::InPart), "{brittle:?}");
-        // Five times the load does not overload the resilient shop.
+        // Expect rate limiting to be marked not applicable, because five times the load does not overload the resilient
+        // shop.
         let expected = if sturdy.principle == "rate limiting" { Mark::Void } else { Mark::Kept };
         assert_eq!(sturdy.mark, expected, "{sturdy:?}");
         assert!(!brittle.advice.is_empty() && sturdy.advice.is_empty(), "{brittle:?} {sturdy:?}");
@@ -91,7 +92,7 @@ fn suggested_overrides_are_valid() {
 }
 
 #[test]
-fn the_same_system_has_the_same_scorecard_on_one_thread() {
+fn scorecard_does_not_depend_on_the_thread_count() {
     let alone = rayon::ThreadPoolBuilder::new().num_threads(1).build().expect("a thread");
     assert_eq!(scores(BRITTLE), alone.install(|| scores(BRITTLE)));
 }

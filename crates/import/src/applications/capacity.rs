@@ -20,8 +20,8 @@ pub(super) fn capacity(settings: &mut Settings) -> Capacity {
     }
     let threads = settings.text("threads", &|value| count(value).is_some_and(|count| count > 0));
     let threads = threads.map(|threads| threads.map(|text| count(&text)));
-    // gunicorn's timeout does not limit requests in a threaded worker, which keeps reporting to the arbiter however
-    // long a request takes.
+    // Do not import gunicorn's timeout for a threaded worker. Such a worker keeps sending heartbeats to the master
+    // process however long a request takes, so the timeout does not limit requests.
     let has_threads = threads.as_ref().is_some_and(|threads| threads.value != Some(1))
         || class.as_ref().is_some_and(|class| class.value.contains("thread"));
     let has_timeout = !(has_threads && settings.product.has("timeout_needs_one_thread"));

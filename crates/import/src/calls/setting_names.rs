@@ -28,7 +28,7 @@ const ADDRESSES: &str = "ADDR ADDRESS ADDRESSES BROKERS CONNECTION CONNECTIONSTR
 /// Generic words that do not identify the service behind an address.
 const GENERIC: &str = "APP APPLICATION BASE DEFAULT EXT EXTERNAL HOME HTTP HTTPS MAIN MY UI WEB";
 
-/// The stores that a word in a name suggests.
+/// Maps words in a setting's name to the data store engines that they suggest.
 const STORES: [(&str, &[Engine]); 9] = [
     ("POSTGRES POSTGRESQL POSTGRESDB PG PGHOST", &[Engine::PostgreSql]),
     ("MYSQL MARIADB", &[Engine::MySql]),

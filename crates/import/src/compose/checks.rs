@@ -98,7 +98,8 @@ fn health(service: &Node, workload: &Workload) -> Health {
     if workload.containers.iter().any(|container| !container.probes.is_empty()) {
         Health::Checked
     } else if !service.key("healthcheck").is_null() {
-        // A `healthcheck` that yields no probe disables the image's health check.
+        // Treat the service as unchecked, because a `healthcheck` that yields no probe disables the image's own health
+        // check.
         Health::Unchecked
     } else if check.is_some_and(|rest| rest.trim() != "NONE") {
         Health::Checked

@@ -160,7 +160,7 @@ impl Loader<'_, '_> {
         }
     }
 
-    /// The service `name` of `services`, merged over the one that it extends.
+    /// Returns the service `name`, with its settings merged over those of the service that its `extends` refers to.
     fn extended(&mut self, services: &Node, name: &str, home: &str, variables: &Variables) -> Node {
         let mut service = services.key(name).clone();
         let Some(extends) = take(&mut service, "extends") else { return service };

@@ -24,7 +24,8 @@ pub(super) fn is_in(names: &str, name: &str) -> bool {
     names.split(' ').any(|known| known == name)
 }
 
-/// The sections of `text`, whose first line is at `start`. Adds the origins of the variables that it uses to `used`.
+/// Parses the HAProxy configuration `text`, which begins at `start`, into sections. Adds the origin of each substituted
+/// environment variable to `used`.
 pub(super) fn parse(
     text: &str,
     start: &Location,

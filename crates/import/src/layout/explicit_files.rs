@@ -11,7 +11,7 @@ use crate::{File, ImportError};
 /// Manifests larger than this skip format detection, because they are assumed to be cluster exports or rendered output.
 const MAX_EXAMINED_BYTES: usize = 1 << 20;
 
-/// Adds `file` to `inputs`. `Chart.yaml` and `kustomization.yaml` stand for their folders.
+/// Adds `file` to `inputs`. For a `Chart.yaml` or `kustomization.yaml`, its whole folder is imported instead.
 pub(super) fn file(file: File, request: &Request, inputs: &mut Inputs) -> Result<(), ImportError> {
     let path = Path::new(&file.name);
     let is_on_disk = path.is_file();

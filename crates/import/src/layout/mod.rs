@@ -75,7 +75,7 @@ pub struct Request {
     pub values: Vec<PathBuf>,
     /// Whether to render a chart without the dependencies that would have to be downloaded.
     pub skip_missing_charts: bool,
-    /// The options of the readers.
+    /// The options for the parsers of each configuration format.
     pub options: Options,
     /// The files that may be read.
     pub disk: Disk,
@@ -141,7 +141,7 @@ pub enum SkipKind {
     NotRendered,
     /// The file, or an object in it, could not be read.
     Unreadable,
-    /// The configuration of a product that has no reader.
+    /// The file configures a product that the importer does not support.
     Unsupported,
     /// A readable file that is not part of the imported project.
     Unused,
@@ -188,7 +188,7 @@ pub struct Rendering {
     pub(crate) map: SourceMap,
 }
 
-/// The files for the readers, and how they were chosen.
+/// The files selected for import, with a record of the projects and files that were chosen or skipped.
 #[derive(Debug, Default)]
 pub(crate) struct Inputs {
     files: Vec<File>,
@@ -307,7 +307,7 @@ pub fn import(mut request: Request) -> Result<Imported, ImportError> {
     interpret(inputs, &files, &request.disk, &options)
 }
 
-/// Finds and renders the files for the readers.
+/// Finds the files to import, and renders any Helm charts and Kustomize overlays.
 fn gather(request: &mut Request) -> Result<(Inputs, Vec<File>), ImportError> {
     let mut inputs = Inputs::default();
     let unreadable = |path: &Path, error: disk::DiskError| failure(error.at(path).to_string());
@@ -329,7 +329,7 @@ fn gather(request: &mut Request) -> Result<(Inputs, Vec<File>), ImportError> {
     }
     inputs.skipped.order_by_key(|skipped| skipped.kind);
     for skipped in &inputs.skipped {
-        // The reason can quote the file, so it is not logged.
+        // Do not log the reason for skipping a file, because it can quote the file's contents.
         tracing::debug!(file = skipped.file, line = skipped.line, kind = ?skipped.kind, "not imported");
     }
     if inputs.files.is_empty() {

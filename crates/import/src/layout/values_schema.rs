@@ -17,8 +17,8 @@ const BUILT_IN: [&str; 6] = [
     "json-schema.org/draft/2020-12/schema",
 ];
 
-/// The first of a chart's `files` that may make Helm download a schema. Packaged subcharts are not opened, so they
-/// always count.
+/// Finds the first of a chart's `files` that may make Helm download a schema. Packaged subcharts (`.tgz`) are not
+/// opened, so they are always assumed to need a download.
 pub(super) fn may_download<'a>(files: &'a [PathBuf], disk: &Disk) -> Option<&'a PathBuf> {
     files.iter().find(|path| match file_name(path) {
         "values.schema.json" => !disk.text(path).is_ok_and(|text| is_self_contained(&text)),

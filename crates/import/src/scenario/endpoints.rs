@@ -40,7 +40,8 @@ fn work(seconds: f64) -> Entry {
 }
 
 impl System {
-    /// The fields `upstreams`, if any call has connection settings, and `endpoints`.
+    /// Builds a service's `endpoints` field, and also its `upstreams` field if any of its calls has connection
+    /// settings.
     pub(super) fn endpoints(&self, workload: &Workload, plan: &Plan<'_>, comments: &mut Vec<String>) -> Vec<Entry> {
         let outgoing = self.graph.outgoing.get(&workload.name);
         comments.extend(outgoing.into_iter().flat_map(|outgoing| &outgoing.remarks).cloned());
@@ -108,8 +109,8 @@ impl System {
         routed.steps.into_iter().chain(last).collect()
     }
 
-    /// Placeholder services for what is not in the files: external dependencies, edge proxies and a missing
-    /// application.
+    /// Builds stand-in services for the parts of the system that the imported files do not define: external
+    /// dependencies, edge proxies and a missing application.
     pub(super) fn other_services(&self, plan: &Plan<'_>) -> Vec<Entry> {
         let external = |(name, host): (&String, &String)| {
             let time = element(fields("Sleep", vec![element(span(plan.baseline.external_seconds))]));

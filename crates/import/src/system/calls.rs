@@ -16,11 +16,13 @@ pub struct Call {
     pub to: String,
     /// The variable that holds the address, or `args`.
     pub by: String,
-    /// `certain`, or `possible` if the variable is in a list that workloads can share.
+    /// The confidence in this call: `certain`, or `possible` if the address comes from a variable list that several
+    /// workloads can share.
     pub certainty: &'static str,
 }
 
-/// The calls and the traffic of the scenario. The calls have no cycle; those to stores are in `System::store_uses`.
+/// The acyclic graph of calls between workloads, and its entry points. Calls to data stores are in
+/// `System::store_uses`.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct CallGraph {
     /// The outgoing calls, keyed by the caller's name.
@@ -28,7 +30,8 @@ pub(crate) struct CallGraph {
     /// The names of all workloads in topological order, with callers before their callees.
     pub(crate) order: Vec<String>,
     pub(crate) traffic: Vec<EntryPoint>,
-    /// The dependencies outside the files, by their names in the scenario, each with its host or variable.
+    /// Maps the scenario name of each dependency outside the imported files to its host, or to the variable that holds
+    /// its address.
     pub(crate) externals: BTreeMap<String, String>,
     /// Maps the scenario name of each external dependency to its host name, unless the host comes from a Secret.
     pub(crate) external_hosts: BTreeMap<String, String>,
@@ -41,7 +44,7 @@ pub(crate) struct CallGraph {
 pub(crate) struct Outgoing {
     pub(crate) edges: Vec<Edge>,
     pub(crate) stores: BTreeSet<String>,
-    /// Whether each request takes one of the edges, instead of all.
+    /// Whether each request makes just one of the outgoing calls, as in a router, instead of all of them.
     pub(crate) is_router: bool,
     /// The sampling period: only one request in this many makes the outgoing calls.
     pub(crate) period: u32,
@@ -58,7 +61,7 @@ pub(crate) struct Edge {
     pub(crate) variable: String,
     /// The workloads behind the host, each with its fraction of the calls.
     pub(crate) callees: Vec<(f64, String)>,
-    /// The evidence, and the reasons for which the call is a guess.
+    /// The source locations from which this call was inferred, and any reasons why it is only a guess.
     pub(crate) origins: Vec<Origin>,
     pub(crate) is_external: bool,
 }
@@ -94,7 +97,7 @@ impl CallGraph {
 }
 
 impl Outgoing {
-    /// The share of the requests that take each edge.
+    /// Returns the fraction of this workload's requests that make any one of its outgoing calls.
     pub(crate) fn share(&self) -> f64 {
         1.0 / f64::from(self.period) / if self.is_router { self.edges.len() as f64 } else { 1.0 }
     }

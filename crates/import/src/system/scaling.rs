@@ -141,7 +141,7 @@ pub(crate) struct Keda {
     pub(crate) initial_cooldown_seconds: Option<Sourced<f64>>,
     /// Whether an idle workload scales to zero pods even if its minimum is higher (`idleReplicaCount`).
     pub(crate) is_idle: Option<Sourced<bool>>,
-    /// The values above which the triggers are active.
+    /// The activation thresholds of the KEDA triggers. A trigger is active while its metric exceeds its threshold.
     pub(crate) activations: Vec<Sourced<f64>>,
 }
 
@@ -163,7 +163,7 @@ pub(crate) struct Kpa {
 pub(crate) struct Knative {
     /// The time limit of a request, in seconds.
     pub(crate) timeout: Sourced<f64>,
-    /// The concurrent requests of a pod; 0 for no limit.
+    /// The maximum number of concurrent requests per pod, or 0 for no limit.
     pub(crate) concurrency: Sourced<u32>,
 }
 
@@ -187,7 +187,7 @@ pub(crate) enum Measure {
 }
 
 impl Measure {
-    /// What a custom metric seems to measure, by its name.
+    /// Guesses from a custom metric's name which quantity it measures.
     pub(crate) fn from_name(name: &str) -> Option<Measure> {
         let name = name.to_lowercase().replace(|letter: char| !letter.is_ascii_alphanumeric(), "_");
         let has = |parts: &[&str]| parts.iter().any(|part| name.contains(part));
@@ -251,8 +251,8 @@ impl System {
         self.budgets.push(budget);
     }
 
-    /// The first autoscaler of a workload, even if it cannot work. The details are `None` if a library user has changed
-    /// the length of `System::autoscalers`.
+    /// Returns a workload's first autoscaler, even if none of its metrics can be imported. The details are `None` if a
+    /// library user has changed the length of `System::autoscalers`.
     pub(crate) fn first_autoscaler(&self, workload: &str) -> Option<(&Autoscaler, Option<&ScalerDetails>)> {
         if self.scaling.autoscalers.len() != self.autoscalers.len() {
             return self.autoscalers.iter().find(|scaler| scaler.target == workload).map(|scaler| (scaler, None));
@@ -286,7 +286,7 @@ impl System {
         self.first_autoscaler(&workload.name).filter(|_| works).map(|(scaler, _)| scaler)
     }
 
-    /// Whether the files give the maximum of an autoscaler.
+    /// Whether the imported files explicitly set the autoscaler's maximum replica count.
     pub(crate) fn is_bounded(&self, scaler: &Autoscaler) -> bool {
         let details = self.first_autoscaler(&scaler.target).and_then(|(_, details)| details);
         details.is_none_or(|details| details.origins.of("max_replicas").all(|origin| origin.location().is_some()))

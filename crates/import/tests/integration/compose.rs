@@ -109,7 +109,7 @@ fn profiles_come_from_the_options_or_the_env_file() {
 }
 
 #[test]
-fn anchors_are_limited_by_their_expanded_size() {
+fn yaml_anchor_expansion_is_limited_in_size() {
     let services: String = (0..300).map(|number| format!("  s{number}: {{ <<: *base }}\n")).collect();
     let text = format!("x-base: &base {{ image: app, scale: 2 }}\nservices:\n{services}");
     let system = read(&[("compose.yaml", &text)], &[], &Options::default());

@@ -69,7 +69,7 @@ fn valid_projects_are_not_reported() {
 }
 
 #[test]
-fn shared_address_is_reported_only_if_no_service_with_it_shares_the_targets_network() {
+fn shared_address_is_reported_only_if_none_of_its_users_is_on_the_targets_network() {
     let reported = |networks: &str| {
         let text = format!(
             "services:\n  a: {{ image: a, env_file: a.env }}\n  b: {{ image: b, env_file: a.env, networks: [{networks}] }}\n  \
@@ -120,7 +120,7 @@ fn missing_health_check_is_not_a_certain_mistake_for_an_unknown_image() {
 }
 
 #[test]
-fn a_host_port_from_a_variable_is_not_shown() {
+fn report_does_not_reveal_a_host_port_set_by_a_variable() {
     let text = "services:\n  a: { image: a, ports: ['${P}:80'], scale: 2 }\n  \
                 b: { image: b, ports: [{ published: '${P}', target: 80 }] }";
     let imported = import_with(&[("compose.yaml", text)], &[(".env", "P=47113\n")]);

@@ -34,7 +34,7 @@ fn service(manifest: &str) -> Service {
 }
 
 #[test]
-fn a_sidecar_without_a_request_keeps_the_hpa_from_scaling() {
+fn sidecar_without_a_resource_request_prevents_hpa_scaling() {
     let manifest = manifest("sidecar-no-request");
     let ramp = r#"Ramp([("0s", "5/s"), ("8min", "65/s")])"#;
     let results = run(&loaded(&manifest, "400ms", ramp));

@@ -1,4 +1,5 @@
-//! Each field of the input is modelled, harmless or reported.
+//! Tests that the importer ignores no input field silently: each is modelled, known to be harmless, or reported as
+//! omitted.
 //!
 //! The templates in `files/accounting/` mark each field that affects traffic as `<<one|other>>`. An empty alternative
 //! removes the field.

@@ -27,7 +27,7 @@ const ALIASES: &[(&[&str], &[&str])] = &[
 /// Names that users know from other tools, with the variants that correspond to them.
 const VARIANT_ALIASES: &[(&str, &str)] = &[("cordon", "Drain")];
 
-/// The matches within one family or type.
+/// The search results under one `gameday list` heading or type.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Group {
@@ -135,7 +135,8 @@ fn by_name(families: &[Group], types: &[Group], is_match: &dyn Fn(&str) -> bool)
     others.into_iter().find(|found| !found.is_empty()).unwrap_or_default()
 }
 
-/// Finds fields by their own name, and fields, types and variants by the product setting in their "Upstream:" sentence.
+/// Finds fields by name. Also finds fields, types and variants by the real product's setting that they model, which is
+/// named in the "Upstream:" sentence of their documentation.
 fn by_member(definitions: &[Definition], is_match: &dyn Fn(&str) -> bool) -> Vec<Group> {
     let mut groups = Vec::new();
     for definition in definitions {
@@ -167,8 +168,8 @@ fn by_member(definitions: &[Definition], is_match: &dyn Fn(&str) -> bool) -> Vec
     groups
 }
 
-/// Whether a name in backticks in the "Upstream:" sentence matches, either whole or as a dotted suffix such as
-/// `replicas` in `spec.replicas`.
+/// Whether the search matches a real product's setting that `description` names in backticks in its "Upstream:"
+/// sentence. The match can be the whole name or a dotted suffix, such as `replicas` in `spec.replicas`.
 fn has_upstream_name(description: &Description, is_match: &dyn Fn(&str) -> bool) -> bool {
     let mut names = description.upstream.split('`').skip(1).step_by(2);
     names.any(|name| is_match(name) || name.match_indices('.').any(|(at, _)| is_match(&name[at + 1..])))

@@ -1,4 +1,4 @@
-//! Tests the path of a declared setting from the file to the stored results, with example settings.
+//! Tests that example extension settings are carried from the scenario file through to the stored results.
 
 use std::cell::Cell;
 use std::path::Path;
@@ -11,7 +11,7 @@ use crate::text::Source;
 use crate::{DataFiles, Loaded, Template};
 
 thread_local! {
-    /// Replaces the declared settings in the current test.
+    /// Example extension settings that replace the real declarations during the current test.
     pub(super) static EXAMPLES: Cell<Option<&'static [&'static dyn Declaration]>> = const { Cell::new(None) };
 }
 

@@ -31,7 +31,8 @@ impl Service {
 }
 
 impl Scenario {
-    /// Candidate changes to the StatefulSet called `name`, with paths relative to the service.
+    /// Lists the changes that `advise` can try on the StatefulSet `name`. Their setting paths are relative to the
+    /// service.
     pub(super) fn stateful_changes(&self, name: &str, service: &Service) -> Vec<CandidateChange> {
         let Some(stateful) = service.stateful.filter(|_| self.has_cluster()) else { return Vec::new() };
         let mut changes = Vec::new();
@@ -58,7 +59,8 @@ impl Scenario {
         changes
     }
 
-    /// Candidate changes that make room in each zone for pods with zonal volumes, with paths relative to the pool.
+    /// Lists the changes that `advise` can try to add spare nodes in each zone for pods with zonal volumes. Their
+    /// setting paths are relative to the node pool.
     pub(super) fn spare_node_changes(&self, pool: &NodePool) -> Vec<CandidateChange> {
         let mut volumes = self.services.values().filter_map(|service| service.stateful?.volume);
         let regions = self.regions.iter().filter(|(name, _)| pool.regions.is_empty() || pool.regions.contains(name));
@@ -68,7 +70,8 @@ impl Scenario {
         Vec::from_iter(is_useful.then_some(change))
     }
 
-    /// Candidate changes that free the pods of StatefulSets on lost nodes, with paths relative to `cluster`.
+    /// Lists the changes that `advise` can try so that StatefulSet pods on lost nodes can be replaced. Their setting
+    /// paths are relative to `cluster`.
     pub(super) fn remediation_changes(&self) -> Vec<CandidateChange> {
         let has_stateful_sets = self.services.values().any(|service| service.stateful.is_some());
         let is_slow = self.cluster().node_lifecycle.out_of_service_after.is_none_or(|after| after > REMEDIATION_DELAY);

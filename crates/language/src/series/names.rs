@@ -130,13 +130,13 @@ impl ServiceNames {
         self.sets.push((id, fields));
     }
 
-    /// The fields of the replica set with this id.
+    /// Returns the (name, value) fields from which the metric labels of replica set `id` are built.
     pub fn set_fields(&self, id: usize) -> impl Iterator<Item = (&'static str, &str)> {
         let own = self.sets.iter().filter(move |(known, _)| *known == id).flat_map(|(_, fields)| fields);
         own.map(|(field, value)| (*field, value.as_str()))
     }
 
-    /// A field of the replica set with this id, or the empty string.
+    /// Returns the value of the label field `name` for replica set `id`, or the empty string if it has none.
     pub fn set_field(&self, id: usize, name: &str) -> &str {
         self.set_fields(id).find(|(field, _)| *field == name).map_or("", |(_, value)| value)
     }
@@ -178,7 +178,8 @@ fn features(service: &Service, kind: ControllerKind) -> Vec<Need> {
     all.into_iter().filter(|(_, has)| *has).map(|(need, _)| need).collect()
 }
 
-/// The name of a node: its pool and its number there, or the id of a pod's dedicated node.
+/// Formats a node's name as `<pool>-<number>`. A node that is dedicated to one pod has no pool, and is named
+/// `node-<id>`.
 pub fn node_name(pool: Option<&str>, number: u32) -> String {
     format!("{}-{number}", pool.unwrap_or("node"))
 }

@@ -9,7 +9,8 @@ use ron::ser::PrettyConfig;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-/// The text of `value`, a struct called `name`, with all its defaults, for [`parse`](super::parse()) to read.
+/// Serialises `value` as a RON struct called `name`, including default values, in the form that
+/// [`parse`](super::parse()) reads.
 ///
 /// # Panics
 ///
@@ -70,7 +71,8 @@ pub fn write_explained<T: Serialize>(name: &str, value: &T, source: &Source) -> 
     explained + &text[done..]
 }
 
-/// Collects the end offsets of the fields that `given` omits. Fields nested in them need no comment of their own.
+/// Collects the end offsets of the fields that the original file, `given`, omits, so that they can be marked `//
+/// default`. Fields nested in an omitted field are skipped.
 fn collect_defaults(node: &Node, path: &mut Path, given: &Outline<'_>, ends: &mut Vec<usize>) {
     let Kind::Group(group) = &node.kind else { return };
     match &group.body {

@@ -100,8 +100,8 @@ fn missing_load(scenario: &Scenario, is_total_known: bool) -> Option<String> {
     Some(format!("reaches only {} of the recorded {} req/s{whose}", rounded(peak), rounded(recorded)))
 }
 
-/// Builds the message that states the load at which the scenario matches its recording, and what this run adds, such as
-/// more load or faults.
+/// Builds a message that states the load at which the scenario matches its telemetry, and how this run goes beyond
+/// those conditions, for example with more load or with faults.
 fn validated_range(scenario: &Scenario, calibration: &Calibration) -> Problem {
     let recorded: f64 = calibration.rates.values().map(|rate| rate.as_per_second()).sum();
     let load = if recorded > 0.0 { format!("{} req/s", rounded(recorded)) } else { "an unknown load".to_owned() };

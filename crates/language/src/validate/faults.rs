@@ -61,7 +61,7 @@ impl Check<'_> {
         }
     }
 
-    /// Checks the requirements that depend on the rest of the scenario or on the fault's target.
+    /// Validates a fault against its target and the rest of the scenario.
     fn fault_context(&mut self, path: &str, fault: &Fault) {
         if matches!(fault.what, Disruption::GreedyAgents(_)) && self.scenario.api().is_none() {
             let message = "GreedyAgents has no effect, because the API server has unlimited capacity";

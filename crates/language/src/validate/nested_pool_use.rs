@@ -25,7 +25,8 @@ pub struct NestedUse {
     pub safe_size: Option<u64>,
 }
 
-/// Returns how requests nest their uses of `component`, or `None` if they do not.
+/// Returns the nesting depth and deadlock-free size of the pool or lock `component`, or `None` if no request acquires
+/// it while already holding it.
 pub fn nested_use(scenario: &Scenario, component: &str) -> Option<NestedUse> {
     let (size, is_shared) = match scenario.components.get(component)? {
         Component::Pool(pool) => (u64::from(pool.max), pool.shared),

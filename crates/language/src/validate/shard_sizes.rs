@@ -1,4 +1,5 @@
-//! Finds checks of a shard's size that could pass although the real shard would be too large.
+//! Warns about checks on a database shard's size that could pass in the simulation although the real shard would be too
+//! large.
 
 use std::collections::BTreeSet;
 

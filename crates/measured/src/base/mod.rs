@@ -19,7 +19,8 @@ use self::shared_line_markers::SharedLines;
 
 /// The start of the comment that gives the source of a measured value.
 pub(crate) const MEASURED: &str = "// measured: ";
-/// The prefix of the source comment on a proxy's service time. A later calibration recognises proxies by it.
+/// The prefix of the comment that calibration writes beside a proxy's measured service time. A later calibration
+/// recognises proxies by this prefix.
 pub(crate) const PROXY_TIME: &str = "proxy overhead";
 
 pub(crate) struct Base<'a> {

@@ -1,6 +1,6 @@
 //! Finds the time that the recording covers: whether its length is known, and where it has gaps.
 //!
-//! A gap has no request at any entry point. A pause of one workload is part of the traffic.
+//! A gap is a period with no request at any entry point. A pause in only one workload is treated as normal traffic.
 
 use std::ops::Range;
 
@@ -17,7 +17,7 @@ use crate::normalise::Request;
 pub(super) const TRACES_MIN: usize = 5;
 
 pub(super) struct Coverage {
-    /// The gaps, in seconds since 1970.
+    /// The periods in which the recording has no requests, as Unix times in seconds.
     pub(super) gaps: Vec<Range<f64>>,
     /// The ratio of the recording's full length to its length without gaps.
     pub(super) factor: f64,
@@ -29,8 +29,8 @@ pub(super) fn arrival(root: &Request) -> Interval {
 }
 
 impl Coverage {
-    /// Computes the coverage, and corrects each endpoint's measured rate for the gaps. `roots` are the traced external
-    /// requests.
+    /// Determines the time that the recording covers, and corrects each endpoint's measured request rate for gaps in
+    /// it. `roots` are the traced external requests.
     pub(super) fn new(traced: &Traced<'_>, roots: &[&Request], counted: &[Counted], model: &mut Model) -> Coverage {
         let timed = counted.iter().filter(|counts| counts.rate().is_some());
         let period =

@@ -127,8 +127,8 @@ fn report_other_period(traced: &Traced<'_>, counted: &[Counted], model: &mut Mod
     }
 }
 
-/// Scales up a service's request counts from logs or metrics if it has more traces than that, as when only one
-/// replica's log was supplied.
+/// Scales up a service's request counts from logs or metrics if they are lower than its number of traced requests. This
+/// happens when only one replica's log was supplied, for example.
 fn complete_counts(traced: &Traced<'_>, counted: &mut [Counted], model: &mut Model) {
     for (service, endpoints) in model.by_service().into_iter().enumerate() {
         let is_traced =

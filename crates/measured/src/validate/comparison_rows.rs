@@ -18,7 +18,8 @@ const FIRST_BUCKET_FLOORS: f64 = 5.0;
 
 /// Builds a row of measured and simulated metrics for each endpoint in the recording.
 pub(super) fn endpoints<'a>(fitted: &Model, measured: &'a Model, simulation: &Simulation) -> Vec<(Row, &'a Endpoint)> {
-    // Numbered names can differ between parts of a recording, so endpoints are matched by their descriptions.
+    // Match endpoints by description rather than by name, because automatically numbered names can differ between parts
+    // of a recording.
     let mut described: BTreeMap<(&str, &str), Vec<String>> = BTreeMap::new();
     let mut taken = BTreeSet::new();
     for (index, endpoint) in

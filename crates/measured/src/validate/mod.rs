@@ -1,4 +1,5 @@
-//! Decides how far the scenario can be trusted, from comparisons of its runs with the recording at the entry points.
+//! Decides how far a calibrated scenario can be trusted, by comparing its simulated metrics with the recorded telemetry
+//! at the system's entry points.
 
 mod compare;
 mod comparison_rows;
@@ -12,7 +13,7 @@ use crate::{Row, Verdict};
 const PERCENTILES: [(&str, f64, f64); 3] = [("p50", 0.5, 0.15), ("p95", 0.95, 0.25), ("p99", 0.99, 0.3)];
 /// Latency differences below this many seconds are ignored, since no client would notice them.
 const LATENCY_FLOOR: f64 = 0.001;
-/// The minimum number of held-out requests for a validation.
+/// Validation needs at least this many recorded requests that were held out from fitting.
 pub(crate) const REQUESTS_MIN: f64 = 20.0;
 /// The uncertainty allowed on each side of a measurement, in standard errors.
 const ERRORS: f64 = 2.0;
@@ -41,7 +42,8 @@ struct Miss {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Comparison {
     misses: Vec<Miss>,
-    /// The differences at busy entry points that the simulation has too few requests to confirm.
+    /// Differences between simulated and measured metrics at busy entry points that could not be confirmed, because the
+    /// simulation had too few requests.
     undecided: Vec<String>,
     /// A description of the busiest entry point's latency, if the comparison covered most requests.
     agreement: Option<String>,

@@ -119,8 +119,8 @@ impl<'b> Writer<'_, 'b> {
         policies.into_iter().map(|(_, item)| item).collect()
     }
 
-    /// Copies the steps of a proxy's endpoint for the route of `callee`, omitting the branches that lead to other
-    /// services.
+    /// Copies the steps with which a proxy's endpoint forwards requests to `callee`, omitting the branches that lead to
+    /// other services.
     pub(super) fn forward(
         &self,
         endpoint: &BaseEndpoint<'_>,
@@ -192,8 +192,8 @@ impl<'b> Writer<'_, 'b> {
 /// Adds the retry policy inferred from traces, unless a configured policy already accounts for the observed retries.
 fn add_retry(policies: &mut Vec<(Option<&CallPolicy>, Item)>, retry: &Retry) {
     let configured = policies.iter().enumerate().find_map(|(index, (policy, item))| match policy {
-        // Match proxy retries only with a policy that has `retry_on`, as a proxy's policy does, and client retries only
-        // with one that does not.
+        // Match observed retries with a policy of the same layer. A policy with `retry_on` is taken to be a proxy's,
+        // and a policy without it a client's.
         Some(CallPolicy::Retry(own)) if own.retry_on.is_empty() != retry.is_in_proxy => {
             Some((index, own.attempts, item))
         }

@@ -11,7 +11,7 @@ fn steady_log() -> String {
 }
 
 #[test]
-fn guess_comment_on_a_shared_line_applies_only_to_the_work_step() {
+fn guess_comment_on_a_line_with_several_steps_applies_only_to_the_work_step() {
     let base = r#"Scenario(name: "shop", duration: "1min", services: {
   "front": (endpoints: { "get": [Work("2ms"), Sleep("3ms"), Call(to: "a", policies: [Timeout("1s")])] }), // guess
   "a": (endpoints: { "get": [Sleep("5ms")] }),

@@ -70,7 +70,8 @@ impl Calibrated {
         mean_rate(&self.scenario)
     }
 
-    /// Whether a note or an unknown limit contains `part`.
+    /// Whether the text `part` appears in a calibration note, or in the description of a limit that calibration could
+    /// not determine.
     pub(super) fn reports(&self, part: &str) -> bool {
         let limits = self.result.unknowns.iter().map(|unknown| &unknown.limit);
         self.result.notes.iter().chain(limits).any(|text| text.contains(part))

@@ -44,7 +44,7 @@ pub struct Matcher {
 }
 
 impl Matcher {
-    /// A matcher of `label`.
+    /// Creates a matcher that compares the value of `label` with `value`.
     ///
     /// # Errors
     ///

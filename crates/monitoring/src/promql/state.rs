@@ -50,7 +50,8 @@ pub(super) struct Part {
 }
 
 impl Part {
-    /// The initial state of `expression`. `next` is its position, and is advanced past its operands.
+    /// Creates the initial state of `expression`. `next` holds the expression's pre-order index, and is advanced past
+    /// its operands.
     pub(super) fn new(expression: &Expression, next: &mut usize) -> Part {
         let position = std::mem::replace(next, *next + 1);
         let operands = expression.operands().into_iter().map(|operand| Part::new(operand, next)).collect();
@@ -66,7 +67,7 @@ impl Part {
             have_one_name &= item.identity.name == name;
             item.identity = item.identity.unnamed();
         }
-        // Series of a single metric are still distinct without its name.
+        // Skip the duplicate check if all series belong to one metric, because they stay distinct without its name.
         if have_one_name { Ok(vector) } else { self.distinct(vector) }
     }
 
@@ -81,7 +82,7 @@ impl Part {
     }
 }
 
-/// Collects values in groups, by the series that they come from.
+/// Groups sample values by labels derived from their series, as an aggregation does.
 #[derive(Clone, Debug)]
 pub(super) struct Groups<T> {
     /// For each series, the index of its group in `groups`.

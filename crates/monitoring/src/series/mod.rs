@@ -27,7 +27,7 @@ use crate::memo::Mixed;
 /// A value at a time.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) struct Sample {
-    /// In milliseconds.
+    /// The sample's timestamp, in milliseconds.
     pub(crate) time: i64,
     pub(crate) value: f64,
 }
@@ -191,7 +191,8 @@ impl Store {
         }
     }
 
-    /// The table of `group`, if it can take a row for all its series at once.
+    /// Returns the index of the table that stores `group`, if samples for all the group's series can be appended to it
+    /// as one row.
     fn whole_table(&self, group: &SeriesGroup) -> Option<usize> {
         group.table.filter(|table| self.tables[*table].split.is_empty() && !self.is_full())
     }

@@ -13,8 +13,8 @@ use super::scope::{Part, Scope};
 use super::surge::Surge;
 use crate::ron_tree::Item;
 
-/// When a drill injects its fault. `SETTLED` applies instead if the service starts above its autoscaler's minimum, to
-/// let it scale down first.
+/// The time at which a review's failure experiment injects its fault. If the service starts above its autoscaler's
+/// minimum, the later time `SETTLED` is used, so that it can scale down first.
 const START: SimDuration = SimDuration::from_secs(20);
 const SETTLED: SimDuration = SimDuration::from_secs(420);
 /// How long a fault injected into a dependency lasts.
@@ -39,7 +39,7 @@ pub(super) enum Kind {
     PodErrors,
     Stall,
     Drain,
-    /// A node drain under raised load. The load is derived from the service's traffic surge.
+    /// A node drain under raised load. The load is derived from that of the service's traffic surge experiment.
     BusyDrain(Surge),
     Zone,
     Rollout,
@@ -58,7 +58,7 @@ pub(super) enum Kind {
 pub(super) struct Drill {
     pub(super) kind: Kind,
     pub(super) subject: Option<Part>,
-    /// Whether the drill targets a service that is unchanged itself, but calls a changed service.
+    /// Whether this failure experiment targets a service that is unchanged itself, but calls a changed service.
     pub(super) is_of_caller: bool,
     start: SimDuration,
     delay: SimDuration,
@@ -71,7 +71,8 @@ impl Drill {
         Drill { kind, subject: None, is_of_caller: false, start: START, delay: SimDuration::ZERO, zones: Vec::new() }
     }
 
-    /// The drills for the services in `scope`, most informative first. `surges` has the traffic surge of each service.
+    /// Lists the failure experiments for the services in `scope`, most informative first. `surges` has the traffic
+    /// surge to test on each service.
     pub(super) fn all(scope: &Scope, sides: [&Scenario; 2], has_cluster: bool, surges: &[Surge]) -> Vec<Drill> {
         let [base, head] = sides;
         let zones =
@@ -187,8 +188,8 @@ impl Drill {
         matches!(self.kind, Kind::NeverStarts | Kind::Crashes | Kind::Fails)
     }
 
-    /// Returns the overrides for each variant of the drill, such as each lost zone. A version that lacks the targeted
-    /// service or component runs without the fault.
+    /// Returns the scenario overrides for each variant of this failure experiment, such as each lost zone. If the
+    /// scenario lacks the targeted service or component, it runs without the fault.
     pub(super) fn overrides(&self, loaded: &Loaded, is_imported: bool) -> Vec<Vec<String>> {
         let scenario = &loaded.scenario;
         if self.kind == Kind::AsWritten {
@@ -213,7 +214,8 @@ impl Drill {
         (0..parts).map(|part| common.iter().cloned().chain(events(part)).collect()).collect()
     }
 
-    /// How long the drill is observed, in seconds. A drain or a rollout counts as blocked after two minutes.
+    /// How long this failure experiment is observed, in seconds. Drains and rollouts need over two minutes, because
+    /// only then do they count as blocked.
     fn seconds(&self) -> u64 {
         match self.kind {
             Kind::NoFault => 460,
@@ -225,7 +227,7 @@ impl Drill {
         }
     }
 
-    /// The override that adds the drill's faults or release.
+    /// Builds the scenario override that adds this failure experiment's faults or release.
     fn events(&self, scenario: &Scenario, subject: &Part, part: usize) -> String {
         let target = subject.selector();
         let when = format!("when: At(\"{}\")", self.start);

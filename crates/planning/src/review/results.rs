@@ -122,7 +122,7 @@ pub enum Effect {
     Worse,
     /// The new version seems worse, but the results vary too much to be sure.
     Undecided,
-    /// The new version is worse, but the same change gains far more in other drills.
+    /// The new version is worse here, but the same change brings far larger improvements in other failure experiments.
     TradeOff,
     /// The new version is significantly better.
     Better,
@@ -154,7 +154,7 @@ pub struct Resources {
     pub dollars_per_hour: Option<f64>,
 }
 
-/// The result of halving and doubling each kind of guess.
+/// The sensitivity of the verdict to guessed input values, found by halving and doubling each kind of value.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct GuessReport {
@@ -174,7 +174,8 @@ pub struct DecisiveGuess {
     pub guess: &'static str,
     /// True if the guess was doubled, and false if it was halved. A doubled start-up time is at least 30 s.
     pub is_doubled: bool,
-    /// The drill that becomes worse with the varied guess. Absent if the regression of `change` disappears instead.
+    /// The failure experiment that regresses when the guessed value is varied. Absent if varying it instead removes the
+    /// regression caused by `change`.
     pub worse: Option<DrillName>,
     /// The index of the change whose regression disappears with the varied guess, if one change is responsible.
     pub change: Option<usize>,

@@ -64,7 +64,7 @@ impl<'a> Records<'a> {
         &mut self.telemetry.metrics
     }
 
-    /// Counts a record if `is_known`, and returns `is_known`.
+    /// Counts one record of the kind `what` if it was recognised (`is_known`). Returns `is_known`.
     fn count(&mut self, is_known: bool, what: &'static str) -> bool {
         if is_known {
             self.report.count += 1;

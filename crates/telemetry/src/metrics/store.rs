@@ -1,4 +1,4 @@
-//! Keeps the samples of the series that can be used, and only the names of the others.
+//! Stores the samples of the metric series that calibration can use. For unusable series, it keeps only the names.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,7 +10,7 @@ use super::series::Series;
 /// Samples with a value or timestamp this large are dropped as corrupt, because their sums could overflow.
 const LARGEST: f64 = 1e30;
 
-/// The series of a family that have the same labels.
+/// The series of one metric family that share a label set, such as a histogram's count and buckets.
 #[derive(Debug, Default)]
 pub(super) struct Parts {
     pub(super) series: BTreeMap<Part, Series>,
@@ -19,12 +19,13 @@ pub(super) struct Parts {
 }
 
 impl Parts {
-    /// The series that counts all events.
+    /// Returns the series with the total event count: `_count`, or else the `+Inf` histogram bucket.
     pub(super) fn count(&self) -> Option<&Series> {
         self.series.get(&Part::Count).or_else(|| self.series.get(&Part::Bucket(f64::INFINITY.to_bits())))
     }
 
-    /// The series whose timestamps represent all parts: the count if there is one, or else the first.
+    /// Returns the series whose timestamps stand for this whole group: the event count if there is one, or else the
+    /// first series.
     pub(super) fn main(&self) -> Option<&Series> {
         self.count().or_else(|| self.series.values().next())
     }
@@ -34,7 +35,7 @@ impl Parts {
 #[derive(Debug)]
 pub(super) struct Family {
     pub(super) kind: Kind,
-    /// The name for messages; empty for the result of an expression.
+    /// The metric name shown to the user. It is empty if the series are the result of a query expression.
     pub(super) name: String,
     pub(super) files: BTreeSet<String>,
     pub(super) members: BTreeMap<Labels, Parts>,
@@ -57,7 +58,7 @@ impl Family {
 /// The metric series read from one file, or merged from all files.
 #[derive(Debug, Default)]
 pub(super) struct Store {
-    /// The families by their name, and whether they are the result of an expression.
+    /// The metric families, keyed by name and by whether the family is the result of a query expression.
     pub(super) families: BTreeMap<(String, bool), Family>,
     pub(super) unused: BTreeMap<Unused, BTreeSet<String>>,
 }
@@ -116,7 +117,8 @@ impl Store {
         self.families.values().filter(|family| roles.contains(&family.kind.role)).collect()
     }
 
-    /// Classifies a series by its name or, without one, by `title`. If it cannot be used, that is recorded.
+    /// Classifies a series by its metric name or, if it has none, by its file name or column heading. An unusable
+    /// series is recorded in `unused`.
     pub(super) fn classify(&mut self, name: Name<'_>, labels: &mut Labels, is_native: bool) -> Option<Class> {
         let (result, shown) = match name {
             Name::Metric(name) => (classify::named(name, labels, is_native), classify::family_of(name)),

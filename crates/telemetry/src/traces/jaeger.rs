@@ -18,7 +18,8 @@ const MAX_PROCESSES: usize = 100_000;
 pub(crate) struct Trace {
     /// The index in `slots` for the hash of each process ID.
     by_id: BTreeMap<u64, usize>,
-    /// The process, once it is known, and the number of spans that refer to it.
+    /// For each Jaeger process ID: the process's index once its definition has been read, and the number of spans that
+    /// refer to it.
     slots: Vec<(Option<u32>, u64)>,
     tally: Tally,
 }
@@ -109,8 +110,8 @@ fn span(node: Node<'_>) -> RawSpan<'_> {
     raw
 }
 
-/// The parent is the first `CHILD_OF` in the same trace, or else the first `FOLLOWS_FROM`. Jaeger also stores
-/// OpenTelemetry's links as `FOLLOWS_FROM`.
+/// Reads a span's references. Its parent is the first `CHILD_OF` reference in the same trace, or else the first
+/// `FOLLOWS_FROM`. Jaeger also stores OpenTelemetry's links as `FOLLOWS_FROM`.
 fn add_references(raw: &mut RawSpan<'_>, references: Node<'_>) {
     let own_trace = ids::trace_hash(raw.trace);
     let mut parent = None;

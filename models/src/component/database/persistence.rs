@@ -55,7 +55,8 @@ impl Persistence {
         Ok(())
     }
 
-    /// Builds the state of one shard, or `None` if a restart loses nothing.
+    /// Creates the tracker of what one shard has saved to disk. Returns `None` if this persistence mode loses nothing
+    /// on a restart.
     pub(super) fn build(self) -> Option<SavedData> {
         let save = match self {
             Persistence::Off => Vec::new(),

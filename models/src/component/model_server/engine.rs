@@ -32,7 +32,7 @@ pub enum EngineEvent {
     Preempted(u32),
 }
 
-/// Consecutive steps of the same kind, planned together.
+/// A sequence of engine steps that differ only in context length, and are therefore simulated together.
 #[derive(Clone, Copy, Debug)]
 struct StepPlan {
     step: Step,

@@ -339,8 +339,8 @@ impl Scheduler {
         steps
     }
 
-    /// Completes `steps` steps of the [same kind](Scheduler::alike). Calls `first` for each request that produced its
-    /// first token, and returns the finished requests.
+    /// Completes `steps` consecutive steps that [differ only in context length](Scheduler::alike). Calls `first` for
+    /// each request that produced its first token, and returns the finished requests.
     pub fn finish(&mut self, steps: u32, mut first: impl FnMut(&Request)) -> Vec<Sequence> {
         self.made += u64::from(steps - 1) * self.running.len() as u64;
         for _ in 1..steps {

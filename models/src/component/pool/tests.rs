@@ -11,7 +11,8 @@ fn at(millis: u64) -> Time {
     Time::from_nanos(millis * 1_000_000)
 }
 
-/// A pool under test, its actions with their times in ms, and the state that those actions imply.
+/// Drives a connection pool under test. It logs the pool's actions with their times in ms, and tracks the state that
+/// they should produce.
 struct Harness<R> {
     rules: R,
     max: usize,

@@ -87,7 +87,8 @@ impl Messages {
         }
     }
 
-    /// Handles the end of a consumer's process. RabbitMQ notices at once only if the connection is closed.
+    /// Handles the exit of a consumer's process. RabbitMQ notices at once if the connection is closed, and otherwise
+    /// only at the heartbeat timeout.
     fn disconnect(&mut self, env: &mut Env<'_, '_>, replica: ReplicaId, consumer: u32) {
         if self.is_polled || env.is_reachable(replica) && !env.has_vanished(replica) {
             return self.unsubscribe(consumer);

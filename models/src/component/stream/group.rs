@@ -57,7 +57,7 @@ struct Member {
     state: State,
     /// The deadline for the next poll, while the member is processing a batch.
     polls_by: Option<Time>,
-    /// The time from which the next poll commits the member's offsets.
+    /// When the next auto-commit is due. The first poll at or after this time commits the member's offsets.
     commits_at: Time,
     silent_since: Option<Time>,
 }

@@ -13,7 +13,7 @@ use crate::requests::Requests;
 use crate::service::{Replica, Service};
 use crate::world::World;
 
-/// A replica counts as idle if its service's busiest replica started more than this many times as many requests.
+/// A replica counts as idle if it started fewer than 1/`IDLE` as many requests as its service's busiest replica.
 const IDLE: u64 = 10;
 
 /// The numbers of a service's replicas that are in each abnormal state.

@@ -133,7 +133,7 @@ impl World {
                 f64::from(self.requests.tokens(client, request).0)
             }
         };
-        // Rounding may leave the last bound below 1, so the last branch takes the rest.
+        // Fall back to the last branch, because rounding may leave the cumulative probabilities just short of 1.
         let way = ways.iter().position(|(end, _)| at < *end).unwrap_or(ways.len() - 1);
         self.requests.tasks[id].at = ways[way].1;
     }
@@ -144,7 +144,7 @@ impl World {
     fn respond(&mut self, cx: &mut Cx<'_, World>, id: TaskId) {
         let task = &mut self.requests.tasks[id];
         let replica = &mut self.servers[task.replica];
-        // Exempt probes from scripted failures, so that they do not consume entries of the script.
+        // Exempt probes from the replica's predefined sequence of failures, so that they do not use up its entries.
         let is_probe = |call: Option<&CallRecord>| matches!(call, Some(CallRecord { origin: Origin::Probe(..), .. }));
         let fails =
             replica.condition.is_some() && !is_probe(self.requests.calls.get(task.call)) && replica.fails_by_script();

@@ -9,7 +9,7 @@ use super::Chooser;
 use crate::metrics::ranking::{Role, Subject, counted, peak};
 use crate::plot::style::LINES;
 
-/// Marks a root cause. It precedes the name, so that it survives when a long label is truncated.
+/// The prefix that marks a root cause in a chart label. A suffix would be lost when a long label is truncated.
 const ROOT_MARK: &str = "*";
 
 impl<'a> Chooser<'a> {

@@ -47,7 +47,7 @@ fn search_injects_latency_but_no_partition_into_a_broker_without_a_fallback() {
 }
 
 #[test]
-fn an_outage_that_outlasts_a_publishers_buffer_is_found() {
+fn search_finds_a_broker_outage_that_overflows_the_publishers_buffer() {
     let buffer = r#"components.mails.publisher=(timeout: "10ms", buffer: 1000, buffer_ttl: "3s")"#;
     let (code, found) = search("search-buffer", r#"faults: ["Partition"], targets: ["mails"]"#, &["--set", buffer]);
     let fault = found["finding"]["faults"][0].as_str().unwrap_or_default();

@@ -41,7 +41,7 @@ pub(super) enum Members {
     Matching(Vec<Match>),
 }
 
-/// The conditions that a node must meet to count for a class's spread constraint.
+/// The conditions that a node must meet to be included in the topology spread constraint of a class of pods.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Eligibility {
     pub(super) class: ClassId,

@@ -219,7 +219,8 @@ struct VegasLimit {
     fastest: Option<SimDuration>,
     /// The number of calls since the lowest latency was reset.
     calls: u64,
-    /// The random factor, from 0.5 to 1, on the interval until the next reset. It is sampled on demand.
+    /// A random factor, from 0.5 to 1, that scales the interval until the lowest latency is next reset. It is sampled
+    /// on demand.
     jitter: Option<f64>,
 }
 

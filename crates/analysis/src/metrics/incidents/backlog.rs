@@ -16,11 +16,11 @@ const SAMPLES_MIN: f64 = 20.0;
 const MESSAGES_MIN: f64 = 10.0;
 /// A wait is harmful once it reaches twice the normal delay plus this many seconds.
 const WAIT: f64 = 30.0;
-/// The margin in seconds that replaces [`WAIT`] if a backlog is still growing when the run ends and has lasted at least
-/// that long.
+/// A smaller margin, in seconds, by which a message's wait must exceed twice the normal delay to be harmful. It applies
+/// if a backlog is still growing when the run ends and has lasted at least [`WAIT`] seconds.
 const WAIT_GROWING: f64 = 5.0;
-/// A backlog is significant if it reaches this multiple of the square root of its arrivals, which is about how much a
-/// stable queue fluctuates.
+/// A backlog is significant if its size reaches this multiple of sqrt(n), where n messages arrived while it grew. A
+/// stable queue fluctuates by about sqrt(n).
 const SIGNIFICANT: f64 = 4.0;
 /// Processed messages count as bypassing the backlog if the backlog's wait exceeds this multiple of their delay. By
 /// Little's law, the two are normally equal.
@@ -32,14 +32,16 @@ const BATCH: (f64, f64) = (0.2, 1_800.0);
 const DELAY_FACTOR: f64 = 2.0;
 /// A backlog counts as having peaked once it reaches this fraction of its maximum size.
 const NEAR_PEAK: f64 = 0.9;
-/// A backlog that lasts to the end of the run is significant if it holds this fraction of its arrivals.
+/// A backlog that lasts to the end of the run is significant if its size is at least this fraction of the messages that
+/// arrived while it grew.
 const UNPROCESSED_SHARE: f64 = 0.8;
 /// A backlog counts as a batch only if the arrival rate while it grows exceeds this multiple of the arrival rate while
 /// it drains.
 const BURST_FACTOR: f64 = 3.0;
 /// To count as a harmless batch, a backlog must keep shrinking from this many steps after its peak.
 const DRAIN_DELAY_STEPS: usize = 2;
-/// A batch may take this many extra steps to arrive, because it is not aligned with step boundaries.
+/// When testing whether a backlog arrived quickly enough to be a harmless batch, allow this many extra sampling
+/// intervals, because batches are not aligned with the intervals.
 const BATCH_MARGIN_STEPS: f64 = 2.0;
 
 /// The state of a queue in each step.
@@ -167,7 +169,8 @@ impl Backlog<'_> {
         })
     }
 
-    /// Whether most arrivals in `steps` were processed, and much sooner than the backlog's wait.
+    /// Whether new messages bypass the backlog during `steps`: most of them are processed, with a delay far below the
+    /// wait of the queued messages.
     fn is_bypassed(&self, steps: Range<usize>, waits: &[f64]) -> bool {
         let add = |sum: (f64, f64), step: &(f64, f64)| (sum.0 + step.0, sum.1 + step.1);
         let (processed, seconds) = self.delays[steps.clone()].iter().fold((0.0, 0.0), add);
@@ -200,7 +203,7 @@ impl Backlog<'_> {
         self.times[step].0.midpoint(self.times[step].1)
     }
 
-    /// The delay of a message in the best part of the run, in seconds.
+    /// Estimates the queue's normal delay in seconds, as the lowest mean delay of any group of consecutive messages.
     fn normal_delay(&self) -> f64 {
         let mut lowest = f64::INFINITY;
         let mut count = 0.0;
@@ -211,8 +214,8 @@ impl Backlog<'_> {
                 (lowest, count, seconds) = (lowest.min(seconds / count), 0.0, 0.0);
             }
         }
-        // If there were too few messages for one sample, use the best step, because a backlog would dominate the
-        // overall mean.
+        // If the run processed fewer than `SAMPLES_MIN` messages, use the lowest mean delay of any sampling interval.
+        // The overall mean would be dominated by a backlog.
         let steps = self.delays.iter().filter(|(count, _)| *count > 0.0).map(|(count, seconds)| seconds / count);
         if lowest.is_finite() { lowest } else { steps.reduce(f64::min).unwrap_or(0.0) }
     }

@@ -22,23 +22,28 @@ const RAISED: f64 = 2.0;
 const SIGNIFICANT: f64 = 4.0;
 /// A period needs at least this many failures to count as one with repeated failures.
 const FAILURES_MIN: f64 = 3.0;
-/// A pause of up to this many steps never ends an incident.
+/// A gap without harmful events never ends an incident if it lasts at most this many sampling intervals.
 const PAUSE_STEPS_MIN: f64 = 2.0;
-/// A gap without events ends an incident if it exceeds this multiple of the pause limit, however few operations ran in
-/// the gap.
+/// A gap without harmful events ends an incident even with little or no traffic, if it exceeds this multiple of the
+/// usual gap limit (`PAUSE`).
 const IDLE_PAUSES: f64 = 10.0;
 /// Events count as frequent if their rate in the rest of the run exceeds the minimum harmful rate divided by this
 /// number.
 const FREQUENT_DIVISOR: f64 = 10.0;
-/// Multiplies [`SIGNIFICANT`] where events are frequent.
+/// If harmful events are frequent in the rest of the run, the significance threshold [`SIGNIFICANT`] is multiplied by
+/// this factor.
 const FREQUENT_MARGIN_FACTOR: f64 = 1.5;
-/// Divides [`SIGNIFICANT`] where events are rare.
+/// If harmful events are rare in the rest of the run, the significance threshold [`SIGNIFICANT`] is divided by this
+/// number.
 const RARE_MARGIN_DIVISOR: f64 = 2.0;
-/// A quiet start or end of the run is healthy if it exceeds this multiple of the longest pause between events.
+/// The start or end of a run counts as healthy if it has no harmful events for longer than this multiple of the longest
+/// gap between events.
 const QUIET_FACTOR: usize = 2;
-/// A healthy start or end of the run is longer than this many steps.
+/// The start or end of a run counts as healthy only if it has no harmful events for more than this many sampling
+/// intervals.
 const QUIET_STEPS_MIN: usize = 2;
-/// The event-free period that shows a healthy start or end is capped at the run's length divided by this number.
+/// The start or end of a run must be free of harmful events for some time to count as healthy. That required time is
+/// capped at the run's length divided by this number.
 const QUIET_RUN_DIVISOR: usize = 4;
 
 /// The thresholds that decide whether the rate of an event is harmful.
@@ -56,7 +61,8 @@ struct RateThresholds {
 impl RateThresholds {
     fn for_harm(harm: Harm) -> RateThresholds {
         match harm {
-            // A lost consumer always repeats a few seconds of work. The window keeps that below the floor.
+            // Losing a consumer always redelivers a few seconds of messages. Average over 60 s, so that this normal
+            // burst stays below the `floor` rate and is not an incident.
             Harm::Redelivery => RateThresholds { events: 5.0, floor: 0.1, ceiling: 0.25, window: 60.0 },
             Harm::StaleReads => RateThresholds { events: 10.0, floor: 0.01, ceiling: 0.5, window: 10.0 },
             _ => RateThresholds { events: 10.0, floor: 0.02, ceiling: 0.1, window: 10.0 },
@@ -121,8 +127,8 @@ impl Counts<'_> {
         0..self.times.len()
     }
 
-    /// The steps with events, split at pauses in which at least `samples` operations succeeded or nothing happened for
-    /// a long time.
+    /// Groups the sampling intervals that have harmful events into ranges. A range ends at an event-free gap in which
+    /// at least `samples` operations succeeded, or at a much longer gap regardless of traffic.
     fn groups(&self, samples: f64) -> Vec<Range<usize>> {
         let pause = (PAUSE.0 * self.seconds(&self.all())).min(PAUSE.1).max(PAUSE_STEPS_MIN * self.seconds(&(0..1)));
         let is_pause = |gap: Range<usize>| {
@@ -139,7 +145,8 @@ impl Counts<'_> {
         groups
     }
 
-    /// The rate in the best part of the run, plus a standard error because the lowest of several estimates is too low.
+    /// Estimates the normal event rate as the lowest rate among equal parts of the run. Adds one standard error,
+    /// because the minimum of several estimates is biased low.
     fn normal_rate(&self) -> f64 {
         let size = self.times.len().div_ceil(PARTS);
         let parts = self.events.chunks(size).zip(self.total.chunks(size));
@@ -174,7 +181,8 @@ impl Counts<'_> {
         steps
     }
 
-    /// Whether the rate in `steps` is above the ceiling, or has risen, by more than chance explains.
+    /// Whether the event rate during `steps` exceeds `limits.ceiling`, or the rate in the rest of the run, by more than
+    /// chance explains.
     fn is_harm(&self, steps: &Range<usize>, limits: &RateThresholds) -> bool {
         let steps = self.widened(steps, limits.window);
         let events = sum(self.events, &steps);

@@ -23,33 +23,38 @@ use self::pools::Pool;
 use self::rates::{Count, Tolerance};
 use crate::metrics::Replication;
 
-/// The fraction of bad requests that is harmful, unless an error budget is smaller.
+/// The smallest fraction of failed or slow requests that counts as an incident. A smaller SLO error budget overrides
+/// it.
 pub(in crate::metrics) const BAD: f64 = 0.01;
 /// The fraction of slow requests that is harmful if the scenario states no latency threshold.
 const SLOW: f64 = 0.05;
 /// An incident's first and last steps must have at least this fraction of the bad request rate of its worst step.
 const OF_WORST: f64 = 0.1;
-/// The weight of a region's incident against a workload's, so that a region is named only if it is much worse off.
+/// A region's incident is ranked with this weight relative to a workload's, so that an incident is reported by region
+/// only if that region is much worse off.
 const OF_REGION: f64 = 0.6;
 /// A gap without bad requests does not end an incident if it is at most this fraction of the run and this many seconds.
 pub(in crate::metrics) const PAUSE: (f64, f64) = (0.05, 60.0);
 /// An incident needs at least this many bad requests, unless it is an outage.
 const FEW: f64 = 10.0;
-/// An outage has at least this fraction and this number of bad requests, and lasts this many seconds.
+/// The thresholds for an outage: the minimum fraction of bad requests, their minimum number, and the minimum duration
+/// in seconds.
 const OUTAGE: (f64, f64, f64) = (0.5, 3.0, 30.0);
 /// A period is large enough for an incident if its bad requests are at least this fraction of all requests of the run.
 const OF_ALL: f64 = 0.001;
 /// A period is also large enough for an incident if this fraction of its requests is bad and it lasts this many
 /// seconds.
 const OF_PERIOD: (f64, f64) = (0.1, 5.0);
-/// A period counts as healthy only if, at the incident's rate, it would have had at least this many bad requests.
+/// A period before or after an incident counts as healthy only if it has enough traffic to tell: at the incident's
+/// error rate, it would have had at least this many bad requests.
 const EXPECTED_MIN: f64 = 5.0;
-/// A milder phase next to an incident is a separate incident if it lasts this multiple of the pause that ends an
-/// incident.
+/// A milder phase just before or after an incident is reported separately if it is long enough: this multiple of the
+/// healthy gap that ends an incident.
 const MILD_PHASE_PAUSES: f64 = 2.0;
 /// Caps the rate of bad requests below 1, so that the log-likelihood of a good request stays finite.
 const RATE_MAX: f64 = 0.999;
-/// An intermittent incident comes in bursts if its bad steps average this many bad requests.
+/// An intermittent incident is described as bursty if its affected sampling intervals average at least this many bad
+/// requests.
 const BURST_SIZE_MIN: f64 = 2.0;
 
 /// The requests of one step; times are in seconds.
@@ -108,7 +113,8 @@ pub(super) fn incidents(layout: &Layout<'_>, replication: &Replication) -> Vec<D
     found.order_by(|a, b| b.0.total_cmp(&a.0));
     let mut reported: Vec<DegradedPeriod> = Vec::new();
     for (_, incident) in found {
-        // Each request belongs to a workload and to a region, and only the more informative incident is kept.
+        // If a workload's incident overlaps a region's, keep only the higher-ranked one, because each request is
+        // counted under both.
         if !reported.iter().any(|known| known.kind != incident.kind && overlap(known, &incident)) {
             reported.push(incident);
         } else {
@@ -215,8 +221,8 @@ impl<'a> Stream<'a> {
         periods
     }
 
-    /// Selects the steps of `group` that are nearly as bad as `worst`. Where requests are few, a single step is a poor
-    /// estimate, so the comparison is with the pooled rate around `worst`.
+    /// Returns a filter for the sampling intervals in `group` whose bad request rate is comparable to that of interval
+    /// `worst`. If `worst` has few bad requests, its rate is unreliable, so it is pooled with its neighbours.
     fn core(&self, group: &[usize], worst: usize) -> impl Fn(&usize) -> bool + '_ {
         let mut count = self.counts[worst];
         if count.bad < FEW {
@@ -278,8 +284,8 @@ impl<'a> Stream<'a> {
         let worst = self.worst(&mut steps.clone()).unwrap_or(steps.start);
         let is_bad = |at: &usize| self.counts[*at].bad > 0.0 && self.counts[*at].rate() >= self.floor;
         let bad: Vec<usize> = steps.clone().filter(is_bad).collect();
-        // The time before or after the incident counts as healthy if it is longer than any pause within the incident,
-        // and has too few bad requests to be chance.
+        // The time before or after the incident counts as healthy if it is longer than any gap within the incident, and
+        // has significantly fewer bad requests than the incident's rate predicts.
         let pauses = bad.windows(2).map(|pair| self.seconds(pair[0] + 1..pair[1]) + 1e-9);
         let quiet = pauses.fold(self.two_steps(), f64::max);
         let is_healthy = |outside: Range<usize>, unknown: f64| {

@@ -17,8 +17,8 @@ use crate::metrics::cpu::{starved_share, throttled_share};
 
 /// Throttling, a saturated node or warm-up is blamed if the time lost to it exceeds this fraction of the CPU time used.
 const SIGNIFICANT: f64 = 0.25;
-/// Without a baseline, a service counts as a noisy neighbour only if the affected service's CPU demand is at most this
-/// multiple of its own.
+/// If there is no healthy period to compare with, a service is blamed as a noisy neighbour only if the victim's CPU
+/// demand is at most this multiple of the neighbour's.
 const VICTIM_DEMAND_RATIO_MAX: f64 = 2.0;
 
 impl Analysis<'_> {

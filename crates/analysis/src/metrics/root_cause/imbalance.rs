@@ -1,6 +1,7 @@
 //! Why are some replicas overloaded while the service as a whole has capacity to spare?
 //!
-//! The imbalance is measured. Its reason is the setting of the main caller that restricts which replicas it reaches.
+//! The imbalance is detected from measurements. It is then attributed to any setting that restricts the service's main
+//! caller to some of the replicas.
 
 use language::layout::Caller;
 use models::balance::Balancer;

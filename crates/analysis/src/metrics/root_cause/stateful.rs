@@ -11,7 +11,7 @@ use sim_core::root_cause::{Cause, Evidence};
 use super::{Analysis, LIKELY, MENTIONED};
 use crate::metrics::pod_stalls::{describe, kind};
 
-/// A failover in this many last steps of an outage is taken to have ended it.
+/// A failover within this many sampling intervals of an outage's end is taken to have ended the outage.
 const FAILOVER_STEPS: usize = 2;
 /// When pod stalls are ranked, time spent waiting for a preceding StatefulSet pod is divided by this number.
 const PREDECESSOR_DISCOUNT: f64 = 2.0;

@@ -7,7 +7,7 @@ use super::requests;
 use crate::metrics::incidents::requests::StepCounts;
 use crate::metrics::{Replication, detect_incidents};
 
-/// Counts of bad requests differ only beyond this many standard deviations.
+/// Two counts of bad requests are treated as equal unless they differ by at least this many standard deviations.
 const NOISE_SIGMAS: f64 = 2.0;
 
 /// The size of an incident in one run: how much its workload, service or component was harmed during the incident's
@@ -15,7 +15,8 @@ const NOISE_SIGMAS: f64 = 2.0;
 pub struct Extent {
     /// The number of harmed requests, messages or other units, beyond the usual background.
     size: f64,
-    /// The number of requests that the subject's clients sent in the period. `None` for harm to anything but requests.
+    /// The number of requests that the affected clients sent during the incident. `None` if the incident is not about
+    /// failed or slow requests.
     sent: Option<f64>,
 }
 

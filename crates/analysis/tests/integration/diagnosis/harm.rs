@@ -1,4 +1,5 @@
-//! Harm that no failed or slow client request shows: its detection, its root cause and its output.
+//! Tests the detection, diagnosis and reporting of harm that does not fail or slow client requests, such as backlogs
+//! and lost writes.
 
 use sim_core::harm::Harm;
 use sim_core::results::DegradedPeriod;
@@ -63,7 +64,7 @@ fn a_backlog_that_began_in_the_warm_up_is_reported() {
 }
 
 #[test]
-fn busy_queues_batches_and_long_jobs_are_healthy() {
+fn busy_queues_batches_and_long_jobs_cause_no_incident() {
     assert_quiet("jobs", &[]);
     assert_quiet("jobs", &["workloads.users.rate=18.5/s"]);
     assert_quiet("jobs", &["components.jobs.delivery_delay=2min"]);
@@ -136,7 +137,7 @@ fn diagnosis_traces_degraded_responses_to_the_dependency_behind_the_fallback() {
 }
 
 #[test]
-fn stale_reads_are_harm_only_above_their_normal_rate() {
+fn stale_reads_are_an_incident_only_above_their_normal_rate() {
     assert!(run("replicas", &[]).figure("component", "rows", "stale").is_some_and(|stale| stale.value > 20.0));
     assert_quiet("replicas", &[]);
     let import = r#"workloads.writers.rate=Spike(base: "20/s", peak: "80/s", at: "1min", hold: "40s")"#;
@@ -265,8 +266,8 @@ fn a_control_plane_outage_that_delays_only_other_commands_does_not_block_a_rollo
 #[test]
 fn a_drain_blocked_by_a_leaderless_control_plane_is_not_blamed_on_the_disruption_budget() {
     let [raft, fault] = without_leader("301s", "None");
-    // The second eviction waits for a control plane leader. With three pods, the disruption budget then refuses the
-    // third.
+    // The second pod's eviction waits for a control plane leader. With three pods, the disruption budget then also
+    // refuses the third eviction.
     for count in [2, 3] {
         let pods = format!("services.db.replicas={count}");
         let drain = format!(r#"actions[0].target=(service: "db", count: {count})"#);
@@ -291,7 +292,7 @@ fn a_pod_without_a_readiness_probe_recovers_when_it_listens() {
 }
 
 #[test]
-fn one_stuck_partition_is_a_backlog() {
+fn one_stuck_partition_causes_a_backlog_incident() {
     let backlog = incident("stuck-partition", &[], Harm::Backlog);
     assert!(backlog.to_s.is_none() && (200..=280).contains(&backlog.size()), "20/s for 10 min over 50: {backlog:?}");
     assert_root(&backlog, "worker", "errors");
@@ -299,7 +300,7 @@ fn one_stuck_partition_is_a_backlog() {
 }
 
 #[test]
-fn messages_that_hang_in_their_consumers_are_a_backlog() {
+fn messages_that_hang_in_consumers_cause_a_backlog_incident() {
     let backlog = incident("hung-consumers", &[], Harm::Backlog);
     assert!(backlog.to_s.is_none() && backlog.size() > 800, "2/s for 8 min: {backlog:?}");
     assert_root(&backlog, "mail", "paused");

@@ -1,4 +1,5 @@
-//! The coverage of latency intervals, against the exact values of M/M/c queues, and the verdicts that rest on them.
+//! Tests how often latency confidence intervals contain the exact values for M/M/c queues, and the check verdicts that
+//! depend on those intervals.
 //!
 //! `GAMEDAY_COVERAGE=100 cargo test --release -p gameday-analysis latency_intervals_cover -- --nocapture` runs
 //! every case with 100 seeds and prints the table of docs/statistics.md.
@@ -58,7 +59,8 @@ impl Queue {
         simulate(&load("mmc", &overrides.each_ref().map(String::as_str)))
     }
 
-    /// For each metric: how many of the runs have an interval, and how many of those contain the exact value.
+    /// Counts, for each metric, the runs that report a confidence interval, and the intervals that contain the exact
+    /// value.
     fn coverage(self, seeds: u64, replications: u32, seconds: u64) -> [(u64, u64); 4] {
         let mut counts = [(0, 0); 4];
         for seed in 1..=seeds {
@@ -99,7 +101,8 @@ fn latency_intervals_cover_the_true_value_in_90_percent_of_runs_and_long_runs_ge
             let row = format!("| M/M/{workers} at {}% | {replications} x {seconds} s | {cells} |", 100.0 * load);
             println!("{row}");
             for ((given, covered), total) in counts.into_iter().zip(&mut totals) {
-                // Fewer than ten intervals cannot show a rate of 90%, so one miss is allowed among them.
+                // Allow 10% of the confidence intervals to miss the exact value, and one miss even if there are fewer
+                // than ten intervals.
                 assert!(given - covered <= (given / 10).max(1), "{row}");
                 assert!(seconds != long || given >= seeds * 85 / 100, "{row}");
                 *total = (total.0 + given, total.1 + covered);
@@ -118,7 +121,8 @@ fn a_short_run_near_saturation_gives_a_verdict_only_on_limits_far_from_the_true_
     for seed in 1..=12 {
         let results = BUSY.run(seed, 1, 600, expect);
         let verdicts: Vec<Verdict> = results.checks.iter().map(|check| check.verdict).collect();
-        // Accept another verdict if the queue had not drained by the end: that is an incident, so a missed limit fails.
+        // Expect the first check to be inconclusive, unless the queue had not drained by the end of the run. That is an
+        // unrecovered incident, so a missed limit then fails the check.
         let is_unrecovered = results.troubles.iter().any(|incident| incident.to_s.is_none());
         assert!(verdicts[0] == Verdict::Inconclusive || (is_unrecovered && seed > 1), "{seed}: {:?}", results.checks);
         assert!(!verdicts[1..3].contains(&Verdict::Pass), "{seed}: {:?}", results.checks);

@@ -3,7 +3,8 @@
 use super::{OUTAGE, parse, rules};
 use crate::support::TempFolder;
 
-/// The errors of the scenario with `monitoring`, which can name the file `x.yaml` with this `content`.
+/// Loads a scenario with the given `monitoring` settings and returns its errors. The settings can refer to a file
+/// `x.yaml`, which contains `content`.
 fn errors(test: &str, monitoring: &str, content: &str, duration: &str) -> String {
     let folder = TempFolder::new(&format!("monitoring-limits-{test}"), "x.yaml", content);
     let overrides = [format!("monitoring=({monitoring})"), format!("duration=\"{duration}\"")];
@@ -66,7 +67,7 @@ fn extreme_periods_and_intervals_get_a_diagnostic() {
 }
 
 #[test]
-fn an_slo_whose_name_breaks_its_rules_gets_a_diagnostic() {
+fn slo_name_that_makes_its_generated_rules_invalid_gets_a_diagnostic() {
     let found = errors("name", r#"slos: { "{{ a": (service: "shop", objective: "99%") }"#, "", "7min");
     assert_has(&found, "cannot be used in a Prometheus rule");
 }

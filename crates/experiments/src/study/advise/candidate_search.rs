@@ -1,4 +1,4 @@
-//! Spends the budget of runs on the candidates.
+//! Searches the candidate changes of `gameday advise` for the best fix, within a limited number of simulation runs.
 //!
 //! Each candidate is screened alone, and successive halving drops the worse half until a few remain. The best are then
 //! tested with larger steps and in combination. Ranking and selection picks the winner, as in
@@ -22,7 +22,7 @@ use super::runner::{Runner, path, same_paths};
 use crate::study::tune::FIRST_STAGE;
 use crate::study::{Level, Search};
 
-/// The number of candidates that are combined with each other.
+/// This many of the best candidate changes are also tested in pairs.
 const PAIRED: usize = 4;
 /// The number of candidates that go on to the final statistical selection.
 const FINALISTS: usize = 8;
@@ -31,7 +31,8 @@ const ENLARGEMENTS: usize = 2;
 /// The maximum number of runs reserved for verifying the recommended changes.
 const RESERVE_MAX: u64 = 20;
 
-/// The candidates, their criteria and the budget. Point 0 is the baseline.
+/// The state of the search for a fix: the candidate changes, the criteria that judge them, and the run budget.
+/// Configurations are identified by an index (a point), and point 0 is the unchanged scenario.
 pub(super) struct CandidateSearch<'a> {
     pub(super) offers: Offers,
     pub(super) runner: Runner<'a>,
@@ -41,7 +42,8 @@ pub(super) struct CandidateSearch<'a> {
     budget: &'a dyn Fn(u64) -> u64,
     /// The latest value that `budget` returned.
     pub(super) runs: u64,
-    /// The candidates by their relevance to the root cause, which breaks ties.
+    /// The indices of the candidate changes, ordered by relevance to the root cause. This order breaks ties between
+    /// equal scores.
     pub(super) order: Vec<usize>,
 }
 
@@ -57,7 +59,8 @@ impl<'a> CandidateSearch<'a> {
         CandidateSearch { offers, controls, runner, criteria, budget, runs, order: Vec::new() }
     }
 
-    /// Asks for the budget again, because a time limit depends on how long the runs have taken.
+    /// Recomputes the run budget, because the number of runs that fit in a time limit depends on how long runs have
+    /// taken so far.
     pub(super) fn revise(&mut self) {
         self.runs = (self.budget)(self.spent());
     }
@@ -70,7 +73,7 @@ impl<'a> CandidateSearch<'a> {
         self.runs.saturating_sub(self.spent())
     }
 
-    /// The runs that the search may still spend.
+    /// Returns the number of runs left for the search, after reserving some to verify the recommended changes.
     pub(super) fn spare(&self) -> u64 {
         self.left().saturating_sub((self.runs / 6).min(RESERVE_MAX))
     }
@@ -108,7 +111,8 @@ impl<'a> CandidateSearch<'a> {
         Ok(is_complete)
     }
 
-    /// Runs the helpful candidates among `points` with healthy releases, where that is needed.
+    /// Where needed, reruns each helpful candidate in `points` with defect-free releases, to check that it does not
+    /// also block good releases.
     pub(super) fn control(&mut self, points: &[usize], replications: u32) -> io::Result<()> {
         for &point in points {
             if !self.runner.samples[point].is_empty() && self.criteria.score(&self.runner, point).helps() {
@@ -119,7 +123,7 @@ impl<'a> CandidateSearch<'a> {
         Ok(())
     }
 
-    /// Those of `points` that have been run and are safe, best first.
+    /// Sorts the candidates in `points` best first, omitting any that are untested or unsafe.
     fn sorted(&self, points: &[usize]) -> Vec<usize> {
         let run = points.iter().filter(|point| !self.runner.samples[**point].is_empty());
         let mut safe: Vec<(usize, Score)> = run.map(|point| (*point, self.score(*point))).collect();
@@ -130,7 +134,8 @@ impl<'a> CandidateSearch<'a> {
         safe.into_iter().map(|(point, _)| point).collect()
     }
 
-    /// Up to `count` of the candidates that help, best first. No two of them set the same paths.
+    /// Returns up to `count` helpful candidates from `points`, best first. Of several that change the same settings,
+    /// only the best is kept.
     fn best(&self, points: &[usize], count: usize) -> Vec<usize> {
         let mut best: Vec<usize> = Vec::new();
         for point in self.sorted(points) {
@@ -147,7 +152,8 @@ impl<'a> CandidateSearch<'a> {
         self.tested().into_iter().map(|point| self.score(point)).any(|score| score.helps() && score.is_complete)
     }
 
-    /// Tests the candidates, `each` times at first. Returns the probability that the best was found, if it is known.
+    /// Tests the candidate changes, starting with `each` replications per candidate. Returns the probability that the
+    /// winner is really the best, if it is known.
     pub(super) fn search(&mut self, ordered: Ordered, each: u32) -> io::Result<Option<f64>> {
         let by_cause = [&ordered.related[..], &ordered.unrelated].concat();
         let screened = self.screen(ordered, each)?;
@@ -173,7 +179,8 @@ impl<'a> CandidateSearch<'a> {
         self.select(&self.best(&field, FINALISTS))
     }
 
-    /// Drops the worse half repeatedly, until half of the budget is spent. Returns the rest and their replications.
+    /// Repeatedly drops the worse half of the candidates and doubles the replications, using up to half of the run
+    /// budget. Returns the surviving candidates and their replication count.
     fn halve(&mut self, screened: Vec<usize>, mut each: u32) -> io::Result<(Vec<usize>, u32)> {
         let mut field = self.sorted(&screened);
         while field.len() > FINALISTS {
@@ -201,7 +208,7 @@ impl<'a> CandidateSearch<'a> {
         Ok(added)
     }
 
-    /// For each candidate in `points`, proposes a further step in the settings that it already changes.
+    /// For each candidate in `points`, proposes a larger change to the same settings.
     fn enlarge(&self, points: &[usize]) -> Vec<Level> {
         let steps = |point: &usize| {
             let mut steps = offered(&self.runner.configs.configurations.get(*point).scenario);
@@ -227,7 +234,8 @@ impl<'a> CandidateSearch<'a> {
         pairs.iter().filter_map(combined).collect()
     }
 
-    /// Pairs the most effective candidate that repeats operations, such as a retry, with idempotency keys.
+    /// Finds the most effective candidate that causes duplicate operations, such as a retry, and pairs it with the
+    /// candidates that add idempotency keys.
     fn remedied(&mut self) -> Vec<(usize, usize)> {
         let metric = self.criteria.metric_of(Harm::RepeatedOperations);
         let repeats = |point: &usize| self.runner.mean(*point, metric) > self.runner.mean(0, metric);
@@ -254,7 +262,8 @@ impl<'a> CandidateSearch<'a> {
             .collect()
     }
 
-    /// Selects the best of the `finalists` in the top tier, if the budget allows. Returns the probability of success.
+    /// Statistically selects the best of the `finalists` that have the fewest failed checks and least harm, if the run
+    /// budget allows. Returns the probability that the selection is correct.
     fn select(&mut self, finalists: &[usize]) -> io::Result<Option<f64>> {
         // Budget for the recommended changes and the baseline too, because they later need as many replications as the
         // winner.

@@ -15,9 +15,11 @@ use super::runner::{Runner, mean};
 use super::{INDIFFERENCE, evasion, healthy_releases};
 use crate::study::{Limit, Plan};
 
-/// A relative increase of this size counts even if there are too few replications to tell it from noise.
+/// A metric that rises by this fraction of its baseline counts as worse, even if there are too few replications for
+/// statistical significance.
 const LARGE: f64 = 0.25;
-/// How much more the goal's kind of harm weighs than all others, where several remain.
+/// When candidates are ranked by several kinds of remaining harm, the kind that the goal measures gets this weight, so
+/// that it dominates the others.
 const GOAL_WEIGHT: u32 = 100;
 
 /// The checks and the kinds of harm that every candidate is judged by. Metrics are indices into the plan.
@@ -39,7 +41,7 @@ pub(super) struct Criteria {
     is_default_goal: bool,
 }
 
-/// What a configuration leaves unfixed. Less is better, and the checks count first.
+/// Ranks a configuration by its failed checks, and then by its remaining harm. Lower is better.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Tier {
     failed_checks: usize,
@@ -189,15 +191,15 @@ impl Criteria {
             // it.
             let mostly_remains = self.present.len() > 1 && after > before / 2.0;
             let weight = if Some(*harm) == self.target { GOAL_WEIGHT } else { 2 };
-            // Penalise any remaining harm except bad requests: the SLO decides whether a few of those are acceptable
-            // for a cheaper fix.
+            // Add a penalty if any of this harm remains. Exempt failed or slow requests, because a cheaper fix may
+            // leave a few of them as long as it meets the SLO.
             weight * u32::from(mostly_remains) + u32::from(*harm != Harm::Requests && after > 0.0)
         };
         let harm = if self.is_default_goal { self.present.iter().map(remaining).sum() } else { 0 };
         Tier { failed_checks: self.checks.iter().filter(fails).count(), harm }
     }
 
-    /// The checks and the harm that are worse at `point` than in the baseline.
+    /// Lists the checks and kinds of harm that the candidate with index `point` makes worse than the baseline.
     fn side_effects(&self, runner: &Runner<'_>, point: usize, gain: f64) -> Vec<Reason> {
         let metrics = &runner.configs.plan.metrics;
         let shift = |name: String, metric: usize, before: &[f64], after: &[f64]| Shift {
@@ -218,8 +220,8 @@ impl Criteria {
                 reasons.push(Reason::WorsensCheck(of_first(after.len())));
             }
         }
-        // If the goal improved, skip the goal's own kind of harm, which the goal measures more precisely than incident
-        // sizes do.
+        // If the goal metric improved, do not check the kind of harm that it measures for a regression. The goal metric
+        // is more precise than the incident sizes compared here.
         let guarded = Harm::ALL.iter().filter(|harm| gain <= 0.0 || Some(**harm) != self.target);
         let harms = guarded.map(|harm| (harm.label(), self.metric_of(*harm), harm.is_permanent()));
         let invariants = self.invariants.iter().map(|metric| (metrics[*metric].label(), *metric, true));
@@ -237,8 +239,9 @@ impl Criteria {
         reasons
     }
 
-    /// Whether `metric` counts degraded responses that the baseline also serves, and `point` adds no more of them than
-    /// it removes failed or slow requests. An existing fallback that catches more failures is an improvement.
+    /// Whether a rise in `metric` only means that an existing fallback catches more failures, which is an improvement.
+    /// This holds if `metric` counts degraded responses, the baseline also serves some, and the candidate `point` adds
+    /// no more of them than it removes failed or slow requests.
     fn replaces_bad_requests(&self, runner: &Runner<'_>, point: usize, metric: usize) -> bool {
         let increase = |harm: Harm| {
             let (before, after) = runner.paired(point, self.metric_of(harm));
@@ -249,8 +252,9 @@ impl Criteria {
             && increase(Harm::DegradedResponses) <= -increase(Harm::Requests)
     }
 
-    /// Whether `metric` is the backlog, and `point` only makes it visible. Constant redeliveries raise a queue's normal
-    /// delay, so the baseline can have more unprocessed messages than `point` and yet no backlog incident.
+    /// Whether a rise in the backlog `metric` under the candidate `point` only reveals a backlog that the baseline
+    /// already had. Constant redeliveries raise a queue's normal delay, so the baseline can have more unprocessed
+    /// messages than the candidate and yet no backlog incident.
     fn uncovers_backlog(&self, runner: &Runner<'_>, point: usize, metric: usize) -> bool {
         let levels = || runner.configs.plan.metrics.iter().enumerate().filter(|(_, level)| is_unprocessed(level));
         let increase = |(index, _): (usize, &Metric)| {
@@ -264,7 +268,8 @@ impl Criteria {
             && levels().all(|(_, level)| growth(&level.subject) <= 0.0)
     }
 
-    /// The result of each check at `point`. The implicit check is listed only if the baseline or `point` fails it.
+    /// Returns the result of each check for the candidate `point`. The built-in check of consistency guarantees is
+    /// listed only if the baseline or the candidate fails it.
     pub(super) fn check_results(&self, runner: &Runner<'_>, point: usize) -> Vec<CheckResult> {
         let (implicit, explicit) = self.checks.split_last().expect("there is an implicit check");
         let is_violated = [0, point].iter().any(|point| runner.mean(*point, implicit.metric) > 0.0);

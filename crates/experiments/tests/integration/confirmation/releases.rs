@@ -6,7 +6,7 @@ use super::{confirmed, fault, faults, parse, shop, summary, text};
 use crate::support::incidents::run;
 use crate::support::simulate;
 
-/// The harmed requests and the incidents of a release.
+/// Returns the numbers of harmed requests and of incidents that the results attribute to `release`.
 fn blame(results: &Results, release: &str) -> (f64, f64) {
     let value = |metric| results.figure("release", release, metric).map_or(0.0, |found| found.value);
     (value("harmed"), value("incidents"))
@@ -24,7 +24,7 @@ fn an_expired_certificate_two_hops_away_is_not_the_fault_of_a_release() {
 }
 
 #[test]
-fn an_unchanged_version_is_not_blamed_for_faults_in_it_or_behind_it() {
+fn unchanged_version_is_not_blamed_for_faults_in_its_service_or_dependencies() {
     for what in ["Errors(\"50%\")", "Slow(100.0)", "Pause", "ExpiredCertificate", "Latency(delay: \"2s\")", "Partition"]
     {
         for service in ["shop", "store"] {

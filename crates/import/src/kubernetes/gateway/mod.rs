@@ -93,7 +93,8 @@ pub(super) fn route(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<()
         let target = reading.qualified_name(&parent.key("name").text_or(""), &own);
         match parent.key("kind").text().unwrap_or("Gateway") {
             "Service" | "ServiceEntry" if services.insert(target.clone()) => {
-                // A route in another namespace than its Service applies only to the callers there.
+                // If the route is not in its Service's namespace, apply it only to callers in the route's own
+                // namespace.
                 let namespaces = Vec::from_iter((!namespaces_match(&own, &namespace)).then(|| namespace.clone()));
                 let port = parent.key("port").text().map(str::to_owned);
                 attach(object, reading, &target, namespaces, port)?;
@@ -125,7 +126,7 @@ pub(super) fn route(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<()
 }
 
 /// Reads the rules of a route attached to the Gateway `parent`, and returns them with the gateway implementation. If a
-/// BackendTrafficPolicy applies, that is Envoy Gateway.
+/// BackendTrafficPolicy applies, the implementation is taken to be Envoy Gateway.
 fn gateway_rules(
     object: &Object<'_>,
     reading: &mut Reading<'_>,
@@ -148,7 +149,8 @@ fn gateway_rules(
     Ok((rules, router))
 }
 
-/// Applies a route to the calls of meshed pods to `service`. The rules of all its routes form one table.
+/// Applies a route to calls from pods in the service mesh to `service`. The rules of all routes for that Service are
+/// merged into one routing table.
 fn attach(
     object: &Object<'_>,
     reading: &mut Reading<'_>,

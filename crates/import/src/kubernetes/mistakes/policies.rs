@@ -61,7 +61,8 @@ impl<T> ByWorkload<T> {
         for ((namespace, selector), group) in policies {
             let found = reading.kubernetes.labels.find(workloads, namespace.as_deref().unwrap_or_default(), &selector);
             for workload in found.into_iter().map(|at| &workloads[at]) {
-                // If either namespace is unspecified, require a label selector or a system with a single namespace.
+                // If the policy's or the workload's namespace is unspecified, apply the policy only if it has a label
+                // selector or the system has a single namespace.
                 let is_same = namespace.as_ref().is_none_or(|namespace| *namespace == workload.namespace);
                 if is_same || has_one_namespace || !selector.is_empty() {
                     index.positions.entry(workload.name.clone()).or_default().push(index.groups.len());
@@ -91,8 +92,9 @@ pub(super) struct Obstacle<'a> {
 
 /// Builds one report for each policy that blocks any of `connections`, as determined by `obstacle`.
 ///
-/// A call that is inferred from a shared address, or from none, may not be made at all. Blocking it affects traffic
-/// only if no caller with that address gets through. Blocking a call that is only a guess never does.
+/// A call that was inferred from a shared address, or without any address, may never really be made. Blocking it is
+/// reported as affecting traffic only if every caller with that address is blocked. Blocking a purely guessed call is
+/// never reported as affecting traffic.
 pub(super) fn report<'a>(
     connections: &[Connection<'_>],
     obstacle: impl Fn(&Connection<'_>) -> Option<Obstacle<'a>>,

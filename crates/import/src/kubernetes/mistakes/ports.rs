@@ -160,7 +160,7 @@ fn remote_prefixes(variables: &[Variable]) -> BTreeSet<&str> {
     remote.filter_map(|variable| variable.name.strip_suffix("HOST")).collect()
 }
 
-/// The ports that variables can make a process listen on.
+/// Extracts the possible listening ports from a process's environment variables.
 fn in_variables(variables: &[Variable]) -> BTreeSet<u16> {
     let remote = remote_prefixes(variables);
     let ports = variables.iter().flat_map(|Variable { name, value, secret }| {
@@ -180,7 +180,8 @@ fn is_about_ports(text: &str) -> bool {
     ["port", "listen", "bind"].iter().any(|word| text.contains(word))
 }
 
-/// The ports of local addresses in `text`. Bare numbers count too if `is_port` is set or their line is about ports.
+/// Extracts the ports of local addresses from `text`. A bare number also counts as a port if `is_port` is set or its
+/// line mentions ports.
 fn in_text(text: &str, is_port: bool) -> BTreeSet<u16> {
     let is_in_word = |letter: char| letter.is_ascii_alphanumeric() || matches!(letter, '.' | '-' | '_' | ':');
     let mut found = BTreeSet::new();
@@ -210,7 +211,8 @@ pub(super) fn check_probes<'a>(
     let is_alone = containers(pod).count() == 1;
     for container in containers(pod) {
         let own = items(container.key("ports"));
-        // Skip Knative, which sets the port itself. A container that declares no ports may listen on any.
+        // Check probe ports only if the listening ports are known. Knative sets the port itself, and a container that
+        // declares no ports may listen on any.
         let is_known = workload.knative.is_none() && (!own.is_empty() || (is_alone && !targets.is_empty()));
         for (node, text) in probed(container).filter_map(|node| Some((node, node.peek()?))) {
             if let Ok(port) = text.parse::<u16>() {

@@ -126,7 +126,7 @@ fn own_selector(object: &Object<'_>, template: &Node, found: &mut Findings) {
         _ => selector(node),
     };
     let own = labels(template.at("metadata.labels")).unwrap_or_default();
-    // Before `apps/v1`, the selector defaults to the labels of the template.
+    // Require a selector only in `apps/v1`. In older API versions, it defaults to the pod template's labels.
     let is_required = object.node.key("apiVersion").peek() == Some("apps/v1");
     match requirements {
         Ok(Some(all)) if all.is_empty() && is_required => found.reject(node, "the selector must have `matchLabels`"),

@@ -1,4 +1,4 @@
-//! Decides on the zones and the nodes of the scenario.
+//! Infers the scenario's availability zones and node pools from the imported Kubernetes files.
 //!
 //! A scenario gets nodes only if the files describe some, or have a setting that needs them: a scheduling constraint, a
 //! DaemonSet, a local volume, or a volume that blocks a release. Otherwise no cluster is guessed, because its total CPU

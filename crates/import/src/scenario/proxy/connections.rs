@@ -15,7 +15,7 @@ const STALE: &str = "the proxy resolves this headless Service once, but the scen
 const NOT_REUSED: &str = "Before 1.29.7, nginx reuses connections only with `proxy_http_version 1.1` and an empty \
     Connection header, or with `fastcgi_keep_conn on`.";
 
-/// One way in which a proxy calls a service.
+/// A proxy route to a service: the forwarding rule, its upstream pool and the target in that pool.
 struct Caller<'a> {
     forward: &'a Forward,
     pool: &'a ServerPool,
@@ -31,7 +31,7 @@ impl<'a> Caller<'a> {
     }
 }
 
-/// The entries of `upstreams`.
+/// Builds the proxy's `upstreams` field, which has the connection settings for each service that it calls.
 pub(super) fn upstreams(proxy: &Proxy) -> Vec<Entry> {
     let mut callers: BTreeMap<&str, Vec<Caller<'_>>> = BTreeMap::new();
     for endpoint in proxy.endpoints.iter().filter(|endpoint| endpoint.failure.is_none()) {

@@ -1,6 +1,7 @@
-//! Writes what gateways and meshes do with a request: the steps of a call to a host, and the fields of an entry point.
+//! Translates gateway and service mesh routing into the scenario's call steps and traffic sources.
 //!
-//! The files do not say how often each path is requested, so the routes that differ get equal shares, as a guess.
+//! The imported files do not say how often each path is requested, so traffic is split equally among the distinct
+//! routes and marked as a guess.
 
 mod client;
 mod policies;

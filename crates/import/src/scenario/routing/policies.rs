@@ -11,7 +11,7 @@ use crate::system::{
 
 /// Istio's value for a limit that is not set.
 const UNLIMITED: u32 = u32::MAX;
-/// The most attempts that a scenario accepts.
+/// The maximum number of attempts that a scenario's retry policy accepts.
 const ATTEMPTS_MAX: u32 = 1_000;
 
 /// Builds the policies for the calls that `rule` sends to `callee`. `part` is the fraction of the upstream `cluster`'s
@@ -34,7 +34,8 @@ pub(super) fn policies(rule: &RouteRule, cluster: &Cluster, part: f64, callee: O
     all
 }
 
-/// The limits of a route that a healthy baseline must stay within.
+/// Collects a route's limits, such as timeouts and pool sizes. The guessed load must stay within them, so that a run
+/// without faults is healthy.
 pub(super) fn limits_of(route: &ResolvedRoute) -> LoadLimits {
     let rule = &route.rule;
     let timeouts = rule.timeout.iter().chain(&rule.attempt_timeout).map(|timeout| timeout.value);
@@ -128,8 +129,8 @@ fn budget(cluster: &Cluster) -> Vec<Entry> {
 /// Converts Envoy's circuit breaker limits to policies. Requests queue when all connections are busy, and are rejected
 /// above the request limit.
 fn limits(pool: &ConnectionPool, is_multiplexed: bool, part: f64) -> Vec<Entry> {
-    // Divide each limit by traffic: the proxy has one limit per Service and subset, but each call in a scenario has its
-    // own.
+    // Split each limit among the calls in proportion to their traffic. The real proxy shares one limit per Service and
+    // subset, whereas each call in a scenario has a separate limit.
     let divided = |name: &str, limit: &Sourced<u32>| {
         let own = setting(name, limit, |limit| plain((f64::from(limit) * part - 1e-6).ceil().max(1.0)));
         let reason = "the proxy's limit is divided among the calls that share it, by their traffic";
@@ -142,8 +143,8 @@ fn limits(pool: &ConnectionPool, is_multiplexed: bool, part: f64) -> Vec<Entry> 
         }
         (connections, _) => connections.clone().filter(|_| !is_multiplexed),
     };
-    // Mark these limits as handled even if no policy results: without a stream limit, one HTTP/2 connection carries all
-    // requests.
+    // Record the connection and stream limits as imported, even if they produce no policy. Without a stream limit, one
+    // HTTP/2 connection carries all requests, so the connection limit has no effect.
     all.extend(pool.connections.iter().chain(&pool.streams).map(|limit| cite(&limit.origin)));
     if is_multiplexed && slots.is_none() {
         let reason = "HTTP/2 requests wait only while their connection opens, which is not limited here";

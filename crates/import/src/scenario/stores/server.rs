@@ -1,4 +1,5 @@
-//! Writes a store's own side: its endpoints, the placement of its data, and its caches and queues.
+//! Generates the scenario entries for a data store: its endpoints, its shards and replicas, and its cache and queue
+//! components.
 
 use sim_core::Bytes;
 
@@ -21,9 +22,9 @@ const ERASURE_SET_MAX: u32 = 16;
 const REDIS_REPLICATED_NODES_MIN: u32 = 6;
 /// MinIO's default parity for large erasure sets.
 const PARITY_DRIVES_MAX: u32 = 4;
-/// The largest partition count that is written.
+/// A stream's partition count is capped at this value in the generated scenario.
 const PARTITIONS_MAX: u32 = 10_000;
-/// The largest prefetch count that is written, since AMQP stores it in 16 bits.
+/// A queue's prefetch count is capped at this value in the generated scenario, because AMQP stores it in 16 bits.
 const PREFETCH_MAX: u32 = 65_535;
 
 /// How the replicas of a store divide its data.
@@ -46,7 +47,8 @@ impl Layout {
                 let size = (2..=ERASURE_SET_MAX).rev().find(|size| replicas.is_multiple_of(*size));
                 replicas / size.unwrap_or(replicas.max(1))
             }
-            // A cluster needs three masters, and gives each a replica if it has enough nodes.
+            // Make half of the nodes masters, each with one replica, if that leaves the three masters that Redis
+            // Cluster requires.
             Topology::RedisCluster if replicas >= REDIS_REPLICATED_NODES_MIN => replicas / 2,
             Topology::RedisCluster | Topology::Independent => replicas / factor,
         };
@@ -76,7 +78,8 @@ impl Stores<'_> {
         self.plans.get(store).map_or(0.0, Plan::cpu_seconds)
     }
 
-    /// A service for each store that is known only from its address, and for each placeholder consumer.
+    /// Builds a service for each data store that is known only from its address, and a stand-in service for each
+    /// message consumer that is missing from the imported files.
     pub(in crate::scenario) fn external_services(&self) -> Vec<Entry> {
         let stores = self.system.external_stores.iter();
         let plans = stores.filter_map(|((host, _), store)| Some((host, self.plans.get(store.name.as_str())?)));
@@ -86,7 +89,7 @@ impl Stores<'_> {
                 field("replicas", plain(1)).guessed("the files do not show whether it has a standby"),
             ];
             all.extend(capacity_of(plan.application, None, None));
-            // An external store uses no CPU on the cluster's nodes.
+            // Request no CPU, because an external store does not run on the cluster's nodes.
             all.push(field("pod", fields("", vec![field("cpu", text("0")), startup_of(plan.application, None)])));
             all.push(field("endpoints", map(plan.endpoints())));
             let comment = format!("Outside the imported files; its address suggests {}.", plan.application.runtime);

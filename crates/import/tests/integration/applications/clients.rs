@@ -73,7 +73,7 @@ fn unusable_timeout_or_retry_variable_is_reported_as_not_modelled() {
 }
 
 #[test]
-fn guessed_service_times_fit_a_short_timeout() {
+fn guessed_service_times_stay_within_a_short_client_timeout() {
     assert_eq!(failed(&shop("STOCK_TIMEOUT_MS: 2").run(&["duration=1min"])), 0.0);
 }
 
@@ -121,7 +121,7 @@ fn consumer_concurrency_and_prefetch_are_imported_regardless_of_service_name() {
 }
 
 #[test]
-fn single_threaded_runtimes_are_event_loops() {
+fn single_threaded_runtimes_are_imported_as_event_loops() {
     let loops = "node app.js, uvicorn app, hypercorn app, python -m aiohttp.web app:init, gunicorn -k gevent app, \
         gunicorn -k tornado app, uwsgi --gevent 100, celery worker -P eventlet, redis-server, pm2-runtime app.js";
     let others = "gunicorn app, uwsgi --threads 2, celery worker -P threads, java -jar a.jar, postgres, python app.py";

@@ -4,7 +4,7 @@ use super::*;
 
 const NAMES: [&str; 8] = ["accounts", "billing", "cart", "catalog", "orders", "search", "shipping", "users"];
 
-/// The address variables of all services but `except`, in flow style.
+/// Builds a `<NAME>_URL` environment variable for every service but `except`, as YAML flow mapping entries.
 fn addresses(except: &str) -> String {
     let others = NAMES.iter().filter(|name| **name != except);
     others.map(|name| format!("{}_URL: 'http://{name}:8080', ", name.to_uppercase())).collect()
@@ -102,7 +102,7 @@ fn layered_dependencies_do_not_multiply_calls_exponentially() {
 }
 
 #[test]
-fn a_store_without_a_known_caller_gets_a_guessed_one_or_a_note() {
+fn data_store_without_a_known_caller_gets_a_guessed_caller_or_an_import_note() {
     let imported = compose(
         "  carts: {image: a}
   orders-service: {image: a}

@@ -39,7 +39,7 @@ fn ingress_nginx_tries_the_next_pod_by_default() {
 }
 
 #[test]
-fn a_read_timeout_triples_the_load_of_a_slow_service() {
+fn ingress_retries_after_a_read_timeout_triple_the_load_on_a_slow_service() {
     let slow = ["services.api.workers=None", r#"services.api.endpoints.request=[Sleep("1500ms")]"#];
     let results = run(&nginx(&["proxy-read-timeout: '1'"]), &slow);
     assert_eq!(count(&results, "workload", "customers", "ok"), 0.0);
@@ -81,7 +81,7 @@ fn canary_ingress_gets_its_weighted_percentage_of_the_traffic() {
 }
 
 #[test]
-fn other_annotations_are_imported_or_reported() {
+fn miscellaneous_ingress_annotations_are_imported_or_reported_as_omitted() {
     for (annotation, expected) in [
         ("load-balance: ewma", "balancer: PeakEwma()"),
         ("upstream-hash-by: $request_uri", "balancer: ConsistentHash()"),

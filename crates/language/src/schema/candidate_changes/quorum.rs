@@ -11,8 +11,8 @@ use crate::schema::{Scenario, Service};
 use crate::text::{Path, Segment, key};
 
 impl Service {
-    /// Whether a budget of `unavailable` pods could cost a StatefulSet its majority. A single pod has no quorum, and
-    /// the simulation shows its eviction as an outage.
+    /// Whether a disruption budget that allows `unavailable` pods to be down could leave a StatefulSet without a
+    /// majority. A single pod is exempt: it has no quorum, and the simulation already shows its eviction as an outage.
     pub(super) fn could_lose_majority(&self, unavailable: Amount) -> bool {
         let count = self.replica_count();
         let (min, max) = self.autoscaler.limits().map_or((count, count), |limits| (limits.min, limits.max));
@@ -23,7 +23,8 @@ impl Service {
 }
 
 impl Scenario {
-    /// Whether `change` grows a StatefulSet until the fixed minimum of its disruption budget is not a majority.
+    /// Whether `change` scales a StatefulSet up so far that its disruption budget's fixed `minAvailable` is no longer a
+    /// majority of the pods.
     pub(super) fn outgrows_budget(&self, change: &CandidateChange) -> bool {
         let path = Path::parse(&change.path).unwrap_or_default().0;
         let [_, Segment::Key(name), ..] = &path[..] else { return false };
@@ -33,7 +34,7 @@ impl Scenario {
             let count = service.replica_count();
             let grown = match change.path.strip_prefix(&format!("services.{}.", key(name))) {
                 Some("replicas" | "autoscaler.max") => change.value.parse().ok(),
-                // A new autoscaler may double the replicas.
+                // Assume that a newly added autoscaler may double the replica count.
                 Some("autoscaler") if service.autoscaler.limits().is_none() => Some(count.saturating_mul(2)),
                 _ => None,
             };

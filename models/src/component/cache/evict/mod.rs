@@ -112,7 +112,7 @@ pub struct IncomingEntry {
     pub key: u64,
     /// The size of the entry: bytes if the cache sets `bytes`, otherwise 1.
     pub size: u64,
-    /// The ghost list that contained the key, if any.
+    /// The ghost list (a list of recently evicted keys) that contained this key, if any.
     pub ghost: Option<List>,
 }
 

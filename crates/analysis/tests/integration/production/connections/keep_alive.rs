@@ -17,7 +17,8 @@ fn racing(client: &str, workload: &str) -> ConnectionRun {
 #[test]
 fn requests_sent_within_one_round_trip_of_the_server_idle_timeout_are_reset() {
     let run = racing("", "");
-    // The chance of an idle time between 0.9s and 1s. The request after a reset opens a connection, and cannot race.
+    // A request is reset if its connection was idle for 0.9s to 1s, which has the probability `chance`. The next
+    // request opens a new connection and cannot be reset, so the error rate is `chance / (1 + chance)`.
     let chance = libm::exp(-0.9) - libm::exp(-1.0);
     assert_near(run.failed() as f64 / run.responses.len() as f64, chance / (1.0 + chance), 0.12);
     assert_eq!(run.count(Outcome::Reset), run.failed());

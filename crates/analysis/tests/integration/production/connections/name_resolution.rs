@@ -1,10 +1,10 @@
-//! Addresses that stay in use until a name is resolved again.
+//! Tests that clients keep using cached pod addresses until they repeat the DNS lookup.
 
 use models::outcome::Outcome;
 
 use super::{ConnectionRun, assert_near, run};
 
-/// A proxy resolves the headless Service of two pods.
+/// Runs a scenario in which a proxy finds two `api` pods by resolving their headless Service.
 fn resolved(api: &str, client: &str, change: &str) -> ConnectionRun {
     run(&format!(
         r#"duration: "120s",
@@ -66,7 +66,7 @@ fn cached_addresses_outlast_a_dns_failure() {
 }
 
 #[test]
-fn a_retry_or_hedge_elsewhere_avoids_the_address_that_it_has_tried() {
+fn retry_or_hedge_to_another_backend_avoids_addresses_already_tried() {
     let failed = |policy: &str| {
         let run = run(&format!(
             r#"duration: "30s", services: {{ "api": (replicas: 2, endpoints: {{ "get": [Sleep("1ms")] }}) }},

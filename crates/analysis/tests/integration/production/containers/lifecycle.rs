@@ -142,7 +142,8 @@ fn the_pod_cpu_request_is_the_larger_of_the_init_phase_and_the_running_container
                 .filled_pod();
         assert_eq!(pod.requests().unwrap().cpu.as_milli(), expected, "{containers}");
     }
-    // The pods of api are placed first. Without their init container, all five would fit.
+    // Only three of the five `api` pods fit on the node, although they are scheduled first. Without the init
+    // container's CPU request, all five would fit.
     let service = format!("replicas: 5, workers: 1, pod: (containers: [{init}])");
     let results = run(&scenario(&service, r#"nodes: { "n": (count: 1, cpu: "7", memory: "8GiB") }"#));
     assert_eq!(metric(&results, "service", "api", "replicas.ready.max"), 3.0);

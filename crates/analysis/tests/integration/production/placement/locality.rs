@@ -110,7 +110,8 @@ fn a_queue_moves_to_other_zones_when_its_zone_loses_its_last_replica() {
 
 #[test]
 fn locality_failover_sends_traffic_to_other_zones_as_local_replicas_are_ejected() {
-    // Of the two replicas in the caller's zone, one fails and is ejected: the zone keeps 50% × 1.4 of the traffic.
+    // One of the two replicas in the caller's zone fails and is ejected. The zone keeps 70% of the traffic: 50% healthy
+    // times the overprovisioning factor of 1.4.
     let share = |locality: &str| {
         let results = light(&[
             "workloads.users.rate=300/s",

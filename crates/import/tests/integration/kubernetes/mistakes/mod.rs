@@ -104,7 +104,8 @@ fn mistakes(text: &str) -> Vec<Omission> {
     manifests(&[text]).draft.omissions().iter().filter(|omission| omission.affects_traffic).cloned().collect()
 }
 
-/// The omissions of `text`, in a repository with the files `others`.
+/// Imports the manifests `text` from a repository that also contains the files `others`, and returns the reported
+/// omissions and mistakes.
 fn in_repository(text: &str, others: &[(&str, &str)]) -> Vec<Omission> {
     let all = crate::support::files(&[&[("all.yaml", text)], others].concat());
     let mut options = import::Options::default();

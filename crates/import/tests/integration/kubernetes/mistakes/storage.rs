@@ -1,4 +1,4 @@
-//! Volumes that lose data, or block a release.
+//! Tests that import reports volume settings that lose data or block a rollout.
 
 use super::*;
 
@@ -16,7 +16,7 @@ fn database_without_a_persistent_volume_is_reported() {
 }
 
 #[test]
-fn a_redis_needs_a_volume_only_if_it_is_a_queue() {
+fn redis_without_a_volume_is_reported_only_if_it_is_used_as_a_queue() {
     let with = |variable: &str, pod: &str, container: &str| {
         let api = deployment("api", "", "", &format!("env: [{{ name: {variable}, value: 'redis://redis:6379' }}]"));
         let redis = deployment("redis", "", pod, container).replace("example/redis:1", "redis:7");
