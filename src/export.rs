@@ -56,7 +56,8 @@ pub(crate) fn names(exports: &[Export]) -> String {
     values.map(|value| value.get_name().to_owned()).collect::<Vec<_>>().join(",")
 }
 
-/// Does `work` on another thread, and abandons it when `stop` is set. Formatting a large export takes many seconds.
+/// Runs `work` on another thread, and stops waiting for it when `stop` is set. This keeps Ctrl-C responsive, as
+/// formatting a large export takes many seconds.
 fn unless_stopped<T: Send + 'static>(stop: &AtomicBool, work: impl FnOnce() -> T + Send + 'static) -> Option<T> {
     let (sender, result) = mpsc::channel();
     let worker = std::thread::spawn(move || drop(sender.send(work())));

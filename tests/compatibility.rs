@@ -11,7 +11,8 @@ mod bef69dee {
     include!("fixtures/format-3/api/mod.rs");
 }
 
-/// Rustdoc does not describe the input of macros, so their uses are not generated.
+/// Macros need their own test: the other API checks are generated from rustdoc output, which does not describe macro
+/// syntax.
 #[test]
 fn released_macros_accept_their_released_syntax() {
     assert_eq!(macros::Family::Only(macros::Only {}).name(), "Only");

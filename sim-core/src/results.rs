@@ -33,7 +33,7 @@ pub struct Results {
     pub simulated_seconds: f64,
     /// The warm-up at the start of each replication, in seconds. Request metrics exclude it.
     pub warm_up_seconds: f64,
-    /// The metric values, grouped by kind and subject.
+    /// The metric values, grouped by the kind and name of the entity that they measure, such as a service.
     pub figures: Vec<MetricValue>,
     /// Time series from the first replication. Only the "spread" series covers all replications.
     pub series: Vec<Series>,
@@ -88,7 +88,7 @@ pub enum Mark {
     /// The principle held in some experiments, or only partly.
     #[serde(rename = "in part")]
     InPart,
-    /// The principle did not hold, or not where it matters.
+    /// The principle did not hold at all, or failed in the cases that matter.
     #[serde(rename = "not")]
     Not,
     /// The principle does not apply to this system.
@@ -428,7 +428,8 @@ impl Table {
 }
 
 impl Results {
-    /// Returns the metric `name` of the subject with this `kind` and name, if it was measured.
+    /// Returns the metric `name` of the entity called `subject`, whose `kind` is for example "service". `None` if it
+    /// was not measured.
     pub fn figure(&self, kind: &str, subject: &str, name: &str) -> Option<&MetricValue> {
         self.of_kind(kind).find(|value| value.metric.subject == subject && value.metric.name == name)
     }

@@ -84,7 +84,8 @@ impl<C: Clone> Explorer<C> {
         }
     }
 
-    /// Picks a state, preferring those that few runs have reached, and returns its earliest case and time.
+    /// Picks a random state, preferring those that few runs have reached. Returns the corpus index of the case that
+    /// reached the state earliest, and the time at which it did.
     fn rare(&self, rng: &mut RequestRng) -> Option<(usize, Time)> {
         let weight = |state: &State| 1.0 / (f64::from(state.runs) * f64::from(state.runs));
         let mut left = rng.unit() * self.states.values().map(weight).sum::<f64>();

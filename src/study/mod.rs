@@ -49,7 +49,7 @@ impl<'a> Session<'a> {
         Ok(Session { args, console, stop: interrupt::listen()?, threads: threads(args.threads)? })
     }
 
-    /// Applies the options to the request for `files`, and prepares the study. `None` if it was stopped.
+    /// Applies the command-line options to `request` and prepares the study of `files`. Returns `None` if interrupted.
     pub(crate) fn prepare(&self, request: Request, files: &[String]) -> Result<Option<Study>, Diagnostics> {
         let request = self.with_options(request, files);
         self.threads.install(|| request.study(self.stop))

@@ -86,7 +86,7 @@ struct File<C> {
     cases: Vec<C>,
 }
 
-/// Reads a family's JSON file and runs each of its cases.
+/// Parses a JSON file of conformance cases and runs each case.
 pub(crate) fn each<C: for<'de> Deserialize<'de>>(
     file: &str,
     name: impl Fn(&C) -> String,
@@ -160,7 +160,8 @@ pub(crate) fn nginx_swrr_failures(file: &str) -> Vec<Case> {
             let fail_timeout = SimDuration::from_secs(case.fail_timeout_s);
             let health = PassiveHealth { max_fails: case.max_fails, fail_timeout, ..PassiveHealth::default() };
             let mut fixture = smooth(&case.weights, health);
-            // The recorded requests were sent one at a time, all within 2 s.
+            // Spread the requests evenly over 2 s, because the recorded requests were sent one at a time within that
+            // period.
             let gap = SimDuration::from_secs(2) / (case.tries_per_request.len() as u64 + 1);
             let mut got = Vec::new();
             for _ in &case.tries_per_request {
@@ -184,7 +185,8 @@ pub(crate) fn nginx_swrr_failures(file: &str) -> Vec<Case> {
     )
 }
 
-/// Checks the recordings of least connections, with requests held open, and of round robin.
+/// Compares least-connections and round-robin balancing with recordings of real proxies. The least-connections
+/// recordings hold requests open.
 pub(crate) fn leastconn(file: &str) -> Vec<Case> {
     #[derive(Deserialize)]
     struct Recorded {

@@ -14,7 +14,7 @@ use sim_core::{Observer, Seed, Sim, Time};
 use crate::case::Case;
 
 const RUNS: u32 = 120;
-/// The tolerance, in standard errors.
+/// The allowed difference between simulated and published results, in standard errors.
 const ERRORS_MAX: f64 = 3.5;
 /// The start and end, in seconds, of the steady period before the overload.
 const BEFORE: (usize, usize) = (10, 20);
@@ -57,8 +57,8 @@ impl Observer<World> for Seconds {
     }
 }
 
-/// The scenario of the published model, in which a request also counts towards its own contention. `run` names the load
-/// and the backoff.
+/// Builds the scenario for Brooker's model, in which the concurrency that slows a request includes that request itself.
+/// `run` names the load pattern and the backoff.
 fn scenario(run: &str) -> Result<String, String> {
     let rate = match run {
         load if load.starts_with("spike") => "Steps([(\"0s\", \"40/s\"), (\"20s\", \"80/s\"), (\"25s\", \"40/s\")])",
@@ -139,8 +139,9 @@ fn matches_published_run(recorded: &Run) -> Result<(), String> {
         let theirs = share(theirs);
         return Err(format!("in the tail {ours:.2} of the requests succeed, but {theirs:.2} of the published runs'"));
     }
-    // A run either recovers or collapses, so the success rate is the fraction of runs that recovered. Use the binomial
-    // variance, because a one-in-twenty outcome may be missing from these runs.
+    // Each run either recovers or collapses, so the success rate equals the fraction of runs that recovered. Use the
+    // binomial variance, not the sample variance, because a rare outcome (one run in twenty) may be missing from the
+    // sample.
     let survived = ((share(ours) * count + share(theirs) * their_count) / (count + their_count)).clamp(0.0, 1.0);
     let scatter = theirs[0] / TAIL as f64 * (survived * (1.0 - survived)).sqrt();
     counted("successes in the tail", 1, tail, scatter)

@@ -346,8 +346,8 @@ fn placement(input: &Placement, expected: &Placed) -> Result<(), String> {
     same("survives", survives, expected.survives_loss_of_any_region)
 }
 
-/// The mean latency in ms of all writes, all reads, and writes from the leader's region. Fails if a region is not
-/// served.
+/// Returns three mean latencies in ms: of all writes, of all reads, and of writes from the leader's region. Fails if
+/// the clients of any region are not served.
 fn latencies(input: &Placement, leader: &str, reads: &str, faults: &str) -> Result<(f64, f64, f64), String> {
     // Put the leader's region first, because the first replica becomes the leader.
     let mut replicas: Vec<&String> = input.replicas_in.iter().collect();

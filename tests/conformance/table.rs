@@ -46,7 +46,7 @@ impl Row {
         }
     }
 
-    /// The text in a column, for the name of a case. This does not count as reading it.
+    /// Returns a column's text for use in a test case's name, without marking the column as read.
     pub(crate) fn label(&self, column: &str) -> &str {
         self.0.get(column).map_or("?", |cell| cell.text.as_str())
     }

@@ -1,6 +1,6 @@
-//! Programs that were written against earlier releases.
+//! Checks that example programs from earlier releases still compile unchanged.
 //!
-//! Their examples are compiled unchanged. The two `custom_balancer.rs` are example targets, which `.ci/run` also runs.
+//! The two `custom_balancer.rs` programs are built as Cargo examples, and `.ci/run` also runs them.
 
 // The `mm1` and `phold` examples are identical in the format 1 and format 2 releases, so one copy of each is compiled.
 #[expect(dead_code, reason = "only compiled")]

@@ -76,7 +76,7 @@ fn a_failed_check_exits_with_code_99() {
     assert_eq!(verdicts, ["pass", "pass", "fail"]);
     assert_eq!(object["checks"][2]["during"], "2min to 4min");
 
-    // The resolved scenario has the same checks.
+    // Rerunning the scenario copy saved with the results must give the same check results.
     assert_eq!(failing.code(&["run", "results/shop/scenario.ron", "--out", "again"]), 99);
     let again: serde_json::Value = serde_json::from_str(&failing.read("again/summary.json")).unwrap();
     assert_eq!(again["checks"], object["checks"]);
@@ -152,7 +152,7 @@ fn metric_snapshots_are_stored_and_compared() {
     assert_eq!(scratch.code(&["snapshot", "shop.ron"]), 0);
 }
 
-/// Snapshots through the library, as a user of insta would write them.
+/// Takes a metric snapshot through the library API, as a user of the `insta` crate would.
 #[test]
 fn metric_snapshots_work_with_insta() {
     let scratch = Scratch::new("insta", "");
@@ -208,7 +208,7 @@ fn the_ci_workflow_template_uses_only_existing_subcommands_and_options() {
 }
 
 #[test]
-fn traces_are_json_whose_slices_nest() {
+fn exported_json_traces_nest_each_span_within_its_parent() {
     let scratch = Scratch::new("trace", "");
     let run = |out: &str| {
         scratch.code(&[

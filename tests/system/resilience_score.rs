@@ -5,7 +5,7 @@ use sim_core::results::Score;
 use crate::support::scratch::Scratch;
 
 #[test]
-fn the_resilience_score_sums_up_the_scorecard_and_gates_the_run() {
+fn run_reports_the_resilience_score_and_fails_below_the_minimum() {
     let scratch = Scratch::new("resilience-score", "notes.txt", "");
     let summary = |code: i32, more: &[&str]| {
         let output = scratch.run(&[&["run", "resilience-score", "--no-report", "--format", "json"], more].concat());
@@ -33,8 +33,8 @@ fn the_resilience_score_sums_up_the_scorecard_and_gates_the_run() {
 fn each_command_enforces_the_minimum_resilience_score_or_warns_that_it_was_not_checked() {
     let text = std::fs::read_to_string(crate::support::folder().join("resilience-score.ron")).unwrap();
     let scratch = Scratch::new("resilience-gates", "base.ron", &text.replace("100/s", "20/s"));
-    // The pull request removes the minimum score, the fallback and the call policies. It behaves the same as long as
-    // nothing fails.
+    // Create a pull request's scenario without the minimum score, the fallback and the call policies. Without faults,
+    // it behaves like the base scenario.
     scratch.write("pr.ron", &scratch.read("base.ron").replace("min_resilience_score: \"65%\",", ""));
     scratch.replace("pr.ron", "or_default: true", "or_default: false");
     scratch.replace("pr.ron", "[Bulkhead(at_once: 4), CircuitBreaker(wait: \"10s\"), Timeout(\"200ms\")]", "[]");

@@ -6,7 +6,8 @@ use serde_json::{Value, json};
 
 use crate::support::scratch::Scratch;
 
-/// The shop retries after 250 ms. The bank takes 100 ms and has no idempotency keys.
+/// A scenario in which retries can duplicate a payment: the shop retries after 250 ms, and the bank, which normally
+/// takes 100 ms, has no idempotency keys.
 const SHOP: &str = r#"Scenario(
     name: "shop", duration: "100s",
     components: { "money": Ledger(once: false) },
@@ -64,7 +65,7 @@ fn search_saves_a_minimal_failing_scenario_that_passes_once_fixed() {
 }
 
 #[test]
-fn the_next_search_confirms_a_violation_that_the_last_had_no_runs_left_for() {
+fn repeated_search_confirms_a_violation_left_unconfirmed_by_the_run_budget() {
     let scratch = Scratch::new("search-continued", "shop.ron", SHOP);
     let only = r#"search=(faults: ["Slow"], targets: ["bank"])"#;
     let (code, output) = scratch
@@ -129,7 +130,7 @@ fn search_finds_a_retry_storm_that_outlasts_its_fault() {
 }
 
 #[test]
-fn a_lost_write_and_a_stale_read_are_traced() {
+fn search_findings_trace_a_lost_write_and_a_stale_read() {
     let database = r#"Scenario(
         name: "rows", duration: "1min",
         components: { "rows": Database(replication: Leader(reads: Any, failover: After("3s"))) },

@@ -85,8 +85,8 @@ fn finished_runs_are_reused_after_a_rebuild() {
     let before = cells();
     // Imitate a rebuild with a copy of the binary that has the same sources but a different date and size.
     let copy = scratch.0.join("gameday");
-    // Let another process write the copy. A child of a concurrent test could inherit our write handle, which would
-    // prevent executing it.
+    // Copy the binary in a shell subprocess. If this process wrote it, a child spawned by a concurrent test could
+    // inherit the open write handle, and executing the copy would then fail.
     let write = r#"cp "$0" "$1" && printf x >> "$1""#;
     let written = Command::new("sh").args(["-c", write, env!("CARGO_BIN_EXE_gameday")]).arg(&copy).status().unwrap();
     assert!(written.success());
@@ -126,7 +126,7 @@ fn sharded_results_are_identical_to_unsharded_ones() {
     let children = [spawn(), spawn()];
     assert!(children.into_iter().all(|mut child| child.wait().unwrap().success()));
     assert_eq!(scratch.files("shared"), scratch.files("whole"));
-    // A different study is refused in that folder.
+    // Running a different study in the shards' shared output folder must be rejected.
     let (code, text) = scratch.code_and_output(&["sweep", "queue.ron", "--shard", "auto", "--out", "shared"]);
     assert!(code == 1 && text.contains("contains a different study"), "{text}");
 }

@@ -26,37 +26,37 @@ impl Registry {
         Registry { provider: format!("{name} {version}"), strategies: Vec::new() }
     }
 
-    /// Adds the load balancer whose settings are an `S`.
+    /// Registers a load balancer under `name`, with `S` as its settings type.
     pub fn balancer<S: balance::Settings + CustomSettings>(self, name: &'static str) -> Registry {
         self.with::<Balancer, S>(name, |settings| settings)
     }
 
-    /// Adds the call policy whose settings are an `S`.
+    /// Registers a call policy under `name`, with `S` as its settings type.
     pub fn policy<S: policy::Settings + CustomSettings>(self, name: &'static str) -> Registry {
         self.with::<CallPolicy, S>(name, |settings| settings)
     }
 
-    /// Adds the autoscaler whose settings are an `S`.
+    /// Registers an autoscaler under `name`, with `S` as its settings type.
     pub fn autoscaler<S: scale::Settings + CustomSettings>(self, name: &'static str) -> Registry {
         self.with::<Autoscaler, S>(name, |settings| settings)
     }
 
-    /// Adds the score plug-in of the scheduler whose settings are an `S`.
+    /// Registers a scheduler scoring plug-in under `name`, with `S` as its settings type.
     pub fn score<S: Score + Clone + CustomSettings>(self, name: &'static str) -> Registry {
         self.with::<ScorePlugin, S>(name, |settings| settings)
     }
 
-    /// Adds the rollout strategy whose settings are an `S`.
+    /// Registers a rollout strategy under `name`, with `S` as its settings type.
     pub fn rollout<S: rollout::Settings + CustomSettings>(self, name: &'static str) -> Registry {
         self.with::<Rollout, S>(name, |settings| settings)
     }
 
-    /// Adds the eviction policy whose settings are an `S`.
+    /// Registers a cache eviction policy under `name`, with `S` as its settings type.
     pub fn eviction<S: EvictionSettings + CustomSettings>(self, name: &'static str) -> Registry {
         self.with::<Eviction, S>(name, |settings| settings)
     }
 
-    /// Adds the strategies of another registry, which keep their own version.
+    /// Adds the strategies of `other`. They keep the crate name and version with which they were registered.
     pub fn and(mut self, other: Registry) -> Registry {
         self.strategies.extend(other.strategies);
         self

@@ -1,4 +1,5 @@
-//! The one `Deserializer` that target types are compiled for. It forwards every call to a trait object.
+//! A `Deserializer` that forwards every call to a trait object, so that each `Deserialize` type is monomorphised only
+//! once.
 
 use std::fmt;
 
@@ -7,7 +8,8 @@ use serde::de::{self, DeserializeSeed, Unexpected, Visitor};
 use crate::error::Error;
 use crate::protocol::{Done, EnumPart, Hint, Input, MapPart, Names, Seed, Source, Visit, take};
 
-/// Hands `seed` to `run`. Returns its value, or `None` if `run` did not call it.
+/// Passes a type-erased `seed` to `run`. Returns the value that the seed deserialised, or `None` if `run` did not use
+/// the seed.
 pub(crate) fn with_seed<'de, S: DeserializeSeed<'de>, E>(
     seed: S,
     run: &mut dyn FnMut(Seed<'_>) -> Result<(), E>,
@@ -68,7 +70,8 @@ fn any<'de, V: Visitor<'de>>(visitor: V, input: Input<'_>) -> Result<V::Value, E
     }
 }
 
-// Most types accept one kind of input. These dispatchers keep their other visitor methods from being compiled.
+// Most types accept only one kind of input. Each dispatcher below calls only the relevant `Visitor` methods, so that
+// the rest are never instantiated.
 
 fn option<'de, V: Visitor<'de>>(visitor: V, input: Input<'_>) -> Result<V::Value, Error> {
     match input {

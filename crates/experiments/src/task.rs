@@ -13,10 +13,11 @@ use serde::Serialize;
 use sim_core::metric;
 use sim_core::results::Results;
 
-/// The seeds on which a task is judged.
+/// The random seeds with which a proposed fix for an outage exercise is simulated and scored.
 pub const SEEDS: [u64; 3] = [1, 2, 3];
 
-/// A modified outage scenario whose changes are all allowed by its task.
+/// A user's attempt at an outage exercise: the modified scenario, checked to contain only changes that the exercise
+/// allows.
 #[derive(Clone, Debug)]
 pub struct Attempt {
     /// The targets to meet.
@@ -40,7 +41,7 @@ pub struct Score {
 }
 
 impl Score {
-    /// Whether both targets were met.
+    /// Whether the fix met the target for good requests and stayed within the replica budget.
     pub fn is_fixed(&self) -> bool {
         self.served && self.within_budget
     }
@@ -74,7 +75,7 @@ impl Attempt {
             let help = "keep the incident; change policies, queues, balancers, limits, scaling, rollouts or components";
             return Err(Diagnostic::new(Code::InvalidValue, file, message).help(help).into());
         }
-        // Use the outage's own SLOs, because they define the latency threshold.
+        // Restore the original outage's SLOs, because they define the latency threshold by which the fix is scored.
         changed.scenario.expect = outage.expect;
         changed.scenario.replications = 1;
         Ok(Attempt { task, changed })

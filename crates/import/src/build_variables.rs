@@ -19,7 +19,7 @@ pub(crate) struct BuildVariables {
 }
 
 impl BuildVariables {
-    /// Expands the next instruction, and records what it defines.
+    /// Expands the variables in one Dockerfile instruction, and records any variables or build stage that it defines.
     pub(crate) fn read(&mut self, line: &str) -> String {
         let line = expand(line, self.stages.last().map_or(&self.global, |(_, values)| values));
         let words = line.split_whitespace().filter(|word| !word.starts_with("--"));

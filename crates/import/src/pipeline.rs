@@ -17,7 +17,7 @@ struct Documents<'a> {
     unknown: Vec<(&'a str, &'a Node)>,
 }
 
-/// Reads `inputs`. `parse` gives the documents of those that are YAML.
+/// Reads the input files, using `parse` to turn each YAML file into documents.
 pub(crate) fn read(
     inputs: &[File],
     files: &dyn FileSystem,
@@ -129,7 +129,7 @@ fn is_nameless(object: &Node) -> bool {
         && ["metadata.name", "metadata.generateName"].iter().all(|path| object.at(path).is_null())
 }
 
-/// Why no reader accepts a document.
+/// Explains why a YAML document matches no supported format, pointing out a likely misspelling if there is one.
 fn why_unknown(document: &Node) -> String {
     let keys: Vec<&str> = document.entries().unwrap_or_default().iter().map(|(key, _)| key.as_str()).collect();
     let kind = document.key("kind").peek().and_then(misspelt::kind);

@@ -14,7 +14,8 @@ use crate::model::{Body, Cpu, Model, Unknown, Workload};
 /// Guessed calls contradict the recording if they take so long that less than this fraction of the caller's measured
 /// latency remains for its own work.
 const OWN_SHARE_MIN: f64 = 0.01;
-/// A latency of up to this many seconds is too short to contradict a guessed call.
+/// Guessed downstream calls are reported as contradicting the recording only if the caller's measured latency exceeds
+/// this many seconds.
 const CONTRADICTING_LATENCY_MIN_S: f64 = 1e-3;
 /// CPU usage above this multiple of what requests explain is reported as background work.
 const BACKGROUND_CPU_FACTOR: f64 = 1.2;
@@ -22,7 +23,7 @@ const BACKGROUND_CPU_FACTOR: f64 = 1.2;
 /// work.
 const IDLE_CORES: f64 = 0.01;
 
-/// Adds the unknown limits to the model, starting with those of the busiest services.
+/// Adds to the model a warning for each capacity limit that the recording does not reveal, busiest services first.
 pub(crate) fn add(base: &Base<'_>, model: &mut Model, simulation: Option<&Simulation>) {
     let by_service = model.by_service();
     // Measure how busy an endpoint is as its mean number of concurrent requests that are not waiting for a call.
@@ -198,7 +199,8 @@ fn missing_calls(base: &Base<'_>, model: &mut Model, service: usize, endpoints: 
         .filter(|endpoint| endpoint.role == Role::Placeholder)
         .flat_map(|endpoint| &endpoint.sites);
     let sites = sites.filter(|site| !base.endpoints[site.service][site.endpoint].is_poll());
-    // A call that names its endpoint is hand-written, so report its removal even if the service is still called.
+    // A call that names a specific endpoint was written by the user. Report its removal even if other endpoints of that
+    // service are still called.
     let is_called = |site: &crate::base::Site<'_>| {
         let is_own = |endpoint: &&crate::model::Endpoint| {
             endpoint.service == site.service && endpoint.base == Some(site.endpoint)

@@ -1,4 +1,4 @@
-//! A check of a canary analysis whose script returns whether the new version is healthy.
+//! A canary analysis check that runs a Rhai script to decide whether the new version is healthy.
 //!
 //! An analysis must be `Send`, which Rhai's values are not, so the state is kept as plain data between verdicts.
 

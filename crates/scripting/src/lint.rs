@@ -1,4 +1,4 @@
-//! Reads the syntax tree of a script for mistakes that a run would find late, or never.
+//! Checks a script's syntax tree for mistakes that running it would reveal late or not at all.
 
 use std::collections::BTreeSet;
 
@@ -38,7 +38,8 @@ const OUTCOME: &str = "outcome";
 #[derive(Default)]
 pub(crate) struct ScriptAnalysis {
     calls: Vec<Call>,
-    /// The names of fields, and all strings. A field of a map can hold a function, which is then called as a method.
+    /// Every field name and string literal in the script. A method call with one of these names may be valid, because a
+    /// map field can hold a function.
     names: BTreeSet<String>,
     /// The strings with which `outcome` is compared.
     outcomes: Vec<(String, Position)>,

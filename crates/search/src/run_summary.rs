@@ -1,4 +1,5 @@
-//! A few numbers for comparing two runs: whether faults changed anything, and whether a smaller system is as healthy.
+//! A compact summary for comparing two runs, to tell whether faults had any effect or whether a smaller version of the
+//! system is as healthy as the original.
 
 use std::collections::BTreeMap;
 
@@ -19,7 +20,7 @@ pub(crate) struct RunSummary {
     pub(crate) latency_s: f64,
     /// The number of desired pods that were not ready at the end.
     pub(crate) unready: u32,
-    /// The positions in `faults` of the faults that found no victim.
+    /// The indices, in the scenario's `faults`, of the faults that found no target to affect.
     pub(crate) without_victims: Vec<usize>,
 }
 

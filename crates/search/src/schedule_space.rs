@@ -15,20 +15,22 @@ use crate::goal::Goal;
 use crate::redundancy::{Redundancy, dependencies};
 use crate::scope::Untested;
 
-/// Round values and durations, which shrinking prefers.
+/// Round fault strengths and durations, which are preferred when a failing schedule is minimised.
 const ROUND: [u64; 14] = [1, 2, 3, 5, 10, 20, 30, 50, 100, 200, 500, 1_000, 2_000, 5_000];
 const ROUND_SECONDS: [u64; 9] = [1, 5, 10, 20, 30, 60, 120, 300, 600];
-/// The maximum number of pods of a stateful service that are targeted by ordinal. It matters which pod is the leader.
+/// At most this many pods of a stateful service are targeted individually by ordinal. They are not interchangeable,
+/// because one may be the leader.
 const NUMBERED_MAX: u32 = 6;
-/// The percentages of a service's pods that are targeted besides the largest allowed.
+/// A fault may target these percentages of a service's pods, in addition to the maximum percentage that the search
+/// allows.
 const SMALL_PERCENTS: [u32; 2] = [10, 25];
-/// The factor of the weakest slowdown.
+/// A generated slowdown fault slows its target by at least this factor.
 const SLOWDOWN_MIN: u64 = 2;
 /// The weakest surge, in percent of added traffic.
 const EXTRA_TRAFFIC_MIN: u64 = 10;
-/// Divides the maximum slowdown factor to give the maximum traffic multiplier of a surge.
+/// A surge's maximum traffic multiplier is the search's maximum slowdown factor divided by this constant.
 const SURGE_DIVISOR: u64 = 3;
-/// Divides the maximum fault duration to give the longest delay before a follow-up fault starts.
+/// The longest delay before a follow-up fault starts is the maximum fault duration divided by this constant.
 const FOLLOW_UP_DIVISOR: usize = 4;
 /// The probability that a fault is given the maximum strength.
 const STRONGEST_PROBABILITY: f64 = 0.4;
@@ -127,7 +129,7 @@ pub(crate) fn possible_targets(scenario: &Scenario, kind: Kind, share: u32) -> V
     }
 }
 
-/// The services of which a node can be drained.
+/// Returns the services whose nodes can be the target of a `Drain` fault.
 ///
 /// The cluster needs a second node. Without node pools, each pod has a node of its own, and a drain differs from
 /// deleting the pod only if the service has a disruption budget.
@@ -152,8 +154,8 @@ impl Faults {
         if let Some(other) = bounds.faults.iter().find(|kind| !known.contains(kind)) {
             return Err(BoundsError::Unsupported { kind: other.clone(), supported: known.to_vec() });
         }
-        // Protect single points of failure from being taken down, unless the user listed the faults and all goals are
-        // safety goals. Otherwise the outage would be a trivial finding.
+        // Do not take down single points of failure, because that outage would be a trivial finding. The exception is
+        // when the user listed the faults and every goal is a safety goal (something must never happen).
         let is_listed = !bounds.faults.is_empty();
         let is_protected = !is_listed || !goals.iter().all(Goal::is_never);
         let protected = if is_protected { dependencies(scenario) } else { Default::default() };
@@ -266,7 +268,8 @@ impl Faults {
             && self.redundancy.survives(scenario, schedule)
     }
 
-    /// Draws a fault of one of these kinds, at any time or soon `after` a given one.
+    /// Generates a random fault of one of `kinds`. It starts soon after the time `after` if that is given, and
+    /// otherwise at any time.
     fn fault(&self, kinds: &[Kind], after: Option<u64>, rng: &mut RequestRng) -> ScheduledFault {
         let kind = kinds[rng.below(kinds.len())];
         let menu: Vec<&ScheduledFault> = self.menu.iter().filter(|fault| fault.kind == kind).collect();
@@ -274,7 +277,8 @@ impl Faults {
         self.settings(menu[rng.below(menu.len())], at, rng)
     }
 
-    /// Draws the strength and times of a fault. The maximum is favoured, because shrinking finds how little is enough.
+    /// Gives a fault a random strength, start and duration. Maximum values are favoured, because a failing schedule is
+    /// minimised afterwards anyway.
     fn settings(&self, fault: &ScheduledFault, at: Option<u64>, rng: &mut RequestRng) -> ScheduledFault {
         let mut within = |(least, most): (u64, u64), worst| match rng.chance(worst) {
             true => most,
@@ -320,7 +324,8 @@ impl Faults {
 impl Space for Faults {
     type Case = Vec<ScheduledFault>;
 
-    /// Each schedule uses a few kinds (swarm testing). Its faults are either close together or at independent times.
+    /// Generates a random schedule from a few kinds of fault (swarm testing). Its faults are either close together or
+    /// at independent times.
     fn draw(&self, rng: &mut RequestRng) -> Vec<ScheduledFault> {
         let all = self.kinds();
         let kinds: Vec<Kind> = (0..=rng.below(KINDS_MAX)).map(|_| all[rng.below(all.len())]).collect();

@@ -20,24 +20,25 @@ use crate::harm::Timing;
 use crate::schedule_space::{BoundsError, Faults};
 use crate::trial::CompletedRun;
 
-/// Divides the measured part of the run to give the default fault-free lead-in after the warm-up.
+/// By default, faults start no earlier than 1/`LEAD_IN_DIVISOR` of the way through the run, excluding its warm-up.
 const LEAD_IN_DIVISOR: u64 = 10;
-/// By default, faults end within this many quarters of the measured time.
+/// By default, all faults end by `FAULT_QUARTERS`/4 of the way through the run, excluding its warm-up.
 const FAULT_QUARTERS: u64 = 3;
-/// A recovered system is observed for at least this many steps.
+/// A run continues for at least this many sampling intervals after the system should have recovered.
 const OBSERVED_STEPS_MIN: u64 = 5;
-/// Divides a goal's recovery time to give the minimum time for which the run continues after the recovery deadline.
+/// After a goal's recovery deadline, the run continues for at least the goal's recovery time divided by this constant.
 const OBSERVED_DIVISOR: u64 = 4;
-/// A run below this many seconds is rounded to [`SHORT_GRAIN_S`] instead of minutes.
+/// When a run is shortened to less than this many seconds, its duration is rounded to [`SHORT_GRAIN_S`] instead of
+/// whole minutes.
 const SHORT_RUN_S: u64 = 120;
 /// The duration of a short run is a multiple of this many seconds.
 const SHORT_GRAIN_S: u64 = 10;
 /// When shortening a run, shrinking tries the minimum duration plus these numbers of rounding units (minutes, or
 /// `SHORT_GRAIN_S` for short runs).
 const EXTRA_GRAINS: [u64; 3] = [1, 3, 9];
-/// Shrinking leaves this many members in a shard or consensus group.
+/// Minimising a failing case never reduces a shard or consensus group below this many members.
 const MEMBERS_MIN: u32 = 3;
-/// Shrinking leaves this many stateless replicas, or nodes of a pool.
+/// Minimising a failing case never reduces a stateless service or a node pool below this many replicas or nodes.
 const REPLICAS_MIN: u32 = 2;
 
 /// A scenario, its goals, and the faults that may be injected.
@@ -46,7 +47,7 @@ pub struct Subject {
     /// The scenario that every case is derived from.
     template: Arc<Template>,
     folder: PathBuf,
-    /// The texts of the file's own faults and actions, once a case has needed them.
+    /// The source text of the faults and of the actions that the scenario file itself defines, extracted on first use.
     own: OnceLock<[Vec<String>; 2]>,
     /// The file as the user gave it.
     pub given: Loaded,
@@ -54,9 +55,10 @@ pub struct Subject {
     pub keeps_faults: bool,
     /// The goals that the search tries to violate.
     pub goals: Vec<Goal>,
-    /// The file's SLOs that are not goals.
+    /// The scenario's SLOs that the search does not try to violate.
     objectives: Vec<Expect>,
-    /// The length of each run. It exceeds the file's if there would be no time to recover.
+    /// The duration of each run. It is longer than the scenario's own if that would leave no time to recover after the
+    /// faults.
     pub duration: SimDuration,
     pub(crate) faults: Faults,
 }
@@ -106,8 +108,8 @@ fn goals(asked: &[String], template: &Template, scenario: &Scenario) -> Result<V
     Ok(goals.into_iter().chain(success_goals).chain(Goal::store_guarantees(scenario)).collect())
 }
 
-/// The SLOs that no goal replaces. They keep their latency threshold but get a trivial target, so that a finding passes
-/// once its goal is met.
+/// Returns the scenario's SLOs that are not search goals, with their targets lowered to 1%. They still define latency
+/// thresholds, but do not keep a saved finding failing once its goal is met.
 fn limits(scenario: &Scenario, goals: &[Goal]) -> Vec<Expect> {
     let is_goal = |own: &Expect| goals.iter().flat_map(|goal| &goal.expect).any(|expect| expect.slo == own.slo);
     let others = scenario.expect.iter().filter(|own| own.within.is_some() && !is_goal(own));
@@ -183,12 +185,14 @@ impl Subject {
         Ok(subject)
     }
 
-    /// The services without a fallback. Most kinds of fault never take down all their replicas.
+    /// The services that are single points of failure, because callers have no fallback. For most kinds of fault, the
+    /// search avoids taking down all their replicas.
     pub fn single_points(&self) -> &[String] {
         &self.faults.redundancy.single_points
     }
 
-    /// The brokers, shared caches and shared locks without a fallback. Most kinds of fault only slow them down.
+    /// The brokers, shared caches and shared locks that have no fallback. For most kinds of fault, the search only
+    /// slows these components instead of taking them down.
     pub fn essential_components(&self) -> Vec<&String> {
         self.faults.redundancy.essential_components(&self.given.scenario).collect()
     }
@@ -281,12 +285,13 @@ impl Subject {
         })
     }
 
-    /// The check that corresponds to a goal in `case`. The guarantees of stores need none.
+    /// Returns the scenario check that tests `goal` in `case`. `None` for a store's consistency guarantees, which are
+    /// checked automatically.
     pub(crate) fn check(&self, goal: &Goal, case: &Case) -> Option<Expect> {
         goal.harm_goal().map(|goal| goal.check(self.timing(case))).or_else(|| goal.expect.clone())
     }
 
-    /// The result of each goal in a `run` of `case` or of its control.
+    /// Evaluates each goal against `run`, which is a run of `case` with or without its faults.
     pub(crate) fn evaluate(&self, case: &Case, run: &CompletedRun) -> Vec<Measured> {
         let mut checks = run.checks.iter();
         let measure = |goal: &Goal| match (goal.harm_goal(), goal.expect.as_ref().and_then(|_| checks.next())) {
@@ -339,7 +344,7 @@ impl Subject {
         edits
     }
 
-    /// The texts of the file's own faults and actions.
+    /// Returns the source text of the faults and of the actions that the scenario file itself defines.
     fn own(&self) -> &[Vec<String>; 2] {
         self.own.get_or_init(|| {
             let text = self.template.source().text();
@@ -364,7 +369,8 @@ impl Subject {
     /// Lists variants of `case` with a smaller system: half the replicas of a service, half the nodes of a pool, or
     /// three members in a consensus group.
     ///
-    /// The capacity that absorbs the loss of a node is kept. Without it, the finding would still fail after its fix.
+    /// Spare capacity for absorbing a node loss is not removed. Otherwise the minimised scenario would keep failing
+    /// even after the weakness was fixed.
     pub(crate) fn smaller(&self, case: &Case) -> Vec<Case> {
         let scenario = &self.given.scenario;
         let has = |kinds: &[Kind]| case.schedule.iter().any(|fault| kinds.contains(&fault.kind));

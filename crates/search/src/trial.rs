@@ -17,13 +17,13 @@ use crate::harm::Incident;
 use crate::run_summary::{RunSummary, RunSummaryCollector};
 use crate::searched_scenario::{Edits, Subject};
 
-/// The last line of a completely written trial.
+/// The marker that ends a stored search run, to show that it was written completely.
 const END: &str = "end\n";
 
 /// What a completed run yields.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct CompletedRun {
-    /// The result of each goal that is a check.
+    /// The measured result of each search goal that is expressed as an `expect` check.
     pub(crate) checks: Vec<Measured>,
     /// The number of stores that violated their consistency guarantees.
     pub(crate) inconsistent: u64,
@@ -42,7 +42,7 @@ pub(crate) enum SearchTrial {
 }
 
 impl SearchTrial {
-    /// Runs a replication of a variant, unless the store has it.
+    /// Returns the stored result for this replication of the edited scenario, or simulates it if none is stored.
     pub(crate) fn load_or_run(
         subject: &Subject,
         edits: &Edits,

@@ -19,7 +19,7 @@ pub struct ContainerStats {
     pub restarts: u64,
     /// The cause of the latest of those restarts.
     pub cause: Option<Cause>,
-    /// Requests that this proxy refused while starting, although the main container listened.
+    /// Requests that this proxy sidecar refused during its start-up, while the main container was already listening.
     pub refused_starting: u64,
     /// Requests that this proxy refused or reset in a terminating pod, although the main container was still serving.
     pub failed_stopping: u64,
@@ -118,7 +118,8 @@ impl ContainerLog {
         names.position(|name| name == wanted).map(|index| index as u8)
     }
 
-    /// Changes the statistics of the current interval. They are kept only for pods with several containers.
+    /// Applies `change` to a container's statistics for the current sampling interval. Does nothing for
+    /// single-container pods.
     pub(super) fn count(&mut self, service: ServiceId, container: u8, change: impl FnOnce(&mut ContainerStats)) {
         if !self.others(service).is_empty() {
             change(self.open.entry((service, container)).or_default());
@@ -133,7 +134,7 @@ impl ContainerLog {
         }
     }
 
-    /// All intervals, including the current one as if it ended at `now`.
+    /// Returns the container statistics of every sampling interval, treating the current interval as ending at `now`.
     pub(super) fn history(&self, now: Time) -> impl Iterator<Item = (Time, ServiceId, u8, ContainerStats)> {
         self.closed.iter().copied().chain(Self::entries(&self.open, now))
     }

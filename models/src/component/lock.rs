@@ -116,7 +116,7 @@ struct Locks {
     settings: Lock,
     /// The semaphore of each replica, or a single one under `None` if the lock is shared.
     semaphores: BTreeMap<Option<ReplicaId>, Semaphore>,
-    /// The releases of a shared lock that have not arrived yet, by timer number.
+    /// The release messages that have not yet reached a shared lock, keyed by the ID of their timer.
     releases: BTreeMap<u64, Release>,
     /// The replicas whose process exited without closing its lock session.
     dead: BTreeSet<ReplicaId>,
@@ -127,7 +127,7 @@ struct Locks {
 #[derive(Clone, Default)]
 struct Semaphore {
     holders: usize,
-    /// The waiting tasks by timer number, which is their order of arrival.
+    /// The tasks waiting for the lock, keyed by timer ID. IDs increase, so the tasks are in order of arrival.
     waiting: BTreeMap<u64, Waiter>,
 }
 

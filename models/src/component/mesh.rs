@@ -79,7 +79,8 @@ struct Fleet {
 #[derive(Clone, Copy)]
 enum Server {
     Healthy,
-    /// The fleet is too large, but gossip has not reached this replica yet.
+    /// The fleet has more peers than this replica has threads for, but the replica has not yet learnt that through
+    /// gossip.
     Unaware(EventHandle),
     OutOfThreads,
 }

@@ -33,7 +33,7 @@ pub enum Event {
     Reply { call: CallId, attempt: u32, outcome: Outcome },
     /// A policy's timer fires.
     Wake { call: CallId, layer: u8 },
-    /// A backoff between attempts ends, and the call passes through its policies again from this layer.
+    /// A retry backoff ends, and the call passes through its policies again, starting at the policy with index `layer`.
     Resume { call: CallId, layer: u8 },
     /// The gauges are sampled.
     Sample,
@@ -85,7 +85,7 @@ pub enum Event {
     Inject(FaultId),
     /// An operator action advances to its next stage.
     Advance(InjectionId),
-    /// An injection ends.
+    /// An injected fault or operator action ends and is undone.
     Revert(InjectionId),
     /// A lost message is retransmitted.
     Resend(ResendId),

@@ -96,7 +96,8 @@ impl Plan {
     fn new(chart: &GraphChart) -> Plan {
         let mut depth = vec![0_usize; chart.nodes.len()];
         let ends = downward(chart);
-        // One round per node is enough: the edges are acyclic, so the depths converge within one round per layer.
+        // Repeatedly push each callee below its callers. The edges are acyclic, so the depths settle within one pass
+        // per layer, and there are no more layers than nodes.
         for _ in 0..chart.nodes.len() {
             for &(upper, lower) in &ends {
                 depth[lower] = depth[lower].max(depth[upper] + 1).min(chart.nodes.len());
@@ -207,7 +208,8 @@ fn reaches(edges: &[Option<(usize, usize)>], from: usize, to: usize) -> bool {
 /// The points of an edge, from the bottom of its caller through the intermediate layers to the top of its callee.
 fn route(path: &[usize], places: &[Area]) -> Vec<(f64, f64)> {
     let middle = |area: &Area| (area.left + area.right) / 2.0;
-    // Spread the edges that meet a box by shifting each towards its other end.
+    // Shift each edge's attachment point towards the box at its other end, so that edges do not all meet at a box's
+    // centre.
     let lean = |area: &Area, towards: &Area| {
         let half = (area.right - area.left) / 2.0;
         middle(area) + (middle(towards) - middle(area)).clamp(-half, half) * 0.35

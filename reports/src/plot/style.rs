@@ -83,7 +83,7 @@ pub(crate) const FAMILY: &str = "Inter, system-ui, sans-serif";
 pub(crate) const REGULAR: &[u8] = include_bytes!("../../fonts/Inter-Regular.ttf");
 pub(crate) const SEMI_BOLD: &[u8] = include_bytes!("../../fonts/Inter-SemiBold.ttf");
 
-/// plotters divides font sizes by this before it writes them.
+/// The plotters crate divides font sizes by this factor when it writes them to SVG.
 const PLOTTERS_EM: f64 = 1.24;
 /// The ascender plus descender of the Inter font, in em. plotters treats this height as the font size when it measures
 /// text.

@@ -100,7 +100,7 @@ fn slowest(results: &Results) -> Option<Curve<'_>> {
     Curve::new(series, shown, "p99", name)
 }
 
-/// The ready replicas of services whose replica count changed.
+/// Returns a curve of ready replicas over time for services whose replica count changed.
 fn fleets(results: &Results) -> Vec<Curve<'_>> {
     let Some(series) = results.series("replicas") else { return Vec::new() };
     let curves = ranked(results, series)
@@ -124,7 +124,8 @@ fn line(curve: &Curve<'_>, names: usize, room: usize, pen: Pen) -> String {
     format!("{:<names$}  {blocks}  max {peak}", cut(&curve.name, names))
 }
 
-/// `values` as at most `width` blocks, each showing the maximum of its interval. An interval without data is blank.
+/// Draws `values` as a sparkline of at most `width` block characters. Each shows the maximum of its interval, or is
+/// blank if there is no data.
 fn blocks(values: &[f64], width: usize, peak: f64) -> String {
     const BLOCKS: [char; 8] = ['▁', '▂', '▃', '▄', '▅', '▆', '▇', '█'];
     let width = width.min(values.len());

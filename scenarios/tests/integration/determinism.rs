@@ -25,7 +25,7 @@ fn text(results: &Results) -> String {
 }
 
 #[test]
-fn neither_threads_nor_repetition_nor_the_build_change_a_result() {
+fn results_are_identical_across_thread_counts_repeated_runs_and_builds() {
     let mut digests = String::new();
     for &(name, overrides) in SHORT_SCENARIOS {
         let first = on_threads(1, name, overrides);
@@ -56,7 +56,7 @@ fn a_clone_of_a_running_simulation_ends_with_the_same_digest() {
 }
 
 #[test]
-fn another_seed_gives_another_run() {
+fn different_seeds_give_different_digests() {
     // Skip this scenario: it replays recorded requests and has no other randomness, so the seed has no effect.
     const RECORDED: &str = "llm-day";
     for &(name, overrides) in support::sampled_library().into_iter().filter(|(name, _)| *name != RECORDED) {
@@ -67,7 +67,8 @@ fn another_seed_gives_another_run() {
 
 #[test]
 fn the_first_replication_is_independent_of_the_replication_count() {
-    // All series come from the first replication, except the one that overlays several replications.
+    // Compare the time series, which come from the first replication. Skip the "replications" series, which overlays
+    // several replications.
     for &(name, overrides) in support::sampled_library() {
         let alone = support::run(name, &[overrides, &["replications=1"]].concat());
         let first = support::run(name, overrides);

@@ -15,7 +15,7 @@ use sim_core::results::Check;
 pub(super) struct Gate {
     checks: Vec<Finding>,
     harm: Vec<Finding>,
-    /// Whether the harm of any two variants could be compared.
+    /// Whether harm, such as lost writes, could be compared for at least one pair of variants.
     has_harm: bool,
     /// Warnings that the comparison may be misleading, for example because a fault had no effect.
     warnings: Vec<String>,
@@ -35,7 +35,8 @@ struct Finding {
 pub(super) type Side<'a> = (&'a str, &'a Observed);
 
 impl Gate {
-    /// Compares a variant with its baseline. A relative change in harm of at most `margin` does not count.
+    /// Records how a variant's check results and harm (such as lost writes) differ from the baseline's. Relative
+    /// changes in harm of up to `margin` are ignored.
     pub(super) fn compare(&mut self, (base, baseline): Side<'_>, (label, other): Side<'_>, margin: f64) {
         let finding = |change, what: String, [before, after]: [String; 2], mut json: Value| {
             json["variant"] = json!(label);

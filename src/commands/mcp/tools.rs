@@ -125,7 +125,7 @@ impl Call {
                 }
             }
         }
-        // After `--`, an operand that starts with a dash is not read as an option.
+        // Add `--`, so that a positional argument that starts with a dash is not parsed as an option.
         options.push("--".into());
         Ok(Call::Subcommand(options.into_iter().chain(operands).collect()))
     }

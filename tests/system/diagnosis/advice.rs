@@ -56,7 +56,7 @@ fn reasons<'a>(advice: &'a Value, part: &str) -> Vec<&'a str> {
 }
 
 #[test]
-fn the_known_fix_comes_first_and_removes_the_harm() {
+fn advise_ranks_the_known_fix_first_and_that_fix_removes_the_harm() {
     for (name, metric, fix) in [
         ("poll-interval", "harm.backlog", "components.changes.max_poll_records=50"),
         ("blocked-drain", "harm.blocked_drain", "services.db.replicas=2"),
@@ -196,7 +196,7 @@ fn a_change_that_meets_the_slo_ranks_above_cheaper_ones() {
 }
 
 #[test]
-fn checks_that_still_fail_are_reported_first() {
+fn advise_first_reports_the_checks_that_fail_even_with_its_fix() {
     let checks = r#"expect=[(slo: "users", good: "99.9%", within: "1s"), (metric: "users.latency.p50", below: "1ms")]"#;
     let text = Subject::new("not-enough", SPIKE).text(60, &["--set", checks]);
     assert!(text.starts_with("NOT ENOUGH: even with the top change, 1 of 2 checks is not met. users.latency.p50: "));

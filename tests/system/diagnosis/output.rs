@@ -1,4 +1,4 @@
-//! Harm and triggers in the output of `gameday run`.
+//! Tests how `gameday run` reports the impact of incidents and the events that triggered them.
 
 use crate::support::fixtures::triggers::{fault, faults, text};
 use crate::support::scratch::Scratch;
@@ -17,7 +17,7 @@ fn a_blocked_drain_is_reported_as_an_incident_without_failed_requests() {
 }
 
 #[test]
-fn every_output_says_whether_the_trigger_is_confirmed() {
+fn every_output_format_shows_whether_the_incident_trigger_is_confirmed() {
     let both = faults(&[fault("a", "Errors(\"50%\")", "store", 60), fault("b", "Slow(1.2)", "store", 60)]);
     let scratch = Scratch::new("confirm-cause", "shop.ron", &text("\"30/s\"", &both));
     for (out, options, status) in [

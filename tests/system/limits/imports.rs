@@ -17,7 +17,7 @@ fn deployments(count: usize) -> String {
 }
 
 #[test]
-fn a_file_beyond_a_limit_is_refused_or_reported() {
+fn import_rejects_or_reports_files_that_exceed_its_limits() {
     let aliases = format!("a0: &a0 {}\n{}", "x".repeat(10_000), repeated("a@: &a@ [*a#, *a#, *a#]\n", 50));
     let nested = format!("{COMPOSE}    command: {}{}\n", "${A:-".repeat(20_000), "}".repeat(20_000));
     let extends = format!("services:\n{}  s40: {{image: web}}\n", repeated("  s#: {extends: s@}\n", 40));
@@ -80,7 +80,7 @@ fn a_large_kubernetes_list_and_many_yaml_aliases_are_imported() {
 }
 
 #[test]
-fn an_invalid_scenario_is_not_written() {
+fn import_writes_no_file_if_the_scenario_would_be_invalid() {
     let scratch = Scratch::new("limits-invalid", "compose.yaml", &format!("{COMPOSE}    scale: 4000000000\n"));
     expect(&scratch, 3, "import compose.yaml --out out/a.ron", &["the limit per service is 100000"]);
     scratch.write("compose.yaml", &COMPOSE.replace("web:", "a/b:"));

@@ -126,7 +126,7 @@ fn ctrl_c_keeps_the_completed_runs() {
 
 #[cfg(unix)]
 #[test]
-fn ctrl_c_ends_a_command_that_is_still_reading() {
+fn ctrl_c_ends_a_command_that_is_waiting_on_stdin() {
     let scratch = system("reading");
     for arguments in [["check", "/dev/stdin"], ["import", "-"]] {
         let mut child = scratch.command(&arguments).stdin(Stdio::piped()).spawn().unwrap();

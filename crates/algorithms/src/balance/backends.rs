@@ -230,7 +230,8 @@ impl Backends {
         self.maxconn.is_some_and(|limit| self.connections[id.index()] >= limit)
     }
 
-    /// Returns a copy with the same ids, in which the backends whose place is not `included` are down.
+    /// Returns a copy with the same backend IDs, in which each backend is marked down unless `included` accepts its
+    /// region and zone.
     pub(super) fn restricted(&self, included: &dyn Fn(Place) -> bool) -> Backends {
         let mut copy = self.clone();
         for index in (0..self.len()).filter(|index| !included(self.place(BackendId(*index as u32)))) {

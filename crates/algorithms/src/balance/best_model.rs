@@ -91,7 +91,8 @@ struct Model {
     arm: Arm,
     /// The send times of this model's calls that are in flight and have not yet exceeded the latency limit.
     sent: VecDeque<Time>,
-    /// Accumulates `feedback` for each call. A call is scored whenever it reaches 1.
+    /// A running total that grows by the `feedback` fraction with each call. Whenever it reaches 1, that call is scored
+    /// and 1 is subtracted.
     credit: f64,
 }
 

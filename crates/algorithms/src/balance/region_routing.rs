@@ -31,8 +31,8 @@ pub(super) struct StaleRegionRouter {
 }
 
 impl StaleRegionRouter {
-    /// The time of the lookup whose cached result a request uses. Each request goes through one of very many resolvers,
-    /// each of which refreshes its result as soon as it expires.
+    /// Returns when the request's DNS resolver last refreshed its cached result. Each request uses one of very many
+    /// resolvers, each of which refreshes as soon as its result expires.
     fn lookup_time(&self, now: Time, mut resolver: RequestRng) -> Time {
         let (extended, extended_ttl) = self.extended;
         let ttl = if resolver.chance(extended) { extended_ttl } else { self.ttl };
@@ -119,7 +119,8 @@ mod tests {
 
     #[test]
     fn a_failed_region_gets_traffic_until_cached_routes_expire() {
-        // Route 53's checkers agree after 2.82 intervals. The cached records then expire at an even rate.
+        // Route 53 detects the failure after 2.82 health check intervals (84.6 s). Traffic then falls linearly as
+        // cached DNS records expire.
         let expected = |after: f64| {
             let left = |ttl: f64| (1.0 - (after - 84.6) / ttl).clamp(0.0, 1.0);
             0.91 * left(60.0) + 0.09 * left(300.0)

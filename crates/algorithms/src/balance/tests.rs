@@ -447,7 +447,8 @@ fn distinct_sampling_never_picks_the_busiest_backend() {
             bench.hold(0, &[0, 2]).unwrap();
         }
         let hits = bench.shares(9_000, ok)[1];
-        // With repetition, the busiest backend gets the call if it is sampled twice.
+        // When sampling with replacement, the busiest backend is picked only if both samples hit it, which has
+        // probability 1/9.
         assert!(if avoided { hits == 0 } else { near(hits, 1.0 / 9.0, 9_000) }, "{sampling}: {hits}");
     }
 }

@@ -150,7 +150,8 @@ impl Tree {
         found
     }
 
-    /// Finds an unreachable backend below an unreachable node, and returns it with its last-tier node.
+    /// Descends from an unreachable tree node to one of its unreachable backends. Returns the backend and the leaf node
+    /// that contains it.
     fn dead_below(&self, mut node: usize) -> (BackendId, usize) {
         loop {
             let Node { parts, contents, .. } = &self.nodes[node];
@@ -163,7 +164,8 @@ impl Tree {
         }
     }
 
-    /// Calls `visit` for each node on a call's path that tracks calls, from the last tier to the root.
+    /// Walks a call's path through the tree from leaf to root, and calls `visit` on each node whose balancer tracks
+    /// calls.
     #[inline]
     fn visit_path(&mut self, picked: Picked, mut visit: impl FnMut(&mut Node, Picked)) {
         // A call that bypassed the balancer has `via` 0, which is the root and never a leaf. Attribute such a call to
@@ -172,8 +174,8 @@ impl Tree {
         let leaf = if is_chosen { picked.via as usize } else { self.homes[picked.backend.index()] };
         let part = self.nodes[leaf].part_of[picked.backend.index()].expect("a call went to a backend of this node");
         let mut step = Some((leaf, part));
-        // With a `Copies` tier, `via` is a node index of this tree, so hide it from the leaf balancer. Otherwise the
-        // leaf balancer set it, so pass it back.
+        // Choose the `via` value to show the leaf balancer. With a `Copies` tier, `picked.via` holds this tree's own
+        // node index, so pass 0. Otherwise return the value that the leaf balancer set when it picked.
         let mut via = if self.has_copies { 0 } else { picked.via };
         while let Some((node, part)) = step {
             let node = &mut self.nodes[node];

@@ -9,7 +9,7 @@ use super::{Address, ClientConnections, HttpProtocol, NameResolution};
 /// The minimum interval between a gRPC client's DNS lookups: grpc-go's `MinResolutionRate`.
 const GRPC_RESOLUTION_INTERVAL: SimDuration = SimDuration::from_secs(30);
 
-/// The addresses from a client's latest lookup, and its position among them.
+/// A client's cached DNS result: the addresses from its latest lookup, and which address it uses next.
 #[derive(Clone, Debug)]
 #[doc(hidden)]
 pub struct Resolver {
@@ -64,7 +64,8 @@ impl Resolver {
         self.failed = 0;
     }
 
-    /// Moves past an address that has failed, with L4 balancing. Returns false once all have failed in turn.
+    /// Records that `address` has failed under L4 balancing, and moves on to the next address. Returns false once all
+    /// addresses have failed in a row.
     pub fn skip(&mut self, address: Address) -> bool {
         if self.current() == Some(address) {
             self.advance();

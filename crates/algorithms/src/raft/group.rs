@@ -181,8 +181,8 @@ impl Clock {
 
     #[inline]
     fn shows(&self, now: Time) -> Time {
-        // While the clock is paused, `since` is the end of the pause. Clamp to it, so that the reading does not
-        // advance.
+        // While the clock is paused, `since` is the future time at which it resumes. Treat any earlier `now` as
+        // `since`, so that the reading stays frozen.
         let now = now.max(self.since);
         match self.rate == 1.0 {
             true => self.showed + now.since(self.since),
@@ -246,7 +246,7 @@ pub struct Group<W = ()> {
     /// The duration of each [`Disk`] operation.
     disks: [Sampler; 3],
     disk_rng: RequestRng,
-    /// Whether a member's main loop waits for its syncs.
+    /// Whether each member's main loop blocks during a disk sync, as in etcd.
     blocks_on_sync: bool,
     skips_idle_heartbeats: bool,
     heartbeat: SimDuration,
@@ -475,7 +475,8 @@ impl<W: Watch> Group<W> {
         }
     }
 
-    /// Carries out the outputs that were waiting for a sync.
+    /// Delivers the messages and other outputs that a member held back while the disk sync of `write` blocked its main
+    /// loop.
     fn unblock(&mut self, id: MemberId, write: WriteId) {
         for output in self.hosts[id.index()].main_loop.release(write) {
             match output {
@@ -489,7 +490,7 @@ impl<W: Watch> Group<W> {
     /// skipped.
     fn is_idle(&self, leader: MemberId) -> bool {
         let member = self.member(leader);
-        // The only pending events must be the members' timers.
+        // The group is not idle if any event other than a member's timer is pending.
         let timers = self.hosts.iter().filter(|host| host.wake.is_some()).count();
         if member.role() != Role::Leader || self.queue.len() > timers || self.network.loss > 0.0 {
             return false;

@@ -151,7 +151,8 @@ impl Log {
         Position { index, term: self.term(index).unwrap_or(0) }
     }
 
-    /// Copies the membership of a replaced log. This is a seeded bug, for mutation testing.
+    /// Copies the group membership from the log that this log replaces. This is a deliberate bug, used only for
+    /// mutation testing.
     pub(super) fn keep_configuration_of(&mut self, replaced: &Log) {
         let (_, configuration) = *replaced.configuration();
         self.configurations = Configurations::new(self.start.index, configuration);

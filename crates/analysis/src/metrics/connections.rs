@@ -7,7 +7,8 @@ use models::service::ServiceId;
 use sim_core::Time;
 use sim_core::metric_value::MetricValue;
 
-/// The metrics of a service over the run without its warm-up period, if it or its callers have connection settings.
+/// Computes a service's connection metrics, excluding the warm-up. Empty unless the service or its callers have
+/// connection settings.
 pub(super) fn metrics(scenario: &Scenario, measure: &Measure, id: ServiceId, name: &str) -> Vec<MetricValue> {
     let from = Time::ZERO + scenario.warm_up;
     let samples = measure.connection_samples(id, from, Time::MAX);

@@ -49,9 +49,10 @@ const PERSISTENT: Tolerance = Tolerance { floor: 0.5, budget: 0.6 };
 /// A noisy value must miss its baseline in at least this many steps, because queueing makes consecutive steps
 /// correlated.
 const STEPS_MIN: f64 = 4.0;
-/// A state improves after this many consecutive better steps.
+/// A health state is upgraded only after this many consecutive healthier time steps.
 const SETTLED: usize = 6;
-/// A lower-is-better reading is too high above this multiple of its baseline plus this margin.
+/// The (factor, margin) for a component metric where lower is better: it is unhealthy above `factor * baseline +
+/// margin`.
 const MUCH: (f64, f64) = (10.0, 10.0);
 
 /// The health of a part of the system, such as a service or a node pool.
@@ -87,7 +88,8 @@ pub(super) fn table(layout: &Layout<'_>, replication: &Replication) -> Table {
     let mut timeline = Timeline { steps, rows: Vec::new() };
     let incidents = Incidents::new(layout, replication);
     timeline.add("run", "", &[incidents.requests(), incidents.responses(None), slow(steps)]);
-    // A single workload would only repeat the rows of the run.
+    // Add rows per workload only if there are several workloads. A single workload's rows would duplicate those of the
+    // whole run.
     if scenario.workloads.len() > 1 {
         for ((name, meter), log) in scenario.workloads.keys().zip(&measure.workloads).zip(&measure.slow) {
             let _span = tracing::debug_span!("health", workload = name).entered();
@@ -167,7 +169,8 @@ fn bad(what: &str, stream: &Stream<'_>) -> Track {
     track
 }
 
-/// Marks the steps of an incident with their pooled fraction of bad requests.
+/// Marks each time step of an incident as degraded or down, by the fraction of failed or slow requests in its segment
+/// of the incident.
 fn mark_bad(what: &str, counts: &[Count], track: &mut [Option<Finding>]) {
     for segment in rates::segments(counts) {
         let share = segment.count.rate();
@@ -200,7 +203,7 @@ fn significant(track: Track, is_observed: &dyn Fn(usize) -> bool, is_certain: &d
     let counts: Vec<Count> = (0..track.len()).map(count).collect();
     let mut kept: Track = (0..track.len()).map(|at| track[at].clone().filter(|_| is_certain(at))).collect();
     for segment in rates::elevated(&counts, PERSISTENT).into_iter().filter(|segment| segment.count.bad >= STEPS_MIN) {
-        // Steps without events do not interrupt the period.
+        // Fill gaps with the previous finding, so that time steps without events do not split the unhealthy period.
         let last = segment.steps.clone().rfind(|at| track[*at].is_some()).unwrap_or(segment.steps.start);
         let mut latest = None;
         for at in segment.steps.start..=last {
@@ -211,7 +214,7 @@ fn significant(track: Track, is_observed: &dyn Fn(usize) -> bool, is_certain: &d
     kept
 }
 
-/// The steps in which a reading of a component is far from its baseline.
+/// Marks the time steps in which a component's metric is far from its baseline.
 fn readings(meter: &ReadingMeter, steps: &[StepMetrics]) -> Track {
     let values = component_readings::over_time(meter, steps);
     let known: Vec<f64> = values.iter().copied().filter(|value| value.is_finite()).collect();
@@ -236,14 +239,14 @@ fn readings(meter: &ReadingMeter, steps: &[StepMetrics]) -> Track {
     }
 }
 
-/// A finding if less than the fraction `enough` of the wanted replicas or nodes is ready.
+/// Reports a degraded or down state if the ready fraction of the desired replicas or nodes is below `enough`.
 fn missing(what: &str, (wanted, ready): (u32, u32), enough: f64) -> Option<Finding> {
     let share = f64::from(ready) / f64::from(wanted);
     let state = if ready == 0 { State::Down } else { State::Degraded };
     (wanted > 0 && share < enough).then(|| (state, 1.0 - share, format!("{ready} of {wanted} {what} ready")))
 }
 
-/// A finding if a reading of a component is far from its baseline.
+/// Reports an unhealthy state if `value`, a sample of a component's metric, is far from its baseline.
 fn unusual(meter: &ReadingMeter, value: f64, baseline: f64) -> Option<Finding> {
     let name = meter.reading.name;
     let kind = meter.reading.kind;
@@ -268,7 +271,7 @@ fn unusual(meter: &ReadingMeter, value: f64, baseline: f64) -> Option<Finding> {
     is_odd.then(|| (state, weight, format!("{name} {}{unit} (baseline {}{unit})", short(value), short(baseline))))
 }
 
-/// A finding if a consensus group had no leader during part of a step.
+/// Reports an unhealthy state if a consensus group had no leader during part of a time step.
 fn leaderless(leaders: &LeaderMeter, step: &StepMetrics, end: Time) -> Option<Finding> {
     let from = step.start();
     let ends = leaders.log.0.iter().skip(1).map(|(at, _)| *at).chain([end]);
@@ -287,7 +290,8 @@ fn counts_at(counts: &[(Time, u32, u32)], time: Time) -> Option<(u32, u32)> {
     counts[..next].last().map(|&(_, wanted, ready)| (wanted, ready))
 }
 
-/// The baseline of a lower-is-better value: its median, or that of the first tenth if that is higher.
+/// Returns the baseline of a metric where lower is better: the median of all `values`, or the median of their first
+/// tenth if that is higher.
 fn baseline_of(values: &[f64]) -> f64 {
     median(values).max(median(&values[..values.len().div_ceil(10)]))
 }
@@ -297,7 +301,7 @@ fn median(values: &[f64]) -> f64 {
     sim_core::stats::median_low(&mut values.to_vec()).unwrap_or(f64::INFINITY)
 }
 
-/// Formats a number with one decimal below 100.
+/// Formats a number with one decimal place, or with none if it is zero or at least 100.
 fn short(value: f64) -> String {
     if value >= 100.0 || value == 0.0 { format!("{value:.0}") } else { format!("{value:.1}") }
 }

@@ -34,12 +34,13 @@ impl From<NameError> for String {
     }
 }
 
-/// The metrics of a scenario that can be named.
+/// An index of a scenario's metrics, for looking them up by the names that users write.
 pub struct Catalogue {
     metrics: Vec<Metric>,
     /// Each alias, as a renamed copy of its metric, with the index of that metric.
     aliases: Vec<(Metric, usize)>,
-    /// Maps each subject to the positions of its entries in `metrics` followed by `aliases`.
+    /// For each measured entity, such as a service, the indices of its entries in the concatenation of `metrics` and
+    /// `aliases`.
     by_subject: BTreeMap<String, Vec<usize>>,
 }
 
@@ -68,7 +69,8 @@ impl Catalogue {
         Catalogue { metrics, aliases, by_subject }
     }
 
-    /// Lists the metrics and aliases of every subject that `text` could refer to, each with the index of its metric.
+    /// Lists the metrics and aliases of every service, workload or other entity that `text` could name, each with the
+    /// index of its metric.
     fn candidates(&self, text: &str) -> impl Iterator<Item = (&Metric, usize)> {
         let subjects = possible_names(text).chain([""]);
         let positions: BTreeSet<usize> =
@@ -131,7 +133,7 @@ fn is_named(Metric { kind, subject, name, .. }: &Metric, text: &str) -> bool {
     suffix.is_some_and(|rest| rest == name || name.strip_prefix("latency.") == Some(rest))
 }
 
-/// The subject of a metric as users write it.
+/// Returns the name of the entity that `metric` measures, or its kind (such as "run") if it has no name.
 fn subject(metric: &Metric) -> &str {
     if metric.subject.is_empty() { &metric.kind } else { &metric.subject }
 }
@@ -139,7 +141,8 @@ fn subject(metric: &Metric) -> &str {
 fn unknown(text: &str, known: &[&Metric]) -> NameError {
     let message = format!("unknown metric {text:?}");
     let known = || known.iter().copied();
-    // A subject may contain a dot, so the longest match wins.
+    // Find the longest entity name that `text` starts with, because the name of a service or workload may itself
+    // contain a dot.
     let fits = |subject: &&str| text.strip_prefix(subject).is_some_and(|rest| rest.starts_with('.'));
     if let Some(owner) = known().map(subject).filter(fits).max_by_key(|subject| subject.len()) {
         let label = |metric: &Metric| format!("{owner}.{}", metric.name);
@@ -216,7 +219,7 @@ mod tests {
     }
 
     #[test]
-    fn reported_metrics_win_over_derived_ones_and_aliases() {
+    fn name_lookup_prefers_reported_metrics_to_derived_metrics_and_aliases() {
         let metric = |kind, subject, name| MetricValue::new(kind, subject, name, "", 0.0).metric;
         let hours = [metric("cluster", "", "node_hours"), metric("run", "", "replica_hours")];
         let cost = |more: &[Metric], has_nodes| {

@@ -14,7 +14,8 @@ use sim_core::results::{DegradedPeriod, Group, Series, Table};
 
 use super::{PROBABILITY, Replication, detect_incidents, explain, triggers};
 
-/// The root causes by which a rollout fails requests although its version is healthy and enough pods are ready.
+/// Root causes through which a rollout can fail requests even though the new version is healthy and enough pods are
+/// ready. Such failures cannot be traced to the release one by one.
 const UNTRACED: [&str; 5] = ["warm-up", "stale addresses", "pinned connections", "uneven load", "cold cache"];
 
 /// The metrics of each release that no pipeline deploys.
@@ -58,7 +59,7 @@ fn release_metrics(name: &str, meter: &ReleaseMeter, incidents: &[&DegradedPerio
         (Some(from), Some(to)) if to >= from => to.since(from).as_secs_f64(),
         _ => f64::NAN,
     };
-    // Without a rollback, there is no detection and no recovery.
+    // Detection and recovery times are reported only for a release that was rolled back.
     let rolled_back = meter.detected.is_some();
     // Recovery cannot precede detection, so take the later of the last harmed request and the detection.
     let recovered = meter.harmed_last.max(meter.detected).filter(|_| rolled_back);

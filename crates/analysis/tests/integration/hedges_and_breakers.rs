@@ -59,7 +59,8 @@ fn circuit_breaker_transitions_trigger_operator_actions() {
         let rows = journal.iter().filter(|[_, this, so]| *this == what && *so == how);
         rows.map(|[at, ..]| at.parse().expect("seconds")).collect()
     };
-    // At 100 calls per second, half of the last 100 have failed after half a second.
+    // The breaker opens half a second into the fault: at 100 calls per second, half of the last 100 calls have failed
+    // by then.
     near(event_times("breaker", "opens")[0], 60.5, 0.01);
     assert_eq!(event_times("breaker", "opens")[0], event_times("action", "")[0]);
     near(event_times("breaker", "closes")[0], 100.6, 0.02);

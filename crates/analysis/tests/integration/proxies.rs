@@ -69,7 +69,7 @@ fn requests_to_a_dead_server_fail_until_detected_unless_redispatched() {
 }
 
 #[test]
-fn a_hashing_proxy_lets_requests_wait_for_their_own_server() {
+fn a_hashing_proxy_queues_requests_for_the_server_that_they_hash_to() {
     let worst = |balancer: &str| {
         let service = format!(r#"balancer: {balancer}, proxy: (maxconn: 1)"#);
         let results = run("1min", &service, r#"rate: "15/s", keys: Uniform(keys: 1)"#, "");

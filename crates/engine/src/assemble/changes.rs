@@ -12,7 +12,8 @@ use sim_core::SimDuration;
 use super::Assembly;
 
 impl Assembly<'_> {
-    /// For each list of settings that an action sets, the changes that apply it and those that revert it.
+    /// For each action that sets configuration values, builds the runtime changes that apply those values and the
+    /// changes that revert them.
     pub(super) fn changes(&self, distances: &[Vec<SimDuration>]) -> Changes {
         let change = |spec: InjectionSpec<'_>| {
             let Named::Values(set) = spec.what.names() else { return None };

@@ -6,7 +6,7 @@ use models::cluster::ReleaseId;
 use models::pipeline::{Conclusion, JobId, PipelineEvent, PipelineId};
 use sim_core::Time;
 
-/// The pushes of a replication, by pipeline and number.
+/// The code pushes in one replication, keyed by CI/CD pipeline and pipeline run number.
 pub(crate) type Pushes = BTreeMap<(PipelineId, u32), Push>;
 
 /// A push and the pipeline run that it triggered.
@@ -46,7 +46,7 @@ pub(crate) fn record(pushes: &mut Pushes, now: Time, pipeline: PipelineId, run: 
         }
         PipelineEvent::Finished(conclusion) => push.ended = Some(conclusion),
         PipelineEvent::Deploying => push.deploying = Some(now),
-        // An operator can deploy the release again, so keep the first time.
+        // Keep the time of the first deployment, because an operator may deploy the same release again.
         PipelineEvent::Deployed => _ = push.deployed.get_or_insert(now),
         PipelineEvent::Failed => push.failed = Some(now),
         PipelineEvent::Restored => push.restored = Some(now),

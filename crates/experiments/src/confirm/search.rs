@@ -10,7 +10,7 @@ use sim_core::trigger::{Attribution, Role, Status};
 use super::counterfactuals::{Counterfactual, Counterfactuals};
 use super::events;
 
-/// An incident has disappeared if at most this fraction of it remains.
+/// Removing events counts as preventing an incident if at most this fraction of the incident remains in the rerun.
 const GONE: f64 = 0.1;
 /// An event contributes to an incident if removing it leaves at most this fraction of the incident. Smaller effects are
 /// often noise.
@@ -49,7 +49,7 @@ struct Search<'a, 'b> {
 }
 
 impl Search<'_, '_> {
-    /// The conclusion, and the events that it refers to.
+    /// Searches for the incident's cause. Returns the conclusion and the indices of the events that it concerns.
     fn find(&mut self) -> (Status, Vec<usize>) {
         if self.candidates.is_empty() {
             return (Status::NoEvent, Vec::new());
@@ -84,21 +84,21 @@ impl Search<'_, '_> {
         }
     }
 
-    /// The fraction of the incident that remains without the events `removed`. `None` if that run is missing, or if it
-    /// had none of the affected traffic and so proves nothing.
+    /// Returns the fraction of the incident that remains in a rerun without the events `removed`. Returns `None` if
+    /// there was no such rerun, or if it had none of the affected traffic and so proves nothing.
     fn remaining(&self, removed: &[usize]) -> Option<f64> {
         let trial = Counterfactual::without(removed);
         self.trials.remaining(&trial, self.incident).filter(|_| !self.trials.is_idle(&trial, self.incident))
     }
 
-    /// The events whose removal alone is known to leave at most this fraction of the incident.
+    /// Returns each event whose removal, on its own, left at most `fraction` of the incident in a rerun.
     fn leaving_at_most(&self, fraction: f64) -> Vec<usize> {
         let leaves = |event: &usize| self.remaining(&[*event]).is_some_and(|remaining| remaining <= fraction);
         self.candidates.iter().copied().filter(leaves).collect()
     }
 
-    /// Drops each event whose removal also removes a more specific one of `events`, such as a pipeline's pushes and a
-    /// defective version.
+    /// Keeps only the most specific of `events`, dropping any that includes another. For example, a pipeline's pushes
+    /// are dropped in favour of the defective version that they deliver.
     fn most_precise(&self, events: Vec<usize>) -> Vec<usize> {
         let includes = |a: usize, b: usize| self.trials.events[a].includes(&self.trials.events[b]);
         let is_broader = |a: usize| events.iter().any(|b| includes(a, *b));

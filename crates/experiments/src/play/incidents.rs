@@ -21,7 +21,8 @@ impl Session {
     pub fn incidents(&self) -> Value {
         let sim = &self.shown.sim;
         let end = self.shown.now();
-        // A session also measures the warm-up. Incidents that end within it are dropped, as a run does not see them.
+        // Analyse from time zero, because a play session also measures the warm-up. Incidents that end within the
+        // warm-up are dropped afterwards, to match `gameday run`.
         let scenario = Scenario { warm_up: SimDuration::ZERO, ..self.branch().loaded.scenario.clone() };
         let layout = Layout::of(&scenario);
         let mut measure = sim.observer().0.clone();

@@ -162,7 +162,8 @@ impl Session {
         self.apply(command, should_yield)
     }
 
-    /// Returns to time zero after a script has failed, which leaves its world in the middle of an event.
+    /// Restarts the simulation from time zero. This is needed after a script error, which leaves an event half
+    /// processed.
     pub fn restart(&mut self) {
         (self.shown, self.compared) = (Replay::new(self.shown.branch, &self.branch().loaded), None);
         self.present = Time::ZERO;
@@ -219,7 +220,7 @@ impl Session {
         if !self.shown.seek(&mut self.branches, self.present, should_yield) {
             return false;
         }
-        // A halted simulation cannot advance, so the current time stops with it.
+        // Take the session's time from the simulation, which may have halted before the requested time.
         self.present = self.shown.now();
         self.compared.as_mut().is_none_or(|other| {
             let to = self.present.min(self.branches[other.branch].end());

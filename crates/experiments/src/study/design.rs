@@ -34,7 +34,7 @@ impl DesignError {
     }
 }
 
-/// Generates the points of a design, each with one level per factor.
+/// Generates the configurations of an experimental design, each with one value per varied parameter.
 pub(super) fn points(design: &Design, factors: &[Factor], seed: u64) -> Result<Vec<Vec<Level>>, DesignError> {
     match *design {
         Design::Full => full(&grids(factors)?),

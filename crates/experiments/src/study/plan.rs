@@ -22,31 +22,31 @@ pub struct Plan {
     pub description: String,
     /// The name of the base scenario.
     pub scenario: String,
-    /// The seed of all points.
+    /// The random seed shared by all configurations.
     pub seed: u64,
-    /// The name and path of each factor.
+    /// The name and scenario path of each parameter that the study varies.
     pub factors: Vec<(String, String)>,
-    /// The points to run, in order.
+    /// The configurations to run, in order.
     pub points: Vec<PlannedPoint>,
     /// The metrics to report.
     pub metrics: Vec<Metric>,
-    /// How often each point is run.
+    /// How many replications each configuration gets.
     pub repeat: Repeat,
     /// The metric by which the winner is chosen.
     pub goal: Option<Goal>,
-    /// The limits that the winner must meet.
+    /// The constraints that the winning configuration must meet.
     pub limits: Vec<Limit>,
-    /// Groups of point indices. Each point is compared with the first of its group.
+    /// Groups of indices into `points`. Each configuration is compared with the first in its group.
     pub groups: Vec<Vec<usize>>,
-    /// Whether the points of a group are compared pairwise. Otherwise only the winner is determined.
+    /// Whether the configurations in a group are compared pairwise. Otherwise only the best is determined.
     pub compares: bool,
     /// The simulated time at the start of each run that is excluded from all metrics.
     pub warm_up: SimDuration,
     /// Whether the warm-up was detected automatically.
     pub warm_up_found: bool,
-    /// The points that never reach a steady state, so that their warm-up could not be detected.
+    /// The indices of the configurations that never reach a steady state, so that their warm-up could not be detected.
     pub unsettled: Vec<usize>,
-    /// A relative difference below this does not matter.
+    /// The smallest relative difference between two configurations that counts as meaningful.
     pub margin: f64,
     /// The study file's text, for reports; empty if there is none.
     pub text: String,
@@ -63,8 +63,8 @@ impl Plan {
 
     /// Whether the user asked for a metric that counts replicas.
     pub(super) fn counts_replicas(&self) -> bool {
-        // For `advise`, look only at the goal and limits, because it adds `replica_hours` for its own use. Its plan has
-        // settings but no factors.
+        // Detect a `gameday advise` plan, which has configurations with settings but no varied parameters. For such a
+        // plan, check only the goal and constraints, because `advise` itself adds `replica_hours` to the metrics.
         let is_advice = self.factors.is_empty() && self.points.iter().any(|point| !point.levels.is_empty());
         let mut objectives =
             self.goal.iter().map(|goal| &goal.metric).chain(self.limits.iter().map(|limit| &limit.metric));
@@ -85,28 +85,28 @@ impl Plan {
     }
 }
 
-/// One combination of factor values.
+/// One configuration of a study: a value for each varied parameter.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct PlannedPoint {
-    /// The label in tables.
+    /// The name of this configuration in result tables.
     pub label: String,
-    /// The level of each factor.
+    /// This configuration's value for each varied parameter.
     pub levels: Vec<Level>,
-    /// The fingerprint of the point's scenario.
+    /// The fingerprint that identifies this configuration's scenario.
     pub fingerprint: Fingerprint,
 }
 
-/// How often each point is run.
+/// How many replications each configuration of a study gets.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Repeat {
     /// A fixed number of replications.
     Times(u32),
-    /// Until the confidence intervals of the metrics at these indices are narrow enough.
+    /// Adds replications until the confidence intervals of the metrics at these indices reach the given precision.
     Until(Precision, Vec<usize>),
 }
 
 impl Repeat {
-    /// The initial number of replications per point.
+    /// The initial number of replications per configuration.
     pub(super) fn first(&self) -> u32 {
         match self {
             Repeat::Times(times) => *times,
@@ -114,7 +114,7 @@ impl Repeat {
         }
     }
 
-    /// The most replications that a point may get.
+    /// The maximum number of replications per configuration.
     pub fn most(&self) -> u32 {
         match self {
             Repeat::Times(times) => *times,

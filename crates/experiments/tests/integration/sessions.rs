@@ -18,7 +18,7 @@ fn a_session_counts_a_hanging_request_as_late_once_it_exceeds_the_latency_thresh
     let direct = view(&[150.0]);
     let moment = &direct["moment"];
     let link = moment["links"].as_array().unwrap().iter().find(|link| link["from"] == "workloads.customers").unwrap();
-    // A third of `web` and a third of `orders` are lost, so five of nine requests hang.
+    // A third of the replicas of both `web` and `orders` are lost, so 1 - (2/3)² = 5/9 of the requests hang.
     assert!((0.35..0.75).contains(&(number(link, "failed") / number(link, "ended"))), "{link}");
     let bad: f64 = moment["setbacks"].as_array().unwrap().iter().map(|cause| number(cause, "rate")).sum();
     assert!((bad - number(link, "late")).abs() < 1e-9, "{moment}");

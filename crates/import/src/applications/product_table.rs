@@ -12,7 +12,7 @@ static PRODUCTS: LazyLock<Vec<Product>> = LazyLock::new(|| parse(include_str!("p
 static INDEX: LazyLock<BTreeMap<&'static str, Patterns>> =
     LazyLock::new(|| ["images", "commands", "variables", "names"].map(|key| (key, Patterns::for_key(key))).into());
 
-/// The keys that identify a product. `extends` does not inherit them.
+/// The keys in `products.txt` by which a product is recognised. An entry that `extends` another does not inherit them.
 const EVIDENCE: [&str; 5] = ["images", "commands", "variables", "names", "classes"];
 
 /// A known product, as described by one entry of `products.txt`.
@@ -20,7 +20,8 @@ const EVIDENCE: [&str; 5] = ["images", "commands", "variables", "names", "classe
 pub(super) struct Product {
     /// The name shown in the generated scenario's comments, such as "gunicorn" or "a load generator".
     pub(super) name: &'static str,
-    /// The values of each key. Those of `commands` are separated by commas, and all others by spaces.
+    /// The list of values for each key of this product's entry. In `products.txt`, `commands` values are separated by
+    /// commas and all other values by spaces.
     keys: BTreeMap<&'static str, Vec<&'static str>>,
 }
 
@@ -88,7 +89,8 @@ pub(super) fn products() -> &'static [Product] {
     &PRODUCTS
 }
 
-/// An index from the program or image name in one key's patterns to positions in the product table.
+/// A look-up index for one key of `products.txt`, such as `images`. It maps each program or image name pattern to
+/// indices in the product table.
 #[derive(Default)]
 struct Patterns {
     exact: BTreeMap<&'static str, Vec<usize>>,
@@ -113,8 +115,8 @@ impl Patterns {
     }
 }
 
-/// The products whose `key` has a pattern for one of `names`, in the order of the table. For images and commands, the
-/// caller must still match the rest of the pattern.
+/// Returns, in table order, the products with a pattern under `key` that matches one of `names`. For images and
+/// commands only the name is compared, so the caller must still match the rest of the pattern.
 pub(super) fn candidates(key: &str, names: &[&str]) -> Vec<&'static Product> {
     let Patterns { exact, wild } = &INDEX[key];
     let mut found: BTreeSet<usize> = BTreeSet::new();

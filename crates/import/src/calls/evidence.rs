@@ -34,7 +34,7 @@ pub(super) enum Strength {
     Startup,
     /// The address is in a list of variables that several workloads share.
     Shared,
-    /// Only names suggest the call.
+    /// The call is guessed from names alone, with no address as evidence.
     Named,
 }
 
@@ -72,7 +72,8 @@ pub(super) struct Mention {
 pub(super) struct Clue {
     pub(super) mention: Rc<Mention>,
     pub(super) strength: Strength,
-    /// For a variable or an argument: the container's index, and whether the variable comes from a list.
+    /// If the address is in a variable or argument: the container's index, and whether it comes from an `envFrom` or
+    /// `env_file`.
     pub(super) container: Option<(usize, bool)>,
 }
 
@@ -173,7 +174,7 @@ fn declared(workload: &Workload) -> Vec<Mention> {
 }
 
 impl Mention {
-    /// Logs that this address does not become a call. The address itself can be a secret.
+    /// Logs that `rule` rejected this address as a call. The address is left out of the log, because it may be secret.
     pub(super) fn log_rejection(&self, caller: &str, rule: &'static str) {
         tracing::debug!(caller, by = shown_key(&self.by), at = self.origin.redacted(), rule, "call rejected");
     }
@@ -284,7 +285,7 @@ impl Resolver<'_> {
             .collect()
     }
 
-    /// The services that the command waits for.
+    /// Finds the services that the container's command waits for at start-up.
     fn awaited(self, program: &Program) -> Vec<Mention> {
         let Some(last) = program.arguments().last() else { return Vec::new() };
         let script = program.arguments().map(|argument| argument.value.as_str()).collect::<Vec<_>>().join(" ");

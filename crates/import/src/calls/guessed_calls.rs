@@ -12,7 +12,8 @@ pub(super) fn engine(workload: &Workload) -> Option<Engine> {
     workload.application.store.as_ref().map(|store| store.engine)
 }
 
-/// The stores in the files, except read replicas, which are used through their primary.
+/// Returns the workload indices of the imported data stores. Read replicas are omitted, because they are used through
+/// their primary.
 pub(super) fn stores(survey: &Survey<'_>) -> Vec<usize> {
     let is_primary = |workload: &Workload| {
         workload.application.store.as_ref().is_some_and(|store| store.topology.value != Topology::ReadReplicas)
@@ -27,7 +28,8 @@ pub(super) fn uses(survey: &Survey<'_>, node: &Node, engines: &[Engine]) -> bool
     })
 }
 
-/// Points a variable such as `DATABASE_URL`, whose Secret is missing, to a store of that kind in the files.
+/// Resolves each variable such as `DATABASE_URL` whose Secret is missing to an imported data store of the matching
+/// kind.
 pub(super) fn secret_stores(survey: &Survey<'_>, nodes: &mut [Node]) {
     let stores = stores(survey);
     for (index, node) in nodes.iter_mut().enumerate() {
@@ -56,7 +58,8 @@ pub(super) fn unused_stores(survey: &Survey<'_>, nodes: &[Node]) -> Vec<usize> {
     stores(survey).into_iter().filter(|store| !used.contains(store)).collect()
 }
 
-/// Guesses callers from names for each store without a known caller. Returns the stores that remain unused.
+/// Uses workload names to guess the callers of each data store that has no known caller. Returns the stores that remain
+/// unused.
 pub(super) fn store_callers(survey: &Survey<'_>, nodes: &mut [Node]) -> Vec<usize> {
     let mut unused = unused_stores(survey, nodes);
     let applications: Vec<usize> = survey.serving().filter(|index| survey.role(*index) != Role::Proxy).collect();
@@ -118,7 +121,8 @@ pub(super) fn gateway_routes(survey: &Survey<'_>, nodes: &mut [Node]) {
     let servers = || survey.serving().filter(|index| *index != gateway && survey.has_service(*index));
     let mut targets: Vec<usize> = servers().filter(|index| is_labelled(survey.workload(*index))).collect();
     let mut reason = "the proxy is assumed to discover it by its labels";
-    // A startup dependency that other workloads share, such as a registry, does not count as a route.
+    // Check whether the gateway already has known routes. Ignore start-up dependencies that other workloads share, such
+    // as a service registry.
     let others = nodes.iter().enumerate().filter(|(index, _)| *index != gateway).flat_map(|(_, node)| &node.links);
     let common: BTreeSet<usize> =
         others.filter(|link| link.strength == Strength::Startup).flat_map(Link::workloads).collect();

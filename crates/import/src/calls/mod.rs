@@ -43,7 +43,7 @@ pub(crate) fn hosts_in<'a>(key: &'a str, text: &'a str) -> Vec<(&'a str, &'a str
     addresses::find(key, text).iter().map(|address| (address.scheme, address.host)).collect()
 }
 
-/// Fills in the calls, the uses of stores and the traffic of a system whose roles are known.
+/// Infers the calls, data store usage and incoming traffic of `system`. Each workload's role must already be known.
 pub(crate) fn infer(system: &mut System, known: &[Known]) {
     let hosts = Hosts::new(known, system);
     let mut scanner = Scanner::new(&hosts);
@@ -245,7 +245,8 @@ fn record(system: &mut System, index: usize, node: Node, period: u32, clues: &[C
     system.graph.outgoing.insert(caller, outgoing);
 }
 
-/// The callees of `link` for log events. An external host is part of a variable's value, so it is not named.
+/// Formats the callees of `link` for logging. External hosts are not named, because they come from variable values,
+/// which may be secret.
 fn callee_names(system: &System, link: &Link) -> String {
     let name = |index: usize| system.workloads[index].name.as_str();
     match link.callee {

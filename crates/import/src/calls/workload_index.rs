@@ -34,8 +34,8 @@ impl<'a> Survey<'a> {
             }
         }
         let is_application = |workload: &Workload| matches!(workload.role(), Role::Server | Role::Proxy | Role::Worker);
-        // If the files have no application, as in Grafana's own chart, treat the tools as the services that get
-        // requests.
+        // If no workload is an application, as in Grafana's Helm chart, treat the telemetry, admin and infrastructure
+        // workloads as the services that receive requests.
         let has_application = system.workloads.iter().any(is_application);
         let is_tool =
             |workload: &Workload| matches!(workload.role(), Role::Telemetry | Role::Admin | Role::Infrastructure);
@@ -65,7 +65,7 @@ impl<'a> Survey<'a> {
         self.workload(index).role()
     }
 
-    /// The positions of the workloads that serve requests.
+    /// Returns the indices of the workloads that serve requests.
     pub(super) fn serving(&self) -> impl Iterator<Item = usize> {
         (0..self.serves.len()).filter(|index| self.serves[*index])
     }

@@ -34,8 +34,8 @@ impl Difference<'_> {
         self.path.iter().map(step).collect::<String>().trim_start_matches('.').to_owned()
     }
 
-    /// The first and the last line of the new value, or else of the old one. In a list or a block of text, the first
-    /// line is the first that differs.
+    /// Returns the first and last line numbers of the new value, or of the old value if it was removed. For a list or
+    /// multi-line string, the range starts at the first line that differs.
     pub(super) fn lines(&self) -> (u64, u64) {
         let Some(node) = self.new.or(self.old) else { return (0, 0) };
         let first = match (self.old.map(|old| &old.value), self.new.map(|new| &new.value)) {

@@ -10,7 +10,7 @@ use crate::{File, kubernetes, ledger, pipeline};
 
 /// The maximum number of (removed, added) object pairs compared during rename detection.
 const RENAMES_MAX: usize = 40_000;
-/// A removed and an added object count as a rename only if they have at least this many values per differing value.
+/// A removed and an added object count as a rename only if at most one in this many of their values differs.
 const RENAME_VALUES_PER_DIFFERENCE: usize = 3;
 
 /// The documents of all YAML files, each with the index of its file. Lists of objects are replaced by their items.

@@ -13,7 +13,7 @@ use crate::yaml::{Node, Tag, Value};
 /// The keys whose lists a later Compose file replaces instead of appending to.
 const REPLACED: [&str; 3] = ["command", "entrypoint", "test"];
 
-/// Rewrites the short forms of a service as long ones, and resolves its paths in `folder`.
+/// Converts a Compose service's short syntax to the long syntax, and resolves its relative paths against `folder`.
 pub(super) fn normalise(service: &mut Node, folder: &str) {
     for (key, node) in entries_mut(service) {
         match key.as_str() {

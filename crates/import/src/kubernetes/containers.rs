@@ -64,7 +64,8 @@ impl Member {
     }
 }
 
-/// Reads the init containers and then the regular containers of `template`. Only `workload`'s identity is set so far.
+/// Reads the init containers and then the regular containers of a pod `template`. At this stage, only the fields that
+/// identify `workload` are filled in.
 pub(super) fn members(
     template: &Node,
     workload: &Workload,

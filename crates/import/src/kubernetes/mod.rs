@@ -62,7 +62,7 @@ pub(crate) struct State {
     pending: mistakes::Pending,
 }
 
-/// The API groups and the kinds that a reader accepts.
+/// A table entry: API groups, object kinds, and the function that reads such objects.
 type Kinds = (&'static [&'static str], &'static [&'static str], Read);
 type Read = fn(&Object<'_>, &mut Reading<'_>) -> Result<(), ParseError>;
 
@@ -102,7 +102,7 @@ const SCALING: &[Kinds] = &[
     (&["keda.sh"], &["ScaledObject"], keda::scaled_object),
 ];
 
-/// The kinds that protect, monitor and test workloads.
+/// The readers for disruption budgets, chaos experiments and Prometheus rules.
 const OPERATION: &[Kinds] = &[
     (&["policy"], &["PodDisruptionBudget"], disruption_budget::budget),
     (&["chaos-mesh.org"], &["PodChaos", "NetworkChaos", "StressChaos", "Schedule", "Workflow"], chaos_mesh::experiment),

@@ -55,8 +55,8 @@ pub(super) fn limit_range(object: &Object<'_>, reading: &mut Reading<'_>) -> Res
         }
         let all = reading.kubernetes.limit_ranges.0.entry(object.namespace()).or_default();
         for ((name, expected), bounds) in RESOURCES.into_iter().zip(all) {
-            // Read the defaults without requiring the scenario to use them, so that a default that no container needs
-            // is not reported as omitted.
+            // Read the LimitRange defaults without tracking whether the scenario uses them. Otherwise a default that no
+            // container needs would be reported as an unmodelled field.
             let read = |key: &str| {
                 let node = item.key(key).key(name);
                 Ok(node.read(expected, quantity)?.map(|value| Sourced::new(value, node.place())))

@@ -46,7 +46,8 @@ fn allowed(probe: &Probe) -> f64 {
     (deadline(probe) * 8.0).floor() / 10.0
 }
 
-/// Reports the probes that leave less than the typical start-up time, because the lower guess can hide a crash loop.
+/// Warns about probes that allow less than the typical start-up time. The guessed start-up time is shortened to fit
+/// such probes, which can hide a real crash loop.
 pub(crate) fn check_startups(system: &mut System) {
     let mut notes = Vec::new();
     for workload in &system.workloads {

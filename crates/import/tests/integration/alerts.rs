@@ -1,4 +1,4 @@
-//! Rules and SLOs among the imported files reach the scenario.
+//! Tests that alerting rules and SLOs in the imported files are included in the scenario.
 
 use crate::support::fixtures::alerts::{BUNDLE, outcomes};
 use crate::support::{Imported, import};
@@ -19,7 +19,7 @@ fn in_outage(imported: &Imported) -> Vec<String> {
 }
 
 #[test]
-fn rules_among_other_manifests_are_embedded_without_the_other_objects() {
+fn import_embeds_only_the_alert_rules_from_mixed_manifests() {
     let imported = import(&[("rendered", &format!("{BUNDLE}{SHOP}"))]);
     let mut outcomes = in_outage(&imported);
     outcomes.sort();

@@ -57,7 +57,8 @@ fn strategies() -> Vec<Registration> {
 /// Makes the built-in [`strategies`] known to the parser and the catalogue. Repeated calls have no effect.
 pub(crate) fn register_strategies() {
     for strategy in strategies() {
-        // This fails if a plug-in already has the name. It keeps it, so that its scenarios give the same results.
+        // Ignore the error if a plug-in has already registered this name. The plug-in keeps the name, so that scenarios
+        // that use it give the same results.
         let _ = strategy.register();
     }
 }
@@ -132,7 +133,7 @@ impl<T: Value + DeserializeOwned + JsonSchema> Declaration for Setting<T> {
 /// The values that a scenario gives to the declared settings.
 #[derive(Clone, Default)]
 pub struct Extensions {
-    /// The values by the path of their setting, and by the keys that replace each `*` in it.
+    /// Each value, keyed by its setting's path and by the map keys or list indices that replace each `*` in that path.
     values: BTreeMap<(&'static str, Vec<String>), Arc<dyn Value>>,
     /// Each entry of `values` as a `path=text` override, for writing the scenario back out.
     overrides: Vec<String>,
@@ -154,7 +155,8 @@ impl Extensions {
         Some(value.downcast_ref().expect("a path is declared with one type"))
     }
 
-    /// The paths at which `other` has a different value or only one side has a value, each as a list of its steps.
+    /// Returns the paths of the settings that differ between `self` and `other`, or that only one of them sets. Each
+    /// path is split into segments.
     pub fn differences<'a>(&'a self, other: &'a Extensions) -> BTreeSet<Vec<&'a str>> {
         let mut paths = BTreeSet::new();
         for place @ (path, keys) in self.values.keys().chain(other.values.keys()) {

@@ -59,9 +59,9 @@ impl Calibration {
         Calibration { verdict, summary, rates, peaks: IndexMap::new(), unknowns }
     }
 
-    /// The highest mean rate of a stepped load over any 30 s window, or over all `seconds` if that is shorter. A brief
-    /// spike does not show that a system sustains its rate. `steps` has each step's start in seconds, from 0, and its
-    /// rate.
+    /// Returns the highest mean rate over any 30 s window, or over the whole duration `seconds` if that is shorter.
+    /// Averaging keeps a brief spike from counting as a sustained rate. `steps` lists (start time in seconds, rate)
+    /// pairs, starting at 0.
     pub fn sustained_rate(steps: &[(f64, f64)], seconds: f64) -> f64 {
         let window = seconds.min(30.0);
         let mut before = vec![0.0];

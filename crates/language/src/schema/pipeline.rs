@@ -53,7 +53,7 @@ pub struct Rework {
 }
 
 impl Team {
-    /// The names of the releases that the team can push, including its corrections.
+    /// The names of the releases that the team can push, including the follow-up fixes in `rework`.
     pub fn releases(&self) -> impl Iterator<Item = &String> {
         self.changes.keys().chain(self.rework.iter().flat_map(|rework| rework.changes.keys()))
     }
@@ -68,7 +68,8 @@ impl Scenario {
 }
 
 impl Version {
-    /// Whether the version is slower than the service's definition, or differs in more than its speed and startup time.
+    /// Whether this version counts as faulty: it is slower than the service as originally defined, or changes anything
+    /// other than latency and startup time.
     pub fn is_faulty(&self) -> bool {
         let harmless = Version { latency: 1.0, startup: None, ..self.clone() };
         self.latency > 1.0 || !harmless.is_bare()

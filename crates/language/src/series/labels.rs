@@ -1,4 +1,4 @@
-//! Reads the label lists of the catalogue, and applies mappings to them.
+//! Parses the label lists in the catalogue of Prometheus metrics, and applies the scenario's label mappings to them.
 //!
 //! A list is separated by spaces. Its entries have these forms:
 //!

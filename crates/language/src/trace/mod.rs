@@ -22,7 +22,7 @@ use crate::data_files::DataFiles;
 /// The size limit for a text file, such as a rule file, in bytes.
 const TEXT_MAX: u64 = 1 << 24;
 
-/// The units that the name of a time column may end in, and their nanoseconds.
+/// The unit suffixes allowed in a time column's name, each with the unit's length in nanoseconds.
 const UNITS: [(&str, u64); 4] = [("_s", 1_000_000_000), ("_ms", 1_000_000), ("_us", 1_000), ("_ns", 1)];
 
 /// The maximum number of requests in a recording. An `f64` cannot represent larger counts exactly.
@@ -33,8 +33,8 @@ pub(crate) fn read_times(folder: DataFiles<'_>, file: &str, column: &str) -> Res
     Ok(TimeTrace { times: read_column(folder, file, Some(column), true)? })
 }
 
-/// Reads durations in any order from `column`, or from the first one; the column's name ends in
-/// their unit.
+/// Reads durations, which need not be sorted, from `column` or by default from the first column. The suffix of the
+/// column's name gives their unit.
 pub(crate) fn read_spans(folder: DataFiles<'_>, file: &str, column: Option<&str>) -> Result<Vec<SimDuration>, String> {
     let times = read_column(folder, file, column, false)?;
     Ok(times.into_iter().map(|time| time.since(Time::ZERO)).collect())

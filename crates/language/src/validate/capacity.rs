@@ -79,7 +79,7 @@ fn warning(name: &str, service: &Service, begin: SimDuration, load: Load) -> Pro
     let capacity = rounded(load.offered / load.utilisation);
     let message = format!("{name} is saturated{when}: load {rate} req/s, capacity {capacity} req/s");
     let replicas = f64::from(replicas_max(service));
-    // Allow for floating-point error, which can put the result just above a whole number.
+    // Subtract a tiny amount before rounding up, so that floating-point error does not add a replica.
     let needed = (replicas * load.utilisation / UTILISATION_GOOD - 1e-6).ceil();
     let help = match load.waits_for_models {
         true => "the worker limit is the bottleneck, not the models; write `workers: None`".to_owned(),
@@ -222,8 +222,8 @@ impl<'a> Traffic<'a> {
         visit
     }
 
-    /// Adds the cost of `steps`, which the fraction `reach` of requests enters. Returns the fraction that completes
-    /// them.
+    /// Adds the cost of `steps` to `visit`. `reach` is the fraction of requests that start these steps, and the result
+    /// is the fraction that completes them.
     fn steps(&self, service: &Service, steps: &'a [Step], reach: f64, visit: &mut Visit<'a>, known: &Known<'a>) -> f64 {
         let mean = |time: &Distribution| time.mean(&self.inputs.recordings).unwrap_or(0.0);
         let speed = service.all_groups().iter().map(|group| group.speed).fold(0.0, f64::max);
@@ -291,8 +291,8 @@ impl<'a> Traffic<'a> {
         })
     }
 
-    /// Adds parallel calls that the fraction `reach` of requests makes. Returns a lower bound on the probability that
-    /// all succeed, and the duration of the slowest in seconds.
+    /// Adds parallel `calls` to `visit`, where `reach` is the fraction of requests that make them. Returns a lower
+    /// bound on the probability that all succeed, and the slowest call's duration in seconds.
     fn calls(&self, calls: &[Call], reach: f64, visit: &mut Visit<'a>, known: &Known<'a>) -> (f64, f64) {
         let mut failed = 0.0;
         let mut slowest = 0.0_f64;

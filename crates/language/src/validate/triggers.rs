@@ -96,7 +96,7 @@ impl Check<'_> {
 }
 
 impl Scenario {
-    /// The faults and actions that deploy a release, by their indices.
+    /// Returns the indices of the faults and actions that deploy the release `name`.
     fn deployers(&self, name: &str) -> impl Iterator<Item = usize> {
         let all = self.injections().enumerate();
         all.filter(move |(_, injection)| injection.what.names() == Named::Release(name)).map(|(index, _)| index)

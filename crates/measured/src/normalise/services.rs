@@ -9,7 +9,7 @@ use crate::base::{Base, Names};
 /// The parent of a server span is looked for among this many spans of its trace.
 const PARENT_SEARCH_MAX: usize = 1_000;
 
-/// The service of each process. A traced service that the scenario lacks is added to `names`.
+/// Returns the service index of each traced process. Services that are missing from the scenario are added to `names`.
 pub(super) fn assign(traces: &Traces, base: &Base<'_>, names: &mut Names, notes: &mut Vec<String>) -> Vec<u32> {
     let processes = traces.processes();
     for process in processes {
@@ -41,7 +41,7 @@ pub(super) fn assign(traces: &Traces, base: &Base<'_>, names: &mut Names, notes:
     processes.iter().map(|process| names.find_or_add(&process.service) as u32).collect()
 }
 
-/// The host by which callers reach each traced service, from the first call to it.
+/// Maps each traced service to the host name that its callers use, taken from the first traced call to it.
 fn called_hosts(traces: &Traces) -> BTreeMap<&str, &str> {
     let operation = |span: &telemetry::traces::Span| &traces.operations()[span.operation as usize];
     let mut hosts = BTreeMap::new();

@@ -91,7 +91,8 @@ pub(crate) struct Traced<'a> {
     pub(crate) by_endpoint: Vec<Vec<usize>>,
     /// For each endpoint, the indices of the requests that come from outside the traced services.
     roots: Vec<Vec<usize>>,
-    /// The calls that a request repeats whether or not they fail, by the endpoints of the caller and the callee.
+    /// The (caller, callee) endpoint pairs whose calls are repeated even after a success, and so are loops and not
+    /// retries.
     loops: std::collections::BTreeSet<(usize, usize)>,
     /// The period of this part of the recording, in seconds since 1970.
     pub(crate) period: Range<f64>,
@@ -163,7 +164,8 @@ pub(crate) fn infer(base: &Base<'_>, evidence: Evidence<'_>, part: Part) -> Mode
     counted::mark_callees(&counted, factor, base, &mut model);
     caches::count_keys(base, &mut model);
     let resolve = |name: &str| names.find(name).map(|service| names.all()[service].clone());
-    // CPU usage is divided by the request rate, so both must be from the same period.
+    // Find the period that the request counts cover. CPU usage is divided by the request rate, so it must be measured
+    // over the same period.
     let arrivals = counted
         .iter()
         .flat_map(|counts| &counts.stats.arrivals)

@@ -9,8 +9,8 @@ use super::{Traced, routes};
 use crate::base::{Base, Role};
 use crate::model::{Body, Endpoint, Model, Route};
 
-/// When choosing a path through proxies, the score of an endpoint whose name matches the route. A generically named
-/// endpoint scores 1.
+/// When choosing a route's path through proxies, an endpoint whose name matches the route scores this many points. An
+/// endpoint with a generic name scores 1.
 const NAME_MATCH_SCORE: usize = 4;
 
 /// An endpoint of the base scenario, as (service index, endpoint index).
@@ -110,7 +110,8 @@ impl<'a, 'b> Proxies<'a, 'b> {
         let Endpoint { route, name, description, .. } = model.endpoints[endpoint].clone();
         let name = if route == Route::default() { name } else { routes::name(&route) };
         front.proxies.iter().rev().fold(endpoint, |callee, hop @ (service, index)| {
-            // All backends that a proxy balances across share one copy of its endpoint.
+            // Reuse the proxy endpoint already created for this route if the proxy load-balances between that
+            // endpoint's backend and this backend.
             let is_shared = |copy: &&usize| match model.endpoints[**copy].body {
                 Body::Forward(other) => {
                     self.same_step(*hop, [other, callee].map(|target| model.endpoints[target].service))
@@ -147,7 +148,8 @@ impl<'a, 'b> Proxies<'a, 'b> {
         })
     }
 
-    /// Whether one step of a proxy's endpoint balances across both services, as opposed to a guessed split by path.
+    /// Whether a proxy endpoint load-balances across both `callees` in a single step. The alternative is a guessed
+    /// split that sends different URL paths to each.
     fn same_step(&self, (service, index): Hop, callees: [usize; 2]) -> bool {
         let endpoint = &self.base.endpoints[service][index];
         let [first, second] =

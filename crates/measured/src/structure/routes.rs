@@ -7,7 +7,8 @@ use crate::model::{Endpoint, Model, Route};
 
 const METHODS: [&str; 7] = ["GET", "POST", "PUT", "DELETE", "PATCH", "HEAD", "OPTIONS"];
 const NAME_LENGTH_MAX: usize = 48;
-/// The maximum number of endpoints per service, and in total. Each is simulated in every round of fitting.
+/// The maximum number of endpoints per service, and in total. The limits keep calibration fast, because every fitting
+/// round simulates every endpoint.
 const SERVICE_ENDPOINTS_MAX: usize = 40;
 const ENDPOINTS_MAX: usize = 1_500;
 /// The score bonus for two routes with the same number of path segments, so that they outrank a match that needs a
@@ -107,7 +108,8 @@ pub(super) fn default(endpoints: &[BaseEndpoint<'_>], preferred: &[&str]) -> Opt
     named.or_else(open).or_else(|| endpoints.iter().position(|endpoint| !is_probe(endpoint)))
 }
 
-/// The index in the model of a base endpoint. Base endpoints come first, in their original order.
+/// Converts a base scenario endpoint to its index in the measured model, which lists the base scenario's endpoints
+/// first, in their original order.
 pub(super) fn of_base(base: &Base<'_>, service: usize, endpoint: usize) -> usize {
     base.endpoints[..service].iter().map(Vec::len).sum::<usize>() + endpoint
 }

@@ -14,8 +14,8 @@ use super::proxies::Targets;
 use super::retries_and_timeouts::{LogicalCall, logical_calls};
 use crate::normalise::{Request, resolution, seconds};
 
-/// Time spent in the service while holding a connection is modelled as part of the hold only if it lasts at least this
-/// many seconds.
+/// A service's own work while it holds a database connection is modelled as holding the connection only if it lasts at
+/// least this many seconds.
 const HELD_MIN: f64 = 3e-4;
 
 /// A summary of where one traced request spent its time, and which database connections it held.
@@ -27,7 +27,7 @@ pub(crate) struct Timeline {
     pub(crate) checkout: f64,
     /// The start and end of the longest interval in which the request made no call.
     pub(crate) longest: (u64, u64),
-    /// The database and the period of each held connection.
+    /// The (database index, start time, end time) of each connection that the request held.
     pub(crate) holds: Vec<(usize, u64, u64)>,
     pub(crate) has_parallel_queries: bool,
     /// A database that the request queries before and after another call, if no span shows whether it keeps the
@@ -219,8 +219,8 @@ fn stages(request: &Request, calls: &[LogicalCall<'_>], traced: &Traced<'_>) -> 
     stages
 }
 
-/// The indices of the upcoming stages that use one database before its next checkout: the next release, transaction
-/// begin and transaction end, and the last use.
+/// Looks ahead in a request's use of one database, up to its next connection checkout. Holds the stage indices of the
+/// next connection release, the next transaction begin and end, and the last use.
 #[derive(Clone, Copy, Default)]
 struct Later {
     release: Option<usize>,

@@ -78,12 +78,13 @@ fn record(model: &Model, validation: &Validation) -> Item {
 }
 
 impl Writer<'_, '_> {
-    /// The index in the model of a base endpoint. Base endpoints come first in their service, in their original order.
+    /// Converts an endpoint's index in the base scenario to its index in the measured model. Within a service, the
+    /// model lists the base scenario's endpoints first, in their original order.
     fn of_base(&self, service: usize, endpoint: usize) -> usize {
         self.by_service[service][endpoint]
     }
 
-    /// The other endpoints that are derived from a base endpoint.
+    /// Returns the other measured endpoints that derive from the same base scenario endpoint as endpoint `index`.
     fn derived(&self, index: usize) -> Vec<usize> {
         let own = &self.model.endpoints[index];
         let is_derived =
@@ -147,7 +148,7 @@ impl Writer<'_, '_> {
         patch.append("services", &new);
     }
 
-    /// Whether the text of a service's endpoints changes.
+    /// Whether calibration must rewrite this service's endpoints in the scenario file.
     fn is_changed(&self, service: usize) -> bool {
         let is_split = |service: usize| self.by_service[service].len() > self.base.endpoints[service].len();
         let mut sites = self.base.endpoints[service].iter().flat_map(|endpoint| &endpoint.sites);

@@ -97,9 +97,9 @@ fn calibration_recovers_the_original_scenario_from_its_log_and_traces() {
 
 #[test]
 fn sampled_traces_alone_recover_the_service_times() {
-    // The traces show only a tenth of the real rate, at which the simulation has no queueing to subtract. So `shop`
-    // gets 26 ms: its 25 ms plus 1 ms of real queueing. Queueing at `stock` is outside its spans, and is attributed to
-    // the caller.
+    // Only 10% of requests are traced, so calibration simulates a tenth of the real load and finds no queueing to
+    // subtract. It therefore estimates 26 ms for `shop`: the true 25 ms plus 1 ms of queueing. Queueing at `stock`
+    // happens outside its spans, and is attributed to the caller.
     let calibrated = calibrate(&GUESSED.replace(": wrong", ""), &[&EXPORTS[1]]);
     let Step::Work(work) = &calibrated.scenario.services["shop"].endpoints[0][0] else { panic!("Work comes first") };
     near(1e3 * work.mean(&Default::default()).unwrap(), 26.0, 0.03);

@@ -123,7 +123,7 @@ pub(super) enum SettingError {
     WildcardWithLabels,
 }
 
-/// Creates a problem at the line of `part`.
+/// Creates a configuration error that points to the line of the YAML value `part`.
 fn problem<T>(part: &Spanned<T>, message: String) -> Problem {
     Problem { line: part.referenced.line() as usize, message }
 }

@@ -1,6 +1,7 @@
 //! Extracts the routing from an Alertmanager file, so that a copy contains no credentials.
 //!
-//! The copy is written from the parsed fields. A list of secret fields to remove would miss those of new integrations.
+//! The copy is built only from the fields that gameday parses. Removing a list of known secret fields instead would
+//! miss the secrets of new integrations.
 
 use serde_json::Value;
 
@@ -15,7 +16,7 @@ use crate::rules::Problem;
 pub fn extract(text: &str) -> Result<String, Problem> {
     let mut file = serde_json::to_value(File::parse(text)?).expect("all map keys are strings");
     remove_empty_fields(&mut file);
-    // JSON is valid YAML.
+    // Write the configuration as JSON, which is also valid YAML.
     Ok(format!("# Only the routing is stored. Credentials, addresses and templates are left out.\n{file:#}\n"))
 }
 
@@ -25,7 +26,8 @@ fn remove_empty_fields(value: &mut Value) {
         Value::Object(fields) => {
             fields.retain(|key, field| match field {
                 Value::Null => false,
-                // An empty `group_by` overrides the parent route's, whereas a missing one inherits it.
+                // Keep an empty `group_by`: it overrides the parent route's grouping, whereas a missing `group_by`
+                // inherits it.
                 Value::Array(items) => !items.is_empty() || key == "group_by",
                 Value::Object(entries) => !entries.is_empty(),
                 _ => true,

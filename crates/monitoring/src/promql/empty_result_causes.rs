@@ -100,8 +100,8 @@ pub(super) fn join(sides: &[Expression; 2], vectors: [&[Item]; 2], join: &mut Jo
     })
 }
 
-/// Whether an expression may omit some series of its metrics. A metric with a colon in its name counts, because its
-/// recording rule may filter.
+/// Whether an expression may filter out some series. A metric with a colon in its name is assumed to be filtered,
+/// because it comes from a recording rule.
 fn is_filtered(expression: &Expression) -> bool {
     let mut found = false;
     expression.each(&mut |part| {

@@ -61,7 +61,7 @@ pub(super) enum SpecialFunction {
     ToVector,
     HistogramQuantile,
     LastOverTime,
-    /// Does nothing, because the order of results does not matter to rules.
+    /// A sorting function. It returns its input unchanged, because the order of results does not matter to rules.
     Sort,
 }
 
@@ -208,7 +208,7 @@ pub(super) fn seconds(millis: i64) -> f64 {
 }
 
 fn clamp(value: f64, min: f64, max: f64) -> f64 {
-    // `f64::max` and `f64::min` ignore NaN, but PromQL propagates it.
+    // Check for NaN explicitly: PromQL propagates it, but `f64::max` and `f64::min` ignore it.
     if value.is_nan() || min.is_nan() || max.is_nan() { f64::NAN } else { value.min(max).max(min) }
 }
 

@@ -19,7 +19,7 @@ pub(super) struct Node {
 pub(super) enum Value {
     Null,
     Text(String),
-    /// A number or a boolean, as the parser has normalised it. [`parse`] replaces it by its text.
+    /// A number or boolean in the YAML parser's normalised form. [`parse`] then restores its original source text.
     Typed(String),
     List(Vec<Node>),
     Map(Vec<(String, Node)>),

@@ -12,7 +12,7 @@ const FUNCTIONS: &str = "and call eq ge gt html index js le len lt ne not or pri
     label match now parseDuration pathPrefix query reReplaceAll safeHtml sortByLabel stripDomain stripPort strvalue \
     tableLink title toDuration toLower toTime toUpper urlQueryEscape value";
 const VARIABLES: [&str; 5] = ["$", "$labels", "$value", "$externalLabels", "$externalURL"];
-/// Bounds the recursion of the parser and of the expansion.
+/// The maximum nesting depth of a template, which limits recursion when it is parsed and expanded.
 pub(super) const DEPTH_MAX: usize = 50;
 
 #[derive(Clone, Debug)]
@@ -51,7 +51,8 @@ pub(super) enum Operand {
     Number(f64),
     Bool(bool),
     Function(String),
-    /// A variable, or the dot if the name is empty, and the fields that follow it.
+    /// A variable's name and the fields accessed on it, as in `$labels.job`. An empty name means `.`, the current
+    /// value.
     Variable(String, Vec<String>),
     /// A pipeline in parentheses, and the fields that follow it.
     Group(Pipeline, Vec<String>),

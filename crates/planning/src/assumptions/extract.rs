@@ -1,4 +1,4 @@
-//! Writes what calibration has changed in a scenario as a file of assumptions.
+//! Extracts the values that calibration changed in a scenario into a separate assumptions file.
 
 use super::{SECTIONS, TRAFFIC, call_policies};
 use crate::ron_tree::Item;

@@ -23,7 +23,7 @@ const MARGIN_MAX: f64 = 0.5;
 pub(super) struct Optimiser<'a> {
     pub(super) system: &'a System<'a>,
     pub(super) knobs: &'a Knobs,
-    /// The indices of the knobs that may change.
+    /// The indices of the capacity settings that the search may change.
     pub(super) free: Vec<usize>,
     /// The load to test, and further overrides that are applied after the capacity settings.
     pub(super) point: Point,
@@ -61,7 +61,7 @@ impl Optimiser<'_> {
     pub(super) fn minimise(&self, generous: &Tried) -> Result<Tried, Halt> {
         let mut bounds = generous.values.clone();
         for &index in &self.free {
-            // `high` passes, and everything below `low` fails.
+            // Bisect for this setting's lowest passing value. The checks pass at `high` and fail below `low`.
             let mut low = self.knobs.0[index].floor;
             let mut high = generous.values[index];
             let mut next = low;
@@ -128,7 +128,8 @@ impl Optimiser<'_> {
                     if let Some((at, value)) = up.and_then(|up| self.step_up(&values, *up, generous)) {
                         values[at] = value;
                     }
-                    // Skip the simulation if the estimated cost of this exchange is no lower than the best so far.
+                    // When lowering one setting and raising another, skip the simulation unless the estimated cost
+                    // beats the best so far.
                     if up.is_some() && (self.cost)(&values, &best.outcome) >= self.cost(&best) {
                         continue;
                     }
@@ -149,7 +150,7 @@ fn with(values: &[u32], index: usize, value: u32) -> Vec<u32> {
     values
 }
 
-/// Scores how comfortably the checks pass. The scale is logarithmic, so that halving the used fraction of a threshold
+/// Scores the margin by which the checks pass. The scale is logarithmic, so halving a metric relative to its threshold
 /// always adds the same amount.
 fn score_of(outcome: &PointOutcome) -> f64 {
     -libm::log(1.0 - outcome.trial.margin().min(MARGIN_MAX))

@@ -1,4 +1,4 @@
-//! A window over a file, from which lines and JSON values are pulled. Only the current record is in memory.
+//! A buffered reader of lines and JSON values, which keeps only the current record of a file in memory.
 
 use std::io::{BufRead, ErrorKind, Read};
 
@@ -6,7 +6,7 @@ use super::json::{self, MAX_DEPTH, Node, Problem, Token};
 
 /// The maximum size in bytes of a text line, and of a JSON object that is parsed whole instead of streamed.
 pub(super) const MAX_LINE: usize = 1 << 20;
-/// The largest span or series, in bytes.
+/// The maximum size in bytes of one JSON record, such as a span or a metric series.
 pub(super) const MAX_RECORD: usize = 8 << 20;
 /// The maximum length in bytes of an unusable line that is skipped. A longer line makes the file fail.
 pub(super) const MAX_SKIPPED: usize = 64 << 20;
@@ -154,7 +154,7 @@ impl<'a> Stream<'a> {
         false
     }
 
-    /// Indexes the next value without consuming it, and returns its length.
+    /// Tokenises the next JSON value without consuming it, and returns its length in bytes.
     fn index(&mut self, limit: usize) -> Result<usize, Fault> {
         self.peek();
         loop {
@@ -238,7 +238,7 @@ impl<'a> Stream<'a> {
     }
 }
 
-/// The number of bytes before the first newline, or of all bytes.
+/// Returns the number of bytes before the first newline, or the whole length if there is no newline.
 fn line_length(bytes: &[u8]) -> usize {
     // Use `skip_until` for its fast search. It cannot fail on a slice.
     let length = { bytes }.skip_until(b'\n').unwrap_or(bytes.len());

@@ -17,7 +17,8 @@ pub(super) struct Collapsed {
     pub(super) table: Table,
     /// For each original route, the index of its collapsed route in `table`.
     pub(super) numbers: Vec<u16>,
-    /// The first route that ends in a segment with many values.
+    /// An example for messages: the first route whose last path segment was collapsed for having too many distinct
+    /// values.
     pub(super) example: Option<String>,
     /// The number of routes beyond the limit, which became `/*`.
     pub(super) over_limit: usize,
@@ -56,7 +57,8 @@ fn requests(paths: &[Path<'_>]) -> u64 {
     paths.iter().map(|path| path.count).sum()
 }
 
-/// Adds the routes below `prefix` to `groups`, each with the paths that it stands for.
+/// Recursively collapses the `paths` below `prefix`. Adds each resulting route to `groups`, with the original paths
+/// that it covers.
 fn descend<'a>(
     prefix: &str,
     paths: Vec<Path<'a>>,
@@ -99,7 +101,8 @@ fn descend<'a>(
     }
 }
 
-/// Whether the segments after `prefix` usually name many endpoints: at the top, in an API or in a gRPC service.
+/// Whether the path segment after `prefix` probably names an endpoint and not a parameter. This holds at the root, and
+/// after an API prefix, a version or a gRPC service name.
 fn is_namespace(prefix: &str) -> bool {
     let last = prefix.rsplit('/').next().unwrap_or(prefix);
     let is_version = last.strip_prefix('v').is_some_and(|rest| rest.starts_with(|c: char| c.is_ascii_digit()));

@@ -29,7 +29,7 @@ pub(super) struct Entry {
     pub(super) key: u64,
     /// A hash of the line, and of the number of equal lines just before it.
     pub(super) content: u64,
-    /// The time from the arrival to `time`, in microseconds.
+    /// The delay from the request's arrival to its logged timestamp (`time`), in microseconds.
     pub(super) lead: u32,
     /// The latency in microseconds, if `origin` is not 0.
     pub(super) latency: u32,
@@ -67,7 +67,7 @@ impl Table {
         Some(number)
     }
 
-    /// The strings in the order of their numbers.
+    /// Returns the interned strings, ordered by index.
     pub(super) fn texts(&self) -> Vec<&str> {
         let mut texts = vec![""; self.0.len()];
         for (text, number) in &self.0 {
@@ -132,7 +132,7 @@ impl Store {
         }
     }
 
-    /// The number of requests that each entry stands for.
+    /// Returns the weight of each sampled entry: the number of logged requests that it represents.
     pub(super) fn weights(&self) -> Vec<f32> {
         if self.level == 0 {
             return vec![1.0; self.entries.len()];

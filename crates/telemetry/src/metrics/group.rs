@@ -10,7 +10,7 @@ use super::service_names;
 use super::store::{Family, Parts};
 use crate::{Resolver, ServiceName};
 
-/// The series of a family that have the same labels, with the meaning of those labels.
+/// The series of one metric family that share a label set, with the request attributes parsed from those labels.
 pub(super) struct Member<'a> {
     pub(super) labels: &'a Labels,
     pub(super) parts: &'a Parts,
@@ -61,7 +61,7 @@ impl<'a> Group<'a> {
         group
     }
 
-    /// The number of events that a member counted in `timeline`.
+    /// Returns the number of events that the series of `member` counted during `timeline`.
     pub(super) fn count(&self, member: &Member<'_>, timeline: &Timeline) -> f64 {
         member.parts.count().map_or(0.0, |series| timeline.total(series, self.family.kind.form, member.is_new))
     }
@@ -153,8 +153,8 @@ pub(super) fn by_service<'a>(
     services.into_iter().map(group).collect()
 }
 
-/// Removes duplicate series, and returns whether there were any. `identify` gives a key for what a series measures and
-/// one for which copy it belongs to. Only the copy with the greatest total `weigh` is kept.
+/// Removes duplicate series, and returns whether there were any. `identify` returns two keys: what a series measures,
+/// and its source, such as a scrape job. Among duplicates, only the source with the greatest total `weigh` is kept.
 fn keep_heaviest<'a>(
     members: &mut Vec<Member<'a>>,
     identify: &dyn Fn(&'a Labels) -> (Vec<&'a str>, Vec<&'a str>),

@@ -1,4 +1,4 @@
-//! Chooses for each service one family for its rate, one for its errors and one for its latency.
+//! Chooses three metric families for each service: one each for its request rate, errors and latency.
 //!
 //! The choice is made over the whole period, so that it is the same in every window.
 
@@ -33,7 +33,7 @@ impl<'a> Choice<'a> {
         self.groups.get(self.rate?)
     }
 
-    /// The family that counts failures, if the family chosen for the rate does not.
+    /// The metric family that counts failed requests. It is only set if the request rate metric does not count them.
     pub(super) fn errors(&self) -> Option<&Group<'a>> {
         self.groups.get(self.errors?)
     }
@@ -111,7 +111,8 @@ fn best(groups: &[Group<'_>], key: &dyn Fn(&Group<'_>) -> Option<Vec<usize>>) ->
     groups.iter().enumerate().filter_map(|(index, group)| Some((key(group)?, index))).min().map(|(_, index)| index)
 }
 
-/// Whether a group has counted any request. A family with an unknown name must also behave as a counter.
+/// Whether a group of series has counted any request. If the metric's role was guessed from its name, its values must
+/// also rise like a counter's.
 pub(super) fn counts_requests(group: &Group<'_>) -> bool {
     let kind = group.family.kind;
     let is_doubtful = kind.origin == Origin::Guessed && kind.form == Form::Counter && kind.role == Role::Requests;
@@ -151,7 +152,8 @@ pub(super) fn choices<'a>(store: &'a Store, resolve: Resolver<'_>, notes: &mut B
             services.entry(service).or_default().push(group);
         }
     }
-    // If there is only one service, assign it the error and quantile queries whose service label was aggregated away.
+    // Query results for errors and quantiles may have lost their service label in aggregation. If there is only one
+    // service, attribute them to that service.
     let is_supplement = |group: &Group<'_>| group.family.kind.origin == Origin::Expression && !counts_requests(group);
     if services.len() == 2 && services.get(&None).is_some_and(|groups| groups.iter().all(is_supplement)) {
         let unlabelled = services.remove(&None).unwrap_or_default();

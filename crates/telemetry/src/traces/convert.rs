@@ -73,7 +73,8 @@ pub(super) fn kind(value: Node<'_>) -> Kind {
 }
 
 impl Traces {
-    /// Adds a span. `scope` is `None` if it is not known yet: [`Traces::resolve_scope`] must then follow.
+    /// Adds a span. If its instrumentation scope is not known yet, pass `None` and call [`Traces::resolve_scope`]
+    /// later.
     pub(super) fn add(&mut self, raw: &RawSpan<'_>, process: u32, scope: Option<&str>) {
         let is_valid = |&(start, end): &(u64, u64)| {
             (end > 0 || start == 0) && start.saturating_sub(end) < MAX_CLOCK_STEP && end.saturating_sub(start) < YEAR
@@ -122,7 +123,7 @@ impl Traces {
         self.store.resolve_operations(&indices);
     }
 
-    /// The index of the process that the attributes of a resource describe.
+    /// Registers the process that these resource attributes describe, and returns its index in the process table.
     pub(super) fn add_process(&mut self, attributes: &Attributes<'_>) -> u32 {
         self.sampling.observe_resource(attributes);
         self.processes.index(attributes.process())
@@ -152,7 +153,8 @@ fn operation(raw: &RawSpan<'_>) -> Operation {
         }
     };
     operation.protocol = protocol.unwrap_or_default();
-    // Do not read a callee from a server span: its addresses are its own and its caller's.
+    // Skip server spans when looking for a callee, because their address attributes describe the server itself and its
+    // caller.
     if raw.kind != Kind::Server {
         operation.peer_service = shorten(&attributes.text(&["service.peer.name", "peer.service"]));
         (operation.peer_host, operation.peer_port) = peer::address(attributes);

@@ -1,6 +1,7 @@
-//! Finds the ratio of a head sampler, from what spans state or from the range of their trace IDs.
+//! Infers the head sampling ratio of traces, from the ratio that spans declare or from the range of their trace IDs.
 //!
-//! Not detected: tail sampling, samplers that hash the trace ID or draw a random number, and the limit of a search.
+//! Not detected: tail sampling, samplers that hash the trace ID or draw a random number, and exports truncated by a
+//! search's result limit.
 
 use std::collections::BTreeMap;
 
@@ -26,7 +27,7 @@ const RATE_KEYS: [&str; 6] =
 struct Statements {
     spans: u64,
     stated: u64,
-    /// The number of spans before sampling that the stated ratios imply.
+    /// The estimated number of spans before sampling, according to the sampling ratios that the spans declare.
     population: f64,
     first: Option<SamplingRatio>,
     do_differ: bool,
@@ -43,7 +44,7 @@ impl Statements {
         }
     }
 
-    /// The overall ratio, if most of the spans state one.
+    /// Returns the overall sampling ratio, or `None` unless more than half of the spans declare a ratio.
     fn ratio(&self) -> Option<SamplingRatio> {
         let first = self.first.clone().filter(|_| 2 * self.stated > self.spans)?;
         Some(if self.do_differ {
@@ -131,8 +132,8 @@ impl Evidence {
         let low = bound(|_, low| low as f64 / HALF / 2.0);
         let high = bound(|high, _| high as f64 / HALF / 2.0);
         match (low, high) {
-            // If both halves are bounded, the cause is an ID generator with fewer than 64 random bits per half, not
-            // sampling.
+            // Infer no ratio if both halves of the IDs have a limited range. That comes from an ID generator with fewer
+            // than 64 random bits per half, not from sampling.
             (Some(_), Some(_)) => None,
             (Some(ratio), None) | (None, Some(ratio)) => Some(ratio),
             // Try the other SDKs' mappings in turn: Java, .NET, JavaScript, then consistent probability sampling, which

@@ -131,7 +131,7 @@ pub enum Protocol {
     Http {
         /// The HTTP method, in upper case.
         method: String,
-        /// The template of `http.route`, or else of the path.
+        /// The route template, taken from `http.route` or else derived from the URL path.
         route: String,
     },
     /// A remote procedure call.

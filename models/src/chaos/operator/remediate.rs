@@ -1,7 +1,8 @@
 //! Operator actions that free stuck pods, above all those of StatefulSets on lost nodes.
 //!
 //! Source: "Non-graceful node shutdown" and "Force Delete StatefulSet Pods" in the Kubernetes documentation. Each
-//! action selects only among the targets that have failed, because an operator would look these up first.
+//! action applies only to pods or nodes that have failed, because a real operator would first check which ones those
+//! are.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};

@@ -8,7 +8,7 @@ use sim_core::Time;
 
 use crate::cluster::Cluster;
 
-/// The maximum number of recorded periods.
+/// The log keeps at most this many periods in which a StatefulSet ordinal had no running pod.
 const PERIODS_MAX: usize = 10_000;
 
 #[derive(Clone, Default)]

@@ -137,7 +137,7 @@ pub(super) const COMMON: [Reading; 2] = [
     Reading { name: metric::DESTROYED, kind: Kind::Loss("records"), better: Better::Lower },
 ];
 
-/// The metrics that follow `COMMON` in databases with row locks.
+/// The additional metrics of a database with row locks. They are listed after those in `COMMON`.
 pub(super) const OF_ROWS: [Reading; 3] = [
     // The time spent waiting for a row lock.
     Reading { name: "waited", kind: Kind::Span, better: Better::Lower },
@@ -198,8 +198,8 @@ impl Settings for Database {
         }
         candidates
             .extend(self.backup.iter().flat_map(Backup::candidate_changes).map(|candidate| candidate.below("backup")));
-        // A scenario may omit the default `replication`. Its fields then cannot be set by path, so the whole value is
-        // replaced.
+        // If `replication` has its default value, suggest replacing it as a whole. The scenario file may omit it, and
+        // its fields then cannot be overridden individually.
         let is_default = self.replication == Database::default().replication;
         candidates.extend(self.replication.levers().into_iter().map(|candidate| match is_default {
             true => CandidateChange::new(
@@ -363,7 +363,8 @@ impl Shard {
             .map(|(_, member)| member)
     }
 
-    /// The number of records that the shard actually has, of the `held` records that the shard map assigns to it.
+    /// Returns how many records the shard actually stores. After data loss, this can be fewer than the `held` records
+    /// that the shard map assigns to it.
     fn records(&self, held: u64) -> u64 {
         if self.is_lost { 0 } else { self.written_since_loss.as_ref().map_or(held, |keys| held.min(keys.len() as u64)) }
     }
@@ -416,8 +417,8 @@ impl Data {
         self.numbers
     }
 
-    /// Maps a request's key to a record. A request without a key has a random number far above all records, which is
-    /// mapped to an existing one.
+    /// Maps a request's key to a record number. A request without a key carries a very large random number instead,
+    /// which is wrapped into the range of existing records.
     fn record(&self, key: u64) -> u64 {
         let records = self.settings.records;
         if key / 2 > records.max(1 << 32) { 1 + key % records } else { key }
@@ -564,7 +565,8 @@ impl Data {
         None
     }
 
-    /// Performs a write that has any row lock it needs. Returns the outcome if it completes immediately.
+    /// Performs a write. Any row lock that it needs must already be held. Returns the outcome if the write completes
+    /// immediately.
     fn write(&mut self, env: &mut Env<'_, '_>, user: &AccessContext) -> Option<Outcome> {
         let shard = env.shard(user.replica).1;
         let Some(copy) = self.copy(env, user) else { return Some(Outcome::Error) };
@@ -674,7 +676,8 @@ impl Data {
         let is_left = |(_, member): &(CopyId, &Member)| !member.is_up && env.is_gone(member.replica, member.identity);
         let own = members.iter().find(is_own).map(|(id, _)| id);
         let left: Vec<_> = members.iter().filter(is_left).map(|(id, _)| id).collect();
-        // Prefer the volume of the previous pod in this replica slot, so that no replica has two.
+        // Prefer to reuse the volume of the previous pod in this replica slot, so that no replica ends up with two
+        // volumes.
         let is_here = |id: &&CopyId| members.get(**id).is_some_and(|member| member.replica == replica);
         let successor = left.iter().find(is_here).or(left.first()).filter(|_| volumes);
         if let Some(id) = own.or(successor.copied()) {

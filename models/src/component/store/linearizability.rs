@@ -9,8 +9,8 @@ use std::collections::{BTreeMap, VecDeque};
 
 use gameday_algorithms::raft::Index;
 
-/// The maximum number of writes per key to remember while no client has observed them. Dropping older ones can only
-/// hide a violation, and never reports a false one.
+/// The maximum number of writes per key to remember while no client has observed them. Forgetting older writes can hide
+/// a linearizability violation, but cannot cause a false alarm.
 const UNOBSERVED_MAX: usize = 10_000;
 
 /// The result of an operation: the log index of a write, or the log index of the state that a read saw.

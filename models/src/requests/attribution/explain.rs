@@ -73,8 +73,8 @@ impl Requests {
         self.main_delay(now, id, call).unwrap_or_else(|| self.main_work(now, id, call)).into()
     }
 
-    /// Attributes a call that has ended. For a failed or slow client request, reports the cause. For a downstream call,
-    /// passes the cause to the task that waits for it.
+    /// Determines why a finished call failed or was slow. The cause is reported if the call is a client request, and is
+    /// otherwise passed to the task that waits for the call.
     #[inline(always)]
     pub(in crate::requests) fn note_end(
         &mut self,

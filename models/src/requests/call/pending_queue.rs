@@ -98,8 +98,8 @@ impl World {
         let backend = record.backend;
         let upstream = &service.upstreams[usize::from(record.upstream)];
         if upstream.pool.has_locality() {
-            // Offer the queue to all replicas: if the removed replica was the last in its zone, idle replicas in other
-            // zones may now serve it.
+            // Let every replica check the queue for work. If the removed replica was the last in its zone, idle
+            // replicas in other zones may now take its calls.
             self.agenda.extend(upstream.replicas.iter().copied().map(Due::ServeQueue));
         }
         upstream.pending_queue.iter().filter(|queued| queued.waits_for == Some(backend)).for_each(|queued| {

@@ -46,8 +46,8 @@ impl Chooser<'_> {
             let rows: Vec<Dot> = (0..factor.levels.len()).filter_map(dot).collect();
             let spread = rows.iter().map(|dot| dot.value);
             let (min, max) = spread.fold((f64::INFINITY, f64::NEG_INFINITY), |(a, b), v| (a.min(v), b.max(v)));
-            // Rank a parameter first if only some of its values give "n/a", because it then decides whether requests
-            // fail.
+            // If the metric is "n/a" for only some values of a parameter, that parameter decides whether requests fail.
+            // Treat its effect as infinite, so that it is listed first.
             let is_mixed = min.is_finite() && rows.iter().any(|dot| dot.value.is_nan());
             groups
                 .push((if is_mixed { f64::INFINITY } else { max - min }, DotGroup { name: factor.name.clone(), rows }));

@@ -165,7 +165,8 @@ fn advise_proposes_the_known_model_serving_and_release_fixes() {
     assert_offered(MODELS_AND_DELIVERY);
 }
 
-/// `advise` silently omits a built-in candidate change that does not parse, so only this test would reveal one.
+/// `gameday advise` silently skips a built-in candidate change that does not parse, so only this test would detect such
+/// a mistake.
 #[test]
 fn every_candidate_parses_and_keeps_the_faults() {
     for (name, ..) in [CONTROL, RESILIENCE, DATA, MODELS_AND_DELIVERY].concat() {

@@ -28,7 +28,7 @@ fn a_store_tolerates_the_loss_of_its_leader_and_slow_disks() {
     let mean = |from, to| super::metrics::mean_between(&writes, from, to);
     assert_between(mean(0.0, 180.0), 2.8, 3.2);
     assert_between(mean(362.0, 420.0), 28.0, 36.0);
-    // Each write is committed once, even if it was forwarded again.
+    // Each successful write must be committed exactly once, even if it was forwarded to a leader more than once.
     assert_eq!(value(&results, "carts", "committed"), value(&results, "buyers", "ok"));
 
     assert!(all_failed(&run(&["components.carts.group.members=1"])) > 7_000.0);
@@ -75,7 +75,8 @@ fn an_election_takes_as_long_as_the_shortest_timeout() {
         assert_eq!(value(&results, "config", "leader_changes"), 119.0);
         value(&results, "config", "leaderless") / 119.0
     };
-    // The shortest of four timeouts between 1 and 2 s averages 1.2 s. Subtract the time since the last heartbeat.
+    // The first of four followers times out after 1.2 s on average, as each timeout is between 1 and 2 s. Expect
+    // slightly less, because the timers started at the last heartbeat.
     assert_between(run(&[]), 1.1, 1.25);
     let quick = r#"components.config.group.raft=(election_timeout: ("150ms", "300ms"), heartbeat: "50ms")"#;
     assert_between(run(&[quick]), 0.13, 0.19);
@@ -160,7 +161,7 @@ fn a_new_primary_is_elected_when_the_lease_expires() {
 }
 
 #[test]
-fn a_primary_that_cannot_renew_its_lease_steps_down_before_there_is_another() {
+fn a_primary_that_cannot_renew_its_lease_steps_down_before_a_successor_is_elected() {
     let run = |experiment: &[&str]| support::run("primary-failover", experiment);
     let cut_off = r#"faults[0]=(what: Partition, from: (service: "database", pod: 0), target: (component: "consensus"), when: At("2min"), lasts: "2min")"#;
     let results = run(&[cut_off]);

@@ -253,7 +253,7 @@ impl BlueGreenRollout {
         true
     }
 
-    /// Scales the old set down once traffic has switched and `scale_down_at` has passed.
+    /// Scales down the old version's replica set once traffic has switched and `scale_down_at` has passed.
     fn retire_stable(&self, now: Time, scale_down_at: Time, view: &View<'_>, plan: &mut Plan) {
         let switched = view.weight == WEIGHT_MAX;
         plan.phase = if switched { Phase::Promoted } else { Phase::Promoting };
@@ -265,7 +265,7 @@ impl BlueGreenRollout {
         }
     }
 
-    /// Scales the new set down once traffic has switched back and `scale_down_at` has passed.
+    /// Scales down the new version's replica set once traffic has switched back and `scale_down_at` has passed.
     fn retire_canary(&self, now: Time, scale_down_at: Time, view: &View<'_>, plan: &mut Plan) {
         let switched_back = view.weight == 0;
         plan.phase = if switched_back { Phase::RolledBack } else { Phase::Aborting };

@@ -142,9 +142,10 @@ impl Settings for QueueLength {
 struct QueueScaler {
     settings: QueueLength,
     hpa: Controller,
-    /// The largest backlog seen at zero replicas since the last poll. A real queue would still hold that work.
+    /// The largest backlog seen since KEDA's last poll while there were no replicas. It is remembered because a real
+    /// queue would still hold that work at the next poll.
     unserved: Option<i64>,
-    /// When work was last seen.
+    /// When KEDA last saw a backlog above the activation threshold.
     last_work: Option<Time>,
     poll_due: Time,
     sync_due: Time,

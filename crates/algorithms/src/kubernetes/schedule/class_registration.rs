@@ -263,7 +263,8 @@ impl Cluster {
         (key, self.new_tally(members, false, Domains::Values(key, None)))
     }
 
-    /// Registers a term of class `id`, and applies it to all matching classes, including those added later.
+    /// Registers a pod affinity or anti-affinity term of pod class `id`. It applies to every pod class that it matches,
+    /// including classes added later.
     fn register_term(&mut self, id: ClassId, wanted: Match, term: &PodTerm, effect: TermEffect) {
         let (key, tally) = self.term_tally(Members::Class(id), term);
         self.terms.push(OwnedTerm { wanted, key, tally, effect });

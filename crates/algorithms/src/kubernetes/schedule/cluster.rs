@@ -53,7 +53,7 @@ pub struct Cluster {
 }
 
 impl Cluster {
-    /// An empty cluster, where classes without spread constraints follow `default_spread`.
+    /// Creates an empty cluster. Pods without topology spread constraints of their own use `default_spread`.
     pub fn new(default_spread: DefaultSpread) -> Cluster {
         Cluster {
             default_spread,

@@ -16,7 +16,7 @@ fn settings(scale: f64, from: SimDuration) -> Counts {
     Counts { file: "log.csv".to_owned(), column: "requests".to_owned(), scale: Ratio::new(scale), from }
 }
 
-/// All arrivals in nanoseconds.
+/// Generates all arrival times, in nanoseconds, from the recorded request count of each interval.
 fn arrivals(settings: &Counts, counts: &[u64], seed: u64) -> Vec<u64> {
     let mut rng = Seed::new(seed).stream("counts");
     let mut running = settings.build(&context(counts));

@@ -15,12 +15,14 @@ const FAILING: f64 = 0.02;
 const RUNNING_PER_MISSING_MAX: f64 = 2.0;
 
 impl Analysis<'_> {
-    /// The causal chain of the failures or delays of all calls to a service, and the part at its root.
+    /// Explains why calls to service `id` fail or are slow. Returns the causal chain and the part of the system that is
+    /// the root cause.
     pub(super) fn explain_service(&self, id: ServiceId) -> (Why, Option<Part>) {
         self.explain_calls(&self.sites_to(id))
     }
 
-    /// The causal chain of the failures or delays of the calls from `sites`, and the part at its root.
+    /// Explains why calls from the call sites `sites` fail or are slow. Returns the causal chain and the part of the
+    /// system that is the root cause.
     ///
     /// The chain is empty if the calls succeed at their normal speed.
     pub(super) fn explain_calls(&self, sites: &[SiteId]) -> (Why, Option<Part>) {
@@ -28,7 +30,8 @@ impl Analysis<'_> {
         self.explain_links(self.first_causes(sites), None, &self.reached_from(&callees))
     }
 
-    /// What failed the calls from `sites` or, if few failed, what delayed them. The most frequent comes first.
+    /// Returns the direct causes of failures at the call sites `sites`, most frequent first. If few calls failed,
+    /// returns the causes of their delays instead.
     pub(super) fn first_causes(&self, sites: &[SiteId]) -> Vec<Link> {
         let failed: f64 = self.seen(sites, Held::Failure).iter().map(|(_, count)| count).sum();
         if failed >= SEEN_MIN.max(FAILING * self.calls(sites, &self.during) * self.seconds(&self.during)) {

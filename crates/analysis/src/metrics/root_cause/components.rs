@@ -26,7 +26,7 @@ const IN_TRANSIT_FACTOR: f64 = 2.0;
 impl Analysis<'_> {
     /// Extends `chain` with the reason why requests wait for, or are rejected by, the component `id`.
     pub(super) fn explain_component(&self, chain: &mut Chain, id: ComponentId, kind: Kind) {
-        // These requests never reached the component, so its load does not explain them.
+        // Do not blame the component's load for these kinds of failure, because such requests never reached it.
         if matches!(kind, Kind::Network | Kind::Certificate | Kind::Error) {
             return;
         }
@@ -46,7 +46,8 @@ impl Analysis<'_> {
                 users.iter().flat_map(|user| self.sites_to(*user)).collect()
             }
             Component::Pool(_) | Component::PgBouncer(_) | Component::Lock(_) => {
-                // Requests that fail to acquire the resource have the same cause as those that wait for it.
+                // Explain rejected requests in the same way as waiting ones: find what delays the requests that hold
+                // the resource.
                 let holder = self.kept_by(Held::Place(Part::Component(id)));
                 let holder = holder.filter(|link| kind == Kind::Rejected && link.cause.kind != Kind::LongWork);
                 let callees: Vec<ServiceId> = inside.iter().map(|site| self.callee(*site)).collect();
@@ -151,7 +152,7 @@ impl Analysis<'_> {
             || self.extend(chain, Link { cause: silent, share: 1.0, is_certain: false })
     }
 
-    /// The mean of a component's reading over the period, or NaN if it has none of that name.
+    /// Returns the mean of the component's metric `name` over the analysed period, or NaN if it has no such metric.
     pub(super) fn reading(&self, id: ComponentId, name: &str) -> f64 {
         let mut meters = self.measure.components[usize::from(id.0)].iter();
         meters.find(|meter| meter.reading.name == name).map_or(f64::NAN, |meter| self.mean_of(meter))

@@ -1,7 +1,7 @@
 //! Determines whether calls fail or wait because of their connections.
 //!
-//! A first cause says only that a call was reset, waited for a connection or reached no replica. The connection
-//! statistics of the same period tell which mechanism was behind it.
+//! A call's recorded cause says only that it was reset, waited for a connection or reached no replica. The connection
+//! statistics of the same period reveal the underlying mechanism.
 
 use language::schema::ConnectionUse;
 use models::connection::{ClientConnections, ConnectionStats, NameResolution};
@@ -51,7 +51,7 @@ impl<'a> Analysis<'a> {
         Evidence::Share { share: count as f64 / all, of: format!("of calls {what}") }
     }
 
-    /// A more specific cause than `cause`, if a connection mechanism is behind it.
+    /// Refines `cause` into a specific connection problem, if the service's connection statistics show one.
     pub(super) fn connection_cause(&self, cause: &DegradationCause) -> Option<Cause> {
         let Part::Service(id) = cause.at else { return None };
         let stats = self.connection_counts(id);
@@ -129,7 +129,7 @@ impl<'a> Analysis<'a> {
         Some(self.finding("worker connections", at, claim, vec![evidence]))
     }
 
-    /// The cause for calls that queue in the client because all its streams or connections are in use.
+    /// Builds the explanation for calls that queue in the client because all its streams or connections are in use.
     fn client_queue(&self, id: ServiceId, from: &str) -> Option<Cause> {
         let client = self.client(from, id)?;
         let at = Part::Service(id);
@@ -146,7 +146,8 @@ impl<'a> Analysis<'a> {
         Some(self.finding(kind, at, format!("calls from {from} to {to} wait for a free {what}"), evidence.collect()))
     }
 
-    /// The cause for a client that uses addresses that it resolved before the service's replicas changed.
+    /// Builds the explanation for a client that still uses addresses from a DNS lookup made before the service's
+    /// replicas changed.
     pub(super) fn stale_addresses(&self, id: ServiceId, from: &str, seen: Evidence) -> Option<Cause> {
         let when = match self.client(from, id)?.resolve {
             NameResolution::AtStart => "only when it starts".to_owned(),

@@ -26,7 +26,7 @@ const LINGERS: f64 = 900.0;
 /// A candidate trigger scores this many points for matching symptoms, and as many for being severe. Being recent scores
 /// 1.
 const FIT_POINTS: u8 = 2;
-/// A configured surge is measured up to this many steps after the onset.
+/// A traffic surge defined in the scenario is measured up to this many time steps after the incident starts.
 const SURGE_LOOKAHEAD_STEPS: f64 = 2.0;
 /// A loss of replicas is attributed to an event if it shows within this many steps.
 const REPLICA_LOSS_STEPS: usize = 3;
@@ -44,7 +44,7 @@ enum Precedence {
     Effect,
 }
 
-/// An event with what it affected and when.
+/// An event that may have triggered an incident, with its timing and how well it matches the incident.
 struct Candidate {
     precedence: Precedence,
     begun: f64,
@@ -61,7 +61,7 @@ struct Ranking<'a> {
     best: Option<((u8, Precedence, f64), Event)>,
 }
 
-/// The event that fits the incident best, if any does. `harmless` faults are ignored.
+/// Returns the most likely trigger of the incident, if any event is plausible. `harmless` faults are ignored.
 pub(super) fn best(scope: &Scope<'_>, harmless: &[FaultId]) -> Option<Event> {
     let _span = crate::metrics::incidents::span(scope.incident).entered();
     let mut ranking = Ranking { scope, specs: &scope.context.specs, best: None };
@@ -145,7 +145,7 @@ impl Ranking<'_> {
             // Treat a scaling action as never ending: it is instantaneous, but its effect lasts.
             let ended =
                 action.ended.filter(|ended| *ended > action.done || !matches!(spec.what.names(), Named::Scaled(..)));
-            // A triggered action is a response, so it did not start the incident.
+            // Skip actions that run when a condition is met, because they respond to an incident and do not start it.
             if spec.when.trigger().is_none() {
                 self.add_injection(action.action, None, action.done, ended);
             }
@@ -173,7 +173,8 @@ impl Ranking<'_> {
         let component = spec.target.component.as_deref().map(|name| scope.layout.component(name));
         fit.explains |= component.is_some_and(|id| mechanisms.iter().any(|mechanism| mechanism.shows_at(scope, id)));
         let precedence = if record.is_some() { Precedence::Fault } else { Precedence::Action };
-        // For a blocked drain, treat the drain action as the root, whichever services it affects.
+        // If the incident is a blocked node drain, treat the drain action as its root cause, whichever services it
+        // affects.
         let is_blocked = scope.incident.harm() == Harm::BlockedDrain && matches!(mechanisms[..], [Mechanism::Drain]);
         let place = if is_blocked { Involvement::Root } else { place };
         let candidate = Candidate { precedence, begun, ended: ended.map(Time::as_secs_f64), place, fit };
@@ -193,7 +194,8 @@ impl Ranking<'_> {
         }
         let log = scope.replication.measure.releases.log.iter();
         let log = log.take_while(|(at, ..)| at.as_secs_f64() < scope.onset + scope.step);
-        // When its latest rollout began and last changed phase, whether that phase is final, and when it was replaced.
+        // Track the release's latest rollout: (start time, time of its last phase change, whether that phase is final,
+        // time at which it was replaced).
         let mut latest: Option<(Time, Time, bool, Option<Time>)> = None;
         for (at, id, entry) in log {
             let is_final = matches!(entry.phase, Phase::Promoted | Phase::RolledBack);
@@ -220,8 +222,8 @@ impl Ranking<'_> {
         self.add(Candidate { precedence, begun, ended: replaced.map(Time::as_secs_f64), place, fit: defects }, &|| {
             event.clone()
         });
-        // Keep a finished rollout as a candidate if clients have stale addresses. Those fail only once the old pods
-        // stop, which can be long after promotion.
+        // Keep a finished rollout as a candidate trigger if clients still use stale pod addresses. Their calls fail
+        // only once the old pods stop, which can be long after promotion.
         if !is_final || begun >= scope.since || scope.has_stale_addresses(&release.service) {
             let rollout = Candidate { precedence, begun, ended: None, place, fit: fit(&Mechanism::Churn) };
             self.add(rollout, &|| event.clone());
@@ -331,7 +333,7 @@ impl Ranking<'_> {
         let scope = self.scope;
         let scenario = self.scope.layout.scenario;
         let (name, workload) = scenario.workloads.get_index(index).expect("the workload exists");
-        // Clients that reconnect after an incident are not a surge.
+        // Skip workloads with `clients`, so that reconnections after an incident are not mistaken for a traffic surge.
         if workload.clients.is_some() {
             return;
         }
@@ -408,7 +410,8 @@ fn affected(
             let (place, services) = of_services(lost.collect());
             (place.max(Involvement::Near), services)
         }
-        // Use the recorded victims if the list is complete. It is truncated when there are many.
+        // Find the affected services from the recorded list of pods, unless the fault hit so many pods that the list
+        // was truncated.
         (Hits::Pods, Some(record)) if record.hit.len() >= record.victims as usize => {
             let service = |victim: &Affected| match victim {
                 Affected::Pod(set, _) => Some(layout.pods[usize::from(set.0)].service),

@@ -33,12 +33,13 @@ fn diagnostics(name: &str, overrides: &[&str]) -> String {
     diagnostics.render(false)
 }
 
-/// Ten writes per second, which keep both Patroni scenarios cheap.
+/// An override that lowers the load to ten writes per second, so that the Patroni scenarios run quickly.
 const FEW_WRITES: &str = "workloads.writers.rate=10/s";
 
 #[test]
 fn patroni_promotes_the_most_advanced_replica() {
-    // At the lower rate, the replica that is behind stays within the lag limit.
+    // Test at two write rates. At the lower rate the lagging replica is within the lag limit, but must still not be
+    // promoted.
     for overrides in [&[][..], &[FEW_WRITES]] {
         let results = run("patroni-behind", overrides);
         assert_eq!((leaders(&results), value(&results, "rows", "lost")), (vec!["db-0", "db-2"], 0.0));
@@ -91,7 +92,8 @@ fn a_dropped_table_fails_requests_with_or_without_a_backup() {
     assert_eq!((value(&without, "tickets", "destroyed"), value(&with, "tickets", "destroyed")), (1e6, 0.0));
 }
 
-/// The writes and records that the Redis scenario loses, at 10 writes per second on each shard.
+/// Runs the Redis restart scenario at 10 writes per second per shard, and returns the numbers of lost writes and
+/// destroyed records.
 fn redis_loses(persistence: &str, overrides: &[&str]) -> (f64, f64) {
     let persistence = format!("components.keys.replication.persistence={persistence}");
     let results = run("redis-restart", &[&["workloads.writers.rate=30/s", &persistence], overrides].concat());
@@ -107,7 +109,7 @@ fn a_redis_master_restarts_with_only_what_it_saved() {
     let (lost, destroyed) = redis_loses("Off", &[]);
     assert_between(lost, 430.0, 570.0);
     assert_between(destroyed, 330_000.0, 337_000.0);
-    // The last snapshot is from 40 s.
+    // Redis took its last snapshot at 40 s, so only the writes after that are lost.
     let (lost, destroyed) = redis_loses(r#"Snapshots(save: [("20s", 1)])"#, &[]);
     assert_between(lost, 70.0, 130.0);
     assert_eq!(destroyed, 0.0);

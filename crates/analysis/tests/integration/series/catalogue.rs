@@ -1,4 +1,4 @@
-//! The catalogue agrees with what runs export.
+//! Tests that the catalogue of Prometheus metrics matches the series that runs export.
 
 use std::collections::BTreeSet;
 use std::path::Path;

@@ -22,7 +22,8 @@ use super::seeds;
 use crate::support;
 
 const MUTANTS: u64 = 3_000;
-/// The number of seeds whose generated scenarios are mutated, to cover every feature of the file format.
+/// How many randomly generated scenarios of each kind are added to the fuzzer's inputs, so that they cover every
+/// feature of the file format.
 const GENERATOR_SEEDS: u64 = 60;
 
 /// Stops a run at its first progress report.
@@ -58,7 +59,7 @@ fn attempt(text: &str) -> Result<Run, String> {
     Ok(run)
 }
 
-/// Valid files, each as it is written and as `explain` prints it.
+/// Returns the valid scenarios to mutate, each in two forms: its original text, and as `gameday explain` prints it.
 fn valid_files() -> Vec<Tokens> {
     let library = scenario_files(&support::folder()).into_iter().map(|file| fs::read_to_string(file).expect("a file"));
     let swarm = (0..GENERATOR_SEEDS).flat_map(|seed| [Generator::new(seed).scenario(), Cluster::new(seed).scenario()]);

@@ -1,7 +1,8 @@
-//! Ranks the parts of a system by how likely a change to them is to matter, without the help of an incident.
+//! Ranks services, components and workloads by how likely changing them is to help, without relying on incident
+//! analysis.
 //!
-//! The parts that a failing check, the goal or a limit names come first, and then those that they call or use. Within each
-//! group, services with more failures come first, and then the busier ones.
+//! Those named by a failing check, the optimisation goal or a constraint come first, followed by their dependencies.
+//! Within each group, services are ordered by error rate and then by utilisation.
 
 use std::collections::BTreeMap;
 
@@ -36,8 +37,8 @@ pub(super) fn ranks<'a>(
     let mut named: Vec<&str> = Vec::new();
     for (expect, _) in failing {
         named.extend(expect.slo.as_deref());
-        // Try every dotted prefix as the subject's name, because a name may contain dots and may follow a kind such as
-        // `services.`.
+        // Find the service or workload that a metric name refers to by trying every prefix that ends at a dot. Its name
+        // may contain dots, and may follow a kind such as `services.`.
         let texts =
             expect.metric.iter().flat_map(|text| [Some(text.as_str()), text.split_once('.').map(|(_, rest)| rest)]);
         named.extend(texts.flatten().flat_map(|text| text.match_indices('.').map(|(dot, _)| &text[..dot])));
@@ -72,7 +73,7 @@ fn by_pressure<'a>(scenario: &'a Scenario, baseline: &Results) -> Vec<&'a str> {
     all.into_iter().map(|(name, ..)| name).collect()
 }
 
-/// The services and components that the parts called `name` call or use directly.
+/// Returns the direct dependencies (services and components) of any workload, component or service called `name`.
 fn dependencies<'a>(scenario: &'a Scenario, name: &str) -> Vec<&'a str> {
     let mut found = scenario.workloads.get(name).map(|workload| workload.callees()).unwrap_or_default();
     let of_component = scenario.components.get(name).into_iter().flat_map(|component| component.calls());

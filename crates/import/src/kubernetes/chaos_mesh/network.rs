@@ -28,8 +28,9 @@ impl Reader<'_, '_> {
         let is_part = |selection: &Option<Selection>| {
             selection.as_ref().is_some_and(|selection| selection.count.or(selection.percent).is_some())
         };
-        // A fault can select a subset of receivers but not of senders, so the partial selection becomes the receiver.
-        // It matters little whether a call's request or its response is affected.
+        // A simulated network fault can target some of the receiving pods, but only all of the senders. If one side
+        // selects only some pods, make it the receiver: it matters little whether the request or the response is
+        // affected.
         let is_reversed = match direction.text().unwrap_or("to") {
             _ if selected.iter().any(is_part) => true,
             _ if peers.iter().any(is_part) => false,
@@ -83,7 +84,7 @@ fn actions(spec: &Node) -> Result<Vec<Disruption>, ParseError> {
                 all.push(Disruption::Delay { seconds: delay, jitter: seconds(node.key("jitter"))?.unwrap_or(0.0) });
             }
             "duplicate" => node.omit("TCP discards duplicate packets"),
-            // A corrupt packet fails its checksum, and is retransmitted like a lost one.
+            // Model corruption as packet loss, because a corrupt packet fails its checksum and is retransmitted.
             "loss" | "corrupt" => {
                 let percent = |text: &str| text.parse().ok().filter(|percent| (0.0..=100.0).contains(percent));
                 let percent: f64 = node.key(name).read("a number from 0 to 100", percent)?.unwrap_or(0.0);

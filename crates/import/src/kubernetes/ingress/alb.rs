@@ -1,6 +1,7 @@
 //! The annotations of the AWS Load Balancer Controller (2.x, `docs/guide/ingress/annotations.md`).
 //!
-//! An ALB does not retry. Its health checks are reported, because the controller also registers pods by readiness.
+//! An ALB does not retry. Its health checks are reported as not modelled, because the controller also uses pod
+//! readiness to register targets.
 
 use crate::Reading;
 use crate::kubernetes::Object;

@@ -24,7 +24,8 @@ const DEFAULTS: &[Kinds] = &[
     (&["security.istio.io"], &["PeerAuthentication", "AuthorizationPolicy"], istio::other),
 ];
 
-/// The kinds that route requests, each after those that it refers to.
+/// The Kubernetes object kinds that route requests, in reading order: each kind comes after the kinds that it refers
+/// to.
 pub(super) const ROUTES: &[Kinds] = &[
     (&["install.istio.io"], &["IstioOperator"], istio::operator),
     (ISTIO, &["ServiceEntry"], istio::service_entry),
@@ -107,7 +108,7 @@ pub(super) fn drop_header_matches(rules: Vec<(RouteRule, &Node, &[Node])>) -> Ve
     kept
 }
 
-/// Orders rules from the most to the least specific, with one match each.
+/// Splits routing rules so that each has a single match condition, and sorts them from most to least specific.
 pub(super) fn by_precedence(rules: Vec<RouteRule>) -> Vec<RouteRule> {
     let mut ordered = std::collections::BTreeMap::new();
     for mut rule in rules {

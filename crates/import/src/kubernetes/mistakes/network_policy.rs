@@ -40,7 +40,8 @@ pub(super) struct Policies {
 /// The merged ingress or egress rules of all NetworkPolicies that have the same namespace and pod selector.
 #[derive(Debug)]
 struct Policy {
-    /// Where to report: the last merged policy that has rules, or else the last policy.
+    /// The location to cite in a warning: the last of the merged NetworkPolicies that has rules, or the very last if
+    /// none has.
     place: Omission,
     namespace: String,
     rules: Vec<Rule>,
@@ -71,7 +72,7 @@ enum Peer {
 #[derive(Debug)]
 struct PortRange {
     protocol: String,
-    /// A number or a name; `None` for all ports.
+    /// The first port of the range, as a number or a name. `None` means all ports.
     first: Option<String>,
     last: Option<u16>,
 }
@@ -335,7 +336,8 @@ fn has_outside_host(peer: &Peer, host: &str) -> Match {
     }
 }
 
-/// Whether `peer` can match the proxy of the route object `source`, whose pods are not in the files.
+/// Whether the NetworkPolicy `peer` could match the ingress controller or gateway that serves the route object
+/// `source`. That proxy's pods are not in the imported files.
 fn has_gateway(peer: &Peer, policy: &Policy, source: &str) -> bool {
     let Peer::Pods { namespaces, pods } = peer else { return true };
     // A Gateway's proxy can run in the application's namespace. An ingress controller runs in a separate one.

@@ -3,7 +3,7 @@
 use super::{compose, compose_text, deployment, shown};
 use crate::support::{Imported, import, import_with};
 
-/// The fields that fail `--strict`.
+/// Returns the unmodelled fields that affect traffic, and so would make `gameday import --strict` fail.
 fn left_out(imported: &Imported) -> Vec<&str> {
     let omissions = imported.draft.omissions().iter().filter(|omission| omission.affects_traffic);
     let mut fields: Vec<&str> = omissions.map(|omission| omission.field.as_str()).collect();

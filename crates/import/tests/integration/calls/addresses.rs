@@ -2,7 +2,7 @@
 
 use super::*;
 
-/// The calls of `web` with one variable, in a system that also has `api`.
+/// Imports the services `web` and `api`, with one environment variable set on `web`, and returns the inferred calls.
 fn calls_with(name: &str, value: &str) -> String {
     calls(&manifests(&[web(&format!("env: [{{name: {name}, value: '{value}'}}]")), inner("api", "")]))
 }
@@ -184,7 +184,7 @@ fn a_call_that_closes_a_cycle_is_reported() {
 }
 
 #[test]
-fn a_wrong_host_is_reported_before_other_omissions() {
+fn import_report_lists_a_wrong_host_name_before_unmodelled_settings() {
     for (variable, address) in [
         ("REDIS_URL", "redis://redsi:6379"),
         ("REDIS_URL", "redis://redis.other.svc:6379"),

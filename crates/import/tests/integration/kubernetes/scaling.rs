@@ -43,7 +43,7 @@ fn an_hpa_scales_on_the_request_rate() {
 }
 
 #[test]
-fn a_custom_metric_is_recognised_by_its_name_or_reported() {
+fn hpa_custom_metrics_are_recognised_by_name_or_reported_as_unmodelled() {
     for (kind, name, target, expected) in [
         ("Pods", "http_requests_in_flight", "averageValue: 500m", "InFlight(average: 0.5)"),
         ("Object", "requests-per-second", "type: Value, value: 2k", r#"Object(signal: Rate(""), value: 2000)"#),

@@ -67,7 +67,7 @@ fn unmounted_config_is_assigned_to_the_service_named_nginx_regardless_of_image()
 }
 
 #[test]
-fn each_container_runs_the_files_that_it_mounts_or_is_built_with() {
+fn each_nginx_container_uses_the_config_mounted_in_it_or_built_into_its_image() {
     let compose = "services:
       edge: { image: nginx, ports: ['80:80'],
               volumes: ['./edge/main.conf:/etc/nginx/nginx.conf', './sites:/etc/nginx/conf.d'] }
@@ -136,7 +136,7 @@ fn nginx_sidecar_config_is_reported_instead_of_imported_as_a_proxy() {
 }
 
 #[test]
-fn an_outer_proxy_sees_the_statuses_of_an_inner_one() {
+fn an_outer_proxy_receives_the_http_statuses_of_an_inner_proxy() {
     let compose = "services: { alpha: { image: example/app },
       edge: { image: nginx, ports: ['80:80'], volumes: ['./edge.conf:/etc/nginx/conf.d/a.conf'] },
       inner: { image: nginx, volumes: ['./inner.conf:/etc/nginx/conf.d/a.conf'] } }";

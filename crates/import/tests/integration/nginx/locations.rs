@@ -31,7 +31,7 @@ fn nested_locations_inherit_timeouts_but_not_proxy_pass() {
 }
 
 #[test]
-fn try_files_and_rewrites_lead_to_the_location_that_passes_the_request_on() {
+fn import_follows_try_files_and_rewrites_to_the_proxying_location() {
     for (redirect, target) in [
         ("try_files $uri @app;", "@app"),
         ("try_files $uri $uri/ /index.php$is_args$args;", "~* \\.PHP$"),

@@ -53,7 +53,7 @@ fn an_invalid_backend_responds_with_500() {
 }
 
 #[test]
-fn the_longer_path_has_precedence_whatever_the_order() {
+fn the_longest_path_match_wins_regardless_of_rule_order() {
     let rules = format!(
         "{{ {TO_API} }}, {{ matches: [{{ path: {{ value: /cart }} }}], timeouts: {{ request: 100ms }}, {TO_API} }}"
     );

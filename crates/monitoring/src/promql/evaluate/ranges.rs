@@ -1,4 +1,4 @@
-//! Reads samples: the newest ones of a selector, the windows of a range, and the steps of a subquery.
+//! Reads the samples for PromQL instant selectors, range selectors and subqueries.
 
 use sim_core::SimDuration;
 
@@ -130,8 +130,8 @@ impl Evaluator<'_> {
         Ok(vector)
     }
 
-    /// Records whether `range` is long enough to hold the samples that `function` needs. A series younger than the
-    /// range is no evidence that it is too short.
+    /// Records whether `range` is long enough to hold the samples that `function` needs. A series that started within
+    /// the range does not count against it, because it has had less time to collect samples.
     pub(super) fn examine_range(&mut self, range: &Expression, part: &mut Part, now: i64, function: &Function) {
         let (Expression::Range { of: selector, length }, false) = (range, part.has_worked) else { return };
         let Some((selection, _)) = self.select(selector, part) else { return };

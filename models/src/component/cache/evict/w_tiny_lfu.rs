@@ -114,8 +114,8 @@ struct Sketch {
     lasts: u64,
 }
 
-/// The sketch's counters per cache entry and per key. With all entries counted, about one estimate in 1,000 is too
-/// high.
+/// The sketch allocates `COUNTERS_PER_ENTRY` counters per cache entry, and hashes each key to `COUNTERS_PER_KEY` of
+/// them. With a full cache, about one frequency estimate in 1,000 is then too high.
 const COUNTERS_PER_ENTRY: f64 = 14.377_587_566_051;
 const COUNTERS_PER_KEY: u32 = 10;
 /// The number of hits per cache entry after which all counts are halved.

@@ -85,8 +85,8 @@ impl LeaderRace {
     /// published log position. `ahead` lists the reachable followers that have more of the log.
     pub(crate) fn accepts(&mut self, now: Time, copy: CopyId, lag: u64, ahead: &[CopyId]) -> bool {
         let previous = self.offers.insert(copy, now);
-        // Ignore a more up-to-date replica that has not tried for the lock since this one last did. It cannot reach the
-        // store, so in Patroni its member key would have expired.
+        // Ignore a more up-to-date replica if it has not tried to take the lock since `copy` last tried. Such a replica
+        // cannot reach the lock store, so its Patroni member key would have expired.
         let competes =
             |other: &CopyId| previous.is_none_or(|previous| self.offers.get(other).is_some_and(|at| *at >= previous));
         lag <= self.maximum_lag.count() && !ahead.iter().any(competes)

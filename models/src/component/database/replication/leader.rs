@@ -222,7 +222,8 @@ struct SingleLeader {
     race: Option<LeaderRace>,
     /// How much of the log each replica has saved to disk. `None` if a restart loses nothing.
     saved: Option<SavedData>,
-    /// Whether a replica without any data has become the leader, and the database has not been told yet.
+    /// Whether a replica with no data has become the leader, and this data loss has yet to be reported to the database
+    /// component.
     is_emptied: bool,
 }
 
@@ -230,8 +231,8 @@ impl SingleLeader {
     /// Updates each member's replication state (up, down, paused or partitioned) from its process and the network.
     fn update_states(&mut self, env: &mut Env<'_, '_>, members: &Members) {
         let leader = self.copies.leader();
-        // A leader that returns is updated last, so that it sends the missing writes. One that dies is updated first,
-        // so that it sends nothing more.
+        // Choose the update order. A running leader is updated after its followers, so that it sends them their missing
+        // writes. A dead leader is updated first, so that it sends nothing more.
         let sends = leader.filter(|leader| members.get(*leader).is_some_and(|leader| leader.is_up));
         if sends.is_none() && std::mem::take(&mut self.is_ending) {
             self.copies.deliver(env.now);
@@ -342,8 +343,8 @@ impl Replicate for SingleLeader {
 
     fn changed(&mut self, env: &mut Env<'_, '_>, members: &Members) {
         self.update_states(env, members);
-        // Route connections to the pod that has the leader's disk, since a replacement pod leads without a promotion.
-        // With a leader lock, it must win the lock first.
+        // Route connections to whichever pod now has the leader's disk, because a replacement pod becomes leader
+        // without a promotion. Skip this if failover uses a leader lock, which the pod must win first.
         let leader = self.copies.leader().and_then(|leader| members.get(leader));
         if let Some(leader) = leader.filter(|_| self.settings.failover.elected_by().is_none()) {
             env.point_to(leader.replica);

@@ -101,7 +101,7 @@ impl Settings for Quorum {
 struct Leaderless {
     settings: Quorum,
     state: LeaderlessState,
-    /// The generator from which each replica's clock skew derives.
+    /// The random number generator that determines each replica's clock skew.
     clocks: RequestRng,
     /// Whether each replica was down, partitioned or syncing at the last update, and so may have missed writes.
     away: Vec<bool>,

@@ -31,7 +31,7 @@ pub enum PodMetric {
 /// A metric with a single value, instead of one per pod.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Shared {
-    /// Whether it is an object or an external metric. Both are evaluated in the same way.
+    /// Whether this is an HPA `Object` or `External` metric. Both kinds are evaluated in the same way.
     pub kind: SharedKind,
     /// The index of this metric's value in `Reading::signals`.
     pub signal: usize,
@@ -60,7 +60,7 @@ pub enum Measure {
 }
 
 impl PodMetric {
-    /// The sample's value in thousandths.
+    /// Reads this metric from a pod's sample, in thousandths of the metric's unit.
     pub(super) fn value_in(self, sample: &PodSample) -> i64 {
         match self {
             PodMetric::Usage(Resource::Cpu) => thousandths(sample.cpu.as_milli(), 1),

@@ -132,7 +132,8 @@ impl Hpa {
         }
     }
 
-    /// Returns the metrics in the controller's units, the `cpu` and `memory` shorthands first, and their signals.
+    /// Converts the HPA's metrics to the controller's units, starting with the `cpu` and `memory` shorthand fields.
+    /// Also returns the signals that those metrics read.
     fn measures(&self) -> Result<(Vec<Measure>, Vec<Signal>), SettingsError> {
         let mut measures = Vec::new();
         let mut signals = Vec::new();

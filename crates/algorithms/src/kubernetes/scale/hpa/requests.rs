@@ -3,7 +3,7 @@
 //! It is the sum over all containers, including sidecars (init containers that keep running). A pod-level request
 //! replaces the sum. A metric for a single container uses that container's request.
 
-/// A container's name and what it requests, if anything.
+/// A container's name and its resource request, if it has one.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Container {
     /// The name, which is unique within the pod.

@@ -132,7 +132,7 @@ impl Analysis<'_> {
         all.any(|(id, at)| within.contains(&at.as_secs_f64()) && predicate(specs[usize::from(id.0)].what.names()))
     }
 
-    /// The termination or fault that made replicas of a service unavailable, if any.
+    /// Reports the pod termination or fault that made replicas of service `id` unavailable, if there was one.
     fn outage(&self, id: ServiceId) -> Option<Finding> {
         let at = name(self.layout, Part::Service(id));
         let causes = self.incidents(id, &self.during);

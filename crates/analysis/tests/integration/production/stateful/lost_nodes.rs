@@ -1,10 +1,11 @@
-//! When a StatefulSet pod on a lost node is replaced. A new pod is ready 28 s after it has a node and its volume is
-//! detached.
+//! Tests when a StatefulSet pod on a lost node is replaced. A new pod becomes ready 28 s after it has a node and its
+//! volume has been detached from the old node.
 
 use super::{PARALLEL, SCENARIO, Timeline, assert_at, assert_cause, causes};
 use crate::support::incidents::run;
 
-/// The node is marked unreachable at 165 s, and its pods are evicted at 465 s.
+/// A fault that takes down pod 1's node at 120 s. The node is marked unreachable at 165 s, and its pods are evicted at
+/// 465 s.
 const LOST: &str = r#"faults=[(what: LoseNodes, target: (service: "db", pod: 1), when: At("2min"))]"#;
 const DEDICATED: [&str; 2] = ["services.db.pod.spread=[]", "nodes={}"];
 
@@ -12,7 +13,8 @@ fn action(what: &str, second: u32) -> String {
     format!(r#"actions=[(do: {what}, when: At("{second}s"))]"#)
 }
 
-/// When pod 1 is ready again, which must not depend on whether nodes are declared.
+/// Returns the second at which pod 1 is ready again. Asserts that this is about the same with and without declared node
+/// pools.
 fn recovery(overrides: &[&str]) -> Option<usize> {
     let [shared, dedicated] =
         [&[][..], &DEDICATED].map(|nodes| Timeline::new(&[nodes, overrides].concat()).ready(121, 1));
@@ -54,7 +56,7 @@ fn the_out_of_service_taint_frees_pod_and_volume_at_the_next_pod_garbage_collect
 }
 
 #[test]
-fn a_deleted_node_is_quarantined_and_keeps_its_volume_for_six_minutes() {
+fn after_node_deletion_a_pod_waits_for_garbage_collection_and_a_six_minute_volume_detach() {
     assert_at(recovery(&[LOST, &action("DeleteNodes", 310)]), 360 + 360 + 28);
     assert_at(recovery(&[LOST, "cluster.node_lifecycle.delete_after=1min"]), 280 + 360 + 28);
 }

@@ -14,7 +14,7 @@ const FAIL_503: &str = r#"endpoints: { "get": [Fail(503)] }"#;
 /// Users call a gateway, which calls an API. Each part is RON text.
 #[derive(Clone, Copy, Default)]
 struct System<'a> {
-    /// The policies of the users.
+    /// The call policies, such as retries, on the users' requests to the gateway.
     users: &'a str,
     gateway: &'a str,
     /// The policies of the gateway's call.
@@ -43,7 +43,7 @@ impl System<'_> {
         support::simulate(&self.load().unwrap_or_else(|problems| panic!("{problems}")))
     }
 
-    /// The attempts that reach a service per request of the users.
+    /// Runs the system and returns how many attempts reach `service` per user request.
     fn attempts(self, service: &str) -> f64 {
         let results = self.run();
         metric(&results, "service", service, "attempts") / metric(&results, "workload", "users", "requests")
@@ -114,7 +114,7 @@ fn overlapping_faults_keep_their_own_statuses() {
 }
 
 #[test]
-fn a_full_queue_responds_with_the_status_for_overload() {
+fn a_full_queue_rejects_with_the_services_overload_status() {
     for (statuses, is_retried) in [("()", true), ("(overload: 429)", false)] {
         let api = &format!(r#"workers: 1, queue: 0, statuses: {statuses}, endpoints: {{ "get": [Work("1s")] }}"#);
         let attempts = System { call: &retry("ServerError"), api, ..System::default() }.attempts("api");
@@ -131,14 +131,14 @@ fn retrying_by_status_works_with_hedging_and_a_retry_budget() {
 }
 
 #[test]
-fn a_breaker_counts_only_its_class_of_errors() {
+fn a_circuit_breaker_counts_only_the_errors_it_is_configured_for() {
     let call = "CircuitBreaker(window: InARow(5), counts: GatewayError)";
     let attempts = [FAIL_500, FAIL_503, DOWN].map(|api| System { call, api, ..System::default() }.attempts("api"));
     assert_eq!(attempts.map(f64::round), [1.0, 0.0, 0.0]);
 }
 
 #[test]
-fn ejection_depends_on_the_status() {
+fn backend_ejection_depends_on_the_response_status() {
     let gateway_errors = r#"outliers: (in_a_row: 0, gateway_errors: 3, share_max: "50%")"#;
     for (ejection, status, is_ejected) in [
         (gateway_errors, 503, true),
