@@ -140,8 +140,8 @@ fn miss_ratio(row: &Row, requests: &[(u64, u64)]) -> Result<(), String> {
     Err(format!("expected {low} to {high}, got {ratio:.5}"))
 }
 
-/// Belady's MIN: evicts the entry whose next use is furthest away. It is optimal but needs to know the future. Matching
-/// it shows that only the policy determines the misses.
+/// Belady's MIN: evicts the entry whose next use is furthest away. It is optimal but needs to know the future. If its
+/// miss counts match the reference, then nothing in the cache except the eviction policy affects misses.
 #[derive(Clone)]
 struct BeladyMin {
     /// For each request, the index of the next use of its key. A key that is never used again sorts last.
@@ -232,7 +232,7 @@ fn drawn(file: &str, columns: &[&str], run: fn(&Row) -> Result<(), String>) -> V
 }
 
 const SAMPLES: u32 = 40;
-/// The tolerance, in standard errors.
+/// A simulated mean may differ from its expected value by at most this many standard errors.
 const ERRORS_MAX: f64 = 3.0;
 
 /// Checks the mean of independent runs against `expected`, with a tolerance of at least `tolerance_min`. A deviation

@@ -50,8 +50,8 @@ fn without_leader(timeout_ms: (f64, f64), trial: u32) -> f64 {
     let dead = MemberId(0);
     let others = Members::first(5).without(dead);
     group.crash(dead, Loss::Process);
-    // The last message from the leader. Two followers have its whole log, and the others lack one and two entries,
-    // because log lengths differed in the paper's trials.
+    // Deliver the leader's last message before its crash. Two followers have its whole log, and the others lack one and
+    // two entries, because log lengths differed in the paper's trials.
     let delay = settings.delay.sampler(&Recordings::default());
     let mut heard: Vec<(SimDuration, MemberId)> = others.iter().map(|id| (delay.draw(&mut rng), id)).collect();
     heard.sort_unstable();

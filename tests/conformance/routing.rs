@@ -22,7 +22,8 @@ fn fleet(servers: u32, rho: f64, balancer: &str) -> Experiment {
     };
     let relaxation_time = match blind {
         Some(variability) => relaxation(rho, 1.0, 1.0) * variability + 3.0,
-        // Mitzenmacher's equations have a relaxation time below 1.3 / (1 - rho).
+        // Add about three relaxation times of Mitzenmacher's equations for load-aware balancing, each of which is below
+        // 1.3 / (1 - rho).
         None => relaxation(rho, n, 1.0) + 4.0 / (1.0 - rho),
     };
     let load = Load { rate: rho * n, rho, relaxation_time, working: rho * n };

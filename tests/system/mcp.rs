@@ -61,7 +61,7 @@ impl Assistant {
 
 impl Drop for Assistant {
     fn drop(&mut self) {
-        // The server exits when its standard input is closed.
+        // Close the server's standard input, which makes it exit.
         self.to = None;
         let _ = self.server.wait();
     }

@@ -1,6 +1,7 @@
 //! The ids by which subsystems refer to each other's objects.
 //!
-//! This module depends on no subsystem, so naming an object does not import its owner. Each owner re-exports its ids.
+//! This module depends on no subsystem, so code can use an id without importing the subsystem that owns the object.
+//! Each subsystem re-exports its own ids.
 
 use crate::place::NodeId;
 use crate::support::slots::SlotId;

@@ -111,7 +111,8 @@ pub fn single(
     is_over.then_some((metrics, finished))
 }
 
-/// Runs the replication `index` as one of the runs that `progress` has planned. `None` if it did not complete.
+/// Runs replication `index` again, and reports it to `progress` as one of its planned runs. Returns `None` if it did
+/// not complete.
 #[doc(hidden)]
 pub fn replay(
     scenario: &Scenario,
@@ -258,7 +259,8 @@ impl Setup<'_> {
         finished
     }
 
-    /// Runs the replication without its faults until `end`. `None` if it has none.
+    /// Runs the replication without its faults until `end`, as a control. Returns `None` if the scenario has no faults
+    /// to remove.
     fn control(self, end: Time) -> Option<Control> {
         let scenario = &alerting::undisturbed(self.scenario)?;
         let end = end.max(measured_from(scenario) + scenario.step()).min(Time::ZERO + scenario.duration);
@@ -303,7 +305,8 @@ fn simulate<O: EventLoop>(
     let unplaced = world.unplaced();
     let requests = world.requests();
     let (seen, telemetry) = monitor.map(|monitor| monitor.finish(end)).unzip();
-    // Without alerting rules, no incident counts as missed.
+    // Discard the monitoring results if there are no alerting rules, so that no incident is reported as missed by
+    // alerts.
     let seen = seen.filter(|seen| !seen.names.is_empty()).zip(scenario.monitoring.as_ref());
     let alerts = seen.map(|(seen, settings)| Alerting::new(seen, control, scenario, settings, end));
     let replication = Replication {
@@ -370,8 +373,8 @@ fn results(scenario: &Scenario, finished: Vec<(u32, Finished)>) -> Results {
         indices.into_iter().zip(&replications).map(|indexed| (indexed, metrics::detect_incidents(&layout, indexed.1)));
     let affected: Vec<_> = detected.filter(|(_, found)| !found.is_empty()).collect();
     let incident_replications = affected.len() as u32;
-    // Describe the replication with the most kinds of permanent harm, so that an earlier one without any does not hide
-    // it.
+    // Report the incidents of the replication with the most kinds of permanent harm, such as data loss. Reporting the
+    // first replication could hide that harm.
     let permanent = |found: &[DegradedPeriod]| {
         Harm::ALL
             .iter()

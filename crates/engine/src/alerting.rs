@@ -31,7 +31,8 @@ pub struct Alerting {
     pub control: Option<Control>,
     /// The earliest time at which a PromQL rate has a value, which is after two scrapes.
     first_rates: Time,
-    /// The longest time until a rule sees a change: a scrape, its delay and an evaluation.
+    /// The longest time until an alert rule sees a change: the scrape interval, plus the scrape's delay, plus the
+    /// evaluation interval.
     pub reaction: SimDuration,
     /// The end of the warm-up, if the rate of some workload is not constant.
     pub traffic_varies_from: Option<Time>,
@@ -116,8 +117,8 @@ impl Alerting {
         if to <= start || from >= incident.to_s.unwrap_or(f64::INFINITY) + LATE_MAX_S {
             return false;
         }
-        // An alert pending at time zero precedes every incident: only a rule that needs no series is evaluated that
-        // early.
+        // Treat an alert that is pending at time zero as older than every incident. Only a rule that reads no series
+        // can be pending that early.
         let precedes = alert.pending_since == Time::ZERO || alert.pending_since.as_secs_f64() < start;
         let is_unrelated = precedes && self.holds_from_start(alert);
         match &self.control {
@@ -143,7 +144,8 @@ impl Alerting {
     }
 }
 
-/// Whether two runs have the same incident.
+/// Whether two incidents from different runs match: they are of the same kind, affect the same object and start at
+/// about the same time.
 fn is_same(incident: &DegradedPeriod, other: &DegradedPeriod) -> bool {
     let apart = (incident.from_s.unwrap_or(0.0) - other.from_s.unwrap_or(0.0)).abs();
     incident.kind == other.kind && incident.subject == other.subject && apart <= COINCIDENCE.as_secs_f64()

@@ -10,7 +10,7 @@ use crate::origin::{DraftValue, Origin, Sourced};
 const WIDTH: usize = 120;
 const INDENT: &str = "    ";
 
-/// The comment that marks a placeholder value. The `language` crate counts these lines.
+/// The comment that marks a guessed value in the scenario file. The `language` crate counts the lines that have it.
 const GUESS: &str = " // guess";
 
 /// A RON value.
@@ -41,7 +41,8 @@ enum Presence {
     Optional,
     /// Equal to the scenario language's default, and so written only if it is a guess.
     Implied,
-    /// Never written. Records its origins in the ledger as modelled or, if there is a reason, as omitted.
+    /// The entry is never written. It only records, for the import report, that its source settings are modelled or, if
+    /// it holds a reason, omitted.
     Ledger(Option<String>),
 }
 

@@ -14,7 +14,7 @@ use crate::load_profile::LoadProfile;
 const GUESSED_RATE: f64 = 10.0;
 /// A scenario cannot be validated if the recording lacks more than this fraction of a service's spans, or of all calls.
 const MISSING_MAX: f64 = 0.25;
-/// A guessed rate is at least this fraction of the busiest workload's.
+/// A workload's guessed request rate is at least this fraction of the highest guessed rate.
 const GUESSED_SHARE_MIN: f64 = 1e-4;
 
 #[derive(Clone, Debug, Default)]
@@ -40,13 +40,13 @@ pub(crate) struct Model {
 
 #[derive(Clone, Debug)]
 pub(crate) struct Objection {
-    /// Whether the scenario contradicts the recording, as opposed to the recording being unsuitable.
+    /// True if the scenario contradicts the telemetry; false if the telemetry is merely unsuitable for validating it.
     pub(crate) is_mismatch: bool,
     /// The objection as a complete sentence.
     pub(crate) text: String,
 }
 
-/// The source of a value, which becomes the comment on its line.
+/// Whether a value was measured or guessed. This is written as a comment beside the value in the scenario file.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Mark {
     Measured(String),
@@ -89,25 +89,27 @@ pub(crate) struct Service {
     pub(crate) call_factor: Option<f64>,
 }
 
-/// The evidence on how much of a service's own time is CPU time.
+/// The evidence on how much of a service's processing time, excluding its outgoing calls, is CPU time.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) enum Cpu {
     /// A metric reports the number of cores that the service used.
     Measured { cores: f64, source: String },
-    /// Concurrency stops at the number of cores, so all own time is CPU time.
+    /// The observed concurrency levels off at the number of cores, so all processing time is taken to be CPU time.
     Saturating,
-    /// Requests overlap without slowing each other, or the service is external, so little own time is CPU time.
+    /// Requests overlap without slowing each other, or the service is external, so little of its processing time is CPU
+    /// time.
     Waiting,
-    /// No evidence. Own time is assumed to be CPU time, as long as utilisation stays moderate at the recorded load.
+    /// There is no evidence. Processing time is assumed to be CPU time, as long as utilisation stays moderate at the
+    /// recorded load.
     #[default]
     Unknown,
 }
 
-/// A mutex or semaphore around a part of a service's own time.
+/// An inferred mutex or semaphore that each request holds for part of its processing time.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Lock {
     pub(crate) holders: usize,
-    /// The fraction of a request's own time for which it holds the lock.
+    /// The fraction of a request's processing time, excluding outgoing calls, for which it holds the lock.
     pub(crate) share: f64,
     pub(crate) is_shared: bool,
     pub(crate) evidence: String,
@@ -157,7 +159,7 @@ pub(crate) enum Body {
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Flow {
     pub(crate) nodes: Vec<Node>,
-    /// The index of the node before which most of the endpoint's own time is spent.
+    /// The index in `nodes` of the step before which the endpoint spends most of its own processing time.
     pub(crate) time_position: usize,
     /// The number of traced requests from which this call sequence was inferred.
     pub(crate) requests: usize,
@@ -196,10 +198,10 @@ pub(crate) struct OwnTime {
     pub(crate) known_wait: f64,
     /// Whether `measured` is known to include no queueing.
     pub(crate) is_exact: bool,
-    /// The fitted mean, in seconds. It can be negative, to offset queueing that is included in the transit time of the
-    /// endpoint's calls.
+    /// The fitted mean processing time, in seconds. It can be negative, to offset queueing that is already counted in
+    /// the gap between the client and server spans of the endpoint's calls.
     pub(crate) mean: f64,
-    /// The fitted factor on the standard deviation.
+    /// The multiplier that calibration has fitted for the standard deviation of the measured processing time.
     pub(crate) spread: f64,
     /// The CPU time of a request, including CPU time spent while it holds a connection.
     pub(crate) cpu: f64,
@@ -277,7 +279,7 @@ pub(crate) struct Retry {
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Pool {
     pub(crate) name: String,
-    /// The number of connections per replica, if the telemetry changes it.
+    /// The number of connections per replica, or `None` if the telemetry gives no reason to change it.
     pub(crate) size: Option<(usize, Mark)>,
 }
 
@@ -325,7 +327,8 @@ impl Model {
         format!("{}/{}", self.services[endpoint.service].name, endpoint.name)
     }
 
-    /// The assumed rate of a workload without a recorded rate. Workloads with only total counts keep their proportions.
+    /// Guesses the rate of a workload whose rate was not recorded. Such workloads get rates in proportion to their
+    /// total request counts.
     pub(crate) fn guessed_rate(&self, workload: &Workload) -> f64 {
         let totals = self.workloads.iter().filter(|other| other.profile.is_none()).map(|other| other.observed.count);
         let share = workload.observed.count / totals.fold(0.0, f64::max);

@@ -196,8 +196,8 @@ impl Watch {
         &self.notifications
     }
 
-    /// How far each alerting rule and detector can be evaluated, in the order of [`Watch::names`]. After a run, this
-    /// includes the evaluations that failed.
+    /// Returns whether each alerting rule and detector can be evaluated fully, partly or not at all, in the order of
+    /// [`Watch::names`]. After a run, the statuses include the evaluations that failed.
     pub fn statuses(&self) -> Vec<Status> {
         let recordings = Recordings::new(&self.rules);
         let mut statuses = Vec::new();

@@ -72,7 +72,8 @@ impl<'a> Load<'a> {
         self.scenario.workloads.iter().map(hold).collect()
     }
 
-    /// The peak requests per second at `factor`. For a workload without a rate, it is the mean that `trial` measured.
+    /// Returns the peak request rate when the load is multiplied by `factor`. A workload without a configured rate
+    /// contributes the mean rate measured in `trial`.
     pub(crate) fn rate(&self, factor: f64, trial: &Trial) -> f64 {
         let rate = |(name, workload): &(&String, &Workload)| match &workload.rate {
             Some(profile) => factor * self.peak(profile) * workload.visit.as_ref().map_or(1.0, |visit| visit.requests),

@@ -25,7 +25,7 @@ pub(crate) enum Loss {
 }
 
 impl Loss {
-    /// All losses of the kind `survive` that are possible in `scenario`.
+    /// Lists each pod, node or zone that `scenario` could lose. `survive` selects which of the three kinds.
     pub(crate) fn all(scenario: &Scenario, survive: Option<Survive>) -> Result<Vec<Loss>, Error> {
         let mut all = Vec::new();
         match survive {

@@ -9,7 +9,8 @@ use sim_core::results::DegradedPeriod;
 
 use crate::goal::{CLEARLY, Measured};
 
-/// Caps the reported use of a passing goal's allowance (its error budget), because 1 or more would mean a miss.
+/// A goal that is met is reported as using at most this fraction of its error budget, because 1 or more would mean that
+/// it was missed.
 const PASSING_USE_MAX: f64 = 0.99;
 
 /// An incident of one run.
@@ -81,13 +82,15 @@ impl HarmGoal {
         HarmGoal { harm, within, baseline_end: SimDuration::ZERO }
     }
 
-    /// Moves the deadline past the incidents of a run without faults that meets the goal.
+    /// Extends the recovery deadline to the end of the fault-free run's last incident of this kind, so that faults are
+    /// not blamed for it. The fault-free run must meet the goal.
     pub(crate) fn excuse(&mut self, baseline: &[Incident]) {
         let ends = baseline.iter().filter(|incident| incident.harm == self.harm).filter_map(|incident| incident.to_s);
         self.baseline_end = self.baseline_end.max(SimDuration::from_millis((1e3 * ends.fold(0.0, f64::max)) as u64));
     }
 
-    /// The time by which incidents must have ended. It is a sampling time, like the edges of a check's window.
+    /// Returns the time by which incidents must have ended, rounded up to a multiple of the sampling interval like the
+    /// bounds of a check's window.
     fn deadline(&self, timing: Timing) -> Option<SimDuration> {
         let deadline = (timing.cleared + self.within?).max(self.baseline_end);
         Some(timing.step * deadline.as_nanos().div_ceil(timing.step.as_nanos()))

@@ -37,12 +37,12 @@ pub(crate) fn document(text: &str) -> Result<Node, Problem> {
     }
 }
 
-/// Reads a text that is exactly one value, which belongs inside `depth` brackets. `None` if it is malformed.
+/// Scans `text` as exactly one value that is nested `depth` brackets deep. Returns `None` if it is malformed.
 pub(crate) fn value(text: &str, depth: usize) -> Option<Node> {
     Scanner::new(text, depth).value().ok().filter(|node| node.span.end == text.len())
 }
 
-/// Whether there is nothing but blanks and comments.
+/// Whether `text` contains only whitespace and comments.
 pub(crate) fn is_blank(text: &str) -> bool {
     let mut scanner = Scanner::new(text, 0);
     scanner.blank().is_ok() && scanner.peek().is_none()
@@ -363,7 +363,7 @@ impl<'a> Scanner<'a> {
             let raw = &self.text[key.span.clone()];
             let name = match key.kind {
                 Kind::Text if raw.starts_with('"') && !raw.contains('\\') => raw[1..raw.len() - 1].to_owned(),
-                // If the string is invalid, the deserializer reports it later.
+                // Keep the raw text of an invalid string key. The deserializer reports the error later.
                 Kind::Text => ron::from_str(raw).unwrap_or_else(|_| raw.to_owned()),
                 _ => raw.strip_prefix("r#").unwrap_or(raw).to_owned(),
             };

@@ -125,7 +125,7 @@ pub enum Hits {
     Calls,
     /// Raft members of the control plane or of a component, leader first.
     Members,
-    /// Raft membership slots: those of lost members first, and the leader's last.
+    /// Membership slots of a Raft group. Slots of lost members are selected first, and the leader's slot last.
     Seats,
     /// An object named in the fault's own settings, such as a release or a component. No victims are selected.
     Named,
@@ -255,7 +255,7 @@ pub trait Settings: Build<dyn Disrupt> {
 /// A scenario object that a fault's settings refer to, and that must exist.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Named<'a> {
-    /// No object.
+    /// The fault's settings refer to no scenario object.
     Nothing,
     /// A release to start.
     Release(&'a str),
@@ -431,7 +431,7 @@ pub struct Fault {
     pub schedule: Box<dyn Recur>,
     /// The duration of each injection, or `None` for no time limit.
     pub lasts: Option<SimDuration>,
-    /// An occurrence that ends an injection early.
+    /// An event that ends an injection early when it occurs.
     pub until: Option<Awaited>,
     /// The operator, if this is an operator action.
     pub people: Option<Operator>,
@@ -468,7 +468,7 @@ pub(crate) struct Chaos {
     transits: Transits,
     /// The steady-state checks.
     steady: Table<CheckId, Watch>,
-    /// `guarded`: a failed steady-state check ends all faults. `halted`: that has happened.
+    /// Whether a failed steady-state check ends all faults. `halted` records that a check has done so.
     guarded: bool,
     halted: bool,
     /// The setting changes that operators have made and not reverted, oldest first.

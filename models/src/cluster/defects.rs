@@ -81,7 +81,8 @@ impl World {
         self.cluster.defects.push(defects)
     }
 
-    /// Resets the leak of a main container that starts, and schedules its crash.
+    /// Called when a pod's main container starts. Resets its leaked memory, and schedules a crash if its version has
+    /// that defect.
     pub(crate) fn start_defects(&mut self, cx: &mut Cx<'_, World>, pod: PodId) {
         let record = &self.cluster.pods[pod];
         let template = &self.cluster.replica_sets[record.replica_set].template;

@@ -2,8 +2,9 @@
 //!
 //! As in kube-proxy, a service without ready endpoints falls back to terminating pods that are still serving.
 //!
-//! A proxy that [holds requests](gameday_algorithms::balance::Proxy::hold) stops using a pod as soon as it is
-//! terminating. This stands for Knative's queue-proxy, which keeps a pod serving until its deregistration has spread.
+//! A proxy that [holds requests](gameday_algorithms::balance::Proxy::hold) stops using a pod as soon as the pod is
+//! terminating. This approximates Knative's queue-proxy, which keeps a pod serving until its deregistration has
+//! propagated.
 
 use gameday_algorithms::ids::{PodId, ReplicaId, ServiceId, TaskId};
 use gameday_algorithms::place::Reachability;
@@ -209,8 +210,8 @@ impl World {
         let is_full = sidecar.time_to_limit(age, self.servers[id].held()) == Some(SimDuration::ZERO);
         self.hold_in_proxy(task, cx.now + work);
         if is_full {
-            // Kill the proxy in a separate event, because the sender of this request may still be in the middle of a
-            // step.
+            // Kill the proxy in a separate event rather than now, because the caller that sent this request may still
+            // be executing one of its endpoint's steps.
             self.cluster.schedule_container(cx, pod, proxy, SimDuration::ZERO, PodEvent::Crash);
         }
     }

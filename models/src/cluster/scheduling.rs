@@ -159,14 +159,14 @@ impl World {
         if self.cluster.node(node).alive {
             self.cluster.launch(cx, pod);
         } else {
-            // The pod was bound to a node that is down, which the control plane does not know yet, so its containers
-            // cannot run.
+            // End the pod's containers, because its node is down. The pod was bound there because the control plane has
+            // not yet detected the failure.
             self.end_containers(cx, pod, None);
         }
         true
     }
 
-    /// Gives a pod its node, and provisions its volume there if it is the first pod of its ordinal.
+    /// Places a pod on `node`. For a StatefulSet pod whose ordinal has no volume yet, also provisions the volume there.
     pub(super) fn settle_on(&mut self, cx: &mut Cx<'_, World>, pod: PodId, node: NodeId) {
         self.occupy(cx, pod, node);
         self.cluster.bind_volume(pod, node);

@@ -38,7 +38,7 @@ pub(crate) struct Sidecar {
     background: Option<CgroupId>,
     serving: Vec<TaskId>,
     queue: VecDeque<(TaskId, SimDuration)>,
-    /// The requests that the current process has passed on.
+    /// The number of requests that the proxy has forwarded to the main container since it last started.
     forwarded: u64,
     effects: Vec<(InjectionId, Effect)>,
     /// The container's cumulative CPU statistics at the latest sample.
@@ -117,7 +117,7 @@ impl Sidecar {
         None
     }
 
-    /// Draws whether this startup ends in a failure.
+    /// Decides at random, from the container's failure rate, whether this startup fails.
     pub(super) fn fails_startup(&mut self) -> bool {
         self.rng.chance(self.template.failure_rate)
     }
@@ -141,7 +141,7 @@ impl Sidecar {
         self.run(cx, servers, cgroup, SidecarJob::Background, BACKGROUND_WORK);
     }
 
-    /// Ends all threads. Returns the requests that the process held.
+    /// Stops all threads of the container. Returns the requests that it was processing or had queued.
     pub(super) fn stop(&mut self, cx: &mut Cx<'_, World>, servers: &mut Servers) -> Vec<TaskId> {
         for cgroup in [self.cgroup, self.background].into_iter().flatten() {
             if servers.cpus.stop(cx.now, cgroup) {
@@ -193,7 +193,7 @@ impl Sidecar {
         self.effects.push((injection, effect));
     }
 
-    /// Removes the effects of an injection. Returns whether it had any.
+    /// Removes the effects of a fault injection from this container. Returns whether there were any.
     pub(super) fn remove_effects(&mut self, injection: InjectionId) -> bool {
         let before = self.effects.len();
         self.effects.retain(|(by, _)| *by != injection);

@@ -70,7 +70,8 @@ impl World {
         }
     }
 
-    /// Begins the grace period of all running containers of a deleted pod. The others never start.
+    /// Begins the termination grace period of a deleted pod's running containers. Containers that are still waiting to
+    /// start never do.
     fn stop_pod(&mut self, cx: &mut Cx<'_, World>, pod: PodId) {
         let ids = self.cluster.pods[pod].containers.ids();
         for container in ids.clone() {
@@ -106,7 +107,8 @@ impl World {
         }
     }
 
-    /// Sends SIGTERM, unless the container is a native sidecar that must outlast others.
+    /// Sends SIGTERM to a container. For a native sidecar, the signal is deferred while it must wait for the pod's
+    /// other containers to exit.
     pub(crate) fn term(&mut self, cx: &mut Cx<'_, World>, pod: PodId, container: u8) {
         let &Termination { on_term, grace_period, .. } = self.cluster.termination(pod, container);
         let record = &mut self.cluster.pods[pod];
@@ -156,7 +158,8 @@ impl World {
         }
     }
 
-    /// Lets draining containers exit once they are idle, and sends SIGTERM to native sidecars whose turn has come.
+    /// Lets a pod's draining containers exit once they are idle, and sends SIGTERM to native sidecars that no longer
+    /// need to wait for other containers.
     pub(crate) fn drained(&mut self, cx: &mut Cx<'_, World>, pod: PodId) {
         let Some(containers) = self.cluster.pod(pod).map(|record| &record.containers) else { return };
         if let Some(done) = containers.ids().find(|index| containers[*index].is_draining() && self.is_idle(pod, *index))
@@ -267,7 +270,7 @@ impl World {
         self.cluster.schedule_launch(cx, pod, backoff);
     }
 
-    /// Removes a pod whose containers no longer run, and frees its place.
+    /// Removes a pod whose containers no longer run, and frees its resources on its node.
     pub(crate) fn remove_pod(&mut self, cx: &mut Cx<'_, World>, pod: PodId) {
         self.cluster.unschedule_pod(cx, pod);
         self.cluster.release_containers(cx, &mut self.servers, pod);

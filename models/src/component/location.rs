@@ -25,7 +25,7 @@ pub struct Location {
 }
 
 impl Location {
-    /// Returns whether neither field is set.
+    /// Returns whether this location specifies neither a region nor a zone.
     pub fn is_default(&self) -> bool {
         *self == Location::default()
     }

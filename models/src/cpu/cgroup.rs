@@ -311,7 +311,8 @@ impl<J: Copy> Cgroup<J> {
     fn slowed_duration_of(&self, work: u128) -> SimDuration {
         match work.checked_mul(self.full_rate().into()) {
             Some(0) => SimDuration::ZERO,
-            // One more nanosecond makes up for the truncation in `advance_slowly`.
+            // Add one nanosecond so that the job is complete by then, although `advance_slowly` rounds its progress
+            // down.
             Some(all) if self.rate > 0 => duration_of(all / u128::from(self.rate)) + SimDuration::from_nanos(1),
             _ => SimDuration::MAX,
         }

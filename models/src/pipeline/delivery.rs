@@ -316,7 +316,8 @@ impl World {
         let pipeline = &mut self.pipelines.all[contender.pipeline];
         let Some(run) = pipeline.runs.get_mut(&contender.run) else { return };
         if !run.begun {
-            // If the run never started, none of its jobs runs, whatever their conditions.
+            // End a run that never started without running any job, even one whose condition would let it run after a
+            // cancellation.
             return self.end_run(cx, contender.pipeline, contender.run, Conclusion::Cancelled);
         }
         let stopped = run.run.cancel(&pipeline.graph);
@@ -406,7 +407,7 @@ impl World {
     }
 
     fn deploy(&mut self, cx: &mut Cx<'_, World>, id: PipelineId, number: u32, job: JobId, timeout: Time) {
-        // A new deployment supersedes one that is still in progress.
+        // Cancel the previous deployment if it is still in progress, because the new one supersedes it.
         let before = self.pipelines.all[id].production;
         if let Some(before) = before {
             self.end_deployment(cx, id, before, Conclusion::Cancelled);
@@ -478,8 +479,8 @@ impl World {
     ) {
         for id in self.pipelines.all.ids() {
             let Some(production) = self.pipelines.all[id].production else { continue };
-            // Ignore the phase until GitOps has applied the deployment's commit, because it belongs to an earlier
-            // deployment.
+            // Ignore this phase change if GitOps has not yet applied the current deployment's commit, because the
+            // change then belongs to an earlier deployment.
             if self.awaits_poll(production.release) {
                 continue;
             }

@@ -60,7 +60,7 @@ impl RequestClient {
         (self.number.0 & ClientNumber::RECORDED != 0).then_some((self.number.0 & !ClientNumber::RECORDED) as usize)
     }
 
-    /// A user's number in a closed workload, otherwise 0.
+    /// Returns the index of the simulated user in a closed-loop workload, or 0 for other workloads.
     #[inline]
     pub(crate) fn user(self) -> u32 {
         if self.recorded().is_none() { self.number.0 } else { 0 }
@@ -168,7 +168,7 @@ impl<T: Copy> Shares<T> {
             return last.1;
         }
         let at = rng.unit();
-        // Count instead of searching, to avoid an unpredictable branch.
+        // Find the index by counting the cumulative weights up to `at`. A search would need an unpredictable branch.
         let index = others.iter().map(|(share, _)| usize::from(at >= *share)).sum::<usize>();
         self.0[index].1
     }
@@ -204,7 +204,7 @@ impl Workload {
         Workload { stays: Some((stay, think)), ..self }
     }
 
-    /// Gives each request a key.
+    /// Sets the distribution from which each request draws its data key, such as a cache key.
     pub fn with_keys(self, keys: KeySampler) -> Workload {
         Workload { keys: Some(keys), ..self }
     }

@@ -46,7 +46,8 @@ pub(crate) struct Condition {
     pub(crate) memory: u64,
     /// While paused: the start of the pause, and the number of workers that were using the CPU.
     stopped: Option<(Time, u64)>,
-    /// The steps that fell due during the pause, each with its remaining duration.
+    /// The tasks whose current step would have finished during the process pause, each with the step's remaining
+    /// duration.
     held: Vec<(TaskId, SimDuration)>,
     /// The extra time that work in progress needs because of an earlier pause.
     owed: Vec<(TaskId, SimDuration)>,
@@ -129,7 +130,8 @@ impl Replica {
         self.condition.as_ref().is_some_and(|condition| condition.stopped.is_some())
     }
 
-    /// If the process is paused, stores `cores` as its number of busy cores for when it resumes, and returns true.
+    /// Defers a change in the number of busy cores while the process is paused: `cores` takes effect when it resumes.
+    /// Returns whether it is paused.
     pub(super) fn defer_busy_cores(&mut self, cores: u64) -> bool {
         let stopped = self.condition.as_mut().and_then(|condition| condition.stopped.as_mut());
         stopped.map(|(_, busy)| *busy = cores).is_some()

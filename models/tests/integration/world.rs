@@ -77,7 +77,7 @@ fn requests(per_second: f64, site: SiteId) -> Workload {
     )
 }
 
-/// Records the facts about requests as text.
+/// An observer that writes each request's simulation events as lines of text.
 #[derive(Default)]
 struct Transcript(String);
 
@@ -410,8 +410,8 @@ fn every_admitted_call_is_settled_exactly_once() {
             let ledgers: Vec<_> = ledgers.iter().map(|ledger| ledger.borrow()).collect();
             let pair = (outer.name(), inner.name());
             assert_eq!(ledgers[0].open, in_flight, "{pair:?}: the outermost layer holds what is in flight");
-            // Only bound the inner layers' counts: they hold no attempt of a call during its backoff, and up to three
-            // attempts of a hedged call.
+            // For the inner policy layers, check only an upper bound on the open attempts. A call has no open attempt
+            // during a retry backoff, and up to three if it is hedged.
             let most =
                 [outer, inner].into_iter().fold(in_flight, |most, policy| most * if hedges(policy) { 3 } else { 1 });
             assert!(ledgers.iter().all(|ledger| (0..=most).contains(&ledger.open)), "{pair:?}");

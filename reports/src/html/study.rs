@@ -286,7 +286,7 @@ mod tests {
     }
 
     #[test]
-    fn study_tables_show_placeholder_latency_of_failed_requests_as_not_available() {
+    fn study_tables_show_p99_as_not_available_if_over_one_percent_of_requests_failed() {
         let mut results = balancers();
         results.metrics[0].name = sim_core::metric::LATENCY_ALL_P99.to_owned();
         let failing = &mut results.points[2].estimates[0];

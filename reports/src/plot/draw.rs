@@ -181,8 +181,8 @@ impl<'a> Layout<'a> {
 
     fn paint_lines(&self, sheet: &Sheet<'_>, panel: &Panel, area: Area) {
         let plane = sheet.plane(area, &self.x_axis, &panel.axis);
-        // Divide the point budget by at most three. With more panels the chart exceeds the budget, because its lines
-        // would otherwise be too coarse.
+        // Share the chart's maximum number of points among at most three panels. A chart with more panels may exceed
+        // the maximum, because its lines would otherwise be too coarse.
         let points = self.canvas.points / self.panels.len().min(3);
         let stepped = |line: &Line| matches!(line.style, LineStyle::Steps | LineStyle::FilledSteps);
         let needs: Vec<usize> = panel.lines.iter().map(|line| need(&line.points, stepped(line))).collect();
@@ -222,7 +222,7 @@ impl<'a> Layout<'a> {
         let places = spread(&preferred, 1.45 * face.size, area.top + 0.5 * face.size, area.bottom - 0.3 * face.size);
         let swatch = area.right + LEADER;
         for ((y, x, line), place) in ends.into_iter().zip(places) {
-            // A line that ends early gets no connector, which would look like data.
+            // Connect a line to its label only if it reaches the right edge. A longer connector would look like data.
             if area.right - x <= REACH {
                 sheet.line(&[(x, y), (area.right, y), (swatch, place)], line.color, HAIRLINE);
             }

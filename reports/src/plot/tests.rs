@@ -242,7 +242,7 @@ fn fault_edges(svg: &str) -> Vec<(f64, f64, f64)> {
 #[test]
 fn fault_marker_lines_do_not_cross_panel_titles() {
     let mut results = test_results::cluster();
-    // Panel titles are on the left, so early faults could cross them.
+    // Inject faults early in the run, so that their marker lines fall on the left, where the panel titles are.
     results.tables = vec![test_results::faults(&[("Crash 1 of shop", "20", "20"), ("Drain", "70", "70")])];
     let plots = plots(&results);
     let plot = plots.iter().find(|plot| plot.name == "cluster").expect("a chart of panels");

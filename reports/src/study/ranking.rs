@@ -118,7 +118,7 @@ pub(crate) fn infeasible(results: &StudyResults, winner: &Winner) -> Option<Stri
     (missed > 0).then(|| format!("{missed} of {all} configurations {verb} a constraint"))
 }
 
-/// The comparison with the runner-up.
+/// Returns the winner's comparison with the configuration whose result is closest to its own.
 fn nearest(winner: &Winner) -> Option<&Comparison> {
     winner.comparisons.iter().min_by(|a, b| a.difference.abs().total_cmp(&b.difference.abs()))
 }

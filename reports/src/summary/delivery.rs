@@ -12,7 +12,7 @@ use crate::{cluster, format};
 
 /// One day in seconds.
 const DAY: f64 = 86_400.0;
-/// The most releases that are described individually.
+/// The summary describes at most this many releases individually.
 const RELEASES_MAX: usize = 8;
 /// The maximum number of incidents listed for one release.
 const INCIDENTS_MAX: usize = 4;

@@ -106,7 +106,8 @@ fn warn_of_recordings(folder: &Path, arguments: &[PathBuf], console: &Console) {
     }
 }
 
-/// Reads a file once, since it may be a pipe. Telemetry is streamed, because logs can be larger than memory.
+/// Reads a configuration file, or streams a telemetry file into `recordings`, because logs can be larger than memory.
+/// The file is read only once, since it may be a pipe.
 fn file(path: &Path, recordings: &mut Recordings, is_quiet: bool) -> anyhow::Result<Option<File>> {
     let is_standard_input = path == Path::new("-");
     let name = if is_standard_input { "standard input".into() } else { path.to_string_lossy() };

@@ -54,7 +54,8 @@ impl Edit<'_> {
         self.here()
     }
 
-    /// Adds a fault on the service. `target` narrows the selection, and `rest` has further fields.
+    /// Adds the fault `what` on the service. `target` is extra RON text for the fault's target, and `rest` is RON text
+    /// with further fields of the fault.
     fn inject(&mut self, what: &str, target: &str, rest: &str) -> Places {
         let name = self.service().name;
         let at = self.at_s;
@@ -80,7 +81,7 @@ impl Edit<'_> {
         self.here()
     }
 
-    /// A factor on the service's CPU time that saturates it or makes its callers time out.
+    /// Draws a multiplier for the service's CPU time that is large enough to saturate it or make its callers time out.
     fn slowdown(&mut self) -> f64 {
         let margin = between(self.rng, 1.3, 2.5);
         let service = self.service();

@@ -7,7 +7,7 @@ use super::{load, path, run};
 use crate::support::scratch::Scratch;
 use crate::support::simulate;
 
-/// `idle` gets no requests, and `api` does not call `other`.
+/// The baseline scenario. Its service `idle` gets no requests, and `api` does not call the service `other`.
 const SHOP: &str = r#"Scenario(
     name: "Shop", duration: "2min", warm_up: "20s", replications: 3,
     services: {
@@ -109,7 +109,7 @@ fn comparing_results_folders_fails_on_a_regressed_check() {
 }
 
 #[test]
-fn new_harm_and_more_harm_are_regressions() {
+fn compare_reports_new_or_increased_harm_as_a_regression() {
     let scratch = pull_request("harm", &[(CHECK, "")]);
     let outage = |lasts| {
         format!(r#"faults=[(what: Errors("100%"), target: (service: "other"), when: At("1min"), lasts: "{lasts}")]"#)
@@ -148,7 +148,7 @@ fn harm_metrics_missing_from_older_results_are_not_treated_as_zero() {
         let (_, output) = scratch.code_and_output(&["compare", &recorded, &file]);
         assert!(unwrapped(&output).contains("run have no harm metrics"), "format {format}: {output}");
 
-        // In a snapshot, the harm metrics are additions rather than differences.
+        // An older snapshot has no harm metrics, so the comparison must list them as added rather than as changed.
         let golden = std::fs::read_to_string(format!("{folder}/snapshots/shop.snap")).unwrap();
         let possible = gameday_analysis::known_metrics(&loaded.scenario);
         let now = reports::snapshot::file_text(&simulate(&loaded), &possible);
@@ -223,7 +223,7 @@ fn a_fault_that_hit_nothing_is_reported_in_every_output() {
 }
 
 #[test]
-fn passing_checks_do_not_hide_an_incident() {
+fn an_incident_is_reported_even_if_all_checks_pass() {
     let results = run("outage", &[r#"expect=[(metric: "users.latency.p50", below: "1s")]"#]);
     let title = reports::terminal::summary(&results, 120, true);
     assert!(
@@ -267,7 +267,7 @@ fn harm_to_one_queue_does_not_hide_new_harm_to_another() {
 }
 
 #[test]
-fn a_folder_without_its_replications_is_simulated_again() {
+fn a_results_folder_without_stored_replications_is_simulated_again() {
     let scratch = pull_request("no-cells", &[("Work(\"5ms\")", "Work(\"15ms\")")]);
     scratch.expect(0, "run base.ron --out base");
     std::fs::remove_dir_all(scratch.0.join("base/cells")).unwrap();

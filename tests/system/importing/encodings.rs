@@ -1,4 +1,4 @@
-//! Encodings and CSV dialects.
+//! Tests that input files are read correctly in different text encodings and CSV dialects.
 
 use std::fs;
 
@@ -15,7 +15,8 @@ fn utf16(text: &str, bytes: fn(u16) -> [u8; 2]) -> Vec<u8> {
     format!("\u{feff}{text}").encode_utf16().flat_map(bytes).collect()
 }
 
-/// The number of requests and the digest of a replay of `csv`, or the error.
+/// Simulates the traffic recorded in `csv`. Returns the number of requests and the run's digest, or the error from
+/// loading it.
 fn replay(scratch: &Scratch, csv: impl AsRef<[u8]>) -> Result<(u64, String), String> {
     fs::write(scratch.0.join("traffic.csv"), csv).unwrap();
     let loaded = gameday_analysis::load(scratch.0.join("replay.ron").to_str().unwrap(), &[])

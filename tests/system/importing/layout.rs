@@ -1,4 +1,4 @@
-//! Repositories, Helm charts, Kustomize overlays and the command's output.
+//! Tests how `gameday import` reads repositories, Helm charts and Kustomize overlays, and what it prints.
 
 mod command;
 mod discovery;

@@ -55,7 +55,8 @@ struct Path {
 
 impl Path {
     fn new(latency: &Distribution, settings: &NetworkSettings, recordings: &Recordings) -> Path {
-        // The mean only serves as a round-trip estimate, so an infinite mean is capped.
+        // Replace an infinite mean latency with the maximum duration. That is safe because the mean is used only as a
+        // round-trip estimate.
         let mean = latency.mean(recordings).map_or(SimDuration::MAX, SimDuration::from_secs_f64);
         let fixed = match latency {
             Distribution::Constant(span) if settings.loss == Ratio::ZERO => {

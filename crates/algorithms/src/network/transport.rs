@@ -13,7 +13,7 @@ const RTO_MIN: SimDuration = SimDuration::from_millis(200);
 const RTO_MAX: SimDuration = SimDuration::from_secs(120);
 const RETRANSMISSIONS: u32 = 15;
 
-/// The pause before the first retransmission on a path of that round-trip time.
+/// Returns TCP's initial retransmission timeout (RTO) for the given round-trip time.
 fn initial_rto(round_trip: SimDuration) -> SimDuration {
     (round_trip + RTO_MIN).min(RTO_MAX)
 }
@@ -80,7 +80,8 @@ mod tests {
 
     #[test]
     fn the_mean_delay_matches_exponential_backoff() {
-        // k losses in a row have probability p^k (1 - p) and cost (2^k - 1) pauses.
+        // With loss probability p, exactly k consecutive losses have probability p^k (1 - p) and delay the message by
+        // (2^k - 1) initial retransmission timeouts.
         let loss = 0.1_f64;
         let pause = 0.3;
         let expected: f64 = (1..8)

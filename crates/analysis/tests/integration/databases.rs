@@ -108,7 +108,8 @@ fn writes_sent_to_replicas_survive_the_loss_of_the_leader() {
         r#"faults: [(what: LoseNodes, target: (region: "here", service: "data"), when: At("1min"), lasts: "1min")]"#;
     let lost = |settings: &str| of_rows(&run("3min", settings, FAR, writers, faults), "lost");
     assert_eq!(lost("replication: Leader()"), 0.0);
-    // On average, the writes of half of a 100 ms interval are lost.
+    // With `commit: Off`, the leader flushes a write up to 200 ms after acknowledging it, so at most 20 writes are lost
+    // at 100 per second.
     let lost = lost("replication: Leader(commit: Off)");
     assert!((0.0..=20.0).contains(&lost), "{lost}");
 }

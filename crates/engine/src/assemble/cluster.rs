@@ -29,7 +29,8 @@ impl Assembly<'_> {
                 ControlPlane::Instant => cluster::ControlPlane::After(SimDuration::ZERO),
                 ControlPlane::Delay(delay) => cluster::ControlPlane::After(*delay),
                 ControlPlane::Raft(group) => {
-                    // The control plane commits so few entries that checking Raft's guarantees costs almost nothing.
+                    // Always check Raft's safety guarantees for the control plane. It commits so few entries that this
+                    // costs almost nothing.
                     let settings = ConsensusGroupSettings { checked: true, ..self.consensus_group(group, distances) };
                     cluster::ControlPlane::Agreed(Box::new(settings))
                 }

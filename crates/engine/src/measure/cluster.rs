@@ -215,7 +215,7 @@ impl ClusterMeter {
         &mut self.replica_sets[index]
     }
 
-    /// Records a fact. `measured` is true after the warm-up. Logs also cover the warm-up.
+    /// Records a simulation event. `measured` is false during the warm-up, whose events are still added to the logs.
     pub(crate) fn fact(&mut self, now: Time, fact: &Fact, measured: bool) {
         match *fact {
             Fact::Commanded { .. } => self.commands += 1,

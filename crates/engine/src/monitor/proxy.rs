@@ -17,17 +17,18 @@ use sim_core::SimDuration;
 
 #[derive(Clone)]
 pub(super) struct Proxy {
-    /// The calls that the current process of each replica has responded to, in the order of their keys.
+    /// For each replica, the latency counters of the calls that its current process has responded to, sorted by key.
     answered: Vec<Vec<(MeterKey, LatencyCounts)>>,
     /// The calls that no process responded to. This meter's histogram bounds also apply to `answered`.
     pub(super) unanswered: RequestMeter,
-    /// The calls that have been sent to a pod, by slot, with the replica that has started them.
+    /// The calls that have been sent to a pod, indexed by `CallId::index`. Each has the replica that started processing
+    /// it, if any.
     calls: Vec<Option<(CallId, Option<ReplicaId>)>>,
-    /// By service: its running processes, and the pods of each of its replica sets.
+    /// For each service, the number of running processes and the number of pods in each of its replica sets.
     services: Vec<(u64, BTreeMap<ReplicaSetId, u32>)>,
     /// The service of each replica set.
     owners: Vec<ServiceId>,
-    /// Whether each fault is an expired certificate, and how many of those are active.
+    /// For each fault, whether it expires a certificate. `expired` counts the active faults of that kind.
     certificates: Vec<bool>,
     expired: usize,
 }
@@ -76,7 +77,8 @@ impl Proxy {
         self.certificates.get(usize::from(fault.0)).is_some_and(|is| *is)
     }
 
-    /// Records a fact. If it ends a call that the proxy has seen, returns the call's service, outcome and latency.
+    /// Records a simulation event. If the event ends a call that the proxy has seen, returns the call's service,
+    /// outcome and latency.
     pub(super) fn fact(&mut self, fact: &Fact) -> Option<(ServiceId, Outcome, SimDuration)> {
         match *fact {
             Fact::Sent { call, .. } => {

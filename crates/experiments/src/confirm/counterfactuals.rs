@@ -16,7 +16,7 @@ use super::RUNS_MAX;
 use super::events::{self, Removable, Timings};
 use crate::study::Progress;
 
-/// A counterfactual run.
+/// A counterfactual run: a replay of the scenario with some events, such as faults, removed.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Counterfactual {
     /// The indices of the removed events, in ascending order.
@@ -33,7 +33,7 @@ impl Counterfactual {
     }
 }
 
-/// The counterfactual runs of one replication. Each is simulated once, and serves all incidents.
+/// The counterfactual runs of one replication. Each is simulated once, and its result is reused for all incidents.
 pub(super) struct Counterfactuals<'a> {
     scenario: &'a Scenario,
     inputs: &'a Inputs,
@@ -63,7 +63,7 @@ impl<'a> Counterfactuals<'a> {
         Counterfactuals { scenario, inputs, replication, events, timings, incidents, original, done, progress, stop }
     }
 
-    /// Simulates those of `wanted` that have not run yet, in order, as far as the budget allows.
+    /// Simulates the counterfactuals in `wanted` that have not run yet, in order, up to a total of `RUNS_MAX` runs.
     pub(super) fn run(&mut self, wanted: &[Counterfactual]) {
         let mut new: Vec<&Counterfactual> = Vec::new();
         for trial in wanted {

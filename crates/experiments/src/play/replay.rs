@@ -1,4 +1,5 @@
-//! Seeks to any time in the first replication of a branch.
+//! Seeks to any simulated time in an interactive session. It replays the first replication of a branch, which is one
+//! edited version of the scenario.
 //!
 //! Seeking forward simulates as `gameday run` does. Seeking back restarts from the last checkpoint before the target
 //! time. Checkpoints cannot be reused after an edit, because a world's faults are fixed when it is built.
@@ -22,8 +23,8 @@ use super::Branch;
 
 /// The minimum and maximum number of checkpoints per run, in addition to the one at time zero.
 const CHECKPOINTS: (usize, usize) = (4, 16);
-/// Limits the number of checkpoints times the number of services, unless that allows too few checkpoints. Each cloned
-/// service takes about 100 kB.
+/// The maximum number of service copies over all checkpoints, each of which takes about 100 kB. The minimum number of
+/// checkpoints takes precedence.
 const CLONED_SERVICES: usize = 4_000;
 /// A world with more calls or events than this is not checkpointed: 16 copies of an overload would exhaust memory.
 const CLONED_MAX: usize = 100_000;
@@ -51,7 +52,7 @@ impl Replay {
     pub(super) fn new(branch: usize, Loaded { scenario, inputs, .. }: &Loaded) -> Replay {
         let seed = Seed::new(scenario.seed).replication(0);
         let layout = Layout::of(scenario);
-        // An interactive session also shows the warm-up.
+        // Measure with a warm-up of zero, because an interactive session shows the warm-up period too.
         let measure = Measure::new(&Layout::of(&Scenario { warm_up: SimDuration::ZERO, ..scenario.clone() }));
         let live_metrics = LiveMetrics::new(&layout, &measure);
         let observers = (measure, monitor(&layout, inputs, seed), live_metrics);
@@ -103,7 +104,7 @@ impl Replay {
         LiveMetrics::run(&mut self.sim, to, stop, &|_| stop.store(should_yield(), Ordering::Relaxed))
     }
 
-    /// Adds a sample for each step that has newly ended.
+    /// Appends a chart sample for each sampling interval that has ended and is not yet in `samples`.
     fn follow_steps(&mut self, scenario: &Scenario, samples: &mut Vec<Sample>) {
         let (world, (measure, _, live_metrics)) = self.sim.look();
         live_metrics.update_thresholds(scenario, measure);

@@ -1,4 +1,4 @@
-//! The scenarios of a study's points.
+//! Holds the scenario for each point (parameter combination) of a study.
 //!
 //! A point is a [`Template`] and a list of overrides. The first few stay in memory, and the others are built again
 //! when they are needed, so a large study takes little more memory than one of its runs.
@@ -110,22 +110,22 @@ impl Configurations {
         self.points.push(Configuration { origin: None, kept: Some(Box::new(loaded)) });
     }
 
-    /// Removes a point. The later ones move up.
+    /// Removes the configuration at index `point`. The indices of later configurations decrease by one.
     pub fn remove(&mut self, point: usize) {
         self.points.remove(point);
     }
 
-    /// The number of points.
+    /// The number of configurations in the study.
     pub fn len(&self) -> usize {
         self.points.len()
     }
 
-    /// Whether there are no points.
+    /// Whether the study has no configurations.
     pub fn is_empty(&self) -> bool {
         self.points.is_empty()
     }
 
-    /// The scenario of a point.
+    /// Returns the scenario of the configuration at index `point`, and rebuilds it if it is not in memory.
     ///
     /// # Panics
     ///
@@ -140,12 +140,12 @@ impl Configurations {
         })
     }
 
-    /// The scenario of each point, one at a time.
+    /// Iterates over the scenarios of all configurations, loading one at a time.
     pub fn iter(&self) -> impl Iterator<Item = Cow<'_, Loaded>> {
         (0..self.len()).map(|point| self.get(point))
     }
 
-    /// The template that a point was derived from.
+    /// The template from which the configuration at index `point` was built, if it has one.
     pub(super) fn template(&self, point: usize) -> Option<&Arc<Template>> {
         self.points[point].origin.as_ref().map(|(template, _)| template)
     }

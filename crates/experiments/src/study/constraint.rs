@@ -1,4 +1,4 @@
-//! Constraints between the factors of a point, such as `replicas <= 3 * workers`.
+//! Constraints on the parameter values (factors) that a study may combine, such as `replicas <= 3 * workers`.
 //!
 //! A constraint has exactly one comparison. Names refer to factors, quantities include their units, and `+ - * /` must
 //! be surrounded by spaces. Strategies can be compared with `==` and `!=`.
@@ -150,7 +150,7 @@ impl Term {
         }
         match find(factors, word) {
             Ok(index) => Ok(Term::Factor(index)),
-            // Otherwise the word must be a value of some factor, such as the name of a strategy.
+            // The word is not a factor's name, so look it up among the factors' values, such as strategy names.
             Err(unknown) => {
                 let settings = factors.iter().filter_map(Factor::grid).flatten();
                 settings

@@ -1,4 +1,5 @@
-//! Resolves the metric names in a request: those to report, the goal, the limits and those that must be precise.
+//! Resolves the metric names in a study's settings: the metrics to report, to optimise, to constrain and to estimate
+//! with a required precision.
 
 use gameday_analysis::metrics::Catalogue;
 use language::text::{Code, Diagnostics};

@@ -26,7 +26,7 @@ pub struct Search {
     pub finalists: usize,
     /// The probability with which the best finalist is selected.
     pub probability: f64,
-    /// A relative difference below this does not matter.
+    /// Finalists whose goal metrics differ by less than this fraction are treated as equally good.
     pub indifference: f64,
     /// The maximum number of replications per finalist.
     pub cap: u32,
@@ -49,9 +49,10 @@ const BATCH: u32 = 4;
 pub struct Tuned {
     /// All candidates, each with the replications it got.
     pub results: StudyResults,
-    /// The best point that meets the limits, or `None` if no finalist meets them.
+    /// The index of the best configuration that meets the limits, or `None` if no finalist meets them.
     pub best: Option<usize>,
-    /// The finalists that were statistically indistinguishable from the best when the cap was reached.
+    /// The finalists that were still statistically indistinguishable from the best after the maximum number of
+    /// replications.
     pub rivals: Vec<usize>,
     /// Candidates and replications in each round of halving.
     pub rounds: Vec<(usize, u32)>,
@@ -106,8 +107,8 @@ pub fn tune_on(work: &Work<'_>, configurations: &Configurations, search: &Search
     candidates.order_by(Ord::cmp);
     let selected = if candidates.is_empty() { Some((None, Vec::new())) } else { race.select(&candidates, search)? };
     let Some((best, mut rivals)) = selected else { return Ok(None) };
-    // Drop rivals that are significantly worse. The selection may not have, because its indifference zone is relative
-    // to the best value and vanishes near zero.
+    // Drop the remaining finalists that are significantly worse than the best. The selection procedure may have kept
+    // them, because its tolerance is relative to the best value and vanishes near zero.
     let level = 1.0 - (1.0 - search.probability) / rivals.len().max(1) as f64;
     rivals.retain(|rival| best.is_some_and(|best| !race.is_clearly_better(best, *rival, level)));
     let runs = race.samples.iter().map(|samples| samples.len() as u64).sum();
@@ -160,11 +161,13 @@ impl Race<'_> {
         let scores = self.scores(point);
         let score = scores.iter().sum::<f64>() / scores.len() as f64;
         let violation = self.violation(point);
-        // Map scores to (-1, 1), so that any violation ranks worse.
+        // Map scores to (-1, 1) and violations to values above 1, so that a candidate that exceeds a limit ranks behind
+        // all that do not.
         if violation > 0.0 { 1.0 + violation } else { -score / (1.0 + score.abs()) }
     }
 
-    /// Selects the best of `candidates` with the requested probability. Also returns the rivals that remain at the cap.
+    /// Selects the best of `candidates` with the requested probability. Also returns the other candidates that were not
+    /// eliminated within the maximum number of replications.
     pub(super) fn select(
         &mut self,
         candidates: &[usize],

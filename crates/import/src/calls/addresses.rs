@@ -89,7 +89,7 @@ pub(super) fn find<'a>(key: &'a str, text: &'a str) -> Vec<Address<'a>> {
 /// The length of the `user:password@` at the start of `text`; 0 if there is none.
 fn credentials(text: &str, ends_at_separator: bool) -> usize {
     let is_end = |letter: char| letter.is_whitespace() || (ends_at_separator && matches!(letter, ',' | ';'));
-    // Passwords are short, and the bound keeps the search linear in a long line.
+    // Search at most 512 characters, which is enough for a password and keeps the parsing of a long line linear.
     let word =
         text.char_indices().take(512).take_while(|(at, letter)| !is_end(*letter) && !text[*at..].starts_with("://"));
     word.filter(|(_, letter)| *letter == '@').last().map_or(0, |(at, _)| at + 1)
@@ -99,7 +99,7 @@ fn digits(text: &str) -> &str {
     &text[..text.find(|letter: char| !letter.is_ascii_digit()).unwrap_or(text.len())]
 }
 
-/// The port at the start of `after`, which follows a name.
+/// Parses a `:port` at the start of `after`, the text that follows a host name.
 fn port(after: &str) -> Option<u16> {
     let rest = after.strip_prefix(':')?;
     let number = digits(rest);
@@ -143,7 +143,8 @@ pub(super) fn in_code(line: &str, is_settings: bool) -> Vec<Address<'_>> {
         let names = part.split(|letter: char| !letter.is_ascii_alphanumeric() && letter != '_');
         key = match names.rev().find(|name| Name::new(name).is_address()) {
             _ if part.contains("@FeignClient") => "host",
-            // A host key applies only until the next named argument.
+            // Forget a key such as `REDIS_HOST` at the next named argument, so that later strings are not taken for its
+            // value.
             None if !is_string && part.contains(',') && part.contains(['=', ':']) => "",
             name => name.unwrap_or(key),
         };

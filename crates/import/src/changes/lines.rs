@@ -57,7 +57,8 @@ fn split(old: &[&str], new: &[&str], from: Range<usize>, to: Range<usize>) -> Ve
         let name = |lines: &[&str], at: usize| words(lines[at]).0.to_owned();
         let has_old = next_old < from.end;
         let has_new = next_new < to.end;
-        // Pair lines that have the same setting. Otherwise, advance the side that has more lines left.
+        // Pair an old and a new line if they name the same setting, or if both versions have equally many lines left.
+        // Otherwise, advance in the version that has more lines left.
         let left_old = from.end - next_old;
         let left_new = to.end - next_new;
         let is_pair = has_old && has_new && (left_old == left_new || name(old, next_old) == name(new, next_new));
@@ -97,7 +98,7 @@ mod tests {
     use super::words;
 
     #[test]
-    fn only_directives_and_the_names_of_variables_are_shown() {
+    fn line_diffs_show_only_directives_and_variable_names() {
         let lines = ["  keepalive 16;", "DB_PASS=42", "abcdSECRET==", "SECRET=\"", "user:password"];
         assert_eq!(lines.map(words), [("keepalive", "16"), ("DB_PASS", ""), ("", ""), ("", ""), ("", "")]);
     }

@@ -35,7 +35,7 @@ pub(crate) fn is_top_level(key: &str) -> bool {
     KEYS.contains(&key) || key.starts_with("x-")
 }
 
-/// Whether a document is a Compose file. An override need not have services.
+/// Whether a YAML document is a Compose file. A Compose override file counts even if it defines no services.
 pub(crate) fn is_document(document: &Node) -> bool {
     let is_valid = |(key, value): &(String, Node)| is_top_level(key) && (key != "services" || value.is_null());
     matches!(document.key("services").value, Value::Map(_))

@@ -8,7 +8,8 @@ use crate::origin::Location;
 use crate::system::System;
 use crate::yaml::Node;
 
-/// The networks of each service, with the position of their list. A service with the host's network has no entry.
+/// The networks of each Compose service, and where its file lists them. A service that uses the host's network has no
+/// entry.
 #[derive(Default)]
 pub(crate) struct Networks(BTreeMap<String, (BTreeSet<String>, Location)>);
 
@@ -41,8 +42,8 @@ impl Networks {
 
     /// Reports each call in `system` between services that share no network.
     ///
-    /// A call that is guessed from the startup order, from source code or from an address that another service can
-    /// use may not be made at all. Its report is minor.
+    /// The problem is reported as minor if the call may never be made: that is, if it was guessed from the startup
+    /// order, from source code, or from a shared address setting that another service can use.
     pub(crate) fn check(&self, system: &mut System) {
         let addresses = system.used_addresses.iter().filter(|address| !address.is_guess);
         let (blocked, open): (Vec<_>, Vec<_>) =

@@ -139,7 +139,7 @@ fn arguments(node: &Node, private: &mut PrivateHosts<'_>) -> Result<Vec<Sourced<
     Ok(words)
 }
 
-/// The other host names of a service.
+/// Collects a Compose service's additional host names: its `container_name`, `hostname` and network aliases.
 pub(super) fn aliases(node: &Node) -> Result<Vec<String>, ParseError> {
     let mut names = vec![node.key("container_name"), node.key("hostname")];
     for (_, network) in node.key("networks").entries()? {

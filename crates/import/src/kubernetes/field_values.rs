@@ -14,7 +14,8 @@ pub(super) const KUBERNETES: &str = "Kubernetes";
 pub(super) type Given<T> = Result<Option<Sourced<T>>, ParseError>;
 
 pub(super) trait OrDefault<T> {
-    /// The setting, or else the default of `product`.
+    /// Returns the setting if it is present, and otherwise `value`, marked as the default of `product` (such as
+    /// Kubernetes).
     fn or_default_of(self, product: &'static str, value: T) -> Sourced<T>;
 }
 
@@ -98,7 +99,7 @@ pub(super) fn only(node: &Node, default: &str, reason: &str) {
     }
 }
 
-/// Reports a field for `reason`, unless it is missing or empty.
+/// Reports a field as not modelled, giving `reason`, unless it is missing or empty.
 pub(super) fn unmodelled(node: &Node, reason: &str) {
     only(node, "", reason);
 }

@@ -6,7 +6,7 @@ use crate::calls::Known;
 use crate::system::{Port, Service};
 use crate::yaml::ParseError;
 
-/// A note names at most this many workloads.
+/// An import note about a Service lists at most this many workload names.
 const NAMES_MAX: usize = 10;
 
 pub(super) fn service(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(), ParseError> {

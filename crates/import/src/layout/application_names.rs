@@ -8,10 +8,11 @@ use super::paths::{file_name, real};
 use crate::applications::{role_of_image, role_of_name};
 use crate::system::Role;
 
-/// Words in the name of a workload or chart that supports an application, besides those of the recognised products.
+/// Words that mark a workload or chart as a supporting tool rather than an application. Well-known products are
+/// recognised separately.
 const TOOLS: &str = "monitoring observability logging prometheus grafana loki jaeger otel opentelemetry exporter \
     operator crds ingress provisioner keycloak localstack wiremock toxiproxy devcontainer";
-/// Words that do not tell one application from another.
+/// Generic words that are ignored when application names are compared.
 const COMMON: &str = "a an and the of for with on in app apps application service services server microservices \
     deployment deploy statefulset daemonset docker compose helm chart charts k8s kubernetes demo sample example latest \
     io com ghcr library templates yaml yml tgz";

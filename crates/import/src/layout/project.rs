@@ -124,7 +124,7 @@ impl Project {
         }
     }
 
-    /// Adds the parts of `other`.
+    /// Merges the files, charts, kustomizations and workloads of `other` into this project.
     pub(super) fn absorb(&mut self, other: &Project) {
         self.parts.extend(other.parts.iter().cloned());
         self.workloads += other.workloads;
@@ -134,7 +134,7 @@ impl Project {
         }
     }
 
-    /// The path of the first part, which locates the project.
+    /// The project's location: the path of its first file, chart or kustomization.
     pub(super) fn path(&self) -> &Path {
         self.parts.first().map_or(Path::new("."), Part::path)
     }
@@ -186,7 +186,7 @@ impl Definitions {
         })
     }
 
-    /// Whether this has every workload of `other`.
+    /// Whether `self` defines every workload that `other` defines.
     pub(super) fn has_workloads_of(&self, other: &Definitions) -> bool {
         other.0.keys().filter(|name| name.starts_with("workload/")).all(|name| self.0.contains_key(name))
     }

@@ -38,7 +38,8 @@ pub(super) fn is_specification(document: &Node) -> bool {
         || (version.starts_with("openslo/") && kind == Some("SLO"))
 }
 
-/// Reads a specification. An SLO whose generated rules are among the inputs, `parsed`, is not generated again.
+/// Reads a Sloth or OpenSLO document and generates its rules. It skips an SLO whose rules are already in the input
+/// files, `parsed`.
 pub(super) fn read(document: &Node, parsed: &[(&File, Vec<Node>)], system: &mut System) -> Result<(), ParseError> {
     ["version", "apiVersion", "kind", "metadata"].into_iter().for_each(|key| document.key(key).accept());
     let specification = if document.key("spec").is_null() { document } else { document.key("spec") };

@@ -13,7 +13,7 @@ const LENGTH_SECONDS: f64 = 60.0;
 const DURATION_SECONDS: (f64, f64) = (600.0, 86_400.0);
 
 impl System {
-    /// The fields `duration` and `faults`.
+    /// Schedules the chaos experiments one after another, and returns the scenario's `duration` and `faults` fields.
     pub(super) fn timeline(&self) -> (Entry, Entry) {
         let mut start = PAUSE_SECONDS;
         let mut faults = Vec::new();

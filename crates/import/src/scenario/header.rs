@@ -5,7 +5,8 @@ use crate::ledger::Omission;
 use crate::ron::{Entry, element, field, list, text};
 use crate::system::System;
 
-/// The maximum number of items per list. A scenario file has a size limit, and `--format json` lists all items.
+/// The maximum number of items in each list of import notes in the scenario file, whose size is limited. `--format
+/// json` lists all items.
 const ITEMS_MAX: usize = 200;
 const FILES_MAX: usize = 10;
 

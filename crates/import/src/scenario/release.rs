@@ -1,4 +1,4 @@
-//! Writes a workload's deployment strategy as a `rollout`. Values equal to the scenario's defaults are implied.
+//! Writes a workload's deployment strategy as the scenario's `rollout` field, omitting values that equal the defaults.
 
 use super::span;
 use super::values::{amount, given, percent};

@@ -30,7 +30,7 @@ pub struct StoreSummary {
     pub name: String,
     /// The product, such as `PostgreSQL`.
     pub engine: &'static str,
-    /// Whether the store is known only from its address.
+    /// Whether the store is external: the imported files give its address but do not define it.
     pub is_external: bool,
 }
 
@@ -111,8 +111,8 @@ pub(super) fn collect(system: &System, draft: &Draft) -> Contents {
         found
     };
     let external = system.external_stores.values().map(|store| (store.name.as_str(), &store.application)).collect();
-    // Take the certainty of a store call from the inferred usage, because the written query steps are always marked as
-    // guesses.
+    // Use `store_uses` to decide whether a call to a data store is a guess. The scenario's query steps cannot show
+    // this, because they are always marked as guesses.
     let uses = system.store_uses.iter().filter(|usage| !usage.origin.is_guess());
     let certain: BTreeSet<(&str, &str)> = uses.map(|usage| (usage.caller.as_str(), usage.store.as_str())).collect();
     let mut contents = Contents::default();

@@ -5,7 +5,7 @@ use crate::origin::Origin;
 /// Generic words in a variable's name, which are ignored when working out which dependency it configures.
 const FILLERS: &str = "ADDR ADDRESS API BASE CALL CLIENT COMMAND CONNECTIONSTRING DEFAULT DSN ENDPOINT GRPC HOST \
     HOSTNAME HTTP QUERY READ REQUEST RESPONSE RPC SERVICE SOCKET STATEMENT SVC URI URL";
-/// Last words of the variables that hold an address.
+/// An environment variable whose name ends with one of these words holds an address.
 const ADDRESSES: &str = "ADDR ADDRESS DSN ENDPOINT HOST HOSTNAME URI URL";
 
 /// The client option that an environment variable sets.

@@ -50,7 +50,8 @@ pub(crate) struct Member {
     pub(crate) egress: Vec<String>,
     /// Probe details, keyed by probe kind.
     pub(crate) probes: BTreeMap<&'static str, ProbeDetails>,
-    /// The origins of `role`, `pre_stop`, `requests.cpu`, `readiness.period` and so on.
+    /// Where each setting came from in the imported files, keyed by names such as `role`, `pre_stop`, `requests.cpu`
+    /// and `readiness.period`.
     pub(crate) origins: Origins,
 }
 
@@ -102,7 +103,7 @@ impl Workload {
         self.members.iter().find(|member| member.role == ContainerRole::Main)
     }
 
-    /// The origins of the settings of the workload's main container.
+    /// Returns where each setting of the workload's main container came from in the imported files.
     pub(crate) fn main_origins(&self) -> &Origins {
         self.main_member().map_or(&self.origins, |main| &main.origins)
     }

@@ -2,7 +2,7 @@
 
 use crate::origin::Origin;
 
-/// An experiment, with one injection for each workload and each step.
+/// An imported chaos experiment. It has one fault injection per targeted workload and per step of the experiment.
 #[derive(Clone, Debug)]
 pub(crate) struct Experiment {
     pub(crate) name: String,
@@ -26,7 +26,7 @@ pub(crate) struct Injection {
     pub(crate) lasts_seconds: Option<f64>,
 }
 
-/// The pods of a workload, or a number or a percentage of them.
+/// The pods that a fault targets: all pods of a workload, or a number or percentage of them.
 #[derive(Clone, Debug)]
 pub(crate) struct Selection {
     pub(crate) workload: String,

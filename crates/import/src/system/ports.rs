@@ -79,7 +79,7 @@ pub(crate) fn is_side_port(name: &str) -> bool {
     SIDE_PORTS.iter().any(|part| name.contains(part))
 }
 
-/// The positions of the ports that are not for metrics, health checks or administration.
+/// Returns the indices of a Service's application ports, omitting ports for metrics, health checks and administration.
 pub(crate) fn serving_ports(service: &Service) -> impl Iterator<Item = usize> {
     let is_side = |at: &usize| service.access.ports.get(*at).is_some_and(|(name, _)| is_side_port(name));
     (0..service.ports.len()).filter(move |at| !is_side(at) && !is_side_port(&service.ports[*at].target_port))

@@ -168,7 +168,7 @@ fn variant_help(typed: Reader<'_>, repairs: &Repairs<'_>, failure: &Failure) -> 
         Kind::Group(Group { name, open, body: Body::Tuple(_) }) if !name.is_empty() => {
             original[*open..node.span.end].to_owned()
         }
-        // Shorthand expansion added `Constant`, so the original text has no parentheses.
+        // Wrap the value in parentheses. The original text has none, because `Constant` came from shorthand expansion.
         _ if found == CONSTANT => format!("({})", &original[node.span.clone()]),
         _ => return None,
     };
@@ -187,7 +187,7 @@ fn variant_help(typed: Reader<'_>, repairs: &Repairs<'_>, failure: &Failure) -> 
     };
     let mut fitting = expected.iter().filter(fits);
     let (only, None) = (fitting.next()?, fitting.next()) else { return None };
-    // A typo gets the usual "did you mean" suggestion instead.
+    // Suggest nothing if the name is a typo of the matching variant, because the usual "did you mean" help covers that.
     if closest(found, expected.iter().copied()) == Some(only) {
         return None;
     }

@@ -49,7 +49,7 @@ impl Check<'_> {
         self.advise(Code::InvalidValue, path, message, help);
     }
 
-    /// Whether a service calls `service`, directly or through a connection pool.
+    /// Whether any service in the scenario calls `service`, directly or through a connection pool.
     fn is_called_by_service(&self, service: &Service) -> bool {
         let called = self.called_by_services.get_or_init(|| {
             let Scenario { services, components, .. } = self.scenario;

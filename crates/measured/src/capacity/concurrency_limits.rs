@@ -73,7 +73,7 @@ pub(super) fn groups<K: Ord>(periods: impl Iterator<Item = (K, Period)>) -> Vec<
 /// Statistics for one level of concurrency.
 #[derive(Clone, Debug, Default)]
 struct Level {
-    /// The number of starts at this level that random arrivals would give, and the observed number.
+    /// The number of spans that random arrivals would start at this concurrency level. `starts` is the observed number.
     expected: f64,
     starts: f64,
     /// The delay of each span that started right after another ended (a handover), and the number of handovers expected
@@ -154,7 +154,8 @@ impl Overlap {
             let is_kept = *expected >= EXCEEDED_MIN && *starts <= VIOLATIONS_MAX * expected;
             let have_waited = handovers >= HANDOVERS_MIN * expected
                 && handovers > below.by_chance + HANDOVER_SIGMAS * below.by_chance.sqrt();
-            // Closed-loop clients without think time keep the concurrency constant, which is no evidence of a limit.
+            // Detect closed-loop clients without think time. They keep the concurrency constant, which must not be
+            // mistaken for a limit.
             let is_closed_loop = *expected > CLOSED_LOOP_SHARE * all;
             if is_kept {
                 tracing::debug!(

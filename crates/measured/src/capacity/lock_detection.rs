@@ -16,8 +16,7 @@ const HOLDERS_MAX: usize = 32;
 /// An inferred lock is certain only if it explains at least this fraction of the variance in durations. Any busy
 /// machine makes overlapping requests a little slower.
 const EXPLAINED_MIN: f64 = 0.1;
-/// The lower bound on the number of spans per process that lock detection may examine, however many processes there
-/// are.
+/// Lock detection may examine at least this many spans per process, however many processes there are.
 const GROUP_PERIODS_MIN: usize = 200;
 /// Lock detection examines the spans of at most this many processes.
 const GROUPS_MAX: usize = 50;
@@ -112,7 +111,7 @@ impl Serialisation {
     }
 }
 
-/// Averages the values by the class (endpoint) of their period.
+/// Averages the values per endpoint. Each value is paired with a period of work, whose `class` identifies the endpoint.
 fn class_means<'a>(pairs: impl Iterator<Item = (&'a Period, f64)>) -> BTreeMap<u32, f64> {
     let mut sums: BTreeMap<u32, (f64, f64)> = BTreeMap::new();
     for (period, value) in pairs {

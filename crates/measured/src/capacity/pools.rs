@@ -67,8 +67,8 @@ pub(super) fn infer(subject: &Subject<'_>, base: &Base<'_>, model: &mut Model) {
                 "{name} had {before} connections per replica, but the traces show {size}, which are used"
             ));
         }
-        // Warn about an unknown pool size only for a configured service. An unconfigured service gets one general
-        // warning instead.
+        // Warn about an unknown pool size only if the base scenario defines the calling service. A service known only
+        // from telemetry gets one general warning instead.
         let is_unknown = configured.is_none_or(|pool| !pool.2) && base.service(subject.service).is_some();
         if databases.contains(&callee) && ceiling.is_none() && is_unknown {
             let assumed = configured.map_or("no limit is".to_owned(), |pool| format!("{} are", pool.1.max(peak)));

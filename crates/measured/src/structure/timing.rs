@@ -14,7 +14,8 @@ use crate::model::{Body, Failure, Flow, Model, Observed, OwnTime, Transit};
 use crate::normalise::{Call, Cause, Request};
 use crate::samples::{latency, mean, quantile, sorted};
 
-/// The maximum number of requests from which a flow is inferred. Larger sets are sampled evenly.
+/// The maximum number of traced requests from which an endpoint's call sequence is inferred. Larger sets are sampled
+/// evenly.
 const FLOW_REQUESTS_MAX: usize = 4_000;
 /// This quantile of the gaps between client and server spans estimates the overhead of a call that did not queue.
 const UNQUEUED_QUANTILE: f64 = 0.1;

@@ -14,8 +14,8 @@ use crate::samples::quantile;
 
 const ERROR_RATE_TOLERANCE: f64 = 0.01;
 const RATE_TOLERANCE: f64 = 0.2;
-/// A route with at least this fraction and number of requests must match its measured p50 within a factor of two, or
-/// within `ROUTE_FLOOR` seconds.
+/// A route with at least this fraction of the requests, and at least `ROUTE_REQUESTS_MIN` requests, must match its
+/// measured p50 within a factor of two or within `ROUTE_FLOOR` seconds.
 const ROUTE_SHARE_MIN: f64 = 0.1;
 const ROUTE_REQUESTS_MIN: f64 = 50.0;
 const ROUTE_FLOOR: f64 = 0.005;
@@ -80,7 +80,8 @@ impl Comparison {
         comparison
     }
 
-    /// The factor from simulated rates to measured ones; `None` if the recording has no rate.
+    /// Returns the total measured request rate divided by the total simulated rate, or `None` if the recording has no
+    /// rate.
     fn scale(&self) -> Option<f64> {
         let rates = self.entry_points.iter().filter_map(|row| row.measured.rate.zip(row.simulated.rate));
         let (measured, simulated) = rates.reduce(|a, b| (a.0 + b.0, a.1 + b.1))?;
@@ -155,7 +156,7 @@ impl Comparison {
             let text =
                 route_rate(row, scale).or_else(|| route_errors(row, observed)).or_else(|| route_p50(row, observed))?;
             tracing::debug!("route mismatch: {text}");
-            // Size 0 gives any mismatch at an entry point priority in the report.
+            // Give a route's mismatch size 0, so that the report ranks it behind any mismatch at an entry point.
             Some(Miss { size: 0.0, text, workload: None })
         };
         let misses: Vec<Miss> =

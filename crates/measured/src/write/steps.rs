@@ -13,7 +13,7 @@ use crate::model::{Body, Flow, Node};
 
 /// Time spent in the service while holding a connection is written as a step only if it is at least this many seconds.
 const HELD_MIN: f64 = 5e-5;
-/// A proxy's own time is written only above this many seconds.
+/// A proxy's forwarding time is written to the scenario only if it exceeds this many seconds.
 const FORWARD_TIME_MIN_S: f64 = 1e-5;
 /// An error rate is written only above this fraction.
 const FAILURE_SHARE_MIN: f64 = 1e-7;
@@ -112,7 +112,8 @@ impl<'b> Writer<'_, 'b> {
         }
     }
 
-    /// The base endpoint's steps that `keep` accepts, with the measured time in place of the guessed one.
+    /// Copies the endpoint's steps that `keep` accepts from the base scenario, and replaces the guessed service time
+    /// with the measured one.
     fn kept(&self, index: usize, keep: &dyn Fn(usize, &Step) -> bool) -> Vec<Item> {
         let mut time = Some(self.own_time(index, 0.0));
         let Some(own) = self.base_of(index) else {
@@ -191,7 +192,8 @@ impl<'b> Writer<'_, 'b> {
         items.extend(turn().filter(|_| flow.time_position > 0));
         for position in 0..=flow.nodes.len() {
             if position == flow.time_position {
-                // The main work replaces the short event-loop turn that follows the previous call.
+                // If a call precedes the endpoint's main work, drop the short event-loop step that resumes the request
+                // after that call, because the main work replaces it.
                 let follows_call =
                     position > 0 && matches!(flow.nodes[position - 1], Node::Call(_) | Node::Parallel(_));
                 items.truncate(items.len() - usize::from(resume > 0.0 && follows_call));
@@ -212,7 +214,8 @@ impl<'b> Writer<'_, 'b> {
                     let call = self.call(caller, *callee);
                     let service = self.model.endpoints[*callee].service;
                     let steps = std::iter::once(call).chain((context.turn)()).collect();
-                    // Apply any configured pool for this service, unless its connection is already held.
+                    // Wrap the steps in the caller's connection pool for this service, unless the request already holds
+                    // a connection to it.
                     items.extend(if context.held == Some(service) {
                         steps
                     } else {

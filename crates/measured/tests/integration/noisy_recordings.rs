@@ -220,7 +220,7 @@ fn wrong_route_latencies_cause_a_mismatch_even_if_overall_latency_matches() {
 }
 
 #[test]
-fn a_counter_that_several_processes_share_is_not_trusted() {
+fn calibration_distrusts_a_counter_shared_by_several_processes() {
     let shared = series("http_requests_total", "job=front", |at| 600.0 + 2.5 * at - 3.0 * (at % 30.0));
     let metrics = reply(&[shared]);
     let calibrated = calibrate(&node_services(&[]), &[&metrics]);

@@ -96,7 +96,7 @@ fn many_missing_spans_prevent_validation() {
 }
 
 #[test]
-fn a_busy_route_that_is_never_simulated_is_a_mismatch() {
+fn calibration_reports_a_mismatch_if_a_busy_route_is_never_simulated() {
     let services = r#"services: { "app": (workers: None, endpoints: {
         "a": [Sleep("10ms")], "b": [Sleep("10ms")], "c": [Sleep("10ms")],
     }) }"#;
@@ -120,7 +120,7 @@ fn load_balancer_redirects_are_excluded_from_backend_latency() {
 }
 
 #[test]
-fn a_frontend_without_servers_is_not_a_service() {
+fn a_proxy_frontend_without_servers_is_not_imported_as_a_service() {
     let line = |number: u32, time: &str| match number % 15 {
         0 => haproxy(time, "in/<NOSRV>", 503, "GET / HTTP/1.1"),
         _ => haproxy(time, "web/w1", 200, "GET / HTTP/1.1"),

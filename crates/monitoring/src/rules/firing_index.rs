@@ -1,5 +1,5 @@
-//! An index of when a run's alerts fired, to check quickly whether an alert also fired at about the same time in that
-//! run.
+//! An index of when each alert fired in one run. It is used to check quickly whether an alert from another run has a
+//! counterpart at about the same time.
 
 use std::collections::BTreeMap;
 

@@ -14,8 +14,9 @@ use super::scope::Scope;
 use super::versions::{Versions, new_flaws};
 use crate::runner::{Halt, TrialRunner};
 
-/// The fraction of a regression or improvement that a change must explain to be held responsible: (when reverted from
-/// the new version, when applied alone to the old one).
+/// A change is held responsible for a regression or improvement if it explains at least this fraction of it. The first
+/// value applies when the change is reverted from the new version, and the second when it is applied alone to the old
+/// version.
 const SHARES: (f64, f64) = (0.25, 0.5);
 const LEVEL: f64 = 0.9;
 /// The maximum number of seeds used to test whether a change is responsible for a difference.
@@ -44,7 +45,7 @@ impl<'a> IntermediateVersions<'a> {
         self.conditions.prepare(&self.versions.without(indices)?, "", self.folder).ok()
     }
 
-    /// The new version without the changes at `indices`.
+    /// Returns the new version of the configuration with the changes at `indices` reverted, building it on first use.
     pub(super) fn without(&self, indices: &[usize]) -> Option<Rc<Candidate>> {
         self.known.borrow_mut().entry(indices.to_vec()).or_insert_with(|| self.build(indices).map(Rc::new)).clone()
     }

@@ -127,7 +127,8 @@ impl Logs {
         }
     }
 
-    /// A note if a service has fewer logs in one part of the period than in another, which lowers its mean rate.
+    /// Returns a warning if some of a service's log files cover only part of the analysed period, which lowers its mean
+    /// request rate.
     pub(super) fn coverage_note(&self, services: &[Option<ServiceName>], marks: &Marks) -> Option<String> {
         let period = self.analysis().period.as_ref()?;
         let mut spans: BTreeMap<&str, (f64, f64)> = BTreeMap::new();
@@ -142,8 +143,8 @@ impl Logs {
         let range = period.range();
         let is_uneven = |streams: &&BTreeSet<u32>| {
             let files: BTreeSet<&str> = streams.iter().map(|stream| self.file_of(*stream)).collect();
-            // Count the files that cover each of nine evenly spaced times. Require at least two low counts, because one
-            // time can fall between rotated files.
+            // Count the log files that cover each of nine evenly spaced times. Report a gap only if files are missing
+            // at two or more of these times, because a single time can fall between rotated files.
             let open = Vec::from_iter((1..10).map(|tenth| {
                 let time = range.start + (range.end - range.start) * f64::from(tenth) / 10.0;
                 files.iter().filter(|file| (spans[**file].0..spans[**file].1 + 1.0).contains(&time)).count()

@@ -2,7 +2,8 @@
 
 use super::backend::Candidate;
 
-/// The program that wrote a line. Those that are usually nearer to the client come first.
+/// The proxy or server that wrote a log line. Variants are ordered by their usual distance from the client, nearest
+/// first.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Format {
     Alb,
@@ -70,7 +71,7 @@ impl Duration {
     }
 }
 
-/// An unnamed field after the status.
+/// The value of an unnamed log field after the HTTP status, which may be the request's duration.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub(super) enum Column {
     #[default]
@@ -85,7 +86,7 @@ pub(super) enum Column {
 /// The number of fields after the status that are searched for a duration.
 pub(super) const COLUMNS: usize = 16;
 
-/// What a line says about its duration.
+/// The timing information that a log line gives for its request.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Timing {
     pub(super) total: Option<Duration>,
@@ -111,7 +112,8 @@ pub(super) struct Record<'a> {
     /// The possible names of the backend, in order of preference. Unused slots are empty.
     pub(super) backends: [(Candidate, &'a str); 4],
     pub(super) timing: Timing,
-    /// If HAProxy names its frontend as the backend: whether a server took the request, as in a `listen` section.
+    /// Whether a server handled the request, as in an HAProxy `listen` section. Set only for HAProxy lines whose
+    /// frontend and backend have the same name.
     pub(super) frontend_has_server: Option<bool>,
 }
 
@@ -142,7 +144,7 @@ pub(super) fn status(text: &str) -> Option<u16> {
     if text == "-1" { Some(0) } else { text.parse().ok().filter(|status| *status == 0 || (100..1000).contains(status)) }
 }
 
-/// The sum of the times of all tries, such as `0.1, 0.2 : 0.3`, in which `-` is a try without a time.
+/// Sums a logged list of upstream attempt durations, such as `0.1, 0.2 : 0.3`. A `-` is an attempt without a duration.
 pub(super) fn sum_of_tries(text: &str) -> Option<f64> {
     let mut sum = None;
     for part in text.split(' ').map(|part| part.trim_end_matches(',')).filter(|part| !matches!(*part, "" | "-" | ":")) {

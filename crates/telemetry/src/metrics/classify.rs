@@ -35,7 +35,7 @@ pub(super) struct Kind {
     pub(super) form: Form,
     /// The unit of the family's durations, in seconds. `None` if neither its name nor its exporter implies one.
     pub(super) unit: Option<f64>,
-    /// The order of preference among families of one origin.
+    /// This metric family's order of preference among the families with the same `origin`.
     pub(super) rank: usize,
 }
 
@@ -84,7 +84,7 @@ pub(super) fn unit_of(word: &str) -> Option<f64> {
     UNITS.iter().find(|(names, _)| is_in(names, word)).map(|(_, unit)| *unit)
 }
 
-/// Reads `p99`, `p999` or `median`.
+/// Parses a word such as `p99`, `p999` or `median` to a quantile between 0 and 1.
 fn quantile_of(word: &str) -> Option<f64> {
     let digits = if word == "median" { "50" } else { word.strip_prefix('p')? };
     let is_valid = digits.len() >= 2 && digits.bytes().all(|byte| byte.is_ascii_digit());
@@ -109,7 +109,7 @@ pub(super) fn family_of(name: &str) -> &str {
     ["_bucket", "_sum", "_count", "_created"].iter().find_map(|suffix| name.strip_suffix(suffix)).unwrap_or(name)
 }
 
-/// Classifies a series that has a name.
+/// Decides from its metric name and labels what a series measures.
 pub(super) fn named(name: &str, labels: &mut Labels, is_native: bool) -> Result<Class, Unused> {
     let part = take_part(labels)?;
     let segments: Vec<&str> = name.split(':').collect();
@@ -206,7 +206,8 @@ fn guess(name: &str, words: &[String], labels: &Labels, is_distribution: bool) -
     }
 }
 
-/// Classifies the result of an expression by `title`, the stem of its file's name or the heading of its column.
+/// Classifies a PromQL query result, which has no metric name, by its `title`: the stem of its file name or its column
+/// heading.
 pub(super) fn nameless(title: &str, labels: &mut Labels, is_native: bool) -> Result<Class, Unused> {
     let words = words(&title.replace("99.9", "999"));
     let named = words.iter().find_map(|word| quantile_of(word)).map(|quantile| Part::Quantile(quantile.to_bits()));

@@ -7,7 +7,7 @@ use sim_core::order::Order;
 /// Data counts as missing between samples that are more than this many seconds, and more than five steps, apart. This
 /// is Prometheus' default lookback delta.
 const STALE_AFTER: f64 = 300.0;
-/// The seconds for which a rate with a single sample is taken to hold.
+/// A rate series with only one sample is assumed to cover this many seconds.
 const INSTANT_LENGTH: f64 = 60.0;
 /// The maximum number of intervals in a timeline. Prometheus returns at most 11,000 samples per series.
 const MAX_CELLS: f64 = 20_000.0;
@@ -15,7 +15,7 @@ const MAX_CELLS: f64 = 20_000.0;
 /// How the values of a series accumulate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Form {
-    /// The total since the process started.
+    /// Each sample is the cumulative total since the process started.
     Counter,
     /// The amount per second before the sample.
     Rate,
@@ -214,7 +214,7 @@ impl Timeline {
         self.cells.iter().map(|cell| cell.end - cell.start).sum()
     }
 
-    /// Whether a sample at `time` is at least one step later than one at `first`.
+    /// Whether `time` is about one sampling interval or more after `first`. Always false for a single scrape.
     pub(super) fn is_later(&self, time: f64, first: f64) -> bool {
         !self.is_snapshot && time - first > 0.9 * self.step
     }

@@ -5,7 +5,7 @@ use super::convert::RawSpan;
 use super::names::{self, shorten};
 use super::{Kind, MessageAction, Operation, Protocol};
 
-/// Attributes that show the system if `messaging.system` is missing.
+/// Span attributes that identify the messaging system if `messaging.system` is missing, each with that system's name.
 const SYSTEM_KEYS: [(&str, &str); 6] = [
     ("celery.action", "celery"),
     ("celery.task_name", "celery"),

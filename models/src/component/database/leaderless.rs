@@ -51,7 +51,7 @@ pub struct Written {
     pub everywhere: Option<Time>,
     /// Whether the write is concurrent with another write that its coordinator had not seen.
     pub is_conflict: bool,
-    /// How many acknowledged writes turn out to be lost.
+    /// The number of acknowledged writes that were found to be lost while this write was processed.
     pub lost: u64,
 }
 

@@ -118,8 +118,8 @@ impl Data {
         self.decided(env.now, id, false);
         self.rows.abort(id);
         if self.gone.contains_key(&self.coordinators[&id]) {
-            // The coordinator is down. Unprepared shards see the connection break and abort; prepared shards stay in
-            // doubt.
+            // The coordinator is down, so abort at once on the shards that have not prepared, which see the connection
+            // break. Prepared shards keep the transaction in doubt.
             for shard in self.rows.shards(id) {
                 let next = self.rows.forget(id, shard);
                 self.resume_writers(env, next);

@@ -147,7 +147,7 @@ impl Settings for Gpus {
 struct Server {
     runners: Runners,
     timer: Timer,
-    /// How many models are in use.
+    /// The number of models that are currently running requests on this server's GPUs.
     computing: u32,
     /// The number of requests waiting for a model to load.
     waiting: u64,

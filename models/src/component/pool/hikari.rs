@@ -198,7 +198,7 @@ impl HikariCp {
 
 impl Rules for HikariCp {
     fn happen(&mut self, now: Time, event: Event) {
-        // Skip the housekeeping runs that had no work and were therefore not scheduled.
+        // Move `next_housekeeping` past the runs that were never scheduled because they had no work.
         if self.next_housekeeping < now {
             let missed = now.since(self.next_housekeeping).as_nanos().div_ceil(self.housekeeping.as_nanos());
             self.next_housekeeping = self.next_housekeeping + self.housekeeping * missed;

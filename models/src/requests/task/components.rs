@@ -16,7 +16,7 @@ use crate::requests::call::Origin;
 use crate::requests::plan::{Op, Position};
 use crate::world::{Due, World};
 
-/// Separates the random streams of a task's component uses from those of its calls.
+/// An offset that gives a task's component accesses different random streams from its outgoing calls.
 const USES: u64 = 1 << 32;
 
 /// The dummy call id of a background task, which has no caller to respond to.
@@ -32,8 +32,8 @@ impl TaskRecord {
             replica: self.replica,
             key: self.key,
             is_errand: self.use_start == enter,
-            // Positions increase as steps run, so a wrong response after `enter` came from the steps nested in this
-            // use.
+            // Mark the result as wrong only if the task got a wrong response after entering this component. Operation
+            // positions increase as steps run, so comparing them shows the order.
             is_wrong: self.wrong_at > enter,
             seed,
             request: self.request,
@@ -43,7 +43,7 @@ impl TaskRecord {
         (component, user)
     }
 
-    /// Creates a background task that runs the nested steps of a component use, and responds to no caller.
+    /// Creates a background task that runs the steps nested in a `Use` step, and responds to no caller.
     fn background(user: &AccessContext, at: RegionId, route: Route, now: Time) -> TaskRecord {
         TaskRecord {
             call: CallId::from_word(NO_CALL),
@@ -140,7 +140,8 @@ impl Requests {
         self.tasks[id].lower_quality(to);
     }
 
-    /// Starts a background task that runs the nested steps of this use, on the same replica.
+    /// Starts a background task on `user`'s replica. The task runs the steps nested in the `Use` step that `user`
+    /// describes.
     pub(crate) fn begin_background(&mut self, user: &AccessContext, at: RegionId, route: Route, now: Time) -> TaskId {
         self.tasks.insert_with(|| TaskRecord::background(user, at, route, now))
     }

@@ -164,7 +164,7 @@ fn a_slow_control_plane_delays_scaling() {
         [65.0, 75.0, 85.0].map(|t_s| at(&results, "replicas", "shop", "ready", t_s))
     };
     assert_eq!(ready("Instant"), [9.0, 9.0, 9.0]);
-    // The delay applies once to the new replica count, and once more to each pod.
+    // The control plane's delay applies twice: to the update of the replica count, and then to each new pod.
     assert_eq!(ready("Delay(\"10s\")"), [1.0, 1.0, 9.0]);
 }
 

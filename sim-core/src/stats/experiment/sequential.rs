@@ -41,7 +41,8 @@ impl Rule {
             (1..=looks).map(bound).collect::<Vec<f64>>()
         };
         let excess = |last: f64| libm::log(stops(&bounds(last), 0.0).iter().sum::<f64>() / alpha);
-        // The boundary lies between that of a single analysis and the Bonferroni boundary.
+        // Search for the critical z value between that of a single analysis and the Bonferroni-corrected value, which
+        // bracket it.
         let mut low = normal_quantile(1.0 - alpha / 2.0);
         let mut high = normal_quantile(1.0 - alpha / 2.0 / f64::from(looks));
         if looks == 1 {

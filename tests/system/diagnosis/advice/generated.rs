@@ -1,4 +1,5 @@
-//! On generated systems, the first recommendation is safe, and restores the SLO if a candidate can.
+//! Tests on generated systems that the first recommendation of `gameday advise` is safe, and restores the SLO if any
+//! candidate change can.
 //!
 //! Each recommendation is applied and simulated independently. To choose the seeds, run
 //! `GAMEDAY_SEEDS=0..30 cargo test --release --test system advice::generated -- --nocapture`.
@@ -17,7 +18,8 @@ use crate::support::generated::{Case, seeds};
 /// are tried matters.
 const RUNS: u32 = 60;
 
-/// The results of the harmed system with these overrides. `None` if they make it invalid.
+/// Simulates the faulty version of a generated system with the overrides in `set`. Returns `None` if they make it
+/// invalid.
 fn simulate(case: &Case, set: &[&str]) -> Option<Results> {
     let source = set.iter().try_fold(Source::new("system.ron", &case.harmed), |source, set| source.set(set)).ok()?;
     Some(crate::support::simulate(&gameday_analysis::parse(&source, Path::new("")).ok()?))
@@ -71,8 +73,8 @@ fn fault(seed: u64) -> Option<String> {
     let after = meets_slo(&changed);
     eprintln!("seed {seed}: {} at {:?}: {first:?}; meets the SLO: {before}, then {after}", case.change, case.places);
     let damage = damage(&baseline, &changed);
-    // Accept a rejection by `advise` only for reasons that this test cannot verify. It evaluates checks and harm
-    // independently.
+    // Skip a candidate that `advise` rejected only if this test cannot verify the reason. The test evaluates rejections
+    // for failed checks or increased harm itself.
     let is_visible =
         |reason: &Value| ["breaks_check", "worsens_check", "increases_harm"].iter().any(|kind| reason["kind"] == *kind);
     let rejected = advice["rejected"].as_array().unwrap().iter();

@@ -9,7 +9,7 @@ use gameday_experiments::study::{CellName, Claim, Fingerprint, Progress, Reason,
 use super::{SPIKE, Subject, is_recommended, reasons};
 
 #[test]
-fn changing_the_load_faults_or_checks_is_not_a_fix() {
+fn advise_rejects_candidates_that_change_the_load_faults_or_checks() {
     let fault = r#"faults=[(what: Slow(3.0), target: (service: "web"), when: At("30s"), lasts: "10s")]"#;
     let changes = ["workloads.users.rate=10/s", "faults[0].lasts=1s", "duration=45s", "expect[0].good=1%"];
     let arguments: Vec<&str> = changes.iter().flat_map(|change| ["--vary", change]).chain(["--set", fault]).collect();
@@ -35,7 +35,8 @@ fn invalid_and_oversized_candidates_are_reported() {
     assert_eq!(reasons(&advice, "workers=0"), ["invalid"]);
 }
 
-/// Panics during the simulation of one candidate. It needs a single thread.
+/// A test hook that panics while one chosen candidate change is simulated. It works only if the study runs on a single
+/// thread.
 struct PanicInjector {
     target: Fingerprint,
     is_armed: AtomicBool,

@@ -63,7 +63,7 @@ pub struct ContainerTemplate {
     pub memory: Option<Bytes>,
     /// The memory limit.
     pub memory_limit: Option<Bytes>,
-    /// The resources that the container uses in addition to `work`.
+    /// The container's background CPU and memory use, in addition to the per-request CPU time in `work`.
     pub usage: ContainerUsage,
     /// The time until the container's process listens or, for an init container, exits.
     pub startup: Option<Sampler>,

@@ -1,7 +1,7 @@
 //! Decides whether the value of an alerting metric can be trusted to meet the limits of a check.
 //!
-//! An upper limit on firings or notifications needs rules that could have fired. A lower limit needs firings that the
-//! faults caused, and that the real rules would have too.
+//! An upper limit on firings or notifications passes only if the rules were able to fire in the simulation. A lower
+//! limit counts only the firings that the faults caused and that would also occur in production.
 
 use gameday_engine::alerting::Alerting;
 use language::layout::Layout;

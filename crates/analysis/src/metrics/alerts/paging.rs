@@ -42,7 +42,8 @@ pub(super) fn objection(layout: &Layout<'_>, runs: &[AlertRun<'_>], limit_s: f64
     doubt
 }
 
-/// The verdict on an incident without a page. It names a rule that could have paged in production.
+/// Returns the verdict and reason for an incident that never paged. If a rule could not be evaluated, the reason names
+/// it, because it could have paged in production.
 fn never_paged(statuses: &[Status]) -> (Verdict, String) {
     let Some(blind) = statuses.iter().find(|status| status.evaluability == Evaluability::NotEvaluable) else {
         return (Verdict::Fail, "never paged".to_owned());
@@ -97,8 +98,8 @@ impl PagingCheck<'_> {
             let doubt = self.doubt(incident, &new)?;
             return Some((Verdict::Inconclusive, format!("may not page in time: {doubt}")));
         }
-        // Do not object to this late page: `pager.delay` includes it, so the check already evaluates it across
-        // replications.
+        // Do not fail the check here for this late page. The metric `pager.delay` includes its delay, and the check
+        // already evaluates that metric across replications.
         if waited.is_some() && detections.is_timed(incident) {
             return None;
         }

@@ -10,7 +10,7 @@ use super::backlog::{self, Backlog};
 use super::cold_starts;
 use super::signals::{Readings, consumer, step_times};
 
-/// The name of the metric of [`History::oldest_age`].
+/// The name of the metric that reports the greatest age of an unprocessed message, from [`History::oldest_age`].
 pub(in crate::metrics) const MESSAGE_AGE_MAX: &str = "message_age.max";
 
 /// The state of a queue in each step. Steps in which its consumers scale from zero as configured count as idle.
@@ -92,7 +92,8 @@ impl<'a> History<'a> {
     }
 }
 
-/// The longest delay outside the `cold` steps, which are in ascending order, in nanoseconds.
+/// Returns the longest message delay in nanoseconds, ignoring the sampling intervals with a cold start. `cold` lists
+/// their indices in ascending order.
 fn longest_delay(meter: &ReadingMeter, cold: &[usize]) -> u64 {
     if cold.is_empty() {
         return if meter.spans.is_empty() { 0 } else { meter.spans.max() };
@@ -102,7 +103,7 @@ fn longest_delay(meter: &ReadingMeter, cold: &[usize]) -> u64 {
     (0..meter.steps.len()).filter(is_warm).map(|step| meter.steps[step].1.longest).fold(open, u64::max)
 }
 
-/// The upper limit of a check, in seconds, if it is on the age of the messages in `queue`.
+/// If the check `expect` limits the age of the messages in `queue` over the whole run, returns that limit in seconds.
 fn allowed_age(expect: &Expect, queue: &str) -> Option<f64> {
     let subject = expect.metric.as_deref()?.strip_suffix(MESSAGE_AGE_MAX)?.strip_suffix('.')?;
     let is_own = ["", "component.", "components."].iter().any(|kind| subject.strip_prefix(kind) == Some(queue));

@@ -29,18 +29,19 @@ const TAIL_MIN: f64 = 4.0;
 /// The upper end of a mean's interval is extended by this many half-widths when there are only just enough
 /// observations.
 const MEAN_EXTENSION: f64 = 7.0;
-/// Scales the extension of a percentile interval's upper end. It is multiplied by the negative logarithm of the tail's
-/// probability.
+/// Controls how far the upper end of a percentile's confidence interval is raised when there are few observations. The
+/// factor is multiplied by `-ln(tail)`, where `tail` is the fraction of requests above the percentile.
 const TAIL_EXTENSION: f64 = 1.5;
 /// A range within this fraction of the value is reported as a confidence interval even with few observations, because
 /// they all agree.
 const NARROW: f64 = 0.05;
 /// The upper end of an interval is capped at this multiple of the slowest request's latency.
 const BEYOND_MAX: f64 = 3.0;
-/// The shares of slowest requests whose clustering is measured, in addition to a percentile's own. The far tail has too
-/// few busy periods to show how long they are.
+/// Correlation is also measured among the slowest 50%, 20% and 5% of requests, because the requests above a high
+/// percentile span too few busy periods to show how long those periods are.
 const BODY: [f64; 3] = [0.5, 0.2, 0.05];
-/// The design effect above which requests count as clustered.
+/// Requests count as clustered if the design effect (their variance relative to that of independent requests) exceeds
+/// this value.
 const CLUSTERED: f64 = 5.0;
 /// The relative error of a histogram's percentile: half a bucket.
 const ROUNDING: f64 = 1.0 / 256.0;
@@ -91,7 +92,8 @@ pub(in crate::metrics) fn may_exceed(
     estimate.is_some_and(|estimate| estimate.support == Support::FewBusyPeriods && estimate.range.1 > limit_ms)
 }
 
-/// The histogram of a duration that is not kept by batch: the queueing time of a service, or a reading.
+/// Returns the whole-run histogram of a duration that is not recorded per batch: a service's queueing time or a
+/// component's metric.
 fn whole_run<'a>(
     layout: &Layout<'_>,
     replication: &'a Replication,
@@ -138,7 +140,7 @@ struct Sample<'a> {
 struct Evidence {
     /// How correlated the latencies are, from 0 for independent requests to 1 for long busy periods.
     correlation: f64,
-    /// The observations that an interval needs, divided by those that the sample has.
+    /// The number of independent observations that a confidence interval needs, divided by the number in the sample.
     shortage: f64,
     design_effect: f64,
 }
@@ -165,7 +167,8 @@ impl<'a> Sample<'a> {
         self.latency.max() as f64 / NANOS_PER_MS
     }
 
-    /// The error of the sum of `amount` over all batches, given their numbers of requests. `None` for a single batch.
+    /// Estimates the sampling error of the sum of `amount` over all batches, allowing for their different request
+    /// counts. Returns `None` for a single batch.
     fn error(&self, amount: &dyn Fn(&Batch<'_>) -> f64) -> Option<SamplingError> {
         let length = self.rows.iter().map(Vec::len).max().filter(|length| length * self.rows.len() > 1)?;
         let mut rows: Vec<Vec<f64>> = self.rows.iter().map(|row| row.iter().map(amount).collect()).collect();
@@ -179,7 +182,8 @@ impl<'a> Sample<'a> {
         Some(SamplingError::from_residuals(rows))
     }
 
-    /// The design effect of the slowest fraction `tail` of requests, and the multiplier for its interval.
+    /// Returns the design effect (the variance inflation due to correlation) of the slowest fraction `tail` of
+    /// requests, and the factor that converts a standard error to a confidence interval's half-width.
     fn clustering(&self, tail: f64) -> Option<(f64, f64)> {
         let threshold = (self.quantile(1.0 - tail) * NANOS_PER_MS).round() as u64;
         let above = |batch: &Batch<'_>| {
@@ -216,7 +220,8 @@ impl<'a> Sample<'a> {
         let tail = 1.0 - q;
         let Some((own, t)) = self.clustering(tail) else { return Estimate::alone(value) };
         let evidence = self.evidence(tail, own);
-        // A score interval for the odds of exceeding the percentile, as the factor between its centre and either end.
+        // Compute a score confidence interval for the odds that a request exceeds the percentile. Express it as the
+        // ratio between the interval's centre and either end.
         let odds_factor = |design_effect: f64| {
             let half = t / 2.0 / (self.count * q * tail / design_effect).sqrt();
             let root = half + (1.0 + half * half).sqrt();
@@ -237,8 +242,8 @@ impl<'a> Sample<'a> {
         self.conclude(value, (low, high), tail, &evidence)
     }
 
-    /// The most that the upper end of a percentile is extended to. Many requests at the maximum show a hard limit,
-    /// such as a constant service time.
+    /// Returns the cap on the upper end of a percentile's confidence interval. If many requests have the maximum
+    /// latency, as with a constant service time, that maximum is a hard limit and becomes the cap.
     fn ceiling(&self, tail: f64) -> f64 {
         let near_max = (self.latency.max() as f64 * (1.0 - 2.0 * ROUNDING)) as u64;
         let at_max = self.latency.fraction_above(near_max) * self.latency.count() as f64;
@@ -257,7 +262,7 @@ impl<'a> Sample<'a> {
             true => Support::FewBusyPeriods,
             false => Support::FewRequests,
         };
-        // A nearly symmetric interval takes its wider side, so that it can be shown with ±.
+        // If the interval is nearly symmetric, use its wider side for both sides, so that it can be shown with ±.
         let is_even = support == Support::Interval && margin <= (2.0 * below.min(above)).min(value);
         let range = if is_even { (value - margin, value + margin) } else { (value - below, value + above) };
         Estimate { value, range, support }

@@ -7,7 +7,8 @@ use sim_core::root_cause::Evidence;
 use super::chain::Chain;
 use super::{Analysis, LIKELY, name};
 
-/// A cold start affects requests for this many steps from the one in which a replica becomes ready.
+/// A cold start is taken to affect requests for this many sampling intervals, counted from the interval in which a
+/// replica becomes ready.
 const READY_MARGIN_STEPS: usize = 2;
 
 impl Analysis<'_> {
@@ -33,7 +34,8 @@ impl Analysis<'_> {
     fn cold_start(&self, id: ServiceId) -> Option<f64> {
         let service = self.service(id);
         let start = self.during.start;
-        // Only autoscaled services have cold starts. If pods terminated, that is the cause instead.
+        // Report no cold start if the service is not autoscaled, or if its pods terminated, because the terminations
+        // are then the cause.
         if !self.layout.scenario.is_scaled(service) || !self.incidents(id, &self.during).is_empty() {
             return None;
         }

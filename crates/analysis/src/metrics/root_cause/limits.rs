@@ -26,10 +26,11 @@ impl<'a> Analysis<'a> {
         self.blocked_hpa(id).is_some_and(|cause| chain.push(cause, Part::Service(id))) || is_limited
     }
 
-    /// Adds the limit that kept the service from absorbing a change, followed by the cause that `explain` finds.
+    /// Appends to the causal chain the capacity limit that the service reached, if any, followed by the underlying
+    /// cause that `explain` finds.
     pub(super) fn behind_limit(&self, chain: &mut Chain, id: ServiceId, explain: &dyn Fn(&mut Chain) -> bool) -> bool {
         match self.limit(id) {
-            // An autoscaler exists to absorb load, so its failure is the root cause.
+            // If the HPA could not scale, blame that and look no further, because it should have absorbed the load.
             _ if self.blocked_hpa(id).is_some() => self.explain_limit(chain, id),
             Some(limit) => chain.push_if(limit, Part::Service(id), explain),
             None => explain(chain),
@@ -93,7 +94,8 @@ impl<'a> Analysis<'a> {
         is_reached.then(|| Evidence::Seen(format!("its size is {size}{each}")))
     }
 
-    /// The rate of calls from a site, and the rate that its limit admits.
+    /// Reports, as evidence of rate limiting, the rate of calls from the call site `site` and the rate that its limiter
+    /// admits.
     pub(super) fn rate_limit(&self, site: SiteId) -> Option<Evidence> {
         let failures = self.steps().iter().flat_map(|step| &step.holders);
         let throttled = failures.filter(|(holder, _)| {

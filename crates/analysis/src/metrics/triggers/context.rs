@@ -14,7 +14,7 @@ use models::service::ServiceId;
 use crate::metrics::Replication;
 use crate::metrics::incidents::requests::step_counts;
 
-/// The index of a step, something that was observed in it, and how often.
+/// An observation: the index of its sampling interval, the observed value and its count.
 type Observed<T> = (usize, T, f64);
 
 pub(super) struct Context<'a> {
@@ -29,7 +29,7 @@ pub(super) struct Context<'a> {
     dependencies: Vec<OnceCell<Vec<ServiceId>>>,
     /// For each service, the cumulative numbers of bad calls and of all calls, before each step and at the end.
     calls: Vec<OnceCell<Vec<(f64, f64)>>>,
-    /// For each workload, the first causes of its bad requests.
+    /// For each workload, where and why its failed or slow requests first went wrong.
     causes: Vec<Vec<Observed<(Part, Kind)>>>,
     /// For each service or component, samples of which requests occupied it, and of what delayed or failed the calls to
     /// it.
@@ -74,7 +74,8 @@ impl<'a> Context<'a> {
         self.dependencies[usize::from(id.0)].get_or_init(|| self.topology.downstream(vec![Caller::Workload(id)]))
     }
 
-    /// The bad calls to a service and all calls to it, in the steps that lie between `from` and `to` seconds.
+    /// Returns the number of failed or slow calls to a service and the number of all calls to it, in the sampling
+    /// intervals between `from` and `to` seconds.
     pub(super) fn calls(&self, id: ServiceId, from: f64, to: f64) -> (f64, f64) {
         let meter = &self.replication.measure.services[usize::from(id.0)].calls;
         let totals = self.calls[usize::from(id.0)].get_or_init(|| {
@@ -90,7 +91,8 @@ impl<'a> Context<'a> {
         (totals[end].0 - totals[first].0, totals[end].1 - totals[first].1)
     }
 
-    /// The first causes of the bad requests of the workload with this index, in `steps`.
+    /// Returns where and why the failed or slow requests of `workload` first went wrong, in the sampling intervals
+    /// `steps`.
     pub(super) fn causes(&self, workload: usize, steps: &Range<usize>) -> &[Observed<(Part, Kind)>] {
         within(&self.causes[workload], steps)
     }

@@ -1,7 +1,7 @@
 //! Finds increases in traffic: those that a workload's settings define, and those that a run measured.
 //!
-//! A defined increase can be removed by holding the earlier rate until the profile falls back to it. Recorded and
-//! bursty arrivals define none.
+//! An increase that the settings define can be removed for a counterfactual run, by keeping the earlier rate until the
+//! rate profile falls back to it. Recorded and bursty arrivals have no such increases.
 
 use language::schema::{Scenario, Workload};
 use models::traffic::{Arrivals, Profile, Shape};
@@ -16,11 +16,12 @@ use crate::metrics::incidents::requests::StepCounts;
 const SAMPLES: u64 = 64;
 /// A wave is a surge if its peak exceeds this multiple of its initial rate.
 const WAVE_RISE_MIN: f64 = 1.1;
-/// A measured surge is looked for up to this many steps after the onset.
+/// The search for a rise in measured traffic ends this many sampling intervals after the incident's start.
 const LOOKAHEAD_STEPS: f64 = 3.0;
-/// A measured surge reaches at least this multiple of the usual rate.
+/// A rise in traffic counts as a surge only if it reaches this multiple of the usual request rate.
 const RISE_MIN: f64 = 1.2;
-/// A measured surge exceeds the usual count by this many standard deviations.
+/// A rise in traffic counts as a surge only if the request count exceeds the usual count by at least this many standard
+/// deviations.
 const RISE_SIGMAS: f64 = 5.0;
 /// A surge begins at the first step whose rise above the usual rate exceeds the peak rise divided by this number.
 const ONSET_DIVISOR: f64 = 4.0;
@@ -114,7 +115,8 @@ fn peak(profile: &Profile, from: SimDuration, to: SimDuration) -> f64 {
 }
 
 impl Surge {
-    /// Whether `other` is a further rise on top of this one.
+    /// Whether the surge `other` is nested in this surge: it belongs to the same rate profile, starts later and ends no
+    /// later.
     pub fn includes(&self, other: &Surge) -> bool {
         self.place == other.place && self.from < other.from && other.to <= self.to
     }
@@ -200,7 +202,8 @@ pub(super) fn describe((before, after): (f64, f64)) -> String {
 /// began, and the rates before and after it.
 pub(super) fn measured(steps: &[StepCounts], since: f64, onset: f64) -> Option<(f64, (f64, f64))> {
     let rate = |step: &StepCounts| step.begun / (step.to - step.from);
-    // The baseline is recent, so that growth over hours does not count as a sudden rise.
+    // Take the usual rate from the period just before `since`, so that growth over hours does not count as a sudden
+    // rise.
     let shortly = since - (onset - since);
     let mut before: Vec<f64> = steps.iter().filter(|step| step.to <= since && step.to > shortly).map(rate).collect();
     before.order_by(f64::total_cmp);
@@ -213,10 +216,10 @@ pub(super) fn measured(steps: &[StepCounts], since: f64, onset: f64) -> Option<(
         return None;
     }
     let risen = near().find(|step| rate(step) > usual + (most - usual) / ONSET_DIVISOR)?;
-    // The maximum is noisy, so the new level is the median of the high steps.
+    // Estimate the rate after the surge as the median of the high-traffic intervals, because the maximum is noisy.
     let mut high: Vec<f64> = near().map(rate).filter(|rate| *rate > (usual + most) / 2.0).collect();
     high.order_by(f64::total_cmp);
-    // Two significant digits are all that such a short sample supports.
+    // Round both rates to two significant digits, because such a short sample supports no more.
     let [usual, most] = [usual, high[high.len() / 2]].map(|rate| {
         let grain = libm::exp10(libm::floor(libm::log10(rate.max(1.0))) - 1.0).max(1.0);
         (rate / grain).round() * grain

@@ -75,6 +75,7 @@ fn operator_actions_ignore_alerts_that_also_fire_without_the_fault() {
     };
     assert!(acts("Errors", &[]));
     assert!(!acts("Busy", &[]));
-    // Without a fault there is nothing to detect, and the alert is an ordinary trigger.
+    // In a scenario with no faults, the operator action does respond to the `Busy` alert, because there is no
+    // fault-free run to mark it as a false alarm.
     assert!(acts("Busy", &["faults=[]"]));
 }

@@ -224,7 +224,7 @@ fn the_call_graph_draws_a_cycle_through_a_queue() {
 }
 
 #[test]
-fn the_overview_shows_a_backlog() {
+fn the_report_overview_shows_a_queue_backlog() {
     let report = Report::new(&super::run("slow-consumer", &[]));
     let overview = report.charts.iter().find(|chart| chart["title"] == "Run overview").unwrap();
     let mut lines = overview["panels"].as_array().unwrap().iter().flat_map(|panel| panel["series"].as_array().unwrap());

@@ -36,7 +36,7 @@ fn argo_cd_reverts_repeated_changes_with_a_backoff() {
 }
 
 #[test]
-fn a_change_stays_if_it_is_committed_or_the_controller_is_suspended() {
+fn gitops_keeps_a_change_if_it_is_committed_or_the_controller_is_suspended() {
     for via in ["Commit", "Suspend"] {
         let results =
             run(&[&format!(r#"actions=[(do: Scale(service: "shop", to: 8), when: At("1min"), via: {via})]"#)]);
@@ -59,7 +59,8 @@ fn a_manual_rollback_is_undone_and_a_committed_one_is_not() {
     let direct = with("Direct");
     let committed = with("Commit");
     assert_eq!((reverts(&direct), reverts(&committed).len()), (vec!["300 version".to_owned()], 0));
-    // At 10 failures per second, v2 serves for about eleven minutes or for three.
+    // v2 fails 10 requests per second. It serves for about eleven minutes with the manual rollback, and for three with
+    // the committed rollback.
     assert!((6_000.0..7_200.0).contains(&failed(&direct)), "{}", failed(&direct));
     assert!((1_500.0..2_100.0).contains(&failed(&committed)), "{}", failed(&committed));
 }
@@ -73,7 +74,7 @@ fn gitops_redeploys_after_a_rolling_update_undo_but_not_after_a_canary_abort() {
 }
 
 #[test]
-fn a_version_that_is_deployed_again_and_again_is_a_blocked_rollout() {
+fn repeated_gitops_redeployment_is_reported_as_a_blocked_rollout() {
     // The pods of v2 never become ready, so no request is harmed.
     let release = r#"releases=[
         (service: "shop", when: At("10s"), version: (name: "v2", startup: "1h")),

@@ -4,7 +4,7 @@ use sim_core::Draw;
 
 use super::generator::Generator;
 
-/// An additional invariant, which holds because the scenario is restricted to certain features.
+/// An extra invariant to check on a generated scenario. The generator omits the features that could break it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Guarantee {
     /// No additional invariant.
@@ -33,7 +33,7 @@ pub(crate) struct Cluster {
     /// The releases, such as "s0 n1". `deployed` lists those that a fault must start.
     pub(crate) released: Vec<String>,
     pub(crate) deployed: Vec<String>,
-    /// Overrides that policies and autoscalers accept during a run.
+    /// The policy and autoscaler overrides that an operator action can apply during the run.
     pub(crate) changes: Vec<String>,
 }
 
@@ -51,8 +51,8 @@ impl Cluster {
             Guarantee::Recovers,
         ];
         let guarantee = guarantee[generator.rng.below(6)];
-        // Use components only if the scenario has no extra guarantee: a pod that waits for a lock can fail its probes
-        // and restart indefinitely.
+        // Use components only if no extra invariant, such as recovery, is checked: a pod that waits for a lock can fail
+        // its probes and restart indefinitely.
         generator.components &= guarantee == Guarantee::None;
         generator.maybe_add_database();
         let mut has = |chance| generator.rng.chance(chance) && guarantee == Guarantee::None;
@@ -206,7 +206,8 @@ impl Cluster {
             _ if !self.memory => ["1MiB", "1kB", "500MiB"],
             0 => ["1MiB", "1MiB", "4MiB"],
             1 => ["1MiB", "1MiB", "8MiB"],
-            // Several such pods that request less than they use put a node under memory pressure.
+            // Use a lot of memory, so that several such pods put a node under memory pressure if they request less than
+            // they use.
             _ => ["300MiB", "20MiB", "500MiB"],
         };
         let pod = self.pod(workers == "None" && !discipline.starts_with("Sharing"));
@@ -314,8 +315,8 @@ impl Cluster {
             "(grace_period: \"0s\")",
             "(on_term: Exit)",
         ]);
-        // Use these settings only if the scenario has no extra guarantee, which a pod that depends on its own service
-        // or stays down would break.
+        // Generate `needs` and `stays_down` only if no extra invariant, such as recovery, is checked. A pod that
+        // depends on its own service or stays down would break it.
         let needs = match self.guarantee {
             Guarantee::None => {
                 self.pick(&["", "stays_down: true, ", "needs: [\"s0\"], ", "needs: [\"s0\"], waits: true, "])
@@ -399,7 +400,7 @@ impl Cluster {
 
     /// Generates releases, which may overlap, of services without replica groups.
     fn releases(&mut self) -> String {
-        // Generate no releases if the scenario has an extra guarantee: a release ignores disruption budgets, and a bad
+        // Generate no releases if the test checks disruption budgets or recovery: a release ignores budgets, and a bad
         // version does not recover.
         if self.guarantee != Guarantee::None || self.uniform.is_empty() || !self.generator.rng.chance(0.6) {
             return String::new();
@@ -409,7 +410,8 @@ impl Cluster {
             let service = this.uniform[index];
             let rollout = this.rollout(this.generator.hosts_database(service));
             let version = this.version();
-            // Names of migrations start with `m`, so that pipelines do not repeat them.
+            // Prefix the name of a release that has a migration with `m`, so that the pipeline generator can skip it
+            // rather than deploy it repeatedly.
             let kind = if version.starts_with("migration") { "m" } else { "n" };
             let name = format!("s{service} {kind}{number}");
             this.released.push(name.clone());
@@ -521,7 +523,8 @@ impl Cluster {
     }
 }
 
-/// Overrides that these policies accept during a run, by index, such as "[1].attempts=2".
+/// Lists overrides that can be applied to `policies` during a run. Each starts with the policy's index, as in
+/// "[1].attempts=2".
 fn changes(policies: &str) -> impl Iterator<Item = String> {
     const KINDS: [(&str, &str); 7] = [
         ("Hedge(", ""),

@@ -1,4 +1,5 @@
-//! Detects candidates that avoid the harm only within the simulation: the fault misses, or the harm comes after the run.
+//! Detects candidate changes that only appear to help, because the injected fault no longer hits its targets or the
+//! harm is postponed beyond the end of the run.
 
 use sim_core::metric::{DEAD_LETTERS, STRIKES, VICTIMS};
 use sim_core::metric_value::Metric;
@@ -17,7 +18,8 @@ pub(super) fn is_needed(metric: &Metric) -> bool {
     )
 }
 
-/// Why the candidate at `point` evades the test instead of passing it.
+/// Returns the reasons why the candidate change at index `point` only appears to help: it avoids the injected fault or
+/// postpones the harm.
 pub(super) fn reasons(runner: &Runner<'_>, point: usize) -> Vec<Reason> {
     let metrics = &runner.configs.plan.metrics;
     let shift = |of: &Metric, name: &str| {
@@ -40,8 +42,9 @@ pub(super) fn reasons(runner: &Runner<'_>, point: usize) -> Vec<Reason> {
             let lost = shift(metric, DEAD_LETTERS)?;
             let held = shift(metric, HELD)?;
             let saved = lost.before - lost.after;
-            // If the saved messages pile up steadily, the mean held count rises by half their number. Treat a quarter
-            // as postponed harm.
+            // Check whether the messages saved from dead-lettering merely pile up unacknowledged. A steady pile-up
+            // raises the mean unacknowledged count by half their number, so treat a rise of over a quarter as postponed
+            // harm.
             let is_postponed = saved > lost.before / 2.0 && held.after - held.before > (saved / 4.0).max(1.0);
             is_postponed.then_some(Reason::PostponesHarm(held))
         }

@@ -22,9 +22,11 @@ use crate::study::{Plan, Sample};
 
 /// The number of changes that are recommended at most.
 pub(super) const LISTED: usize = 5;
-/// The replications that each listed change should have, even if fewer changes can then be listed.
+/// The minimum number of replications for each recommended change. Fewer changes are recommended if the run budget
+/// cannot cover this.
 const REPLICATIONS_MIN: u32 = 3;
-/// How often the list is refilled, if further replications show that a change is unsafe or ineffective.
+/// The maximum number of rounds of choosing and verifying the best changes. Each round replaces those that further
+/// replications showed to be unsafe or ineffective.
 const PASSES: usize = 3;
 
 /// The recommended changes and their measurements.
@@ -37,7 +39,7 @@ pub(super) struct Ranking {
     pub(super) without_change: Outcome,
 }
 
-/// A change that is safe and helps.
+/// A candidate change that is safe and improves the goal's metric, with the values by which it is ranked.
 #[derive(Clone)]
 struct Entry {
     mitigation: Mitigation,
@@ -49,7 +51,7 @@ struct Entry {
     position: usize,
 }
 
-/// The metric that records the size of a service whose replica count varies.
+/// Returns the replica-hours metric of `service`, which measures its size when its replica count varies.
 pub(super) fn replica_hours(service: &str) -> Metric {
     MetricValue::new("service", service, metric::REPLICA_HOURS, "h", 0.0).lower().metric
 }
@@ -141,7 +143,7 @@ impl CandidateSearch<'_> {
         };
         let all: Vec<Entry> = compared(0, &helpful).into_iter().filter_map(entry).collect();
         let margin = INDIFFERENCE * all.iter().map(|entry| entry.gain).fold(0.0, f64::max);
-        // A combination is worth its further changes only if it does better than each of its parts.
+        // Keep a combination of changes only if it does better than each of its parts alone.
         let is_as_good = |part: &Entry, whole: &Entry| {
             let few = &part.mitigation;
             let many = &whole.mitigation;
@@ -167,7 +169,8 @@ impl CandidateSearch<'_> {
         }
     }
 
-    /// The index of the metric with the replica-hours of each service of the baseline.
+    /// For each service of the baseline scenario, returns the index of its replica-hours metric in the study plan, if
+    /// any.
     fn hours_metrics(&self) -> Vec<Option<usize>> {
         let metrics = self.runner.configs.plan.metrics.iter().enumerate().rev();
         let hours = metrics.filter(|(_, known)| known.measures_same(&replica_hours(&known.subject)));
@@ -212,7 +215,8 @@ fn is_significant(comparison: &Comparison) -> bool {
     comparison.interval.is_none_or(|(low, high)| low > 0.0 || high < 0.0)
 }
 
-/// The best entries. Of those in one tier whose gains are within `margin`, the cheapest and simplest comes first.
+/// Selects the changes to recommend, best first. Among changes with the same score tier and gains within `margin` of
+/// each other, the cheapest and simplest comes first.
 fn cheapest_first(mut entries: Vec<Entry>, margin: f64) -> Vec<Mitigation> {
     entries.order_by(|a, b| a.score.tier.cmp(&b.score.tier).then(b.gain.total_cmp(&a.gain)));
     let mut listed: Vec<Mitigation> = Vec::new();

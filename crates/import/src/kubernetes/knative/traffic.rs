@@ -1,4 +1,5 @@
-//! Reads how a Knative Service splits its traffic among revisions, and adds the Service under which it is called.
+//! Reads how a Knative Service splits its traffic among revisions, and adds the Kubernetes Service through which
+//! callers reach it.
 
 use super::KNATIVE;
 use crate::Reading;

@@ -37,7 +37,8 @@ pub(super) fn read(objects: &[Object<'_>], system: &mut System) {
     for object in objects {
         let namespace = object.namespace();
         let own = object.node.at("metadata.name").text_or("");
-        // An imported name has a namespace suffix if the same name occurs in several namespaces.
+        // Try the name with and without a namespace suffix, which the importer adds if the same name occurs in several
+        // namespaces.
         let names = [format!("{own}-{namespace}"), own.clone()];
         if object.kind() == "Service" && object.group().is_empty() {
             let nodes = [Some(object.node), namespace_of(&namespace)];
@@ -72,7 +73,7 @@ fn membership(pod: &Node, namespace: Option<&Node>) -> Option<Sourced<Membership
             let label = label(node, key);
             Some(Sourced::new(!matches!(label.text()?, "false" | "disabled" | "none"), label.place()))
         };
-        // Read every key, so that none is reported as unread.
+        // Use the first key that is set, but read them all, because the importer reports unread fields as not modelled.
         keys.iter().filter_map(read).reduce(|first, _| first)
     };
     let mut found = None;

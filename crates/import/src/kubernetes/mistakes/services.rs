@@ -94,7 +94,8 @@ pub(super) fn defects(
         ports
             .extend(reason.map(|(reason, number)| (at, number, object.field(&place.location, reading).reason(reason))));
     }
-    // Without a known caller, only the first port is assumed to matter. Clients of a headless Service pick any port.
+    // Without a known caller, mark only a defect of the first application port as affecting traffic. Mark none for a
+    // headless Service, whose clients can pick any port.
     let first = serving_ports(service).next().filter(|_| !service.access.is_headless);
     ports.iter_mut().for_each(|(at, _, omission)| omission.affects_traffic = Some(*at) == first);
     let selector = single_pod(object, service, &workloads, reading);
@@ -204,7 +205,7 @@ pub(super) fn check(system: &System, defects: &BTreeMap<String, Defects>, eviden
     found
 }
 
-/// The workloads that get requests in the scenario, but have no pods in the cluster.
+/// Reports the workloads that receive requests in the scenario but are configured with zero replicas.
 pub(super) fn without_replicas(system: &System) -> Vec<Omission> {
     let entries = system.graph.traffic.iter().filter(|entry| entry.arrival != Arrival::Background);
     let called = system.workloads.iter().flat_map(|workload| system.called_by(&workload.name));

@@ -14,7 +14,8 @@ pub(super) fn read(object: &Object<'_>, reading: &Reading<'_>) -> Option<Omissio
     Some(object.field(&first.key("protocol").location, reading).reason(reason))
 }
 
-/// Keeps only the reports for Services that are used by a route, an HTTP URL or a store address.
+/// Filters the warnings about UDP-only Services, keeping those for Services that need TCP because a route, an HTTP URL
+/// or a data store address uses them.
 pub(super) fn check(system: &System, mut services: Vec<Omission>) -> Vec<Omission> {
     let needs_tcp = |address: &UsedAddress| {
         let programs = system.workload(&address.caller).into_iter().flat_map(|caller| &caller.process.containers);

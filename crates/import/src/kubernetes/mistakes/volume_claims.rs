@@ -1,6 +1,7 @@
 //! Reports missing PersistentVolumeClaims, which leave a pod Pending.
 //!
-//! Claims are often created by other means, so a missing one is reported only if the files have others.
+//! Claims are often created outside the imported files, so a missing claim is reported only if the files define at
+//! least one other claim.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,5 @@
-//! Writes how a proxy selects among servers, and the placeholders for servers that are not in the files.
+//! Writes a proxy's load balancing settings, and the stand-in services for upstream servers that the imported files do
+//! not define.
 
 use std::collections::BTreeSet;
 

@@ -12,7 +12,7 @@ use crate::system::System;
 pub(super) struct Entrances {
     routes: Vec<Vec<ResolvedRoute>>,
     by_workload: BTreeMap<String, usize>,
-    /// The positions of the Services that select each workload.
+    /// For each workload, the indices in `System::services` of the Services that select it.
     fronts: BTreeMap<String, Vec<usize>>,
 }
 

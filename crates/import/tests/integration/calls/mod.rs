@@ -1,4 +1,4 @@
-//! Calls, entry points and the healthy baseline.
+//! Tests that the importer infers calls and entry points, and that the imported scenario is healthy without faults.
 
 mod addresses;
 mod baseline;
@@ -37,7 +37,7 @@ fn workload(name: &str, kind: &str, container: &str, pod: &str) -> String {
         + &object("v1", "Service", name, &service)
 }
 
-/// `web` behind a load balancer.
+/// Builds the YAML of a Deployment named `web` and its LoadBalancer Service. `container` holds extra container fields.
 fn web(container: &str) -> String {
     workload("web", "LoadBalancer", container, "")
 }

@@ -9,7 +9,8 @@ const COMPOSE: &str = "services:
   alpha: { image: example/app }
   beta: { image: example/app }";
 
-/// A frontend with one backend of two services. `more` goes into the backend, and `each` after each server.
+/// Imports an HAProxy configuration with one frontend and a backend of two servers. `more` is added to the backend
+/// section, and `each` to every server line.
 fn backend(more: &str, each: &str) -> Imported {
     let text = format!(
         "global\n  maxconn 400\n  log stdout format raw local0
@@ -33,7 +34,7 @@ fn reported(imported: &Imported) -> Vec<(u32, &str)> {
 }
 
 #[test]
-fn defaults_apply_to_the_backends_after_them() {
+fn a_defaults_section_applies_to_the_backends_that_follow_it() {
     let imported = backend("retries 2", "check inter 1s fall 2");
     assert_has(&imported, "workers: 400, queue: 400");
     assert_has(&imported, r#""alpha": (balancing: L7, connect_timeout: "500ms")"#);

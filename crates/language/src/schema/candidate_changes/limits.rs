@@ -1,8 +1,9 @@
 //! Candidate changes that raise or remove a configured limit.
 //!
-//! A limit that binds is often several times too low, and a small step would show no effect. The steps here are
-//! therefore large. Some limits bind together, such as partitions and consumers, so a candidate can change several
-//! settings. Whether a limit was reached is not known here: `gameday advise` orders the candidates by the evidence.
+//! A limit that is the bottleneck is often several times too low, so a small increase would show no effect and the
+//! increases here are large. Some limits must be raised together, such as partitions and consumers, so a candidate can
+//! change several settings. This module does not know whether a limit was reached: `gameday advise` orders the
+//! candidates by the evidence from the run.
 
 use models::amount::Amount;
 use models::component::Component;
@@ -19,7 +20,7 @@ use crate::validate::nested_use;
 const FACTOR: u32 = 4;
 /// The preStop hook duration to propose. It outlasts the deregistration of a pod from a cloud load balancer.
 const PRE_STOP: SimDuration = SimDuration::from_secs(25);
-/// Envoy's default for `consecutive_5xx`.
+/// The proposed number of consecutive errors before a backend is ejected: Envoy's default for `consecutive_5xx`.
 const EJECT_AFTER: u32 = 5;
 
 /// Settings that are changed together.
@@ -62,7 +63,7 @@ impl Scenario {
         all
     }
 
-    /// Returns the candidates that change how pods share a saturated node, with full paths.
+    /// Proposes changes to how pods share the CPU of a saturated node. Each change has the full path of its setting.
     pub fn cpu_share_changes(&self) -> Vec<CandidateChange> {
         let mut all = Vec::new();
         for (name, service) in self.services.iter().filter(|_| !self.nodes.is_empty()) {
@@ -241,7 +242,7 @@ impl Scenario {
     }
 }
 
-/// The millicores that the pods of a service request when it is at its largest.
+/// The total CPU request of a service's pods at its maximum replica count, in millicores.
 fn requested_cpu(service: &Service) -> f64 {
     let max = service.autoscaler.limits().map_or(service.replica_count(), |limits| limits.max);
     f64::from(max) * service.pod.effective_cpu().unwrap_or_default().as_milli() as f64

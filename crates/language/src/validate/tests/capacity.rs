@@ -35,7 +35,7 @@ fn saturated_service_gets_a_warning() {
     // Replacing the call with a queue gives the same warning, because the mailer still receives the same load.
     assert_eq!(warnings(&[("Call(to: \"mailer\")", "Use(of: \"mails\")")]), [expected]);
     assert_eq!(warnings(&[("workers: 4", "workers: None, discipline: Sharing(cores: 1)")]), [expected]);
-    // A limit of one core gives the capacity of one core, whatever the number of workers.
+    // A CPU limit of one core gives the same warning, because it caps the capacity whatever the number of workers.
     assert_eq!(warnings(&[("workers: 4", "workers: 4, pod: (cpu_limit: \"1\")")]), [expected]);
 }
 

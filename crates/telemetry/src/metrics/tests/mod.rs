@@ -1,4 +1,5 @@
-//! Unless a test says otherwise, the service `shop` has 100 req/s for two minutes, with a mean latency of 20 ms.
+//! Tests of the metrics importer. Unless a test says otherwise, the service `shop` has 100 req/s for two minutes, with
+//! a mean latency of 20 ms.
 
 mod counters;
 mod cpu;

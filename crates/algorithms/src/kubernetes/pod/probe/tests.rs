@@ -31,7 +31,7 @@ fn running(id: u32, started: bool) -> ProbedPod {
 }
 
 #[test]
-fn the_result_changes_only_after_enough_consecutive_outcomes() {
+fn probe_result_changes_only_after_enough_consecutive_successes_or_failures() {
     let settings = ProbeSettings { success_threshold: 2, ..ProbeSettings::default() };
     for kind in [ProbeKind::Readiness, ProbeKind::Deep] {
         let mut prober = Prober::new(kind, settings.clone());

@@ -13,8 +13,8 @@ use super::{FEW, OF_PERIOD};
 pub(in crate::metrics) const KIND: &str = "run";
 const ALL: &str = "all workloads";
 const LOW_TRAFFIC: &str = "low-traffic workloads";
-/// A workload below this many requests per second is low-traffic: alone, it has too few requests for the smallest
-/// incident.
+/// A workload below this many requests per second counts as low-traffic: it has too few requests for the smallest
+/// incident to be detected in it alone.
 const RATE_MIN: f64 = FEW / (OF_PERIOD.0 * OF_PERIOD.1);
 
 pub(in crate::metrics) struct Pool {
@@ -24,14 +24,16 @@ pub(in crate::metrics) struct Pool {
 }
 
 impl Pool {
-    /// The pools that have several workloads, the smallest first.
+    /// Returns the groups of workloads whose requests are pooled to detect incidents, smallest first. Groups with fewer
+    /// than two workloads are omitted.
     pub(in crate::metrics) fn all(measure: &Measure) -> Vec<Pool> {
         let mut pools = Vec::from([ALL, LOW_TRAFFIC].map(|name| Pool::named(name, measure)));
         pools.dedup_by_key(|pool| pool.workloads.len());
         pools.into_iter().rev().filter(|pool| pool.workloads.len() > 1).collect()
     }
 
-    /// The pool of workloads that `incident` concerns, or `None` if its subject is not a pool.
+    /// Returns the group of pooled workloads in which `incident` was detected, or `None` if it was not detected in
+    /// pooled requests.
     pub(in crate::metrics) fn for_incident(incident: &DegradedPeriod, measure: &Measure) -> Option<Pool> {
         let name = [ALL, LOW_TRAFFIC].into_iter().find(|name| incident.kind == KIND && incident.subject == *name)?;
         Some(Pool::named(name, measure))

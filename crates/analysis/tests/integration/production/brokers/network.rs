@@ -26,7 +26,8 @@ fn partitioned_consumers_receive_nothing_and_then_catch_up() {
     for broker in ALL {
         let results = run(broker, r#"what: Partition, target: (service: "worker")"#, &[]);
         assert_between(delay_s(&results, "p99"), 170.0, 190.0);
-        // 60% of the messages wait for half of the partition on average.
+        // 60% of the messages are published during the 3 min partition and wait 90 s on average, so the mean delay is
+        // about 54 s.
         assert_between(delay_s(&results, "mean"), 48.0, 62.0);
     }
 }
@@ -66,7 +67,7 @@ fn rabbitmq_requeues_the_messages_of_a_paused_or_lost_consumer_after_the_heartbe
     for what in ["Pause", "LoseNodes"] {
         let fault = format!(r#"what: {what}, target: (service: "worker", count: 1)"#);
         let results = run(unlimited, &fault, &[]);
-        // A third of the messages of one minute go to the silent consumer.
+        // The unresponsive consumer receives a third of the messages for one minute, so about 100 are redelivered.
         assert_between(value(&results, "orders", "redelivered"), 80.0, 120.0);
         assert_between(delay_s(&results, "p99"), 45.0, 62.0);
         assert!(delay_s(&run(SQS, &fault, &[]), "p99") < 1.0, "{what}");

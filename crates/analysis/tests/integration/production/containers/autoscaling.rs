@@ -37,7 +37,7 @@ fn a_container_metric_ignores_the_other_containers() {
 }
 
 #[test]
-fn a_failing_metric_lets_others_scale_up_but_not_down() {
+fn hpa_with_one_failing_metric_scales_up_but_not_down() {
     let both = format!(r#"{POD}, {APP}, downscale_stabilization: "0s""#);
     assert_eq!(replicas(r#"(name: "a")"#, &both), 4.0);
     let many = scaled(r#"(name: "a")"#, &both).replace("autoscaler:", "replicas: 8, autoscaler:");
@@ -52,7 +52,7 @@ fn diagnosis_blames_the_sidecar_whose_missing_cpu_request_blocks_the_hpa() {
 }
 
 #[test]
-fn a_missing_request_is_not_blamed_if_another_metric_scales_up() {
+fn a_missing_cpu_request_is_not_blamed_if_the_hpa_scales_up_on_another_metric() {
     let memory = r#"memory: (base: "1MiB", per_request: "0B", limit: "1GiB"), workers: 1,"#;
     for (sidecar, metrics) in [
         (r#"(name: "logs", cpu: "1m")"#, r#"cpu: "50%", memory: "80%""#),

@@ -5,7 +5,7 @@ use sim_core::results::{Results, Verdict};
 use crate::support;
 use crate::support::incidents::{load, run};
 
-/// The kinds and places of the causal chain of the worst incident.
+/// Formats the worst incident's causal chain as "kind at location" entries, from the symptom to the root cause.
 fn chain(results: &Results) -> String {
     let causes = results.troubles.first().expect("there is an incident").why.chain.iter();
     causes.map(|cause| format!("{} at {}", cause.kind, cause.at)).collect::<Vec<_>>().join(" < ")
@@ -103,7 +103,7 @@ fn a_connect_timeout_below_the_handshake_is_not_blamed_on_the_network() {
 }
 
 #[test]
-fn a_release_is_the_trigger_of_stale_addresses() {
+fn stale_address_failures_are_attributed_to_the_release() {
     let client = r#"services.front.upstreams.api=(balancing: L7, resolve: Every("30s"))"#;
     let release = r#"releases=[(service: "api", version: (name: "v2"), when: At("10s"))]"#;
     let results = run("connection-causes", &[client, release]);

@@ -151,7 +151,7 @@ impl Settings for Ranges {
         let full = length.min((self.shards - self.empty).into()) as u16;
         let start = |shard: u16| (u128::from(shard) * length).div_ceil(full.into()) as u64;
         let (rules, mut table) = self.begin(data, (0..full).map(|shard| (start(shard), shard)).collect());
-        // Split the initial data as it would have been split while it grew.
+        // Split oversized ranges until none is left, so that the initial data is divided as if it had grown over time.
         loop {
             let large = rules.large(&table);
             if large.is_empty() {
@@ -233,7 +233,8 @@ impl Rules {
             Balance::Off => return None,
             Balance::ByCount => (|held| held.ranges, u64::MAX, 1),
             Balance::BySize { range_size } => {
-                // Each migration splits off a range, so a minimum chunk size keeps the number of ranges bounded.
+                // Set a minimum number of records per migration. Each migration splits off a new range, so this bounds
+                // the number of ranges.
                 let least: u64 = held.iter().map(|held| held.records).sum::<u64>() / RANGES_MAX;
                 let chunk = (range_size.count() / self.record_size).max(least).max(1);
                 let three = range_size.count().saturating_mul(3).div_ceil(self.record_size).max(3 * least);
@@ -259,7 +260,7 @@ impl Rules {
 
 impl Divide for Rules {
     fn position(&self, key: u64, _: u16) -> u64 {
-        // Keys start at 1, and positions at 0.
+        // Without hashing, subtract 1, because keys start at 1 and positions in the key space start at 0.
         if self.settings.hashed { hash(key) } else { key.saturating_sub(1) }
     }
 
