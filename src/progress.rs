@@ -139,7 +139,8 @@ impl StudyReporter {
         }
     }
 
-    /// Bases progress on a time limit as well, for work that may not plan its runs in advance.
+    /// Sets a time budget, so that progress can be shown as elapsed time even if the number of runs is not known in
+    /// advance.
     pub(crate) fn within(mut self, budget: Option<sim_core::SimDuration>) -> StudyReporter {
         if let Ok(state) = self.state.get_mut() {
             state.budget = budget.map(sim_core::SimDuration::as_secs_f64);

@@ -279,8 +279,8 @@ fn value_and_bounds(metric: &MetricValue, replications: u32) -> [String; 3] {
     let unit = &metric.metric.unit;
     let includes_placeholder = placeholder_latency::is_in_mean(name, metric.value, metric.high, replications);
     let replacement = placeholder_latency::text(name).filter(|_| includes_placeholder);
-    // Hide the bounds if a single batch may have inflated them. A single run's interval comes from batch means, and one
-    // of n batches with the one-hour placeholder latency makes the half-width at least 1/n of an hour.
+    // Hide confidence bounds that the artificial one-hour latency of failed requests may have inflated. A single run's
+    // interval comes from n batch means, so one affected batch makes the half-width at least 1/n of an hour.
     let is_inflated =
         metric.high.is_some_and(|high| placeholder_latency::is_placeholder(name, (high - metric.value) * BATCHES_MAX));
     let bound = |bound: Option<f64>| match bound.filter(|_| !includes_placeholder && !is_inflated) {
@@ -425,7 +425,7 @@ mod tests {
     }
 
     #[test]
-    fn placeholder_latency_of_failed_requests_is_hidden_in_values_and_bounds() {
+    fn one_hour_latency_assigned_to_failed_requests_is_hidden_in_values_and_bounds() {
         let shown = |value, high| {
             let metric = MetricValue::new("run", "", metric::LATENCY_ALL_P99, "ms", value);
             value_and_bounds(&MetricValue { low: Some(100.0), high: Some(high), ..metric }, 1).join(" | ")

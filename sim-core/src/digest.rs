@@ -117,7 +117,8 @@ mod tests {
         }
     }
 
-    /// A digest is quoted in results and snapshots, so it may not change by accident.
+    /// Pins the digest of known events, because digests appear in stored results and snapshots and must not change by
+    /// accident.
     #[test]
     fn the_digest_of_known_events_is_stable() {
         #[derive(Clone, Hash)]

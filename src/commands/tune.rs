@@ -62,15 +62,16 @@ pub(crate) fn tune(args: &TuneArgs, console: &Console) -> anyhow::Result<Exit> {
     Ok(if tuned.best.is_some() || matches!(exit, Exit::Interrupted) { exit } else { Exit::Failure })
 }
 
-/// Removes duplicate candidates, which would crowd the final round. They arise when parameters with few distinct values
-/// are sampled.
+/// Removes duplicate configurations, which would take places from other candidates in the final tuning round.
+/// Duplicates arise from sampling parameters that have few distinct values.
 fn remove_duplicates(study: &mut Study) {
     let mut seen = BTreeSet::new();
     let repeated = study.plan.points.iter().enumerate().filter(|(_, point)| !seen.insert(point.fingerprint));
     for index in Vec::from_iter(repeated.map(|(index, _)| index)).into_iter().rev() {
         study.plan.points.remove(index);
         study.configurations.remove(index);
-        // Clear the comparison groups, whose point indices are now stale. Tuning does not use them.
+        // Clear the comparison groups, because removing configurations has invalidated their indices. Tuning does not
+        // use the groups.
         study.plan.groups.clear();
     }
 }

@@ -40,7 +40,7 @@ pub(crate) fn migrate_results(results: &mut Value, folder: &Path) -> bool {
     true
 }
 
-/// Adds the fields that format 1 derived from the metric's name.
+/// Adds the fields that storage format 1 did not store for a metric, deriving them from the metric's name.
 fn complete_metric(metric: &mut Value) {
     const LOWER_IS_BETTER: &str =
         "latency failed wait waiting cost node_hours replica_hours pods.pending unschedulable healing";

@@ -47,8 +47,8 @@ impl StudyFolder {
         folder::check(path, Kind::Study)?;
         let simulator = Simulator::current();
         if let Some(stored) = StoredPlan::find(path)? {
-            // Shards that share a folder must run the same study. Skip this check for a format 1 folder, which has no
-            // running shards that this release could disturb.
+            // Check that processes sharing this folder run the same study. Skip the check if the folder is in the
+            // legacy storage format 1, because it has no running shards that this gameday version could disturb.
             if shared && stored.simulator != Simulator::format1() {
                 stored.check_same(plan, &simulator, path)?;
             } else if stored.simulator != simulator {
@@ -138,7 +138,8 @@ impl StudyFolder {
             "runs": results.points.iter().map(|point| u64::from(point.replications)).sum::<u64>(),
             "digest": format!("{digest:016x}"),
         }))?;
-        // Remove the lock files that other processes released while the folder was being exchanged.
+        // Remove stale lock files, which other processes released while the new results folder was replacing the old
+        // one.
         remove_stale_claims(&path)?;
         Ok(Ok(path))
     }

@@ -28,7 +28,7 @@ pub(crate) fn results(text: &str) -> Result<Results, String> {
     Ok(gameday_analysis::run::run(&loaded.scenario, &loaded.inputs, &(), &Default::default()).results)
 }
 
-/// A system and its traffic. Cases with equal experiments share their runs.
+/// A system under test and its traffic. Test cases that define the same experiment reuse the same simulation runs.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Experiment {
     /// The services of the scenario file.

@@ -366,7 +366,8 @@ struct Workers {
     worker_of_each: Vec<u32>,
 }
 
-/// Checks that each recorded choice is among the router's best, and continues from the recorded choice.
+/// Checks that each worker chosen in the reference recording is among the router's best choices. The router then
+/// continues as if it had chosen that worker.
 fn router(input: &Routing, expected: &Workers) -> Result<(), String> {
     let defaults = CacheAware::default();
     let mut router = Router::new(CacheAware {

@@ -84,7 +84,7 @@ struct Runs {
     cancel_in_progress: bool,
 }
 
-/// When a run began, when it ended and how.
+/// A pipeline run's start time, and its end time with its final status.
 type Timed = (Option<f64>, Option<(f64, &'static str)>);
 
 fn concurrency(input: &Value, expected: &Value) -> Result<(), String> {

@@ -59,7 +59,8 @@ impl Observed {
     }
 }
 
-/// Compares a list with every step, and any other value with the last step. "unset" matches any initial result.
+/// Checks the per-step `observed` values against `expected[key]`. An expected list covers every step, and a single
+/// value only the last. The value "unset" accepts any result.
 fn expect(expected: &Value, key: &str, observed: &[Value]) -> Result<(), String> {
     match expected.get(key) {
         Some(Value::Array(_)) => json::expect(expected, key, observed),

@@ -58,14 +58,14 @@ type Metrics = [f64; 6];
 const NAMES: [&str; 6] = ["mean", "p50", "p95", "p99", "failed", "most fail until second"];
 const FAILED: usize = 4;
 
-/// The recorded metrics of a row, and those of each simulated run.
+/// The metrics measured on one real system, and the metrics of each simulated run of that system.
 struct Compared<'a> {
     row: &'a Row,
     real: Metrics,
     runs: Result<Vec<Metrics>, String>,
 }
 
-/// Compares each row with its simulation.
+/// Builds a test case for each recording in `results`, comparing the real proxy's metrics with the simulated metrics.
 pub(crate) fn cases(results: &str, folder: &Path) -> Vec<Case> {
     let read = rows(results).and_then(|rows| Ok((seconds(folder)?, rows)));
     let (seconds, rows) = match read {
@@ -165,7 +165,7 @@ impl Row {
         Ok([self.mean_ms, self.p50_ms, self.p95_ms, self.p99_ms, failed, storm_until])
     }
 
-    /// Runs the row's scenario with the row's plan as its traffic.
+    /// Simulates this recording's scenario with the same arrival and service times that the real system received.
     fn simulate(&self, folder: &Path) -> Result<Vec<Metrics>, String> {
         let scenario = folder.join("scenarios").join(self.scenario.as_deref().unwrap_or_default());
         let loaded = gameday_analysis::load(&scenario.display().to_string(), &self.settings())
@@ -232,7 +232,7 @@ fn unpacked(folder: &Path, plan: &str) -> Result<PathBuf, String> {
     Ok(to.join(plan))
 }
 
-/// Replaces the scenario's traffic with the requests of a plan.
+/// Replaces the scenario's traffic with the recorded arrival and service times in the CSV file `plan`.
 fn with_plan(mut scenario: Scenario, plan: &Path) -> Result<Scenario, String> {
     if scenario.workloads.len() != 1 {
         return Err("a plan takes the place of one workload".to_owned());

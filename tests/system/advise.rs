@@ -48,7 +48,8 @@ fn effective_changes_are_found_on_any_number_of_threads() {
     assert_eq!((code, fixed["without_change"].as_f64().unwrap() > 90.0), (0, true), "{text}");
 }
 
-/// The advice matches the scenario's comment. With a single server, retrying on another one is not suggested.
+/// Checks that `advise` recommends the fix described in the comment of `retry-storm.ron`. It must not suggest retrying
+/// on another server, because there is only one.
 #[test]
 fn advise_recommends_disabling_retries_to_end_a_retry_storm() {
     let scratch = Scratch::new("advise-storm", "storm.ron", include_str!("../../scenarios/retry-storm.ron"));

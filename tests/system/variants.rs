@@ -34,7 +34,7 @@ fn assert_same(template: &Template, overrides: &[String]) -> bool {
 }
 
 #[test]
-fn a_template_matches_a_full_parse_for_the_librarys_candidate_changes() {
+fn a_template_matches_a_full_parse_for_candidate_changes_to_the_library_scenarios() {
     let mut valid = 0;
     for (index, (name, _)) in built_in::all().into_iter().enumerate() {
         let template = Template::read(name, &[]).unwrap();

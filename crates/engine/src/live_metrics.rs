@@ -18,7 +18,8 @@ use sim_core::{SimDuration, Time};
 
 use crate::measure::{Calls, Measure};
 
-/// The number of intervals per step of the time series. An interval lasts at least one second.
+/// Live metrics use this many intervals per sampling step of the run's time series, but no interval is shorter than one
+/// second.
 const INTERVALS_PER_STEP: u64 = 5;
 
 /// The observer that collects the live metrics of a replication.
@@ -41,7 +42,8 @@ pub struct LiveMetrics {
 pub struct IntervalCounts {
     /// By call site: the calls that began, and those that ended within the threshold.
     pub sites: Vec<Calls>,
-    /// The calls from each call site that passed the threshold. Only `begun` is used.
+    /// The calls from each call site that exceeded the latency threshold, counted in the `begun` field. The other
+    /// fields are unused.
     pub late: Vec<Calls>,
     /// The retries and other extra attempts from each call site. Only `begun` is used.
     pub repeats: Vec<Calls>,
@@ -112,8 +114,8 @@ impl LiveMetrics {
         (all, (now + self.length * 2).since(metrics.until).min(now.since(Time::ZERO)))
     }
 
-    /// The counts of the interval that contains the time `overdue` before `now`. `None` if that interval has left the
-    /// sliding window.
+    /// Returns the counts of the interval that contains the time `now - overdue`, or `None` if that interval has left
+    /// the sliding window.
     fn interval_before(&mut self, now: Time, overdue: SimDuration) -> Option<&mut IntervalCounts> {
         let age = ((self.until.since(now) + overdue).as_nanos() - 1) / self.length.as_nanos();
         self.intervals.iter_mut().rev().nth(age as usize)
@@ -127,7 +129,8 @@ impl LiveMetrics {
         true
     }
 
-    /// Counts a client request under its cause if it has waited longer than its threshold, and returns whether it has.
+    /// If a client request has exceeded its workload's latency threshold, counts it as slow because of `cause` and
+    /// returns true.
     fn count_late_request(
         &mut self,
         workload: WorkloadId,

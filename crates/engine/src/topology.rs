@@ -11,12 +11,12 @@ use models::service::ServiceId;
 
 /// The dependencies between the parts of a system. Lists are in the order of the scenario, and have no duplicates.
 pub struct Topology {
-    /// By service, the components that its endpoints use.
+    /// The components that each service's endpoints use, indexed by service.
     used: Vec<BTreeSet<ComponentId>>,
-    /// By component, the services that use it.
+    /// The services that use each component, indexed by component.
     users: Vec<Vec<ServiceId>>,
     callees: BTreeMap<Caller, BTreeSet<ServiceId>>,
-    /// By service, the services that call it.
+    /// The services that call each service, indexed by callee.
     callers: Vec<BTreeSet<ServiceId>>,
 }
 

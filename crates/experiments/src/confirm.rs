@@ -63,7 +63,7 @@ pub fn confirm(
 
 /// The scenario without one of its events, as [`confirm`] runs it. `None` if the event cannot be removed.
 ///
-/// `event` comes from [`Results::triggers`], and `replication` is that of its attribution.
+/// `event` comes from [`Results::triggers`], and `replication` is the replication in which its incident occurred.
 pub fn without(scenario: &Scenario, inputs: &Inputs, replication: u32, event: &Event) -> Option<Scenario> {
     let original = replay(scenario, inputs, replication, &(), &AtomicBool::new(false))?;
     let events = events::occurred(&Layout::of(scenario), &original);
@@ -71,8 +71,8 @@ pub fn without(scenario: &Scenario, inputs: &Inputs, replication: u32, event: &E
     Some(events::remove(scenario, &events::timings(scenario, &original), &[found]))
 }
 
-/// Puts the events in the order in which they are tested: the suspects, then those that began shortly before the worst
-/// incident, then those that began after it.
+/// Sorts the events into testing order: first the inferred triggers, then events that began shortly before the worst
+/// incident, then events that began after it.
 fn prioritise(events: &mut [Removable], inferred: &[Attribution], results: &Results) {
     let onset = results.troubles[0].from_s.unwrap_or(0.0);
     let distance = |event: &Removable| (event.event.at_s > onset, (onset - event.event.at_s).abs());

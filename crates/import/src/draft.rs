@@ -26,7 +26,8 @@ impl Draft {
         values
     }
 
-    /// The fields of the input that the scenario does not model, by file and line. Likely outages come first.
+    /// The input fields that the scenario does not model, sorted by file and line. Misconfigurations that are likely to
+    /// cause an outage come first.
     pub fn omissions(&self) -> &[Omission] {
         &self.omissions
     }

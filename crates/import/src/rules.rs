@@ -24,7 +24,8 @@ pub(crate) fn is_document(document: &Node) -> bool {
     is_rule_file || slo::is_specification(document)
 }
 
-/// Reads the `documents` that [`is_document`] accepts, and the rules in ConfigMaps. `parsed` has all inputs.
+/// Imports the rule files and SLO specifications in `documents`, and the rules embedded in ConfigMaps. `parsed` holds
+/// every input file with its YAML documents.
 pub(crate) fn read(parsed: &[(&File, Vec<Node>)], documents: &[(&str, &Node)], reading: &mut Reading<'_>) {
     for (file, documents) in parsed {
         if can_be_referred_to(file, documents, reading) {
@@ -140,7 +141,7 @@ fn quoted(value: &str) -> String {
     text + "\""
 }
 
-/// Adds the rules to the description, with the metrics and functions that they use.
+/// Records the rule groups in the imported `system`, with the metrics and functions that each rule uses.
 fn describe(groups: &Node, system: &mut System) -> Result<(), ParseError> {
     let time = |node: &Node| node.read("a duration, such as 5m", seconds);
     for group in groups.items()? {

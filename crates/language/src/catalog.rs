@@ -27,7 +27,7 @@ struct Family {
     name: &'static str,
     /// An example scenario snippet, with `@` where the variant goes.
     place: &'static str,
-    /// The name of the enum in the schema's `$defs`. Types of the same name are numbered there.
+    /// The enum's key in the JSON schema's `$defs`. It has a numeric suffix if several types have the same name.
     key: &'static str,
 }
 

@@ -64,8 +64,8 @@ pub(crate) fn find(
             break;
         }
         (candidates, is_confirmed) = (passing, true);
-        // Stop if the first candidate is a component, such as a pool. Scaling the pool's client would pass too, by
-        // adding connections, but the pool is the more precise answer.
+        // Stop if one candidate is left, or if the first is a component such as a connection pool. Scaling up the
+        // service that uses the pool would also help, by adding connections, but the pool is the real bottleneck.
         if candidates.len() == 1 || scenario.components.contains_key(candidates[0]) {
             break;
         }

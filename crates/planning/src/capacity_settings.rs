@@ -12,7 +12,7 @@ use language::text::{Diagnostics, Outline, key};
 use models::component::Component;
 use sim_core::{Rate, Ratio};
 
-/// The relative precision of a load limit, unless another is requested.
+/// The default relative precision with which the search determines the maximum sustainable load.
 const DEFAULT_PRECISION: f64 = 0.03;
 /// The default maximum number of replications per load: see [`Question::cap`].
 const DEFAULT_CAP: u32 = 200;
@@ -31,7 +31,7 @@ pub struct Question {
     pub precision: Ratio,
     /// A fixed number of replications for each load. By default they are added until `precision` is reached.
     pub replications: Option<u32>,
-    /// The most replications for each load.
+    /// The maximum number of replications at each tested load.
     pub cap: u32,
     pub(crate) template: Arc<Template>,
     /// The folder of the scenario's data files.
@@ -121,7 +121,8 @@ fn with_requests(loaded: &Loaded) -> BTreeSet<String> {
     loaded.scenario.services.keys().filter(has_request).cloned().collect()
 }
 
-/// The override that gives each workload an SLO, and requires the consumers of messages to keep up.
+/// Builds the `--set` override that adds the default checks: an SLO per workload and, if there are queues or streams,
+/// no backlog or dead letters.
 fn default_checks(scenario: &Scenario) -> String {
     let slo = |name: &String| format!("(slo: {name:?}, good: \"99%\", within: \"1s\")");
     let mut checks: Vec<String> = scenario.workloads.keys().map(slo).collect();

@@ -18,14 +18,15 @@ const KEPT: [(&str, &[&str]); 4] = [
     ("service", &["rate", "attempts", "utilisation", "cpu", "replicas.mean"]),
     ("cluster", &["nodes", "node_hours", "cost", "pods.pending"]),
 ];
-/// A run is checked for a growing backlog if a service's utilisation reaches `SATURATED` percent, or if the last
-/// quarter of the run has over `GROWTH` times as many requests in flight as the second quarter.
+/// The utilisation, in percent, at which a service counts as saturated. A run is checked for a growing backlog if a
+/// service is saturated, or if its last quarter has over `GROWTH` times as many requests in flight as its second
+/// quarter.
 const SATURATED: f64 = 90.0;
 const GROWTH: f64 = 1.5;
 /// The number of intervals into which a run is split. The busiest interval gives the peak CPU use.
 const PARTS: usize = 10;
-/// Excess in-flight requests at the end of a run count as noise up to the square root of the total request count,
-/// divided by this value.
+/// Sets the noise level for detecting a backlog. Up to sqrt(total requests) / this value of extra in-flight requests at
+/// the end of a run are treated as random variation.
 const BACKLOG_NOISE_DIVISOR: f64 = 2.0;
 /// A growing backlog is statistically significant if the excess in-flight requests exceed this multiple of the noise
 /// level.
@@ -51,8 +52,8 @@ impl Trial {
         if let Some(error) = overload {
             return Trial::failed(error);
         }
-        // The results begin with implicit checks for violated data store guarantees. Pair those with `None`, so that
-        // the rest line up with `expect`.
+        // `results.checks` begins with automatic checks for violated data store guarantees, which have no `expect`
+        // entry. Pair them with `None`, so that the remaining checks line up with `scenario.expect`.
         let implicit = results.checks.len().saturating_sub(scenario.expect.len());
         let expectations = std::iter::repeat_n(None, implicit).chain(scenario.expect.iter().map(Some));
         let checks = results.checks.iter().zip(expectations).map(|(check, expect)| judge(check, expect)).collect();
@@ -92,7 +93,7 @@ impl Trial {
         self.error.is_none() && self.checks.iter().all(|check| check.passes)
     }
 
-    /// Whether [`passes`](Self::passes) holds beyond sampling error.
+    /// Whether the trial's pass or fail verdict is statistically significant, so sampling error cannot explain it.
     pub(crate) fn is_certain(&self) -> bool {
         match self.passes() {
             true => self.checks.iter().all(|check| check.is_certain),
@@ -100,7 +101,7 @@ impl Trial {
         }
     }
 
-    /// The margin of the check that is closest to failing, or furthest beyond its limit.
+    /// Returns the smallest relative headroom of any check. It is negative if a check fails.
     pub(crate) fn margin(&self) -> f64 {
         let own = |check: &CheckValue| match check.margin {
             Some(margin) if (margin >= 0.0) == check.passes => margin,
@@ -147,8 +148,8 @@ fn judge(check: &Check, expect: Option<&Expect>) -> CheckValue {
     let margin = margin_of(check.value);
     let passes =
         check.verdict == Verdict::Pass || check.verdict != Verdict::Fail && margin.is_some_and(|margin| margin > 0.0);
-    // Treat a failure as uncertain if part of its confidence interval would pass. A run with an incident is failed on
-    // its observed value alone.
+    // Treat a failed check as uncertain if part of its confidence interval meets the limit. That can happen because, in
+    // a run with an incident, the verdict uses only the observed value.
     let could_pass = [check.low, check.high].into_iter().filter_map(margin_of).any(|margin| margin > 0.0);
     let is_certain = match check.verdict {
         Verdict::Pass => true,
@@ -168,8 +169,8 @@ fn judge(check: &Check, expect: Option<&Expect>) -> CheckValue {
     }
 }
 
-/// The unused fraction of the limit. For a lower limit on a percentage, this is the unused fraction of the error
-/// budget.
+/// Returns the headroom between `value` and the check's limit, as a fraction of the limit. For a lower limit on a
+/// percentage, returns the unused fraction of the error budget.
 fn margin(expect: &Expect, unit: &str, value: f64) -> Option<f64> {
     let limit = |bound: &Option<Bound>| bound.as_ref()?.in_unit(unit).ok();
     let share = |room: f64, of: f64| (room / of.abs().max(1e-9)).clamp(-1e9, 1e9);

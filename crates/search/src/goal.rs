@@ -17,9 +17,9 @@ use crate::harm::{HarmGoal, Incident};
 
 /// A goal counts as clearly missed when a run uses at least this multiple of the goal's allowance (its error budget).
 pub(crate) const CLEARLY: f64 = 1.2;
-/// The accepted spellings of the recovery goal, which a duration follows. The first is displayed.
+/// The accepted prefixes of a recovery goal, as in "recovers within 5min". Output uses the first.
 const RECOVERS: [&str; 2] = ["recovers within", "good again within"];
-/// The name of the goals for all kinds of permanent harm.
+/// The goal text that expands to one goal for each kind of permanent harm, such as lost writes.
 const NO_PERMANENT_HARM: &str = "no permanent harm";
 /// The percentage of good requests at which a system has recovered.
 const RECOVERED_PERCENT: &str = "99%";
@@ -29,11 +29,12 @@ const NAMED: [(SideEffect, [&str; 2], &str); 3] = [
     (SideEffect::Lost, ["no lost writes", "no acknowledged write lost"], "a Database, a Store or a writable Cache"),
     (SideEffect::Stale, ["read your writes", "own writes read"], "a Database or a Store"),
 ];
-/// The default recovery time is the measured time divided by this.
+/// The default time allowed for recovery is the run's duration, excluding the warm-up, divided by this value.
 const RECOVERY_DIVISOR: u64 = 5;
 /// The default recovery time is at most this many seconds.
 const RECOVERY_MAX_S: u64 = 300;
-/// A relaxed goal allows a result this many times as bad as the one without faults.
+/// A goal that is missed even without faults is relaxed to allow a result this many times as bad as the fault-free
+/// result.
 const RELAXED_FACTOR: f64 = 2.0;
 
 /// Why the text of a goal is invalid.
@@ -231,7 +232,7 @@ impl Goal {
         scenario.workloads.keys().map(objective).map(goal).collect()
     }
 
-    /// Whether the goal forbids even one occurrence of something.
+    /// Whether a single occurrence, such as one lost write, violates this goal.
     pub(crate) fn is_never(&self) -> bool {
         match (self.kind, &self.expect) {
             (Kind::Harm(goal), _) => goal.within.is_none(),
@@ -259,13 +260,13 @@ impl Goal {
         if let Kind::Harm(goal) = self.kind { Some(goal) } else { None }
     }
 
-    /// Whether the goal is a check on the metric of this kind of harm.
+    /// Whether this goal's `expect` entry checks the metric that measures `harm`.
     fn checks(&self, harm: Harm) -> bool {
         let metric = self.expect.as_ref().and_then(|expect| expect.metric.as_ref());
         metric.is_some_and(|metric| metric.ends_with(harm.metric()))
     }
 
-    /// The kind of harm that the goal is about, if it is about one.
+    /// The kind of harm, such as lost writes, that this goal guards against, if any.
     pub(crate) fn harm(&self) -> Option<Harm> {
         match self.kind {
             Kind::Harm(goal) => Some(goal.harm),
@@ -277,7 +278,8 @@ impl Goal {
         }
     }
 
-    /// Keeps the incidents of a run without faults from counting against a recovery goal.
+    /// Adjusts a recovery goal for the incidents of the fault-free run (`baseline`), so that injected faults are not
+    /// blamed for them.
     pub(crate) fn excuse(&mut self, baseline: &[Incident]) {
         if let Kind::Harm(goal) = &mut self.kind {
             goal.excuse(baseline);
@@ -313,7 +315,8 @@ impl Goal {
         format!("{name} ({})", kinds.iter().map(|harm| harm.label()).collect::<Vec<_>>().join(", "))
     }
 
-    /// The [descriptions](Self::words) of `goals`, with the kinds of harm that have the same goal joined into one.
+    /// Returns the [descriptions](Self::words) of `goals`. Goals that differ only in their kind of harm share one
+    /// description.
     pub fn summary(goals: &[Goal]) -> Vec<String> {
         let limit = |goal: &Goal| goal.harm_goal().map(|goal| goal.within);
         let describe = |group: &[Goal]| match limit(&group[0]) {
@@ -420,7 +423,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn both_spellings_name_the_same_goals() {
+    fn alternative_spellings_of_a_goal_parse_to_the_same_goal() {
         let text = r#"Scenario(
             name: "goals", duration: "1min",
             components: { "rows": Database(), "money": Ledger() },

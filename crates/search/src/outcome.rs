@@ -27,13 +27,13 @@ pub struct Finding {
     pub goal: Goal,
     /// The faults after shrinking.
     pub schedule: Vec<ScheduledFault>,
-    /// The faults as they were found.
+    /// The fault schedule as the search first found it, before shrinking.
     pub unshrunk: Vec<ScheduledFault>,
     /// Whether the schedule came from an earlier search.
     pub is_known: bool,
-    /// The goal's result on two seeds, in the system at its original size.
+    /// The goal's result with the faults injected, on each of two seeds, before shrinking reduced the system's size.
     pub with: [Measured; 2],
-    /// The result on the same seeds without the faults.
+    /// The goal's result without the faults, on the same two seeds as `with`.
     pub without: [Measured; 2],
     /// Whether shrinking finished.
     pub is_minimal: bool,
@@ -45,7 +45,8 @@ pub struct Finding {
 }
 
 impl Finding {
-    /// The position of the violating incident among the `incidents` of a run of [`text`](Self::text).
+    /// Returns the index of the incident that violates the goal. `incidents` must come from a run of the reproducing
+    /// scenario, [`text`](Self::text).
     pub fn incident(&self, subject: &Subject, incidents: &[DegradedPeriod]) -> Option<usize> {
         let check = subject.check(&self.goal, &self.case)?;
         let (from, until) = subject.window(&self.case, check.during);
@@ -82,7 +83,7 @@ pub struct Outcome {
     pub unjudged: u64,
     /// The schedule that used most of a goal's error budget.
     pub closest: Option<(Vec<ScheduledFault>, Goal, Measured)>,
-    /// The number of abstract states that were reached.
+    /// The search's coverage: the number of distinct abstract system states that its runs reached.
     pub states: usize,
     /// The number of runs, including baselines, confirmation and shrinking.
     pub runs: u64,

@@ -19,5 +19,5 @@ pub mod set;
 pub mod source;
 pub mod suggest;
 
-/// The source of [`codes`], whose doc comments are the reference of the diagnostics.
+/// The Rust source text of [`codes`]. Its doc comments serve as the reference documentation of the diagnostic codes.
 pub const CODES_SOURCE: &str = include_str!("codes.rs");

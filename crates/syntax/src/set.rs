@@ -54,7 +54,8 @@ pub(crate) struct Edit {
 }
 
 impl Edit {
-    /// The edit for `argument`, which is the override number `index` of its source.
+    /// Computes the text edit for the `--set` override `argument`. `index` is its index among the overrides applied to
+    /// the source.
     pub(crate) fn new(outline: &Outline<'_>, argument: &str, index: usize) -> Result<Edit, Diagnostic> {
         let argument = Argument::read(argument)?;
         let names = argument.names();
@@ -153,7 +154,8 @@ impl<'a> Argument<'a> {
         }
         let text = quoted(self.value);
         let inner = &text[1..text.len() - 1];
-        // Escaping shifts the offsets, so every byte of an escaped value maps to its start.
+        // If the value needed escaping, point diagnostics at its start, because its byte offsets no longer match the
+        // argument.
         let origin = if inner == self.value { exact } else { Origin::Glue(index, self.value_at) };
         let last = self.value_at + self.value.len() - 1;
         vec![
@@ -182,7 +184,8 @@ impl<'a> Argument<'a> {
         })
     }
 
-    /// The error for a path that `outline` follows only up to `node`, leaving `rest`.
+    /// Builds the error for an override whose path does not exist. `node` is the last value found on the path, and
+    /// `rest` holds the unmatched segments.
     fn path_not_found(&self, outline: &Outline<'_>, names: &[Segment], node: &Node, rest: &[Segment]) -> Diagnostic {
         let done = names.len() - rest.len();
         let at = self.path[done].0;

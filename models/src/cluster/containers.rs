@@ -289,7 +289,7 @@ impl Containers {
         self[MAIN].listens && self.iter().all(|container| container.listens || !container.is_proxy())
     }
 
-    /// The first proxy that follows the container `after`.
+    /// Returns the index of the first proxy sidecar whose index is greater than `after`.
     pub(super) fn next_proxy(&self, after: u8) -> Option<u8> {
         self.ids().find(|index| *index > after && self[*index].is_proxy())
     }
@@ -342,7 +342,8 @@ impl Containers {
         is_deferred
     }
 
-    /// A native sidecar whose SIGTERM was deferred, and has nothing left to wait for.
+    /// Returns a native sidecar that can now receive its deferred SIGTERM, because the containers that must stop before
+    /// it have exited.
     pub(super) fn next_to_term(&self) -> Option<u8> {
         let waits = |index: u8| self[index].stop.is_some_and(|(_, stage)| stage == Stage::AwaitingTurn);
         self.ids().find(|index| waits(*index) && self.has_turn(*index))

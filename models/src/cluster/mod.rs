@@ -182,7 +182,7 @@ pub(crate) struct Cluster {
     lost_zones: Vec<ZoneId>,
     /// The pools in which no node can currently be provisioned.
     lost_pools: Vec<PoolId>,
-    /// The node orders that wait for an unavailable zone or pool: the pool and the order number.
+    /// The requests for new nodes that are waiting for a zone or pool to become available, as (pool, request number).
     overdue: Vec<(PoolId, u32)>,
     /// The pods that wait for a dedicated node because their zones are unavailable.
     without_node: Vec<PodId>,

@@ -37,7 +37,7 @@ pub(crate) struct PodRecord {
     pub(crate) deleting: Option<Time>,
     /// Whether a command to delete the pod has been issued.
     pub(crate) marked: bool,
-    /// The open incident that ends when this pod is serving: its own failure, or that of the pod it replaces.
+    /// The ongoing failure of this pod, or of the pod that it replaces. The incident ends when this pod starts serving.
     pub(crate) incident: Option<Incident>,
     /// The timer that launches the pod's containers, for example at the end of the image pull.
     pub(crate) timer: Option<EventHandle>,

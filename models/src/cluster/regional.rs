@@ -34,7 +34,8 @@ impl World {
         *decisions = (0..).zip(groups).map(regional).collect();
     }
 
-    /// Sets the services that an operator action changes, which determine the clusters that it needs.
+    /// Records which services an operator action changes. The action must be committed by the control planes of their
+    /// regions.
     pub fn set_action_services(&mut self, action: FaultId, services: Vec<ServiceId>) {
         self.cluster.action_services.insert(action, services);
     }
@@ -103,7 +104,8 @@ impl Cluster {
         self[id].places.iter().map(|(place, _)| place.region).collect()
     }
 
-    /// The index of a region's cluster among the node lifecycle controllers and the Raft groups.
+    /// Returns the index of the cluster that manages `region`, for looking up its node lifecycle controller and Raft
+    /// group.
     pub(super) fn cluster_of(&self, region: RegionId) -> usize {
         if self.lifecycles.len() == 1 { 0 } else { usize::from(region.0) }
     }

@@ -234,8 +234,9 @@ impl<'q> Env<'_, 'q> {
         self.links.are_disturbed() && (is_cut(first, other) || is_cut(other, first))
     }
 
-    /// Starts a background task that runs the nested steps of `user`'s step on the same replica. No request waits for
-    /// it. Returns `None` if the replica has no free worker or is paused.
+    /// Starts a background task, such as a cache refresh, on the replica of the request `user`. It runs the steps
+    /// nested in the request's current step, and no request waits for it. Returns `None` if the replica has no free
+    /// worker or is paused.
     pub fn send(&mut self, user: &AccessContext) -> Option<TaskId> {
         let at = self.place(user.replica);
         let route = self.network.route(at, at);
@@ -505,7 +506,8 @@ impl World {
         self.chaos.for_components().2.set_timeout(id, timeout);
     }
 
-    /// Notifies the components of the replicas that run outside Kubernetes, which listen from the start of the run.
+    /// Tells the components about each replica that runs outside Kubernetes. Those replicas are listening from the
+    /// start of the run.
     pub(crate) fn start_components(&mut self, cx: &mut Cx<'_, World>) {
         if self.components.is_empty() {
             return;

@@ -135,8 +135,8 @@ impl CgroupSpec {
     fn limits(&self, left: f64) -> (u64, Option<SimDuration>) {
         let milli = |cores: u32| (f64::from(cores) * 1_000.0 * left).ceil() as u64;
         let max_rate = self.cores.map_or(if left > 0.0 { u64::MAX } else { 0 }, |cores| milli(cores) * (CORE / 1_000));
-        // Reduce the quota only if `cores` is set. Otherwise the fault slows each thread down, which already spends the
-        // quota faster.
+        // Let the fault reduce the CFS quota only if `cores` is set. Without `cores`, the fault makes each thread's
+        // work take longer, which already uses up the quota faster.
         let left = if self.cores.is_some() && left > 0.0 { left } else { 1.0 };
         (max_rate, self.limit.map(|limit| PERIOD.scale(limit.as_milli() as f64 / 1e3 * left).max(QUOTA_MIN)))
     }

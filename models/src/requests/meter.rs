@@ -1,8 +1,8 @@
 //! Counts requests by result and latency, as instrumented processes and proxies do.
 //!
-//! Facts report only how a call ended for its caller. A server's own metrics differ from that: they include the
-//! attempts that a retry hid and the work that outlived a timeout, and they have the status of each response. The meter
-//! is off unless monitoring needs it, and never changes the simulation.
+//! The simulation's `Fact` records report only how a call ended for its caller. A server's own metrics also include
+//! failed attempts that were retried, work that continued after a timeout, and the status of each response. This meter
+//! collects them. It is off unless monitoring needs it, and never changes the simulation.
 
 use std::collections::BTreeMap;
 

@@ -87,7 +87,8 @@ impl Requests {
         }
     }
 
-    /// Prefetches the control groups of `tasks` and of `timers`, and adds the tasks that run in them to `continuing`.
+    /// Prefetches the CPU cgroups of `tasks` and of the replicas in `timers`. Adds the tasks running in those cgroups
+    /// to `continuing`.
     #[inline(always)]
     fn preload_cpu(
         &self,

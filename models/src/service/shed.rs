@@ -119,7 +119,8 @@ impl Shedder {
         }
         if is_late {
             self.dropping = true;
-            // Soon after the last dropping state, resume near its final drop rate.
+            // If CoDel was dropping recently, resume near its previous drop rate instead of starting again from the
+            // lowest rate.
             let made = self.count - self.last_count;
             self.count = if made > 1 && now.since(self.next) < interval * 16 { made } else { 1 };
             self.last_count = self.count;

@@ -8,7 +8,8 @@ use super::due_soon::Near;
 use super::{Slot, key};
 use crate::prefetch;
 
-/// Ends a list. Slot 0 never holds an event, so its links can be overwritten, which saves a branch.
+/// The slot index that marks the end of a linked list. Slot 0 never holds an event, so its links can be written without
+/// first checking for the end of the list.
 pub(super) const NONE: u32 = 0;
 
 /// A calendar with at least this many buckets uses prefetching, because its events and their data no longer fit in the
@@ -18,7 +19,8 @@ const LARGE: usize = if cfg!(test) { 64 } else { 1 << 16 };
 /// overlap.
 const WINDOW: u64 = 8;
 const WINDOW_LARGE: u64 = 32;
-/// The maximum base-2 logarithm of a bucket's width. With wider buckets, the duration of a window would overflow.
+/// The maximum base-2 logarithm of a bucket's width in nanoseconds. With wider buckets, the time covered by one call of
+/// `advance` would overflow.
 pub(super) const SHIFT_MAX: u32 = 57;
 
 #[derive(Clone, Debug)]
@@ -111,7 +113,8 @@ impl Calendar {
         scanned
     }
 
-    /// Prefetches the second and third slot of each bucket in this window, and the first in the next window.
+    /// Prefetches the second and third events of each bucket that `advance` is about to empty, and the first event of
+    /// each bucket that its next call will empty.
     #[inline(never)]
     fn preload<E>(&self, slots: &[Slot<E>], first: usize) {
         const COUNT: usize = WINDOW_LARGE as usize;

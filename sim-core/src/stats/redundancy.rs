@@ -48,8 +48,8 @@ impl Redundancy {
 
     /// The mean time to data loss, in years.
     pub fn mean_years_to_loss(&self) -> f64 {
-        // The time to reach the next state is the wait for a failure, plus the time to return after each earlier
-        // repair.
+        // Sum the mean times to go from each number of missing fragments to one more. Each is the wait for a failure,
+        // plus the time to get back to that number whenever a repair comes first.
         let longer = |(total, last): (f64, f64), missing| {
             let (fails, repaired) = self.rates(missing);
             let next = (1.0 + repaired * last) / fails;

@@ -109,7 +109,8 @@ impl Selection {
     }
 }
 
-/// The constant `h²` for a first stage of `first` replications. It allows dependence between the alternatives.
+/// Computes Kim and Nelson's constant `h²`, which scales the elimination margin, for a first stage of `first`
+/// replications. The formula also holds for correlated alternatives.
 fn spread(alternatives: usize, first: usize, probability: f64) -> f64 {
     assert!(probability > 0.0 && probability < 1.0, "the selection probability must be between 0 and 1: {probability}");
     if alternatives < 2 {
@@ -160,7 +161,7 @@ mod tests {
     }
 
     #[test]
-    fn the_stated_probability_is_met_in_the_least_favourable_case() {
+    fn the_best_alternative_wins_with_the_required_probability_in_the_hardest_case() {
         // Every other alternative trails the best by exactly the indifference zone, which is the hardest case that the
         // guarantee covers.
         for (common, seed) in [(0.0, 1), (3.0, 2)] {
@@ -173,7 +174,7 @@ mod tests {
     }
 
     #[test]
-    fn a_hundred_candidates_do_not_each_need_a_hundred_runs() {
+    fn selection_finds_the_best_of_100_alternatives_with_under_100_runs_each_on_average() {
         let means: Vec<f64> = (0..100).map(|i| -f64::from(i) / 5.0).collect();
         let mut rng = RequestRng::new(3);
         let (winner, used) = race(&means, 0.5, 5.0, 0.2, &mut rng);

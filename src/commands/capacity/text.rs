@@ -7,8 +7,8 @@ use sim_core::results::Verdict;
 
 use crate::shell_command::quoted;
 
-/// The maximum length of each list of checks, lost infrastructure or guessed inputs in the text. The JSON output is
-/// complete.
+/// The text output lists at most this many items in each list (checks, infrastructure failures, guessed inputs). The
+/// JSON output lists them all.
 const LISTED_MAX: usize = 8;
 /// The width of the labels in the terminal.
 const LABEL: usize = 16;

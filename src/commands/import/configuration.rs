@@ -32,7 +32,7 @@ pub(super) fn convert(inputs: Vec<Input>, args: &ImportArgs) -> anyhow::Result<(
     Ok((imported, draft))
 }
 
-/// The name of the scenario: that of the output file, or else of the first input.
+/// Names the scenario after the output file or, if there is none, after the first input file.
 pub(super) fn name(args: &ImportArgs) -> String {
     let path = args.out.as_ref().unwrap_or(&args.files[0]);
     let name = path.file_stem().filter(|name| *name != "-");

@@ -121,7 +121,8 @@ impl PodCase {
 }
 
 impl MetricCase {
-    /// Converts the metric. An object or external metric reads the signal at index `signal`.
+    /// Converts the test case's metric to the HPA model's `Measure`. For an object or external metric, `signal` is the
+    /// index of its measured value.
     fn measure(&self, signal: usize, pod_metric: PodMetric) -> Measure {
         let resource = match self.resource.as_deref() {
             Some("memory") => Resource::Memory,
@@ -129,7 +130,7 @@ impl MetricCase {
         };
         let kind = if self.r#type == "External" { SharedKind::External } else { SharedKind::Object };
         let shared = Shared { kind, signal };
-        // For an unknown metric type or a missing target, read a signal that does not exist, so that the measurement
+        // For an unknown metric type or a missing target, use an out-of-range metric index, so that the measurement
         // always fails.
         let never = Measure::Value(Shared { kind, signal: usize::MAX }, 1);
         let usage = PodMetric::Usage(resource);

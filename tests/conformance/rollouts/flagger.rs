@@ -1,4 +1,4 @@
-//! Flagger's weights and phases.
+//! Checks the simulated canary traffic weights and rollout phases against Flagger's.
 
 use models::rollout::progressive::ladder::{Ladder, StepWeights};
 use models::rollout::{Phase, Progressive};

@@ -212,7 +212,7 @@ fn act(session: &mut Session, list: &str, fields: &str) {
 }
 
 #[test]
-fn an_action_changes_only_later_results() {
+fn an_action_leaves_the_results_before_it_unchanged() {
     let scratch = shop("past");
     for (list, fields) in [
         ("actions", r#"do: Load(workload: "crowd", to: "250%")"#),

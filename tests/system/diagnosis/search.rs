@@ -87,7 +87,7 @@ fn search_describes_the_incident_that_violates_the_goal_before_larger_incidents(
 }
 
 #[test]
-fn a_passing_slo_does_not_hide_other_harm() {
+fn search_finds_other_kinds_of_harm_when_the_slo_passes() {
     let slo = r#"expect=[(slo: "users", good: "1%")]"#;
     Search::new("slo", "search/two-providers", &["--set", slo])
         .assert_reproduces(Harm::DeadLetters, &["first", "second"]);
@@ -104,7 +104,7 @@ fn a_check_on_a_kind_of_harm_replaces_its_default_goal() {
 }
 
 #[test]
-fn harm_outside_the_goals_is_reported() {
+fn search_reports_harm_that_no_goal_covers() {
     let only = r#"search.faults=["ExpiredCertificate"]"#;
     let search =
         Search::new("outside", "search/certificate", &["--expect", "ok_share > 9%", "--set", only, "--runs", "8"]);
@@ -172,7 +172,7 @@ fn a_search_that_finds_no_violation_lists_tested_and_untested_faults() {
 
 #[test]
 fn a_search_is_undecided_if_no_fault_had_an_effect() {
-    // The cache is warm, so db is never called.
+    // Inject faults only into `db`, which is never called because the cache is warm.
     let idle = r#"search=(faults: ["Slow", "Latency"], targets: ["db"])"#;
     let search =
         Search::new("idle", "search/cold-cache", &["--set", idle, "--set", "components.pages.warm=30", "--runs", "12"]);

@@ -208,7 +208,8 @@ pub struct Choice<'a> {
     via: u32,
     /// The caller's zone. For a caller outside any zone, this is a dummy ID that matches no backend.
     zone: ZoneId,
-    /// Whether same-zone routing may choose from `tried` rather than leave the zone.
+    /// Whether same-zone routing may reuse an already tried backend in the caller's zone instead of choosing one in
+    /// another zone.
     may_repeat: bool,
 }
 

@@ -29,7 +29,8 @@ pub struct Pool {
     changed: bool,
     /// Whether there are backends that the balancer has not been told of, and so has no state for.
     has_new_backends: bool,
-    /// After the balancer was replaced: the new one is notified only of calls sent from this time on.
+    /// The time at which the balancer was replaced while calls were in flight. The new balancer is not notified of
+    /// calls sent earlier.
     notifies_from: Option<Time>,
     /// The state for picks under a per-backend connection limit, if there is one.
     maxconn_state: Option<Box<MaxconnState>>,
@@ -120,8 +121,8 @@ impl Pool {
 
     /// Adds a backend that is up. Ids count from 0 in the order of adding.
     ///
-    /// `weight` is its share of traffic relative to the others, 0 for none; `identity` is what
-    /// hashing balancers know it by, and should differ from all others.
+    /// `weight` is the backend's relative share of traffic, or 0 for no traffic. `identity` is the key that hashing
+    /// balancers use for the backend, and should be unique.
     pub fn add(&mut self, weight: u32, place: Place, identity: u64) -> BackendId {
         (self.changed, self.has_new_backends) = (true, true);
         if let Some(health) = &mut self.health {

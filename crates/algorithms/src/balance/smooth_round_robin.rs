@@ -46,7 +46,7 @@ impl Balance for SmoothTurns {
     }
 }
 
-/// The state of smooth weighted round robin; least connections breaks its ties with it.
+/// The state of smooth weighted round robin. The least-connections balancer also uses this state to break ties.
 #[derive(Clone)]
 pub(crate) struct Credits {
     health: Option<PassiveHealth>,
@@ -60,8 +60,8 @@ impl Credits {
         Credits { health, weights: Vec::new(), effective: Vec::new(), current: Vec::new() }
     }
 
-    /// Takes the backends' accumulated round-robin credits, so that least connections can maintain them in its `Ranks`
-    /// index.
+    /// Moves out the backends' accumulated round-robin credits, so that the least-connections balancer can update them
+    /// in its own index (`Ranks`).
     pub(crate) fn take(&mut self) -> Vec<i64> {
         std::mem::take(&mut self.current)
     }

@@ -23,7 +23,7 @@ pub struct ConnectionStats {
     pub opened: u64,
     /// Connections that reached `max_age`.
     pub expired: u64,
-    /// Requests that were reset because they crossed the server's close of an idle connection.
+    /// Requests that were reset because they were sent just as the server closed the idle connection.
     pub idle_resets: u64,
     /// Requests that failed because their connection broke for another reason.
     pub resets: u64,

@@ -93,7 +93,8 @@ impl Policy for AdaptiveTimeoutPolicy {
     }
 
     fn settle(&mut self, now: Time, call: &mut CallContext<'_>, outcome: Outcome) -> Settle {
-        // Record the latency of successes and timeouts only. Other failures can be immediate, and would understate it.
+        // Record the latency of successes and timeouts only. Other failures can be immediate, so including them would
+        // make the timeout too short.
         if outcome.is_ok() || outcome == Outcome::Timeout {
             self.latencies.record(now.since(Time::ZERO + call.memo.span).as_nanos());
         }

@@ -228,7 +228,7 @@ impl Configurations {
         self.0.retain(|(since, _)| *since <= index);
     }
 
-    /// Discards the configurations that had been superseded by `index`.
+    /// Discards every configuration older than the one in force at log index `index`.
     pub(super) fn compact(&mut self, index: Index) {
         let over = self.0.iter().filter(|(since, _)| *since <= index).count().saturating_sub(1);
         self.0.drain(..over);

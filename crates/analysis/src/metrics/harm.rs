@@ -11,7 +11,8 @@ use sim_core::results::DegradedPeriod;
 /// The `kind` of the per-component and per-workload incident metrics that `by_subject` returns.
 pub const SUBJECT_KIND: &str = "incident";
 
-/// The number of incidents, the number that did not end, and the size of each kind of harm in total.
+/// Builds the run's incident metrics: the number of incidents, the number that never recovered, and a total for each
+/// kind of harm, such as lost writes.
 pub(super) fn metrics<'a>(incidents: impl IntoIterator<Item = &'a DegradedPeriod>) -> Vec<MetricValue> {
     let count = |name, unit, value: u64| MetricValue::new("run", "", name, unit, value as f64).counted().lower().rare();
     let mut sizes = BTreeMap::<Harm, u64>::new();

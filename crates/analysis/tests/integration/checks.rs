@@ -43,7 +43,8 @@ fn each_time_window_is_measured_separately() {
         assert!((whole - (before + faults + after) / 3.0).abs() < 2.0, "{values:?}");
         let verdicts: Vec<Verdict> = checks.iter().map(|check| check.verdict).collect();
         assert_eq!(verdicts[1..], [Verdict::Pass, Verdict::Fail, verdicts[3], Verdict::Fail]);
-        // An outage correlates the batches of a single run, so windows in which it starts have no interval.
+        // With one replication, expect no confidence interval for time windows in which the outage starts, because the
+        // outage correlates the batch means.
         let has_interval: Vec<bool> = checks.iter().map(|check| check.low.is_some() && check.high.is_some()).collect();
         assert_eq!(has_interval, [replications > 1, true, replications > 1, true, true], "{checks:?}");
         assert_eq!(verdicts[0], Verdict::Fail);
@@ -60,8 +61,8 @@ fn a_confidence_interval_that_contains_the_limit_is_inconclusive() {
     assert!(low < value && value < high);
     let verdicts = |limits: &[f64]| {
         let expect: String = limits.iter().map(|limit| p99(*limit)).collect();
-        // Add a loose SLO. Without it the p99 limits would define incidents, and an observed miss would fail instead of
-        // being inconclusive.
+        // Add a lenient SLO, so that the p99 limits do not set the threshold for incidents. In a run with an incident,
+        // a missed limit would fail instead of being inconclusive.
         let slo = r#"(slo: "crowd", good: "50%", within: "10s"),"#;
         checks(&(expect + slo), 5).iter().take(limits.len()).map(|check| check.verdict).collect::<Vec<_>>()
     };
@@ -174,7 +175,7 @@ fn a_missed_limit_fails_in_a_run_with_a_fault_or_an_incident() {
         (errors("100%", "30s").as_str(), slo),
         (&errors("100%", "2min"), slo),
         (&errors("100%", "30s"), r#"metric: "users.ok_share", above: "99%", during: Between("1min", "9min")"#),
-        // Too few errors for an incident.
+        // A case with a fault that causes too few errors to count as an incident.
         (&errors("100%", "500ms"), r#"slo: "users", good: "99.99%""#),
         // An incident without a fault.
         (surge, r#"slo: "users", good: "97%""#),

@@ -1,4 +1,4 @@
-//! The series that alert rules see.
+//! Tests of the simulated Prometheus series that alerting rules query.
 
 mod catalogue;
 mod cluster;

@@ -72,7 +72,8 @@ const OUTCOMES: usize = Outcome::ALL.len();
 #[derive(Clone)]
 pub struct Measure {
     warm_up: Time,
-    /// By workload: the latency threshold of `good_share`.
+    /// The latency threshold of each workload. A request must succeed within it to count towards the `good_share`
+    /// metric.
     limits: Vec<SimDuration>,
     /// For each workload, its objective and the requests that exceeded its latency threshold.
     #[doc(hidden)]
@@ -138,7 +139,7 @@ pub struct Measure {
 pub struct Meter {
     pub steps: Vec<StepMetrics>,
     pub sections: Vec<Tally>,
-    /// The request outcomes of each step. This field and `threshold` are set when the run ends.
+    /// The request outcomes of each sampling interval. This field and `threshold` are set when the run ends.
     pub outcomes: Vec<Outcomes>,
     /// The latency threshold used for `outcomes`. If the meter covers several workloads, it is the longest of their
     /// thresholds.
@@ -163,7 +164,8 @@ pub struct Tally {
     pub latency: Histogram,
     /// Successful client requests that took longer than their workload's latency threshold.
     pub(crate) late: u64,
-    /// The successful requests that were still hanging when a check's time window ended. Used only for such windows.
+    /// The requests that were still hanging when a check's time window ended, but succeeded later. Counted only in the
+    /// tallies of such windows.
     hung: u64,
     /// How long the requests that are in flight at the end of the run have waited.
     pub(crate) waiting: Histogram,
@@ -202,7 +204,8 @@ pub struct ServiceMeter {
     pub calls: Meter,
     pub attempts: u64,
     pub waits: Histogram,
-    /// The attempts of the current step that did not wait for a worker. They join `waits` when the step ends.
+    /// The number of attempts in the current sampling interval that got a worker immediately. They are added to `waits`
+    /// as zero waits when the interval ends.
     immediate: u64,
     /// One series per gauge, in the order of [`GAUGES`].
     pub gauges: [Readings; GAUGES.len()],
@@ -284,8 +287,9 @@ impl Tally {
 
     /// The fraction of requests that succeeded, within a threshold if one is given; `None` without requests.
     ///
-    /// A request in flight counts as bad once it has waited longer than the threshold, or else longer than any
-    /// successful request took. So does one that hung until the end of its window.
+    /// An unfinished request counts as bad once it has waited longer than the threshold or, without a threshold, longer
+    /// than the slowest successful request. A request that was still hanging at the end of a check's time window also
+    /// counts as bad.
     pub fn success_ratio(&self, within: Option<SimDuration>) -> Option<f64> {
         let late = match within {
             Some(within) => self.ok() as f64 * self.latency.fraction_above(within.as_nanos()),
@@ -371,7 +375,7 @@ impl Meter {
         self.sections[section].merge(tally);
     }
 
-    /// The sum of all sections.
+    /// Returns the request counts and latencies of the whole measured period, summed over its batches.
     pub fn total(&self) -> Tally {
         Tally::total(&self.sections)
     }
@@ -389,7 +393,7 @@ impl Readings {
         }
     }
 
-    /// Keeps only the steps that end at one of `ends`, which must be sorted.
+    /// Returns the gauge's readings for only the sampling intervals that end at one of the sorted times in `ends`.
     pub fn of_steps(&self, ends: &[Time]) -> Readings {
         let steps = self.steps.iter().filter(|(end, _)| ends.binary_search(end).is_ok());
         Readings { first: None, last: None, steps: steps.copied().collect() }
@@ -434,8 +438,8 @@ fn policies(layout: &Layout<'_>) -> BTreeMap<PolicyId, PolicyMeter> {
 impl Measure {
     /// Creates the meters for one replication of a scenario.
     ///
-    /// Steps end when the world samples its gauges; what happens before the first of these at or
-    /// after the end of the warm-up is left out.
+    /// A sampling interval ends whenever the simulation samples its gauges. Measurement starts with the first such
+    /// sample at or after the end of the warm-up.
     pub fn new(layout: &Layout<'_>) -> Measure {
         let scenario = layout.scenario;
         let Scenario { warm_up, duration, .. } = *scenario;
@@ -513,7 +517,7 @@ impl Measure {
         self.finish_outcomes();
     }
 
-    /// The index of the section that contains `time`, when the first section starts at `from`.
+    /// Returns the index of the batch (section) that contains `time`, given that the first batch starts at `from`.
     fn section(&self, from: Time, time: Time) -> usize {
         (time.since(from).as_nanos() / self.section_length.as_nanos()) as usize
     }
@@ -556,7 +560,8 @@ impl Measure {
         self.stepped = now;
         if self.measured_from.is_none() && now >= self.warm_up {
             self.measured_from = Some(now);
-            // Treat all requests of this instant as warm-up, because some of them have already been skipped.
+            // Start counting requests 1 ns from now, because some requests that started at this instant were already
+            // skipped as warm-up.
             self.counted_from = self.counted_from.min(now + SimDuration::from_nanos(1));
         }
     }
@@ -587,7 +592,8 @@ impl Measure {
     }
 
     fn read(&mut self, now: Time, service: ServiceId, gauge: Gauge, integral: u64) {
-        // Close the previous step at the first gauge of the first service, which starts each round of samples.
+        // End the previous sampling interval when the first service's first gauge arrives, because that sample starts
+        // each round of sampling.
         if (service, gauge) == (ServiceId(0), GAUGES[0]) && (now > self.stepped || now == Time::ZERO) {
             self.end_step(now);
         }
@@ -714,7 +720,8 @@ fn shards(scenario: &Scenario, name: &str) -> Vec<Vec<ReadingMeter>> {
 }
 
 impl Measure {
-    /// Handles facts that do not occur for every request. It is separate to keep the hot path small.
+    /// Records the infrequent kinds of simulation event (`Fact`). It is a separate function to keep the per-request hot
+    /// path small.
     #[inline(never)]
     fn record_rare_fact(&mut self, now: Time, fact: &Fact) {
         match *fact {

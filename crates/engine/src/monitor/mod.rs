@@ -57,7 +57,7 @@ pub struct Monitor {
     /// The scrape state and the rule evaluator. `None` only while the simulation runs, when another thread may be using
     /// them.
     server: Option<Box<Server>>,
-    /// Whether a fault or an operator action waits for an alert.
+    /// Whether any fault or operator action is started or ended by an alert.
     is_awaited: bool,
     /// The names of the alerts, by `AlertId`.
     alerts: Vec<String>,
@@ -100,13 +100,13 @@ pub struct Alerts {
     pub warnings: Vec<(String, String)>,
 }
 
-/// The series that the rules of `watch` ask for.
+/// Determines which series must be scraped for the Prometheus rules in `watch`.
 fn demand(scenario: &Scenario, watch: &Watch, with_basics: bool) -> Demand {
     let selectors: Vec<&Selector> = watch.selectors().collect();
     Demand::of(Exports::of(scenario), &selectors, with_basics)
 }
 
-/// Makes a world count requests in its processes and proxies, if the rules of its scenario ask for such series.
+/// Enables request counters in the simulated processes and proxies, if the scenario's Prometheus rules query them.
 pub(crate) fn instrument(world: &mut World, scenario: &Scenario, inputs: &Inputs) {
     if let Some((settings, watch)) = scenario.monitoring.as_ref().zip(inputs.watch.as_ref()) {
         requests::instrument(world, &demand(scenario, watch, false), settings);
@@ -133,7 +133,7 @@ impl Monitor {
         }
     }
 
-    /// The rules, with their store and their alerts so far.
+    /// Returns the Prometheus rules, with their time series store and the alerts raised so far.
     pub(crate) fn watch(&self) -> &Watch {
         self.server.as_ref().expect("the simulation is paused").prometheus.watch()
     }

@@ -1,6 +1,7 @@
 //! Exports the series of kube-state-metrics for workloads, their autoscalers and their disruption budgets.
 //!
-//! The groups of a service form one Deployment or DaemonSet. Each has its own StatefulSet, autoscaler and budget.
+//! A service's replica groups are exported together as one Deployment or DaemonSet. StatefulSets, autoscalers and
+//! disruption budgets are exported per group.
 
 use language::layout::Layout;
 use language::schema::ControllerKind;
@@ -180,7 +181,8 @@ fn stateful_set(scrape: &mut Scrape, subject: Subject<'_>, workload: &WorkloadOb
     }
 }
 
-/// Exports an autoscaler. The `declared` bounds apply unless it is an HPA, which an operator may have changed.
+/// Exports an autoscaler's series. The replica bounds come from the running HPA, because an operator may have changed
+/// them. Other autoscalers use the `declared` bounds.
 fn autoscaler(scrape: &mut Scrape, subject: Subject<'_>, workload: &WorkloadObject, declared: Option<(u32, u32)>) {
     let Some((min, max)) = workload.hpa.map(|(bounds, _)| (bounds.min, bounds.max)).or(declared) else { return };
     let counts = [

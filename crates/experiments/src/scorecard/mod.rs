@@ -31,7 +31,7 @@ use crate::study::Progress;
 const SERVICES: u64 = 6;
 /// The maximum number of trials per service.
 const TRIALS_PER_SERVICE: u64 = 3;
-/// The event budget for all trials: a few minutes on two cores.
+/// The total number of simulation events that the scorecard's trials may use, which takes a few minutes on two cores.
 const EVENTS: u64 = 1_000_000_000;
 
 /// Runs the trials and scores each principle. `run` holds the results of the unmodified scenario. Returns `None` if

@@ -57,7 +57,7 @@ impl TrialFault {
         }
     }
 
-    /// The condition as an opening phrase: "with payment down".
+    /// Describes this fault as a phrase that can start a sentence, such as "with payment down".
     pub(super) fn describe(&self, scenario: &Scenario) -> String {
         let name = |index: usize| scenario.services.get_index(index).map_or("", |(name, _)| name);
         match *self {

@@ -50,7 +50,7 @@ use super::factor::Factor;
 use super::prepare::{Prepared, Study};
 use super::request::Request;
 
-/// The default number of events to simulate: some minutes on two cores.
+/// The default budget of `gameday advise`, in simulation events. It takes a few minutes on two cores.
 const EVENTS: u64 = 1_500_000_000;
 /// The most replications of each candidate in the first round.
 const FIRST_MAX: u64 = 10;
@@ -156,7 +156,7 @@ impl CandidateSearch<'_> {
         let advice = Advice {
             metric: ranking.metric,
             results: ranking.results,
-            // Drop the selection probability if later runs rejected every mitigation.
+            // Omit the probability that the top mitigation is the best if later runs rejected every mitigation.
             probability: probability.filter(|_| !ranking.mitigations.is_empty()),
             cures: ranking.mitigations,
             trouble: baseline.troubles.first().cloned(),

@@ -46,8 +46,8 @@ pub fn all_checks(configurations: &Configurations) -> Vec<Expect> {
     all
 }
 
-/// Keeps the `checks` whose workload or metric exists in `scenario`. Checks on alerts are kept only if they are the
-/// scenario's own.
+/// Returns the `checks` whose workload or metric exists in `scenario`. A check on an alert is kept only if `scenario`
+/// itself declares that check.
 pub fn applicable(scenario: &Scenario, checks: &[Expect]) -> Vec<Expect> {
     applicable_with(scenario, &Inputs::default(), checks)
 }
@@ -81,7 +81,7 @@ pub struct Observed {
 }
 
 impl Observed {
-    /// Creates the value from recorded results.
+    /// Creates a variant's results from its recorded checks and per-replication metrics (`cells`).
     pub fn new(checks: Vec<Check>, cells: Vec<Cell>) -> Observed {
         Observed { checks, cells }
     }
@@ -106,8 +106,8 @@ impl Observed {
             Scenario { expect: applicable_with(&loaded.scenario, &loaded.inputs, checks), ..loaded.scenario.clone() };
         let layout = Layout::of(&scenario);
         let store = if scenario.expect == loaded.scenario.expect { store } else { &() };
-        // Stored replications lack the data to evaluate checks, so reuse them only if there are none. Consensus
-        // guarantees count as checks too.
+        // Reuse stored replications only if the scenario has no checks, because they lack the data that checks need.
+        // The automatic checks of consensus guarantees count too.
         let has_consensus = scenario.components.values().any(|component| component.group().is_some());
         let has_checks = !scenario.expect.is_empty() || has_consensus || scenario.raft_group().is_some();
         let replications = replications.min(REPLICATIONS_MAX);
@@ -147,7 +147,7 @@ impl Observed {
         Ok(Some(Observed { checks: metrics::checks(&layout, &kept), cells }))
     }
 
-    /// The faults and actions that hit nothing in any replication.
+    /// Returns the faults and operator actions that had no effect in any replication.
     pub fn missed(&self) -> Vec<Missed> {
         let metrics = self.cells.iter().flat_map(|cell| &cell.figures);
         let count = self.cells.len() as f64;
@@ -164,7 +164,7 @@ impl Observed {
         self.values(["run", "", metric::INCIDENTS]).iter().flatten().any(|count| *count > 0.0)
     }
 
-    /// The metric of this kind, subject and name in each replication.
+    /// Returns one metric's value in each replication. `wanted` is (kind of owner, owner's name, metric name).
     fn values(&self, wanted: [&str; 3]) -> Vec<Option<f64>> {
         let value = |cell: &Cell| cell.figures.iter().find(|(key, _)| *key == wanted).map(|(_, value)| *value);
         self.cells.iter().map(value).collect()
@@ -181,11 +181,12 @@ impl Observed {
 #[serde(rename_all = "lowercase")]
 #[non_exhaustive]
 pub enum Change {
-    /// A check fails that did not, or there is new harm or clearly more of it.
+    /// Compared with the baseline, a check newly fails, or harm is new or has clearly increased.
     Regression,
-    /// A check that passed is undecided, or harm has doubled without that being significant.
+    /// A check that passed in the baseline is now inconclusive, or harm has doubled but the increase is not
+    /// statistically significant.
     Inconclusive,
-    /// A check passes that did not, or harm is gone or clearly less.
+    /// Compared with the baseline, a check newly passes, or harm has disappeared or clearly decreased.
     Improved,
     /// There is no relevant difference.
     Unchanged,
@@ -220,7 +221,7 @@ pub struct HarmChange {
     pub change: Change,
 }
 
-/// Compares every check that either side has.
+/// Compares the results of every check that exists in `baseline` or in `other`.
 pub fn checks(baseline: &Observed, other: &Observed) -> Vec<CheckChange> {
     fn key(check: &Check) -> [&str; 3] {
         [&check.figure, &check.demand, &check.during]
@@ -246,7 +247,8 @@ pub fn checks(baseline: &Observed, other: &Observed) -> Vec<CheckChange> {
                 Change::Regression
             }
             (before, after) if before == after => Change::Unchanged,
-            // An identical value is unchanged, even if an older gameday version gave it another verdict.
+            // Treat an inconclusive check as unchanged if its value is identical in both, because an older gameday
+            // version may have judged the same value differently.
             (Some(Verdict::Inconclusive), _) if value(&baseline).is_some() && value(&baseline) == value(&other) => {
                 Change::Unchanged
             }
@@ -260,8 +262,9 @@ pub fn checks(baseline: &Observed, other: &Observed) -> Vec<CheckChange> {
     baseline.checks.iter().chain(added).map(compare).collect()
 }
 
-/// Compares each kind of harm that either side has, in the replications in which both measured it. A relative change of
-/// at most `margin` does not count. A regression of one subject is listed too if the total hides it.
+/// Compares each kind of harm between `baseline` and `other`, using the replications in which both measured it. Ignores
+/// relative changes of at most `margin`. Also lists a regression in a single component or workload if the run's total
+/// hides it.
 pub fn harm(baseline: &Observed, other: &Observed, margin: f64) -> Vec<HarmChange> {
     let compare = |metric: &'static str, subject: Option<&str>| {
         let key = subject.map_or(["run", "", metric], |subject| [SUBJECT_KIND, subject, metric]);
@@ -269,7 +272,8 @@ pub fn harm(baseline: &Observed, other: &Observed, margin: f64) -> Vec<HarmChang
         let (a, b): (Vec<f64>, Vec<f64>) = pairs.unzip();
         let [before, after] = [&a, &b].map(|values| values.iter().sum::<f64>() / values.len().max(1) as f64);
         let interval = Interval::paired(&b, &a, LEVEL);
-        // A single pair of replications gives no confidence interval, so require a doubling instead.
+        // With only one pair of replications there is no confidence interval, so count a change only if the harm has
+        // doubled or halved.
         let is_more = interval.map_or(after >= 2.0 * before, |interval| interval.low > 0.0);
         let is_less = interval.map_or(before >= 2.0 * after, |interval| interval.high < 0.0);
         let change = if before == 0.0 || (is_more && after > before * (1.0 + margin)) {

@@ -95,14 +95,14 @@ fn events_contribute_in_proportion_to_their_effect() {
     let both = [fault("a", "Errors(\"20%\")", "store", 60), fault("b", "Errors(\"10%\")", "shop", 60)];
     let results = confirmed(&shop(&faults(&both)));
     assert_causes(&results, Status::Contributes, &["fault a", "fault b"], "% smaller without it) contribute");
-    // Together they fail 28% of the requests.
+    // The two faults together fail 28% of requests, so each expected reduction is a fraction of 0.28.
     for (event, expected) in worst(&results).events.iter().zip([0.18 / 0.28, 0.08 / 0.28]) {
         assert!((event.reduction.unwrap() - expected).abs() < 0.06, "{event:?}");
     }
 }
 
 #[test]
-fn a_refuted_suspect_is_no_longer_the_trigger() {
+fn an_inferred_trigger_is_dropped_if_the_incident_also_occurs_without_it() {
     // The store is overloaded from the start, and the slowdown of the shop changes nothing.
     let loaded = parse(&text("\"150/s\"", &faults(&[fault("a", "Slow(3.0)", "shop", 0)])));
     assert_eq!(simulate(&loaded).troubles[0].trigger.as_deref(), Some("fault a"));
@@ -112,7 +112,7 @@ fn a_refuted_suspect_is_no_longer_the_trigger() {
 }
 
 #[test]
-fn every_kind_of_traffic_increase_is_removed_by_holding_the_earlier_rate() {
+fn confirmation_undoes_each_kind_of_traffic_increase_by_keeping_the_earlier_rate() {
     for rate in [
         r#"Steps([("0s", "30/s"), ("30s", "33/s"), ("1min", "150/s"), ("90s", "33/s")])"#,
         r#"Ramp([("1min", "30/s"), ("70s", "90/s"), ("80s", "150/s"), ("90s", "30/s")])"#,
@@ -131,7 +131,7 @@ fn every_kind_of_traffic_increase_is_removed_by_holding_the_earlier_rate() {
 }
 
 #[test]
-fn more_traffic_is_not_a_cause_of_errors_that_do_not_depend_on_load() {
+fn a_traffic_increase_is_not_blamed_for_errors_that_do_not_depend_on_load() {
     let surge = r#"Steps([("0s", "2/s"), ("1min", "50/s")])"#;
     let results = confirmed(&parse(&text(surge, &faults(&[fault("a", "Errors(\"50%\")", "store", 60)]))));
     assert_causes(&results, Status::Confirmed, &["fault a"], "fault a (confirmed)");
@@ -145,7 +145,7 @@ fn a_harmless_fault_is_not_blamed_for_the_harmful_fault_scheduled_after_it() {
 }
 
 #[test]
-fn a_defective_push_is_distinguished_from_the_other_pushes() {
+fn confirmation_blames_only_the_defective_push_among_several() {
     let loaded = shop(
         r#"releases: [
             (service: "store", version: (name: "good")),
@@ -206,7 +206,7 @@ impl Observer<World> for Fingerprint {
 fn assert_identical_until_removed(loaded: &Loaded, event: &trigger::Event) -> [Fingerprint; 2] {
     let changed = without(&loaded.scenario, &loaded.inputs, 0, event).expect("the event can be removed");
     let observe = |scenario: &Scenario| {
-        // The table of triggers rounds times to milliseconds.
+        // Stop hashing 1 ms before the event, because its recorded time is rounded to milliseconds.
         let fingerprint = Fingerprint { until: event.at_s - 1e-3, ..Fingerprint::default() };
         gameday_analysis::run::observe(scenario, &loaded.inputs, fingerprint, &AtomicBool::new(false)).unwrap()
     };
@@ -218,7 +218,8 @@ fn assert_identical_until_removed(loaded: &Loaded, event: &trigger::Event) -> [F
 
 #[test]
 fn removing_an_event_changes_no_earlier_event_and_no_other_random_draw() {
-    // The first two faults have the same default name, which seeds their random times and victims.
+    // Give the first two faults the same default name. The name seeds a fault's random times and targets, so removing
+    // one fault could disturb the other.
     let loaded = shop(
         r#"faults: [
             (what: Slow(1.1), target: (service: "store", count: 1), when: Random(mean: "20s"), lasts: "5s"),
@@ -265,7 +266,8 @@ impl Progress for Counter {
 
 #[test]
 fn causes_among_many_faults_are_found_within_the_budget() {
-    // The second cause begins after 60 harmless faults, so only bisection reaches it.
+    // Put 60 harmless faults before the two harmful faults, so that only bisection can find the second harmful fault
+    // within the run budget.
     let mut list: Vec<String> = (0..60).map(|index| fault(&index.to_string(), "Slow(2.0)", "mail", 120)).collect();
     list.extend([fault("a", "Errors(\"100%\")", "store", 120), fault("b", "ExpiredCertificate", "shop", 121)]);
     let loaded = shop(&faults(&list));
@@ -328,7 +330,7 @@ fn decoy(case: &Case) -> String {
 }
 
 #[test]
-fn the_decoy_of_a_generated_system_is_never_confirmed() {
+fn a_harmless_event_in_a_generated_scenario_is_never_confirmed_as_the_trigger() {
     let is_blamed = |seed: &u64| {
         let case = Case::generate(*seed);
         let decoy = decoy(&case);
@@ -348,7 +350,7 @@ fn an_event_that_only_postpones_an_incident_is_not_confirmed() {
 }
 
 #[test]
-fn a_fault_only_contributes_if_errors_below_the_incident_threshold_remain_without_it() {
+fn a_fault_is_only_a_contributing_cause_if_some_errors_remain_without_it() {
     let list = [fault("a", "Errors(\"1.2%\")", "shop", 60), fault("b", "Errors(\"0.6%\")", "shop", 60)];
     let found = worst(&confirmed(&parse(&text("\"300/s\"", &faults(&list)).replace("20ms", "1ms"))));
     assert_eq!(found.status, Status::Contributes, "{found:?}");

@@ -127,7 +127,7 @@ fn merged_shards_equal_an_unsharded_study() {
         assert_eq!(matches!(finished, Finished::Missing(12)), index == 1, "{finished:?}");
         assert_eq!(store.saved.load(Ordering::Relaxed), if index == 1 { 12 } else { 24 });
     }
-    // `merge` runs without scenarios.
+    // Pass no scenarios, as `gameday merge` does, so that all results must come from the store.
     let merging = Work { scenarios: &[], ..work(&prepared, &store, &stop, Share::ALL) };
     let Finished::Whole(samples) = merging.run().unwrap() else { panic!("all is there") };
     assert_eq!(analyse(&prepared.plan, &samples), whole);
@@ -247,7 +247,7 @@ fn tuning_finds_the_fastest_mmc_configuration() {
 }
 
 #[test]
-fn tuning_meets_its_limits_with_few_runs() {
+fn tuning_finds_a_configuration_within_the_latency_limit_in_few_runs() {
     // Finds the smallest fleet with a p99 below 60 ms, by maximising mean latency, which falls with more servers.
     let more = r#"set: ["duration=5s", "warm_up=1s", "workloads.crowd.rate=250/s", "services.web.balancer=LeastConnections()"],
     metrics: ["p99"], goal: "max latency.mean", subject_to: ["p99 < 60ms"],
@@ -267,7 +267,7 @@ fn tuning_meets_its_limits_with_few_runs() {
 }
 
 #[test]
-fn limits_that_no_point_meets_are_reported() {
+fn constraints_that_no_configuration_meets_are_reported() {
     let more = r#"set: ["duration=2s", "warm_up=0s"], metrics: ["p99"], goal: "max latency.mean", subject_to: ["p99 < 1us"],
     factors: { "services.web.replicas": "1..2:2" }, design: Full,"#;
     let prepared = prepared("in-vain", more);

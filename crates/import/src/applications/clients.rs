@@ -12,7 +12,8 @@ use crate::origin::Origin;
 use crate::system::{ClientOption, ClientSetting, Clients, address_prefix, is_one_of, subject, words};
 use crate::units;
 
-/// The variable name suffixes that identify each option, not counting a unit. The longest match applies.
+/// The environment variable suffixes that identify each client option, after any unit such as `_MS` is removed. The
+/// longest match applies.
 const ENDINGS: [(ClientOption, &str); 8] = [
     (ClientOption::Timeout, "TIMEOUT"),
     (
@@ -53,9 +54,10 @@ const PLAUSIBLE_COUNT_MAX: u32 = 1_000_000;
 static LAST_WORDS: LazyLock<BTreeSet<&str>> = LazyLock::new(|| {
     ENDINGS.iter().flat_map(|(_, all)| all.split(' ')).filter_map(|ending| ending.rsplit('_').next()).collect()
 });
-/// Words in a variable's name that make it apply to all the services that a process calls.
+/// An environment variable with one of these words in its name configures the calls to all of a process's dependencies.
 const GENERAL: &str = "DEPENDENCY DOWNSTREAM OUTBOUND OUTGOING UPSTREAM";
-/// Up to these values, a timeout and a wait between attempts without a unit are taken as seconds.
+/// A timeout without a unit is read as seconds if it is at most this value. The next constant is the same limit for
+/// retry backoffs.
 const BARE_TIMEOUT_SECONDS_MAX: f64 = 120.0;
 const BARE_BACKOFF_SECONDS_MAX: f64 = 10.0;
 
@@ -80,7 +82,8 @@ pub(super) fn clients(settings: &mut Settings) -> Clients {
     Clients(found)
 }
 
-/// The option that a variable sets, the words before it, and the unit in seconds if the name has one.
+/// Splits an environment variable's name into the client option that it sets, the words before that option, and its
+/// time unit in seconds, if any.
 fn split_name(name: &str) -> Option<(ClientOption, Vec<String>, Option<f64>)> {
     let mut words = words(name);
     let unit = match words.last()?.as_str() {

@@ -44,7 +44,7 @@ pub(crate) fn recognise(system: &mut System) {
     report.enter(&mut system.ledger);
 }
 
-/// The role of a container that has this image.
+/// Infers a container's role, such as database or proxy, from its image.
 pub(crate) fn role_of_image(image: &str) -> Option<Role> {
     product_detection::product_for_image(image)?.role()
 }
@@ -63,8 +63,8 @@ fn application(workload: &Workload, is_job: bool, has_routes: bool, report: &mut
     let is_scaled_by_queue = workload.triggers.iter().any(is_queue);
     let (role, rule) = match role {
         _ if is_job => (Sourced::default_of("Compose", Role::Job), "a service waits for it to complete"),
-        // A proxy in front of a data store can have the store's name and port, so classify an apparent store with
-        // routes as a proxy.
+        // If a workload looks like a data store but has proxy routes, classify it as a proxy. A proxy in front of a
+        // store can have the store's name and port.
         Some(role) if has_routes && role.value.is_store() => {
             (Sourced::guess(Role::Proxy, "it has a proxy's routes"), "it has routes")
         }

@@ -13,7 +13,7 @@ use crate::system::MountedFile;
 const DEPTH_MAX: usize = 5;
 /// Generic subfolder names, which do not identify a project.
 const INNER_FOLDERS: [&str; 8] = ["src", "docker", "build", "deploy", "image", "container", "main", "package"];
-/// Maven and Gradle can build an image without a Dockerfile.
+/// The Maven and Gradle build files, which are also searched for because they can build an image without a Dockerfile.
 const JAVA_BUILDS: [&str; 3] = ["pom.xml", "build.gradle", "build.gradle.kts"];
 const PRODUCTION: [&str; 3] = ["prod", "production", "release"];
 const NOT_PRODUCTION: [&str; 9] = ["dev", "development", "local", "test", "tests", "debug", "ci", "e2e", "base"];
@@ -122,7 +122,8 @@ fn project_folder(path: &str) -> &str {
     if INNER_FOLDERS.contains(&file_name(path)) { project_folder(folder(path)) } else { path }
 }
 
-/// The folder with the source code of the image that `file` builds; `None` if it builds one of several programs there.
+/// Returns the source folder of the image that `file` builds. Returns `None` for a file such as `Dockerfile.api`, which
+/// builds only one of the folder's programs.
 pub(super) fn code_folder(file: &str) -> Option<String> {
     let is_stage = |word: &String| PRODUCTION.contains(&word.as_str()) || NOT_PRODUCTION.contains(&word.as_str());
     let name = file_name(file);
@@ -130,7 +131,7 @@ pub(super) fn code_folder(file: &str) -> Option<String> {
     is_whole.then(|| project_folder(folder(file)).to_owned())
 }
 
-/// Adds the candidates in the folder `below` to `found`, and its folders to `open`.
+/// Scans the folder `below`: adds its image build files to `found`, and queues its subfolders in `open`.
 fn collect<'a>(
     root: &'a str,
     below: &str,

@@ -25,8 +25,8 @@ impl ServerLines<'_> {
         self.0.iter().find(|line| line.peek(name).is_some())?.parameter(name, format)
     }
 
-    /// Returns the origin of the server flag `name` if it is set, and not overridden by `opposite`, such as `no-check`
-    /// for `check`.
+    /// Returns where the server flag `name` is set in the configuration. Returns `None` if it is unset or overridden by
+    /// `opposite`, as `check` is by `no-check`.
     fn flag(&self, name: &str, opposite: &str) -> Option<crate::Origin> {
         let words = self
             .0
@@ -166,7 +166,8 @@ fn retry_on(directive: &Directive) -> Sourced<Vec<Failure>> {
             ("response-timeout", _) => failures.push(Failure::Timeout),
             ("all-retryable-errors", _) => failures.extend(RETRYABLE),
             (_, Ok(status @ (429 | 500..=599))) => failures.push(Failure::Status(status)),
-            // The other conditions never occur: simulated responses are well-formed and use no other status.
+            // Ignore the other `retry-on` conditions, which cannot occur: simulated responses are well-formed and use
+            // no other status codes.
             _ => {}
         }
     }

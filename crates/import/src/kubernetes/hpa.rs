@@ -150,7 +150,8 @@ fn metric(node: &Node, index: usize, details: &mut ScalerDetails) -> Result<Metr
         details.containers.insert(index, source.key("container").text_or(""));
     } else if kind != "Resource" {
         details.origins.keep(&field, Sourced::guess((), "what the name of the metric suggests"));
-        // These fields select the time series, which is assumed to be the target workload's own.
+        // Ignore the fields that select the metric's time series, and assume that the metric measures the scaled
+        // workload.
         ["metric.selector", "metricSelector", "selector", "describedObject"]
             .iter()
             .for_each(|at| source.at(at).accept());
@@ -172,7 +173,7 @@ pub(super) fn behavior(node: &Node, details: &mut ScalerDetails) -> Result<Behav
     })
 }
 
-/// The defaults of the API server.
+/// The HPA scaling behaviour that the Kubernetes API server applies by default.
 impl Default for Behavior {
     fn default() -> Behavior {
         let pace = |kind: &str, value| Pace { kind: kind.to_owned(), value, period_seconds: 15.0 };

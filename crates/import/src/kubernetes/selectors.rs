@@ -69,7 +69,7 @@ impl LabelIndex {
         index
     }
 
-    /// The positions of the workloads in `namespace` that meet all `requirements`, in ascending order.
+    /// Returns the indices of the workloads in `namespace` that meet all `requirements`, in ascending order.
     pub(super) fn find(&self, workloads: &[Workload], namespace: &str, requirements: &[Requirement]) -> Vec<usize> {
         let candidates =
             requirements.iter().filter(|requirement| requirement.operator == Operator::In).map(|requirement| {

@@ -1,10 +1,11 @@
-//! The kinds that are known, but that a scenario does not model, with what a user can do instead.
+//! Reports Kubernetes kinds that the importer recognises but cannot simulate, and suggests workarounds.
 
 use super::Object;
 use super::workload::ONE_SHOT;
 use crate::Reading;
 
-/// (API group, kinds, reason). An empty list of kinds covers the whole group.
+/// The Kubernetes kinds that are not simulated, as (API group, kinds, explanation for the user). An empty list of kinds
+/// covers the whole group.
 const KINDS: &[(&str, &[&str], &str)] = &[
     ("batch", &["Job", "CronJob"], ONE_SHOT),
     ("chaos-mesh.org", &[], "only the pod, network and stress experiments of Chaos Mesh are imported"),

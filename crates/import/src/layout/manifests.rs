@@ -12,10 +12,11 @@ use super::project::{Kind, Part, Project};
 use super::walk::Found;
 use crate::format::Format;
 
-/// The maximum number of combinations formed per folder. Further alternatives become separate projects.
+/// The maximum number of alternative projects built by merging the manifests of one folder. Any remaining alternatives
+/// become projects without being merged.
 const MAX_COMBINATIONS: usize = 12;
 
-/// The projects that `files` form below `root`.
+/// Groups the manifest `files` under `root` into projects: sets of files that are deployed together.
 pub(super) fn projects(files: &[&Found], root: &Path) -> Vec<Project> {
     let mut siblings = BTreeMap::<&Path, Vec<&Found>>::new();
     for file in files {

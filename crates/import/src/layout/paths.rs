@@ -155,8 +155,8 @@ impl Position {
         for part in folder.strip_prefix(root).unwrap_or(folder).components() {
             let Component::Normal(name) = part else { continue };
             let name = name.to_str().unwrap_or_default();
-            // An environment word must end the name, except that production and staging may also start it. So `prod-eu`
-            // and `eu-dev` are environments, but `dev-portal` is a service.
+            // Treat a folder as an environment if its name ends in a word such as `dev`, or starts with a word for
+            // production or staging. So `prod-eu` and `eu-dev` are environments, but `dev-portal` is a service.
             let is_named = words(name).next_back().and_then(environment_word).is_some()
                 || matches!(words(name).next().and_then(environment_word), Some("production" | "staging"));
             let is_shared = ["base", "bases", "common", "shared"].contains(&name);

@@ -34,7 +34,8 @@ struct Source<'a> {
 }
 
 impl Source<'_> {
-    /// The file and line of a flow collection, such as `limits: { cpu: 1 }`, that has `value` at `path`.
+    /// Finds the source file and line of `value` at `path` when it is inside an inline YAML collection, such as
+    /// `limits: { cpu: 1 }`.
     fn flow_line(&self, path: &[&str], value: &str) -> Option<(usize, u64)> {
         let key = path.last()?;
         let mut outer = self.keys.iter().filter(|(outer, _)| outer.len() < path.len() && path.starts_with(outer));
@@ -93,8 +94,8 @@ impl SourceMap {
                         equal.iter().position(|other| other == line).filter(|_| matches.len() == equal.len())?;
                     Some((source.file, matches[index].0))
                 };
-                // Attribute names and enclosing keys to the first source, because patches merely repeat them. Attribute
-                // other values to the last source.
+                // Map names and parent keys to the first source file that has them, because patches merely repeat them.
+                // Map other values to the last such file, which overrides the rest.
                 let is_structure = value.is_empty() || path.len() == 1 || path.last() == Some(&"name");
                 let found =
                     if is_structure { sources.iter().find_map(find) } else { sources.iter().rev().find_map(find) };

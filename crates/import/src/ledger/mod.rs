@@ -1,7 +1,7 @@
 //! Accounts for every field of the input: it is modelled, harmless, or reported with file and line.
 //!
-//! Reading a setting is not enough. The ledger keeps it open until a value of the written scenario cites its origin,
-//! so a setting that is lost between a reader and the writer is reported like one that was never read.
+//! A setting counts as modelled only when a value in the generated scenario cites it as its source. A setting that is
+//! parsed but never reaches the scenario is therefore reported too.
 
 mod field_severity;
 mod redaction;
@@ -31,7 +31,7 @@ pub struct Omission {
     pub field: String,
     /// The field's value, without anything that could be a secret.
     pub value: Option<String>,
-    /// Why the field is omitted, if a reader recognises it.
+    /// Why the field is not modelled, if the importer recognises the field.
     pub reason: Option<String>,
     /// Whether the field can affect traffic, scaling or shutdown. True for unknown fields.
     pub affects_traffic: bool,
@@ -92,13 +92,13 @@ pub(crate) struct Ledger {
     /// Settings that were read, and that will be reported as omitted unless a scenario value is derived from them.
     open: Vec<Omission>,
     omissions: Vec<Omission>,
-    /// Settings whose fate was decided after they were read: `None` if handled, or the reason why they are omitted.
+    /// The settings that were explicitly accepted (`None`) or omitted (with the reason) after they were read.
     decided: BTreeMap<Location, Option<String>>,
     classes: Classes,
 }
 
-/// A summary of a YAML subtree: whether any of its fields was read, and whether any is listed in the tables in
-/// `fields/`.
+/// A summary of a YAML subtree: whether any of its fields was read, and whether any appears in the tables in `fields/`
+/// that classify known fields.
 #[derive(Clone, Copy, Default)]
 struct Found {
     is_touched: bool,
@@ -120,7 +120,8 @@ impl Ledger {
         origin
     }
 
-    /// Reports a field, unless it has no reason and is listed as harmless.
+    /// Reports a field as not modelled. Skips a field that is known to be harmless, unless the omission gives an
+    /// explicit reason.
     pub(crate) fn report(&mut self, omission: Omission) {
         self.omissions.extend(self.classes.apply(omission));
     }
@@ -208,7 +209,7 @@ impl Ledger {
                 entries.iter().for_each(|(key, inner)| child(self, [dot, shown_key(key), ""], inner));
             }
         }
-        // Report a block that no reader has touched as a single omission.
+        // If none of a block's fields was read, report the block once instead of listing each field.
         let below = &self.omissions[first..];
         let is_uniform = || below.iter().all(|omission| omission.affects_traffic == below[0].affects_traffic);
         if !found.is_touched && below.len() > 1 && is_uniform() {

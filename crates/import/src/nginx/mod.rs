@@ -50,7 +50,8 @@ enum Version {
     KeepsAlive,
 }
 
-/// Reads the configuration that the workloads mount, and the `inputs`. All workloads and services must be known.
+/// Imports the nginx configuration in `inputs` and in the files that workloads mount. Call this after all workloads and
+/// Services have been read.
 pub(crate) fn read(inputs: &[&File], reading: &mut Reading<'_>) {
     let instances = instances::find(inputs, reading);
     if instances.is_empty() {
@@ -87,7 +88,7 @@ impl Version {
     }
 }
 
-/// Why a configuration cannot be imported as a proxy, if that is so.
+/// Returns the reason why an nginx configuration cannot be imported as a proxy, or `None` if it can be.
 fn rejection(instance: &Instance, proxy: &Proxy, ports: &BTreeSet<u32>, system: &System) -> Option<&'static str> {
     let Some((workload, container)) = instance.host else {
         let has_servers = instance.root.inner().iter().any(|block| block.all("server").next().is_some());
@@ -166,7 +167,7 @@ fn workers(root: &Directive) -> (Sourced<u32>, Sourced<u32>) {
     (processes.map(|count| count.max(1)), connections.map(|count| count.max(1)))
 }
 
-/// Notes what is likely a mistake: commercial directives, and caches that no location uses.
+/// Warns about likely mistakes: directives that need NGINX Plus, and caches that no `location` uses.
 fn note_mistakes(root: &Directive, name: &str, system: &mut System) {
     let mut names = BTreeSet::new();
     let mut declared = Vec::new();

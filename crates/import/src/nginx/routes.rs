@@ -9,7 +9,7 @@ use crate::proxy::directive::Directive;
 use crate::proxy::servers::host;
 use crate::system::{Probe, Retries, Route, Share};
 
-/// The routes of a `server` block of `http`, or of `stream`.
+/// Lists the routes of an nginx `server` block. `is_stream` is true if the block is inside `stream` instead of `http`.
 pub(super) fn describe(site: &Site<'_>, is_stream: bool) -> Vec<Route> {
     let server = site.server.block();
     if is_stream {

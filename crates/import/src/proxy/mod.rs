@@ -1,4 +1,5 @@
-//! What the readers of nginx and HAProxy share: tracked directives, and the placement of a proxy among the workloads.
+//! Code shared by the nginx and HAProxy importers: tracking which directives were read, and linking a proxy to the
+//! imported workloads.
 
 pub(crate) mod directive;
 pub(crate) mod image;

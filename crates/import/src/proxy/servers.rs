@@ -1,4 +1,5 @@
-//! Resolves a proxy's upstream servers to workloads, and adds placeholders for servers that are not in the files.
+//! Resolves a proxy's upstream servers to workloads. Creates stub workloads for servers that the imported files do not
+//! define.
 //!
 //! A name stands for one address per replica in Compose and for a headless Service, but for a single address if it has
 //! a ClusterIP. The proxy can fail over and eject only between addresses.
@@ -30,7 +31,7 @@ enum Address {
     Service(String),
     /// One replica behind a Service.
     Replica(String),
-    /// A name in the cluster or the Compose network that nothing in the files has.
+    /// A host name in the cluster or the Compose network that matches nothing in the imported files.
     Missing,
     Unknown,
 }
@@ -90,7 +91,8 @@ fn look_up(hosts: &Hosts<'_>, host: &str, namespace: &str) -> Address {
 }
 
 impl Resolver {
-    /// Looks up the servers of `proxies`, each of which comes with the name of its workload, if it has one yet.
+    /// Resolves the upstream server addresses of `proxies`. Each proxy is paired with the name of the workload that
+    /// runs it, if that is known yet.
     pub(crate) fn new<'a>(
         reading: &Reading<'_>,
         proxies: impl Iterator<Item = (Option<&'a str>, &'a Proxy)>,
@@ -338,7 +340,7 @@ fn remove_loops(proxy: &mut Proxy, loops: &BTreeSet<usize>, system: &mut System)
     });
 }
 
-/// Puts the endpoint of the root path first, and numbers those with the same name.
+/// Moves the endpoint for the root path to the front, and appends numbers to duplicate endpoint names.
 fn name_endpoints(proxy: &mut Proxy) {
     if let Some(root) = proxy.endpoints.iter().position(|endpoint| endpoint.name == "request") {
         proxy.endpoints[..=root].rotate_right(1);

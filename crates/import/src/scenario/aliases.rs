@@ -3,7 +3,8 @@
 use crate::ron::{Entry, element, field, fields, list, text};
 use crate::system::{Program, Workload};
 
-/// The variables that name a service for its tracer, in OpenTelemetry's order of precedence and then the others.
+/// The environment variables that set a service's name in traces. OpenTelemetry's come first, in their order of
+/// precedence.
 const VARIABLES: [&str; 4] = ["OTEL_SERVICE_NAME", RESOURCE_ATTRIBUTES, "DD_SERVICE", "SPRING_APPLICATION_NAME"];
 const RESOURCE_ATTRIBUTES: &str = "OTEL_RESOURCE_ATTRIBUTES";
 
@@ -14,7 +15,7 @@ pub(super) fn for_workload(workload: &Workload, services: &[&str]) -> Entry {
     aliases(&workload.name, traced.iter().map(String::as_str).chain(hosts).collect())
 }
 
-/// The `metadata` field of the service `name`, which stands for a host outside the files.
+/// Builds the `metadata` field for the service `name`, which represents an external `host`. The host becomes its alias.
 pub(super) fn for_host(name: &str, host: Option<&str>) -> Entry {
     field("metadata", fields("", vec![aliases(name, Vec::from_iter(host))])).optional()
 }

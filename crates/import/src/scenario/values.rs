@@ -5,7 +5,8 @@ use sim_core::{Bytes, Cores};
 use crate::origin::Sourced;
 use crate::ron::{Entry, Ron, plain, setting, text};
 
-/// The comment above a `Retry` of nginx without `non_idempotent`. Calibration looks for this line.
+/// The comment written above a `Retry` imported from nginx when `non_idempotent` is not set. Calibration searches the
+/// scenario for this exact text.
 pub(super) const IDEMPOTENT_ONLY: &str = "Not for POST, LOCK or PATCH once the request is sent.";
 
 /// Builds the field for an optional setting, if it is set. The field is not written if it equals the scenario

@@ -96,7 +96,7 @@ pub struct LeftOut {
     pub field: String,
     /// The field's value, without anything that could be a secret.
     pub value: Option<String>,
-    /// Why the field is omitted, if a reader recognises it.
+    /// Why the field is not modelled, if the importer recognises the field.
     pub reason: Option<String>,
     /// Whether the field can affect traffic, scaling or shutdown.
     pub affects_traffic: bool,

@@ -45,7 +45,7 @@ pub struct Workload {
     pub(crate) image: String,
     #[serde(skip)]
     pub(crate) stateful: Option<super::Stateful>,
-    /// The origins of the fields, by field name. The name "" holds the origin of the object itself.
+    /// Where each field's value came from, by field name. The key "" gives the source of the workload object itself.
     #[serde(skip)]
     pub origins: Origins,
     #[serde(skip)]
@@ -99,7 +99,7 @@ pub struct Container {
     pub probes: BTreeMap<&'static str, Probe>,
 }
 
-/// Amounts of CPU and memory, as far as they are given.
+/// CPU and memory requests or limits. An amount is `None` if the configuration omits it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Resources {

@@ -35,11 +35,12 @@ pub(crate) struct Node {
     pub(crate) location: Location,
     pub(crate) value: Value,
     pub(crate) tag: Tag,
-    /// Whether the value contains the value of a variable, which could be a secret.
+    /// Whether a variable was substituted into this value, which could therefore contain a secret.
     pub(crate) is_interpolated: bool,
     /// Whether this is a scalar without quotes or a tag, so that YAML infers its type from its text.
     pub(crate) is_bare: bool,
-    /// A [`Use`]. Atomic only so that there can be a static node for missing values.
+    /// How the importer has used this node, as a [`Use`]. It is atomic only so that a `static` node can represent
+    /// missing values.
     used: AtomicU8,
     reason: OnceLock<Box<str>>,
 }
@@ -176,13 +177,14 @@ impl Node {
         self.read("a whole number", whole)
     }
 
-    /// Marks the node as a setting and returns its origin. The setting is reported as omitted unless a scenario value
-    /// carries that origin. Children are not marked.
+    /// Returns this node's source location, and marks the node (but not its children) as a setting. The setting is
+    /// reported as not modelled unless a value in the generated scenario cites that location.
     pub(crate) fn origin(&self) -> Origin {
         self.origin_or("the product")
     }
 
-    /// Marks the node as a setting and returns its origin. For a missing value, the origin is the default of `product`.
+    /// Marks the node as a setting and returns its source location. If the value is missing, returns an origin that
+    /// says that `product`'s default applies.
     pub(crate) fn origin_or(&self, product: &'static str) -> Origin {
         if self.is_null() {
             return Origin::Default(product);
@@ -191,7 +193,7 @@ impl Node {
         self.place()
     }
 
-    /// The node's position as an origin, without marking the node. Use it for an object as a whole.
+    /// Returns the node's source location without marking the node as read. Use it to cite a whole object.
     pub(crate) fn place(&self) -> Origin {
         Origin::File(self.location.clone())
     }
@@ -237,7 +239,7 @@ impl Node {
         self.mark(Use::Accepted);
     }
 
-    /// Reports the node as left out, with all that is below it. `reason` must not contain a value from the file.
+    /// Reports this node and all its children as not modelled. `reason` must not contain a value from the file.
     pub(crate) fn omit(&self, reason: impl Into<String>) {
         if !self.is_null() {
             self.mark(Use::Omitted);

@@ -47,7 +47,7 @@ impl Imported {
         simulate(&self.load(&[&["duration=30s"], overrides].concat()))
     }
 
-    /// The omission whose field contains `part`.
+    /// Finds the first field reported as not modelled whose path contains `part`.
     pub(super) fn omission(&self, part: &str) -> Option<&Omission> {
         self.draft.omissions().iter().find(|omission| omission.field.contains(part))
     }

@@ -14,7 +14,8 @@ use super::names::{ServiceNames, node_name};
 use super::{Exports, Metric, Part, queried_series};
 use crate::schema::Scenario;
 
-/// How many pod and node names beyond the initial count are tested against a regular expression.
+/// To decide whether a selector can match a pod or node name, this many numbered names are tried beyond those that
+/// exist at the start.
 const EXTRA_NAMES: u32 = 20;
 /// How many prefixes of a value such as `cart-api-.*` are looked up as service names.
 const PREFIXES_TRIED: usize = 8;
@@ -62,8 +63,8 @@ pub(super) fn services_by_name(services: &[ServiceNames]) -> BTreeMap<String, Ve
     index
 }
 
-/// A failed match of a selector against a metric: its closeness (the number of satisfied matchers, plus one) and the
-/// reason.
+/// Why a selector does not match a metric, as (closeness, reason). Closeness is the number of satisfied label matchers
+/// plus one.
 type Miss = (usize, NoSeries);
 
 impl Exports {
@@ -109,8 +110,8 @@ impl Exports {
         let names = selector.labels().filter(|matcher| self.selects_by_name(metric, matcher));
         let fewest = names.map(|matcher| named(&matcher.value)).min_by_key(|all| (all.len() == 0, all.len()));
         if let Some(mut services) = fewest {
-            // If no named service has the metric, also try another service that does. It cannot match, but the error
-            // then blames the labels instead of a missing metric.
+            // If none of the services that the selector names exports the metric, also try a service that does. That
+            // match fails too, but its error points at the labels instead of claiming that the metric is missing.
             let mut other =
                 self.services.iter().find(has).filter(|_| !services.clone().any(|service| has(&service))).into_iter();
             return matches(&mut services.by_ref().chain(&mut other));

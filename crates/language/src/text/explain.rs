@@ -52,7 +52,8 @@ impl FailureSite<'_> {
     /// Explains failures that concern field or variant names.
     fn name_problem(&self) -> Option<Problem> {
         Some(match &self.failure.error {
-            // The user did not write `Constant`: shorthand expansion added it, and this type does not accept it.
+            // Do not report `Constant` as an unknown variant if the user did not write it: it was inserted when a
+            // shorthand was expanded.
             Error::NoSuchEnumVariant { expected, found, outer }
                 if found == CONSTANT && !self.raw().contains(CONSTANT) =>
             {
@@ -173,7 +174,8 @@ impl FailureSite<'_> {
         }
     }
 
-    /// Moves the failure to the value at the deserializer's position, if that is more precise than the path.
+    /// Narrows the error's location to the value at which the deserializer stopped, if that is more precise than the
+    /// error's field path.
     fn at_reader(&self) -> FailureSite<'_> {
         let (path, hit) = self.outline.at(self.failure.at);
         let inside = self.hit.node.span.contains(&self.failure.at);
@@ -253,10 +255,11 @@ impl FailureSite<'_> {
     }
 }
 
-/// How messages describe an expected string. It also selects the hint to add quotes.
+/// The wording for an expected string in error messages. Errors with this wording can get a hint to add quotes.
 const TEXT: &str = "a quoted string";
 
-/// How messages describe an expected number. It also selects the hint about percentages.
+/// The wording for an expected number in error messages. Errors with this wording can get a hint to write a percentage
+/// as a fraction.
 const NUMBER: &str = "a number";
 
 /// Suggests the equivalent fraction, such as 0.01 for "1%", where a plain number is expected.

@@ -105,7 +105,8 @@ fn date_interval(rows: &mut Rows, index: usize) -> Result<SimDuration, FileError
     }
 }
 
-/// The period of a column's rates, in seconds. `None` if the values are counts per interval.
+/// Returns the time unit of a column of rates, in seconds, such as 60 for requests per minute. Returns `None` if the
+/// column holds counts.
 fn period(rows: &mut Rows, index: usize, has_dates: bool) -> Result<Option<f64>, FileError> {
     let name = rows.header[index].to_ascii_lowercase();
     let mut period = csv_cells::period(&name);

@@ -37,7 +37,8 @@ struct Subject<'a> {
     endpoints: &'a [usize],
     traced: &'a Traced<'a>,
     timelines: &'a [Timeline],
-    /// The indices of the service's requests that have server spans. If none has, those known only from client spans.
+    /// The indices of the service's requests that have server spans. If the service has no server spans, the indices of
+    /// the requests seen in its callers' client spans.
     requests: Vec<usize>,
     is_dependency: bool,
     replicas: usize,

@@ -9,17 +9,19 @@ use crate::model::{Body, Cpu, Model};
 /// Without CPU measurements, time outside calls is assumed to be CPU time, but only up to this utilisation, because the
 /// recorded system is assumed not to be overloaded.
 const UTILISATION_MAX: f64 = 0.5;
-/// Two upper limits on the CPU time of a request that mostly waits: in seconds, and as a fraction of its own time.
+/// A request that mostly waits is assumed to use at most this much CPU time: (seconds, fraction of its time outside
+/// calls). Both limits apply.
 const WAITING: (f64, f64) = (5e-4, 0.1);
 /// The fraction by which a request's CPU time can exceed its observed time, for span export and garbage collection. Any
 /// more is treated as background work.
 const UNSEEN: f64 = 0.25;
 /// A CPU time is updated only if it changes by more than this fraction.
 const CHANGE_MIN: f64 = 0.004;
-/// A change in CPU time is divided by this in the test for convergence.
+/// Relative changes in CPU time are divided by this value, so that they weigh less in deciding whether the fit has
+/// converged.
 const CHANGE_DISCOUNT: f64 = 2.0;
-/// The CPU time, in seconds, that a call may be assumed to use outside its spans without evidence from a gap between
-/// client and server spans.
+/// The default allowance, in seconds, for CPU time that a call uses outside its spans. A larger allowance needs a
+/// measured gap between the client and server spans.
 const CALL_OVERHEAD_S: f64 = 1e-3;
 
 /// Sets the CPU time of each endpoint, given their rates. Returns the largest relative change.
@@ -28,7 +30,8 @@ pub(super) fn allocate(model: &mut Model, rates: &[f64], is_loaded: bool) -> f64
     for (service, endpoints) in model.by_service().into_iter().enumerate() {
         let timed: Vec<usize> = endpoints.into_iter().filter(|index| model.endpoints[*index].time.is_some()).collect();
         let times: Vec<f64> = timed.iter().map(|index| own_time(model, *index)).collect();
-        // Exclude failures that have their own duration from the rate, because they skip the endpoint's normal work.
+        // Exclude failed requests from the rate if their duration is modelled separately, because they skip the
+        // endpoint's normal work.
         let working = |index: &usize| {
             let failure = model.endpoints[*index].failure.as_ref().filter(|failure| failure.time.is_some());
             rates[*index] * (1.0 - failure.map_or(0.0, |failure| failure.share))
@@ -83,7 +86,7 @@ fn room(model: &Model, index: usize, own: f64) -> f64 {
     let endpoint = &model.endpoints[index];
     let transit = |index: usize| model.endpoints[index].transit.measured.unwrap_or(0.0);
     match &endpoint.time {
-        // Nothing else is known about the endpoint's time, so there is no limit.
+        // Do not limit the CPU time if no other measurement of the endpoint's duration exists.
         Some(time)
             if time.source.is_empty()
                 && (endpoint.body == Body::Kept || model.sum_over_calls(index, &transit) == 0.0) =>

@@ -55,8 +55,8 @@ pub(super) fn add(
                 return true;
             }
             let client = (requests[index].service, call.operation, call.peer);
-            // Prefer the callee of a similar call that has a server span. This call's span may have been dropped, or
-            // its connection may have failed.
+            // This call has no server span, perhaps because the span was dropped or the connection failed. If a similar
+            // call has one, assume that both calls went to the same service.
             let like = clients[&client].map(|example| &requests[example as usize]);
             let like = like.map(|example| (example.service, example.operation));
             let Some((service, operation)) = like.or(services.get(&client).map(|found| (*found, call.operation)))
@@ -143,8 +143,8 @@ fn services(
             }
             Some(store)
         });
-        // A span without a host, such as a pool checkout, belongs to the only store of that kind that its service
-        // calls.
+        // If a span has no host, as for a pool checkout, assign it to the data store of the same kind that its service
+        // calls, provided there is only one.
         let sibling = || {
             let is_sibling = |other: &Client| {
                 let other = &operations[other.1 as usize];

@@ -17,9 +17,10 @@ use crate::samples::median;
 
 /// The mean number of messages per request is rounded to 1 if it is within this distance of 1, plus sampling error.
 const ONE_MESSAGE_TOLERANCE: f64 = 0.1;
-/// The sampling error allowed in the messages per request, in standard errors.
+/// When deciding whether each request publishes exactly one message, allow this many standard errors of sampling noise.
 const ONE_MESSAGE_SIGMAS: f64 = 4.0;
-/// A floor on the square root of the sample size, which bounds the error allowed to small samples.
+/// The minimum value used for the square root of the sample size. It keeps small samples from getting too wide a
+/// tolerance when the messages per request are rounded to 1.
 const SAMPLE_ROOT_MIN: f64 = 10.0;
 /// To detect growing consumer lag, the messages are split by time into this many parts, and the first and last parts
 /// are compared.
@@ -29,7 +30,8 @@ const LAG_MIN_S: f64 = 1.0;
 /// A consumer is saturated only if its lag grows by more than this factor.
 const LAG_GROWTH: f64 = 2.0;
 
-/// Returns the endpoints at which messages enter the system, each with the endpoint that processes them.
+/// Infers message queues from the traces and adds them to `model`. Returns the endpoints at which messages enter the
+/// system, each paired with the endpoint that consumes them.
 pub(super) fn infer(
     traced: &Traced<'_>,
     (base, names): (&Base<'_>, &mut Names),
@@ -71,8 +73,8 @@ pub(super) fn infer(
             entries.push((endpoint, consumer));
         }
     }
-    // Scale up so that every published message is delivered. A message without a consumer span is still queued or was
-    // not sampled; it is not lost.
+    // If a publisher's deliveries per message add up to less than 1, scale them up to 1. A message without a consumer
+    // span is still queued or was not sampled, so it must not be modelled as lost.
     for endpoint in &mut model.endpoints {
         if let Body::Dependency(queues) = &mut endpoint.body {
             let delivered = queues.iter().map(|(_, each)| each).sum::<f64>().min(1.0);

@@ -39,7 +39,7 @@ fn gc_pause_metrics_are_not_used_as_request_latency() {
 }
 
 #[test]
-fn sizes_outgoing_calls_and_gauges_do_not_set_the_rate_or_latency() {
+fn calibration_takes_no_rate_or_latency_from_size_metrics_client_metrics_or_gauges() {
     let metrics = reply(&[
         histogram("http_client_request_duration_seconds", "job=shop", 5.0, 0.3),
         series("http_in_flight_requests", "job=shop", |_| 2.0),

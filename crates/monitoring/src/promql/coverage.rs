@@ -81,7 +81,7 @@ impl Coverage {
         Coverage { data, gaps: self.gaps, is_partial, is_excessive }
     }
 
-    /// The coverage of the union of two expressions.
+    /// Combines the data availability of the two operands of a PromQL `or`, which needs data on only one side.
     pub(crate) fn or(self, other: Coverage) -> Coverage {
         let is_one_sided = self.has_data() != other.has_data();
         let data = match self.data.max(other.data) {
@@ -93,7 +93,7 @@ impl Coverage {
         Coverage { is_partial: merged.is_partial || is_one_sided, is_excessive, ..merged }
     }
 
-    /// The coverage of an expression that needs both operands.
+    /// Combines the data availability of two operands, for an operator that needs data on both sides.
     fn and(self, other: Coverage) -> Coverage {
         match (self.data.min(other.data), self.data.max(other.data)) {
             (Data::Missing | Data::Absence, _) if self.has_data() => other,
@@ -104,8 +104,8 @@ impl Coverage {
     }
 
     fn unless(self, exception: Coverage) -> Coverage {
-        // Swap the flags of the right side: missing results there give `unless` extra results, and extra results there
-        // remove some.
+        // Swap `is_partial` and `is_excessive` for the right operand of `unless`. Series missing from that operand
+        // cause extra results, and extra series in it cause missing results.
         let is_excessive = exception.is_partial || !exception.has_data();
         let exception = Coverage { is_partial: exception.is_excessive, is_excessive, ..exception };
         match self.data {
@@ -126,10 +126,11 @@ impl Query {
         }
     }
 
-    /// The value of `label` that all results have, if the selectors that they come from require one.
+    /// Returns the value that `label` has in every result of the query, if the query's selectors fix it to a single
+    /// value.
     pub(crate) fn only_value(&self, label: &str) -> Option<String> {
-        // Propagate an impossible value of the label through the query, to find the selectors from which the label
-        // comes.
+        // Find the selectors that supply the label by pushing a matcher with a sentinel value down through the query,
+        // and seeing which selectors it reaches.
         let probe = [Matcher::new(label, Comparison::Equal, "\0").ok()?];
         let mut values = BTreeSet::new();
         let found = self.coverage(&probe, &mut |selector| {

@@ -67,7 +67,7 @@ impl Default for Settings {
 }
 
 impl Settings {
-    /// The step of a subquery that names none, in milliseconds.
+    /// The step, in milliseconds, for subqueries that do not specify their own.
     fn default_step(&self) -> i64 {
         millis(Time::ZERO + self.evaluation_interval).max(1)
     }

@@ -21,8 +21,8 @@ pub(crate) struct Timing {
     pub(crate) has_offset: bool,
     /// The earliest evaluation time at which the expression reads nothing from before the start of the run.
     pub(crate) complete_from: i64,
-    /// The number of timestamps added in the expression, minus the number subtracted. If it is non-zero, the value is
-    /// an absolute time.
+    /// The number of timestamps that the expression adds, minus the number that it subtracts. It is zero for a duration
+    /// such as `time() - timestamp(up)`, and non-zero for an absolute time.
     pub(crate) timestamps: i32,
     /// The name of the function, such as `hour`, that makes the expression depend on the date or the time of day.
     pub(crate) clock: Option<&'static str>,
@@ -37,7 +37,7 @@ impl Timing {
         Timing { lookback: Some((0, 0)), ..Timing::default() }
     }
 
-    /// Combines the timings of two operands.
+    /// Combines the time dependence (lookback and use of the clock) of two operands.
     pub(crate) fn with(self, other: Timing) -> Timing {
         let lookbacks = self.lookback.into_iter().chain(other.lookback);
         Timing {
@@ -49,7 +49,8 @@ impl Timing {
         }
     }
 
-    /// Extends the lookback for a range of `length` over this expression, with an `offset` into the past.
+    /// Returns the time dependence after applying a range of `length` and an `offset` to this expression. Both make it
+    /// read further into the past.
     fn earlier(self, length: i64, offset: i64) -> Timing {
         let by = length.saturating_add(offset.max(0));
         let Some((shortest, longest)) = self.lookback else { return self };

@@ -14,7 +14,8 @@ use crate::promql::coverage::{Coverage, Data};
 use crate::promql::timing::Timing;
 use crate::promql::{Query, Selector};
 
-/// Bounds on the recursion through recording rules and on its cache. Beyond them, a rule is only partly evaluable.
+/// The maximum depth to which recording rules are followed, and (below) the maximum number of cached selectors. A rule
+/// that exceeds either limit is reported as only partly evaluable.
 pub(super) const DEPTH_MAX: usize = 16;
 const SELECTORS_MAX: usize = 200_000;
 
@@ -243,7 +244,8 @@ pub(crate) fn with_clock(coverage: Coverage, timing: Timing) -> Coverage {
 }
 
 impl Rules {
-    /// Records the coverage of each rule, and removes the parts of its query that have no data.
+    /// Records for each rule whether the simulation supplies the series that it needs, and removes the parts of its
+    /// query that have no data.
     pub(crate) fn restrict(&mut self, resolver: &mut Resolver<'_>) {
         for rule in self.groups.iter_mut().flat_map(|group| &mut group.rules) {
             rule.coverage = resolver.restrict(&mut rule.query);
@@ -274,14 +276,14 @@ impl Rules {
             let mut coverage = rule.coverage.clone();
             let mut obstacles =
                 Vec::from_iter(rule.state.obstacles.blocked().into_iter().chain(inherited(&recordings.blocked)));
-            // Warn that a quantile was capped at the highest bucket only if the rule never alerted. Otherwise its
-            // threshold was reached anyway.
+            // If the rule never alerted, warn about quantiles that were capped at the highest histogram bucket. If it
+            // did alert, the cap did not keep it from reaching its threshold.
             if rule.alerts.is_empty() {
                 obstacles.extend(rule.state.obstacles.capped().into_iter().chain(inherited(&recordings.capped)));
             }
             coverage.is_partial |= !obstacles.is_empty();
-            // A rule stopped by a resource limit never resolves its alerts, so it may fire when the real rule would
-            // not.
+            // Flag possible false alerts if a resource limit stopped this rule or a recording rule that it reads,
+            // because a stopped rule never resolves its alerts.
             coverage.is_excessive |=
                 rule.state.usage.exceeded().is_some() || !inherited(&recordings.stopped).is_empty();
             coverage.gaps.extend(obstacles);
@@ -298,7 +300,8 @@ impl Rules {
     }
 }
 
-/// The recorded metrics that had a problem during the run, or depend on one that did, each with the problem.
+/// The recording rules that had evaluation problems, directly or through another rule. Each map goes from the recorded
+/// metric's name to the problem.
 pub(crate) struct Recordings<'a> {
     failed: BTreeMap<&'a str, String>,
     blocked: BTreeMap<&'a str, String>,

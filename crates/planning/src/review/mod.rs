@@ -37,7 +37,7 @@ use self::versions::{Flaw, UNREADABLE, Versions, new_flaws};
 use crate::assumptions::Assumptions;
 use crate::runner::{Error, Halt, Runner, TrialRunner};
 
-/// The maximum number of seeds per drill, unless another is requested.
+/// The default for the maximum number of seeds with which each fault experiment (drill) is run.
 const DEFAULT_CAP: u32 = 90;
 
 /// The old and the new version of a system, and the settings of their review.
@@ -108,10 +108,11 @@ impl Proposal {
             let place = self.head.position(flaw).map(|position| position.to_string()).unwrap_or_default();
             review.doubts.push(format!("{place} cannot be read, so changes to it were not reviewed."));
         }
-        // Warn about unmodelled settings that only the new version has. A change can detach an unchanged object, such
-        // as a disruption budget.
+        // Warn about unmodelled settings that only the new version has. Even an unedited object, such as a disruption
+        // budget, can become unmodelled if a change detaches it from its workload.
         if review.changes.iter().all(|change| change.reason.is_none()) {
-            // Pair old and new omissions by kind, because their messages contain object names, which may have changed.
+            // Match the unmodelled settings of the two versions by kind, because their messages contain object names,
+            // which may have changed.
             let mut old: Vec<&str> = versions.base.omissions.iter().map(|flaw| flaw.kind.as_str()).collect();
             let known: BTreeSet<&String> = versions.base.omissions.iter().map(|flaw| &flaw.message).collect();
             let (same, others): (Vec<&Flaw>, Vec<&Flaw>) =

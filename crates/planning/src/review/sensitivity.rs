@@ -12,7 +12,7 @@ use super::results::{DecisiveGuess, Effect, GuessReport};
 use crate::guess_sensitivity::{has_word, scaled};
 use crate::runner::Halt;
 
-/// The initial number of seeds for rerunning, with a varied guess, a fault drill that showed a regression.
+/// The initial number of seeds used to check whether a regression persists when a guessed input is halved or doubled.
 const SEEDS_IF_WORSE: u32 = 3;
 
 /// A category of guessed values that are varied together, such as request rates or service times.
@@ -32,19 +32,22 @@ const GUESSES: [Guess; 5] = [
     Guess { name: "worker counts", words: &["workers:", "cores:"], scale: scaled },
     Guess { name: "memory usage", words: &["base:"], scale: scaled_amounts },
 ];
-/// The minimum for a doubled start-up time. It models a pod whose node must first pull the image.
+/// When guessed start-up times are doubled, they are raised to at least this value, to model a node that must first
+/// pull the image.
 const SLOW_STARTUP: SimDuration = SimDuration::from_secs(30);
-/// The fraction of bad requests without a fault, above which the old version is too broken to compare with.
+/// If more than this fraction of the old version's requests are bad even without a fault, it is too unhealthy to serve
+/// as a baseline.
 pub(super) const BROKEN: f64 = 0.2;
-/// The maximum number of seeds per fault drill when a guess is varied.
+/// The maximum number of seeds per fault experiment when a guessed input is halved or doubled.
 const SEEDS_MAX: u32 = 10;
-/// The number of seeds used to confirm a regression that appears only with a varied guess, before the review is called
-/// inconclusive.
+/// The number of seeds used to confirm a regression that appears only when a guessed input is halved or doubled. A
+/// confirmed regression makes the review inconclusive.
 const SEEDS_CONFIRMING: u32 = 40;
 
-/// The review's result so far, with the drills in which a varied guess could reverse it.
+/// The review's verdict before the sensitivity analysis, with the fault experiments (drills) in which different guessed
+/// inputs could reverse it.
 pub(super) enum ProvisionalVerdict<'a> {
-    /// No regression was found, but one of these drills could show one.
+    /// No regression was found, but these fault experiments could show a regression with different guessed inputs.
     Passed(&'a [Drill]),
     /// For each regression, the change that is responsible and the drills that show it.
     Failed(Vec<(Option<usize>, Vec<Drill>)>),
@@ -97,14 +100,14 @@ pub(super) fn vary(
                 }
             }
         }
-        // Report the guess as varied only if both the halved and doubled values could be compared. A value that breaks
-        // the old version says nothing about the change.
+        // List this guessed input as tested only if the versions could be compared with it both halved and doubled. A
+        // value that already breaks the old version says nothing about the change.
         report.varied.extend((compared == 2).then_some(guess));
     }
     Ok(())
 }
 
-/// Both versions with one kind of guess varied.
+/// The old and new versions of the system, with one category of guessed inputs halved or doubled in both.
 struct Variation<'a> {
     comparison: &'a DrillComparison<'a>,
     sides: [&'a Candidate; 2],
@@ -114,10 +117,11 @@ struct Variation<'a> {
 }
 
 impl Variation<'_> {
-    /// The first of `drills` in which the new version is worse. If they `were_worse` originally, an undecided result
-    /// also counts.
+    /// Returns the first fault experiment in `drills` in which the new version is worse. If `were_worse`, the
+    /// experiments showed a regression with the original guesses, and an undecided result also counts as worse.
     fn first_worse<'a>(&self, drills: &'a [Drill], were_worse: bool) -> Result<Option<&'a Drill>, Halt> {
-        // A guessed surge is sized to a fixed utilisation, so only varying the request rate can change its result.
+        // Identify the experiments whose result this guess cannot change. A guessed traffic surge is sized to reach a
+        // fixed utilisation, so only a different request rate affects it.
         let is_fixed = |drill: &Drill| match &drill.kind {
             Kind::Surge(surge) => surge.is_guessed && !self.is_of_rates,
             kind => matches!(kind, Kind::BusyDrain(_)),

@@ -42,13 +42,13 @@ pub struct Logs {
     unrouted: u64,
     /// The hashed names of the HAProxy frontends that have passed a request to a server of their own.
     listeners: BTreeSet<u64>,
-    /// The number of upgraded connections.
+    /// The number of HTTP connections that were upgraded to another protocol, such as WebSocket.
     upgrades: u64,
     /// The number of TCP connections of each format, and the first file that has one.
     connections: BTreeMap<Format, (u64, Arc<str>)>,
     /// The number of requests whose backend was not recorded because there were too many distinct backends.
     unnamed: u64,
-    /// The number of entries that are exempt from sampling because their date may be an outlier.
+    /// The number of log entries that are always kept during downsampling, because their timestamps may be outliers.
     pinned: usize,
     analysis: OnceLock<summary::Analysis>,
 }

@@ -1,4 +1,4 @@
-//! Takes the lines of a file, and stores their requests.
+//! Parses an access log line by line, and stores the logged requests.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -125,7 +125,8 @@ impl Logs {
         fields::parse(value).is_some_and(|parsed| self.add(parsed, container, store::hash_value(value), true))
     }
 
-    /// Counts or stores a line with this hash. Returns `true`.
+    /// Stores a parsed request, or only counts the line if it is another kind of entry. `hash` is the line's hash.
+    /// Always returns `true`.
     fn add(&mut self, parsed: Parsed<'_>, container: &str, hash: u64, is_json: bool) -> bool {
         let (Parsed::Connection(format) | Parsed::Own(format) | Parsed::Request(Record { format, .. })) = parsed;
         self.file.format.get_or_insert((format, is_json));
@@ -167,8 +168,8 @@ impl Logs {
     /// Builds the stored entry for a request. Its route, backend and durations are filled in later.
     fn entry(&mut self, record: &Record<'_>, container: u64, hash: u64) -> Entry {
         let hash = store::mix(hash, container);
-        // If the first line recurs and time jumps back, the file was appended to itself. Start new streams, so that the
-        // repeat is detected as a copy.
+        // If the first line recurs and time jumps back, the file contains a second copy of itself. Treat the rest as a
+        // separate log, so that it is later detected as a duplicate.
         if *self.file.first.get_or_insert(hash) == hash && record.time + 2.0 < self.file.previous {
             self.decide();
             self.file.streams.clear();
@@ -205,7 +206,7 @@ impl Logs {
         }
     }
 
-    /// Sets the route, which is in the scratch buffer, and the backend.
+    /// Sets the route and backend of `entry`. The route's text must already be in `self.file.scratch`.
     fn name(&mut self, entry: &mut Entry, record: &Record<'_>, container: &str) {
         let scratch = &mut self.file.scratch;
         if scratch.len() > MAX_ROUTE_LENGTH {

@@ -9,8 +9,8 @@ const TARGET: &str = "service_name service application app app_kubernetes_io_nam
     container_label_com_docker_compose_service container ingress";
 const ISTIO: &str = "destination_workload destination_canonical_service destination_app destination_service_name \
     destination_service";
-/// The labels that name the upstream of a proxy. `service` comes last, because the Prometheus Operator sets it to
-/// the proxy's own.
+/// The labels that can name a proxy's upstream service, in order of preference. `service` has a low priority, because
+/// the Prometheus Operator sets it to the proxy's own Service.
 const UPSTREAM: &str = "envoy_cluster_name cluster_name proxy backend service ingress";
 /// Label values that identify no service: jobs that scrape many services, and what proxies write for an unknown name.
 const ANONYMOUS: &str = "kubelet cadvisor kubernetes-pods kubernetes-service-endpoints kubernetes-cadvisor \
@@ -90,7 +90,7 @@ fn host(name: &str) -> &str {
     if name.contains(".svc") { name.split('.').next().unwrap_or(name) } else { name }
 }
 
-/// The names that the workload of a pod may have, the most likely first.
+/// Derives possible workload names from a pod's name, most likely first.
 pub(super) fn workloads(pod: &str) -> Vec<String> {
     let is_generated =
         |part: &str| part.chars().all(|c| GENERATED.contains(c)) || part.contains(|c: char| c.is_ascii_digit());
@@ -107,7 +107,7 @@ pub(super) fn workloads(pod: &str) -> Vec<String> {
     names.into_iter().chain([pod]).map(str::to_owned).collect()
 }
 
-/// The names that the service of a Docker container such as `shop-web-1` may have, the longest first.
+/// Derives possible Compose service names from a container name such as `shop-web-1`, longest first.
 pub(super) fn container_services(container: &str) -> Vec<String> {
     let name = container.trim_start_matches('/');
     let Some((name, _)) = name.rsplit_once(['-', '_']).filter(|(_, number)| number.parse::<u32>().is_ok()) else {

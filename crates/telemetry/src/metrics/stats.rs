@@ -1,4 +1,4 @@
-//! Builds the statistics of each route from the chosen families of a service.
+//! Computes per-route request statistics from the Prometheus metrics that were selected for a service.
 
 use std::collections::BTreeMap;
 use std::ops::Range;

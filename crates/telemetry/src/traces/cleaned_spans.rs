@@ -41,8 +41,10 @@ impl View {
     }
 }
 
-/// The time range outside which a span's date counts as an outlier. It covers the middle 98% of the spans within a year
-/// of the median, extended on each side by ten times that length, and by at least an hour.
+/// Returns the range of plausible span start times. Spans outside it are outliers.
+///
+/// Spans more than a year from the median are ignored. The range covers the middle 98% of the rest, plus a margin on
+/// each side of ten times that period or one hour, whichever is longer.
 fn plausible_period(spans: &[Span]) -> (u64, u64) {
     let mut starts: Vec<u64> = spans.iter().map(|span| span.start).collect();
     starts.sort_unstable();

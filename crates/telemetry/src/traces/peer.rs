@@ -33,15 +33,15 @@ const ADDRESS_KEYS: [&str; 22] = [
 
 const PORT_KEYS: [&str; 5] = ["server.port", "net.peer.port", "peer.port", "network.peer.port", "net.sock.peer.port"];
 
-/// The host in lower case, and the port. The host is an IP address only if no attribute has a name.
+/// Extracts the callee's lower-case host and its port from span attributes. Prefers a host name to an IP address.
 pub(super) fn address(attributes: &Attributes<'_>) -> (String, Option<u16>) {
     let mut best: Option<(String, Option<u16>)> = None;
     for key in ADDRESS_KEYS {
         let Some(text) = attributes.find(key).map(|value| value.text()) else { continue };
         let (host, port) = match key {
             "upstream_cluster" => cluster(&text),
-            // Skip these attributes on Envoy's spans. Except on upstream spans, they hold the address of the caller,
-            // not the callee.
+            // Skip peer addresses on Envoy's spans, because they hold the caller's address on all but Envoy's upstream
+            // spans.
             "peer.address" | "network.peer.address" if attributes.has(&["upstream_cluster"]) => continue,
             _ => host_and_port(&text),
         };

@@ -1,4 +1,4 @@
-//! Tests of the formats and of the store. `conventions` tests the attributes.
+//! Tests of trace file parsing and span storage. Span attributes are tested in the `conventions` module.
 
 mod conventions;
 

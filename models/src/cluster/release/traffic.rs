@@ -78,8 +78,8 @@ impl World {
                 self.requests.failing(id).map_or((Kind::Error, here), |cause| (cause.kind, cause.at))
             }
             _ => match self.requests.latency_cause(now, id) {
-                // Blame the release for a message that was lost with no other recorded delay: it was sent to a pod that
-                // is gone.
+                // Blame the release if the request was lost and no specific cause of delay was recorded, because it
+                // must have been sent to a pod that no longer exists.
                 cause if outcome == Outcome::Lost && cause.kind == Kind::LongWork => return true,
                 cause => (cause.kind, cause.at),
             },

@@ -192,7 +192,7 @@ const READINGS: [Reading; 6] = [
     Reading { name: "unwritten", kind: Kind::Level("writes"), better: Better::Neither },
     Reading { name: metric::LOST, kind: Kind::Loss("writes"), better: Better::Lower },
 ];
-/// The number of `READINGS` that a cache without coalescing, stale responses or write-behind reports.
+/// A cache without coalescing, stale responses or write-behind reports only this many of the metrics in `READINGS`.
 const PLAIN: usize = 2;
 
 const ENTRIES: u64 = 10_000;
@@ -369,8 +369,8 @@ struct Caches {
     sizes: RequestRng,
     /// The cache of each replica. A shared cache has the key `None`.
     stores: BTreeMap<Option<ReplicaId>, Store>,
-    /// The caches in `stores` that have existed since the run began. The flag is true until a cache is first used or
-    /// emptied, and means that it still gets the `preloaded` keys.
+    /// Whether each cache that has existed since the run began still needs to be filled with the `preloaded` keys. This
+    /// becomes false when the cache is first used or emptied.
     to_preload: BTreeMap<Option<ReplicaId>, bool>,
     /// The requests that are polling a cache lock, by task number.
     waiting: BTreeMap<u64, Waiting>,
@@ -384,8 +384,8 @@ struct Caches {
     is_down: bool,
     /// The service whose memory holds a shared cache.
     server: Option<ServiceId>,
-    /// Whether the service in `server` replicates its data. If not, a second replica is a rollout's surge pod, and
-    /// starts empty.
+    /// Whether the service that hosts the cache replicates its data to a standby. If not, any second replica is a surge
+    /// pod of a rollout, and starts empty.
     has_standby: bool,
 }
 
@@ -396,7 +396,8 @@ struct Waiting {
     handle: EventHandle,
 }
 
-/// The wake-up number of the write-behind timer. It differs from every task number.
+/// The ID of the write-behind timer, chosen so that it cannot collide with the timers that are identified by task
+/// number.
 const WRITE_BEHIND_TIMER: u64 = u64::MAX;
 
 impl Caches {
@@ -506,7 +507,8 @@ impl Caches {
         }
     }
 
-    /// Sends the buffered writes of the replicas that satisfy `is_due` to the origin, as far as they have free workers.
+    /// Sends buffered writes to the origin for each replica that satisfies `is_due`. A write stays buffered if its
+    /// replica has no free worker.
     fn send_buffered_writes(&mut self, env: &mut Env<'_, '_>, is_due: impl Fn(ReplicaId) -> bool) {
         if self.unwritten.is_empty() {
             return;
@@ -525,7 +527,8 @@ impl Caches {
     }
 }
 
-/// Converts a lookup result to an admission, and downgrades the task's outcome if the response is stale or incorrect.
+/// Decides how a request continues after a cache lookup. Marks the task's outcome as degraded or wrong if the cached
+/// response is stale or incorrect.
 fn admission_for(env: &mut Env<'_, '_>, task: TaskId, found: Found, is_wrong: bool) -> Admission {
     if is_wrong && matches!(found, Found::Fresh(_) | Found::Stale { .. }) {
         env.lower(task, Outcome::Wrong);

@@ -276,7 +276,8 @@ impl ShardReplicas {
         self.copies[id.index()].as_ref().is_some_and(|copy| copy.synced_at <= now)
     }
 
-    /// Completes all initial syncs immediately, because the data is lost and there is nothing left to copy.
+    /// Marks every replica's initial sync as complete. Used after the shard has lost all its data, when there is
+    /// nothing left to copy.
     pub fn begin_anew(&mut self, now: Time) {
         self.copies.iter_mut().flatten().for_each(|copy| copy.synced_at = now.min(copy.synced_at));
     }
@@ -480,7 +481,8 @@ impl ShardReplicas {
         }
         let Some(copy) = &mut self.copies[id.index()] else { return };
         if copy.sent() < self.settled {
-            // The missing writes are no longer in the log, so the follower skips to its start.
+            // Advance the follower to the start of the retained log, because the earlier writes that it missed have
+            // been discarded.
             (copy.settled, copy.pending) = (self.settled, VecDeque::new());
         }
         for index in copy.sent() - self.settled..self.log.len() as Position {
@@ -498,8 +500,8 @@ impl ShardReplicas {
     /// Truncates the log after `last`. Returns the number of acknowledged writes that are lost.
     fn truncate_log(&mut self, last: Position) -> u64 {
         let kept = last.saturating_sub(self.settled) as usize;
-        // Count all truncated writes that are older than the retained log as lost, since they had all been
-        // acknowledged.
+        // If the truncation point is before the start of the retained log, count every write in between as lost,
+        // because all of them had been acknowledged.
         let older = self.settled.saturating_sub(last);
         self.first_lost = self.log.iter().skip(kept).find(|entry| entry.is_acknowledged).map(|entry| entry.writer);
         let lost =
@@ -554,7 +556,7 @@ impl ShardReplicas {
         let at = copy.pending.iter().take((received - copy.settled) as usize).map(|(_, applied)| *applied).max();
         let lost = self.truncate_log(received);
         if let Some(before) = self.leader.and_then(|leader| self.copies[leader.index()].as_mut()) {
-            // The former leader has the whole log, and rewinds to its successor's position.
+            // Rewind the former leader, which had the whole log, to the new leader's log position.
             (before.settled, before.pending) = (received, VecDeque::new());
         }
         self.leader = Some(id);

@@ -31,7 +31,7 @@ pub struct PoolState {
     /// The connections in use, each with its client. This is a list because it is short, and a map would reallocate
     /// each time it became empty.
     in_use: Vec<(u64, Connection)>,
-    /// The expiry time of each connection whose expiry has not been reported yet.
+    /// The expiry time and number of each connection that `pop_expired` has not returned yet.
     ends: BTreeSet<(Time, u32)>,
     /// The waiting clients and their arrival times, oldest first.
     waiting: VecDeque<(u64, Time)>,
@@ -88,7 +88,7 @@ impl PoolState {
         self.in_use.iter().find(|(holder, _)| *holder == client).map(|(_, connection)| connection.number)
     }
 
-    /// Returns the earliest expiry time that has not been reported yet.
+    /// Returns the earliest expiry time among the connections that `pop_expired` has not returned yet.
     pub(super) fn next_expiry(&self) -> Option<Time> {
         self.ends.first().map(|(ends, _)| *ends)
     }

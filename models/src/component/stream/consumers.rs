@@ -21,12 +21,12 @@ use super::{
 use crate::component::queue::publisher::{Outbox, published_at};
 use crate::component::{AccessContext, Admission, ComponentModel, Env, ProcessEvent};
 
-/// The number of the timer for the consumer group's timeouts. Timer numbers below [`FETCHED`] identify a partition
-/// whose retry delay has passed.
+/// The ID of the timer for the consumer group's timeouts. A timer ID below [`FETCHED`] is instead the index of a
+/// partition whose retry delay has passed.
 const CLOCK: u64 = u64::MAX;
-/// The timer for the arrival of a consumer's batch has this number plus the consumer's member number.
+/// The base ID of the timers that fire when a consumer's batch arrives. The consumer's member number is added to it.
 const FETCHED: u64 = 1 << 32;
-/// The timer for retrying a fetch that got no response has this number plus the consumer's member number.
+/// The base ID of the timers that retry an unanswered fetch. The consumer's member number is added to it.
 const REFETCH: u64 = 2 << 32;
 /// Kafka's default `request.timeout.ms`.
 const REQUEST_TIMEOUT: SimDuration = SimDuration::from_secs(30);
@@ -46,7 +46,7 @@ pub(super) struct Consumers {
     last_call: u32,
     /// The group's generation at the last [`Consumers::synchronise`].
     generation: u32,
-    /// The pending [`CLOCK`] wake-up.
+    /// The due time and handle of the scheduled timer for the consumer group's timeouts.
     timer: Option<(Time, EventHandle)>,
 }
 
@@ -175,7 +175,7 @@ impl Consumers {
         self.commit();
     }
 
-    /// Applies the commits that the group has recorded.
+    /// Applies the consumer group's pending offset commits to the topic.
     fn commit(&mut self) {
         while let Some(partition) = self.group.next_saved() {
             self.topic.commit(partition);

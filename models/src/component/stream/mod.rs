@@ -185,7 +185,8 @@ impl Settings for Stream {
             Reading { name: "published", kind: Kind::Count("records"), better: Better::Neither },
             Reading { name: "handled", kind: Kind::Count("records"), better: Better::Neither },
             Reading { name: metric::HANDLED_AGAIN, kind: Kind::Count("records"), better: Better::Lower },
-            // Records that were committed in advance, and then failed or were lost with their consumer.
+            // Records whose offsets were committed before processing, and that then failed or were lost when their
+            // consumer died.
             Reading { name: metric::SKIPPED, kind: Kind::Count("records"), better: Better::Lower },
             // The time from publication to the end of processing.
             Reading { name: "delay", kind: Kind::Span, better: Better::Lower },

@@ -15,7 +15,7 @@ use crate::world::World;
 pub(in crate::requests) enum WaitOrFailure {
     /// The task is delayed by this duration.
     Delay(Kind, SimDuration),
-    /// The task waits from this time until it continues.
+    /// A wait of unknown length, with its start time.
     Wait(Kind, Time),
     /// The task fails.
     Failure(Kind),
@@ -76,7 +76,7 @@ impl Requests {
         }
     }
 
-    /// Records that a call waits from now until it [continues](Requests::note_resumed).
+    /// Records the start of a call's wait. The wait lasts until the call [resumes](Requests::note_resumed).
     #[cold]
     pub(in crate::requests) fn note_wait(&mut self, now: Time, id: CallId, kind: Kind) {
         self.trail_mut(id).waiting = Some((now, self.at_callee(&self.calls[id], kind).into()));
@@ -219,8 +219,8 @@ impl World {
         let call = &requests.calls[id];
         let (known, kind) = match kind_of(outcome) {
             Some(Kind::Reset) => (None, Kind::Reset),
-            // Blame a rejection by the component if the attempt failed while waiting for that component, other than by
-            // timing out.
+            // If the attempt was waiting for a component and failed without timing out, record the cause as a rejection
+            // by that component.
             Some(kind) => match waiting.filter(|(_, cause)| cause.kind() == Kind::Wait) {
                 Some((_, cause)) => (Some(DegradationCause { kind: Kind::Rejected, ..cause.into() }.into()), kind),
                 None => (failing, kind),

@@ -114,8 +114,8 @@ impl Trail {
         self.waiting = None;
     }
 
-    /// Ends the current step: adds its delays to the lost time, and clears any downstream failure, because the task has
-    /// recovered from it.
+    /// Ends the current step of the endpoint, and adds the step's delays to the call's totals. Clears any downstream
+    /// failure, because a task that continues has recovered from it.
     #[inline]
     pub(super) fn end_step(&mut self, now: Time) {
         self.end_wait(now);

@@ -13,7 +13,8 @@ use super::{Blame, CallRecord, Origin, apply_effects, policy_context, stop_timer
 use crate::requests::Requests;
 use crate::world::{Due, Fact, World};
 
-/// The attempts of fork n are numbered from n times this value, so that each has its own random stream.
+/// The spacing between the attempt numbers of forks (parallel attempts, such as hedges). Fork n starts at n times this
+/// value, so each attempt has its own random stream.
 const ATTEMPTS: u32 = 1 << 16;
 /// The base index of the random streams of forks, chosen so that they do not collide with the streams of attempts.
 const FORKS: u64 = 1 << 33;
@@ -41,7 +42,8 @@ impl World {
         let mut call = requests.calls[id];
         let policies = &requests.plan.sites[call.site].policies;
         let layers = id.index() * requests.depth;
-        // Restore the deadline from before the inner layers changed it. The outermost such layer has saved it.
+        // Give the parallel attempt the deadline that the call had before the inner policies changed it. The outermost
+        // policy that changed the deadline saved the old value.
         let mut inner = usize::from(layer) + 1..usize::from(call.open);
         let before = inner.find_map(|at| policies[at].policy.deadline_before(&requests.layers[layers + at].memo));
         call.deadline = before.unwrap_or(call.deadline);
@@ -52,7 +54,8 @@ impl World {
         for backend in requests.tried.get(call.tried).to_vec().into_iter().chain(in_use) {
             requests.tried.push(&mut tried, backend);
         }
-        // Number forks on the original call, so that nested forks also get distinct random streams.
+        // Find the original call and use its counter to number this fork, so that nested forks also get distinct random
+        // streams.
         let mut first = id;
         while let Origin::Fork(call, _) = requests.calls[first].origin {
             first = call;

@@ -78,8 +78,8 @@ impl World {
         call
     }
 
-    /// Returns the upstream index for one call of a fan-out to all shards: the nth call gets the first upstream of the
-    /// nth shard.
+    /// Returns the index of the backend pool (upstream) for one call of a fan-out to all shards. The nth call goes to
+    /// the first pool of the nth shard.
     #[cold]
     fn shard(&self, task: &TaskRecord, site: SiteId, number: u64, service: ServiceId) -> u16 {
         let ops = &self.requests.plan.ops[..=task.at as usize];
@@ -87,16 +87,16 @@ impl World {
             Op::Call { sites, before, .. } => {
                 sites[..(number - u64::from(*before)) as usize].iter().filter(|other| **other == site).count()
             }
-            // For mirrored calls, count the preceding `Mirror` operations instead, because each copy is a separate
-            // operation.
+            // For a mirrored call, find its index in the fan-out by counting the preceding `Mirror` operations, because
+            // each shard's call is a separate operation.
             _ => ops.iter().rev().skip(1).take_while(|op| matches!(op, Op::Mirror(other, _) if *other == site)).count(),
         };
         let upstreams = self.servers[service].upstreams.len();
         (earlier * usize::from(self.servers[service].subsets()) % upstreams) as u16
     }
 
-    /// Makes the next call of a step that tries one at a time. If none is left, the task continues with a default
-    /// response or fails.
+    /// Calls the next alternative in a step that tries its targets in turn, such as a fallback. If none is left, the
+    /// task continues with a default response or fails.
     #[inline(never)]
     pub(super) fn call_next(&mut self, cx: &mut Cx<'_, World>, id: TaskId) {
         let Requests { tasks, plan, .. } = &mut self.requests;

@@ -224,8 +224,8 @@ impl RollingUpdate {
         (new, old)
     }
 
-    /// Returns the position of the version being replaced in the newest-first list of old replica sets: `last` for the
-    /// stable version, or 0 for the canary during a rollback.
+    /// Returns the index of the version being replaced in the newest-first list of old replica sets. Normally that is
+    /// the stable version, at `last`. During a rollback it is the failed new version, at 0.
     fn other(&self, last: usize) -> usize {
         if self.undone.is_some() { 0 } else { last }
     }

@@ -59,7 +59,7 @@ impl Claim {
         }
     }
 
-    /// Starts to attach the volume to the node of a new pod, unless a lost node still has it.
+    /// Starts attaching the volume to a new pod's node, unless the volume is still attached to a failed node.
     pub fn attach(&mut self, now: Time) -> Wait {
         match self.state {
             State::Abandoned(_, until) if now < until => Wait::Detach(until),

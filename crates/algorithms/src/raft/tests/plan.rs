@@ -1,4 +1,5 @@
-//! The plan of a trial, as data that a search can mutate and shrink: the group's settings and a list of faults.
+//! The plan of one randomised Raft test: the group's settings and a list of faults, which a search can mutate and
+//! shrink.
 //!
 //! Each plan has its own mix of faults, so that a fault absent from one plan is frequent in another (swarm testing,
 //! Groce et al., 2012).
@@ -61,7 +62,8 @@ pub(super) struct Plans {
 }
 
 impl Plans {
-    /// Extends `plan` with faults from time `from` on, using a new random mix and rate.
+    /// Appends random faults to `plan` from time `from`, at a random rate. Their kinds come from `mix` plus a few
+    /// randomly added kinds.
     fn continued(&self, mut plan: Plan, from: Time, mut mix: Vec<Fault>, rng: &mut RequestRng) -> Plan {
         mix.extend((0..=rng.below(5)).map(|_| FAULTS[rng.below(FAULTS.len())]));
         let every = SimDuration::from_millis([30, 120, 300][rng.below(3)]);

@@ -24,9 +24,10 @@ use crate::metrics::Replication;
 /// A drain counts as blocked after this many seconds if the disruption budget would refuse evictions even with all pods
 /// ready.
 const NEVER_ALLOWED: f64 = 30.0;
-/// A drain or rollout that never continues is blocked after this many seconds, plus the startup time of a pod.
+/// A drain or rollout that is still stalled when the run ends counts as blocked if it has waited this many seconds plus
+/// a pod's startup time.
 const UNRESOLVED: f64 = 120.0;
-/// A drain that eventually continues counts as blocked after this many seconds, plus the startup time of a pod.
+/// A drain that stalls but later resumes counts as blocked if it waited this many seconds plus a pod's startup time.
 const RESOLVED: f64 = 300.0;
 
 /// Finds the blocked drains, and returns each incident with its refused evictions. A drain without refused evictions is
@@ -81,8 +82,8 @@ pub(in crate::metrics) fn drains<'a>(
     found
 }
 
-/// The service that a command drains, if it is an eviction or the start of a drain. A drain whose target names no
-/// service has not selected its nodes yet, and is attributed to the service with the most replicas.
+/// Returns the service affected by a delayed eviction or node drain command. If a drain names no service, returns the
+/// service with the most replicas, because the drain has not selected its nodes yet.
 fn drained_service(layout: &Layout<'_>, delayed: &DelayedCommand) -> Option<ServiceId> {
     match delayed.command {
         Command::Delete { cause: Some(Cause::Drained), .. } => delayed.service,

@@ -12,7 +12,8 @@ use sim_core::Time;
 use super::backlog::Backlog;
 use super::blocked::startup;
 
-/// A pod may take this many times its mean start-up time, plus this many seconds to be scheduled and to subscribe.
+/// The time allowed for a pod to start, as (multiple of its mean start-up time, extra seconds for scheduling and
+/// subscribing).
 const START: (f64, f64) = (2.0, 5.0);
 
 #[derive(Clone, Copy)]
@@ -21,7 +22,7 @@ enum Phase {
     /// No replica is desired, or the first one is starting. Holds the time since which the autoscaler has had a reason
     /// to scale up, if any.
     Cold(Option<f64>),
-    /// Scaling from zero has taken longer than the settings explain.
+    /// Scaling from zero has taken longer than the autoscaler's polling interval plus the allowed start-up time.
     Overdue,
     Draining,
 }
@@ -44,7 +45,8 @@ pub(super) fn steps(layout: &Layout<'_>, measure: &Measure, id: ServiceId, queue
         phase = match phase {
             Phase::Running | Phase::Draining if is_zero[at] => Phase::Cold(is_active.then_some(end)),
             Phase::Cold(Some(since)) if start - since > allowed => Phase::Overdue,
-            // A long wait is overdue even if there are too few messages to activate the autoscaler.
+            // Mark the scale-up as overdue if the queue has stalled for too long, even with too few messages to
+            // activate the autoscaler.
             Phase::Cold(None) if stalled_since.is_some_and(|since| start - since > allowed) => Phase::Overdue,
             Phase::Cold(_) if has_progress => Phase::Draining,
             Phase::Cold(since) => Phase::Cold((is_active || !is_zero[at]).then(|| since.unwrap_or(end))),
@@ -59,7 +61,8 @@ pub(super) fn steps(layout: &Layout<'_>, measure: &Measure, id: ServiceId, queue
     found
 }
 
-/// The level that a draining backlog must stay below, given its earlier levels. It is zero once nothing waits.
+/// Returns the size that a backlog must stay below to count as draining, given its `earlier` sizes. Returns zero once
+/// the backlog is empty.
 fn peak(earlier: &[f64]) -> f64 {
     match *earlier {
         [.., last] if last < 1.0 => 0.0,
@@ -70,7 +73,7 @@ fn peak(earlier: &[f64]) -> f64 {
     }
 }
 
-/// Whether no replica of a service is desired at the start or the end of each step.
+/// Returns, for each sampling interval, whether the service is scaled to zero at the interval's start or end.
 fn at_zero(layout: &Layout<'_>, measure: &Measure, id: ServiceId, times: &[(f64, f64)]) -> Vec<bool> {
     // Read only the first version's replica sets, because their counts include all later versions.
     let sets = layout.pods_of(id).take(layout.scenario.services[usize::from(id.0)].groups.len().max(1));

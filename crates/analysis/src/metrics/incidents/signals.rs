@@ -1,4 +1,5 @@
-//! Reads the harm signals that components declare, and the degraded responses of workloads, as time series.
+//! Builds the time series for detecting incidents from component metrics that indicate harm, such as backlogs, and from
+//! degraded responses.
 
 use std::cell::LazyCell;
 
@@ -19,7 +20,7 @@ use super::queues::History;
 use super::requests::overlap;
 use super::requests::pools::Pool;
 
-/// The readings of one component.
+/// Gives access to the recorded metrics of one component.
 #[derive(Clone, Copy)]
 pub(in crate::metrics) struct Readings<'a> {
     pub(in crate::metrics) measure: &'a Measure,
@@ -27,8 +28,8 @@ pub(in crate::metrics) struct Readings<'a> {
 }
 
 impl<'a> Readings<'a> {
-    /// Finds the component's meter for the reading `name`. If the component has none, returns the matching meters of
-    /// its shards.
+    /// Finds the recorded data of the component's metric `name`. If the component has no such metric, returns that
+    /// metric's data for each of its shards.
     pub(in crate::metrics) fn meters(self, name: &str) -> Vec<&'a ReadingMeter> {
         let index = usize::from(self.id.0);
         let is_named = |meter: &&ReadingMeter| meter.reading.name == name;
@@ -38,7 +39,8 @@ impl<'a> Readings<'a> {
         }
     }
 
-    /// The sum of the readings in each step: a counter's increase, a gauge's mean, or the number of samples.
+    /// Sums the metrics in `names` for each sampling interval. A counter contributes its increase, a gauge its mean,
+    /// and any other metric its number of samples.
     pub(in crate::metrics) fn series(self, names: &[&str]) -> Vec<f64> {
         let mut values = vec![0.0; self.measure.run.steps.len()];
         for meter in names.iter().flat_map(|name| self.meters(name)) {
@@ -53,7 +55,7 @@ impl<'a> Readings<'a> {
         values
     }
 
-    /// The number of samples of a duration in each step, and their sum in seconds.
+    /// Returns the sample count and the total seconds of the duration metric `name` in each sampling interval.
     pub(in crate::metrics) fn durations(self, name: &str) -> Vec<(f64, f64)> {
         let mut values = vec![(0.0, 0.0); self.measure.run.steps.len()];
         for meter in self.meters(name) {
@@ -78,7 +80,7 @@ pub(super) fn step_times(measure: &Measure) -> Vec<(f64, f64)> {
     measure.run.steps.iter().map(bounds).collect()
 }
 
-/// The incidents of all components, and those of degraded responses.
+/// Detects the incidents of all components, and the periods in which too many responses are degraded.
 pub(super) fn incidents(layout: &Layout<'_>, measure: &Measure) -> Vec<DegradedPeriod> {
     let times = step_times(measure);
     let mut found = Vec::new();
@@ -127,8 +129,8 @@ fn degraded_responses(
     let detect = |workload: &str, meter: &Meter| {
         let degraded = |(at, step): (usize, &StepMetrics)| {
             let (intended, failed) = totals[at];
-            // Subtract the responses that caches serve stale by design, except as far as calls failed: a failed refresh
-            // is not by design.
+            // Do not count responses that caches intentionally serve stale. Still count up to one degraded response per
+            // failed call, because staleness caused by a failed refresh is not intended.
             (step.degraded as f64 - intended).max(step.degraded.min(failed) as f64)
         };
         let events: Vec<f64> = meter.steps.iter().enumerate().map(degraded).collect();
@@ -138,7 +140,8 @@ fn degraded_responses(
     let has_any = |meter: &Meter| meter.steps.iter().any(|step| step.degraded > 0);
     let workloads = layout.scenario.workloads.keys().zip(&measure.workloads).filter(|(_, meter)| has_any(meter));
     let mut found: Vec<DegradedPeriod> = workloads.flat_map(|(name, meter)| detect(name, meter)).collect();
-    // Attribute an incident that shows only in pooled workloads to the workload with the most degraded responses.
+    // If an incident is detectable only in the combined traffic of several workloads, attribute it to the workload with
+    // the most degraded responses.
     for pool in Pool::all(measure) {
         let degraded = |index: &usize| measure.workloads[*index].steps.iter().map(|step| step.degraded).sum::<u64>();
         let Some(most) = pool.workloads.iter().copied().max_by_key(degraded).filter(|at| degraded(at) > 0) else {

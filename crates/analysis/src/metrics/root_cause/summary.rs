@@ -14,7 +14,7 @@ use super::{caller, name, ranked, versioned};
 /// The time series shows at most this many of the most frequent causes.
 const CURVES: usize = 6;
 
-/// The failed and slow requests by first cause, the most frequent first.
+/// Builds a table that counts failed and slow requests by their originating cause, most frequent cause first.
 pub(in crate::metrics) fn table(layout: &Layout<'_>, measure: &Measure) -> Table {
     let mut rows: BTreeMap<[String; 4], (BadRequests, f64, f64)> = BTreeMap::new();
     for (seen, step) in measure.causes.iter().zip(&measure.run.steps) {
@@ -37,7 +37,8 @@ pub(in crate::metrics) fn table(layout: &Layout<'_>, measure: &Measure) -> Table
     Table::new("causes", "cause,at,caller,workload,failed,late,from_s,to_s", rows.collect())
 }
 
-/// The most frequent first causes over time, or `None` if no request failed or was slow.
+/// Builds a time series of the most frequent causes of failed or slow requests. Returns `None` if there were no such
+/// requests.
 pub(in crate::metrics) fn series(layout: &Layout<'_>, measure: &Measure) -> Option<Series> {
     let counts = |step: &StepCauses| -> Vec<_> {
         step.bad.iter().map(|((cause, _), bad)| ((cause.kind, cause.at), bad.all())).collect()

@@ -92,7 +92,7 @@ fn alert_evaluability_is_traced_through_recording_rules_and_their_labels() {
 }
 
 #[test]
-fn a_check_for_silence_passes_only_if_the_alert_is_evaluable() {
+fn a_check_that_an_alert_never_fires_passes_only_if_the_alert_is_evaluable() {
     let rules = [
         "{ alert: Down, expr: up == 0 }",
         "{ alert: Disk, expr: disk_free_bytes < 1 }",

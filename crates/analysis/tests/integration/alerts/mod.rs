@@ -1,4 +1,4 @@
-//! Rule files, and what a run reports of each alert.
+//! Tests of loading Prometheus rule files, and of the results that a run reports for each alert.
 
 mod detection;
 mod evaluability;

@@ -1,4 +1,4 @@
-//! A check on the pager covers every incident, and the routing of its alerts.
+//! Tests that checks on paging consider every incident, and take alert routing into account.
 
 use super::{ERRORS, OUTAGE, check, file};
 use crate::support::TempFolder;
@@ -50,7 +50,7 @@ fn a_page_about_an_unrelated_service_does_not_pass_the_pager_check() {
 }
 
 #[test]
-fn a_pager_check_distrusts_a_page_sent_before_the_lookback_window_is_full() {
+fn a_pager_check_does_not_rely_on_an_alert_that_fires_before_its_query_has_enough_history() {
     let ratio = r#"sum(rate(http_requests_total{code="500"}[4m])) / sum(rate(http_requests_total[4m])) > 0.1"#;
     let rule = format!("{{ alert: A, expr: '{ratio}' }}");
     assert!(check(&[&rule], &[], PROMPT).ends_with("it fired before the run had the 4min of history that it needs"));

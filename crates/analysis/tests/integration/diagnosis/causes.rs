@@ -116,7 +116,7 @@ fn diagnosis_reports_a_pool_deadlock_and_the_pool_size_that_prevents_it() {
 }
 
 #[test]
-fn diagnosis_blames_idle_new_replicas_without_citing_spare_capacity() {
+fn diagnosis_blames_load_not_reaching_new_replicas_instead_of_a_lack_of_capacity() {
     for lifetime in ["24h", "1min"] {
         let lifetime = format!("components.channel.lifetime={lifetime}");
         let results = run("grpc-by-pool", &["duration=6min", "components.channel.max=100", &lifetime]);
@@ -137,7 +137,8 @@ fn diagnosis_traces_a_retry_storm_to_a_spike_that_ended_before_saturation() {
 const SURGE: &str = r#"workloads.users.rate=Steps([("0s", "40/s"), ("1min", "150/s")])"#;
 const RETRIES: &str = r#"services.front.endpoints.home[0].policies=[Retry(attempts: 4), Timeout("500ms")]"#;
 
-/// Changes to `causes.ron`, and the end of the chain that each must give. `WHAT @ TARGET` is a fault at 1 min.
+/// Test cases: overrides for `causes.ron`, and the expected end of the causal chain. `WHAT @ TARGET` is shorthand for
+/// injecting that fault at 1 min.
 const KNOWN: &[(&[&str], &str)] = &[
     // Cases in which the chain must find the source of extra load.
     (&[SURGE], "overload at api < traffic at users"),
@@ -185,7 +186,7 @@ const KNOWN: &[(&[&str], &str)] = &[
         &[RETRIES, r#"Errors("100%") @ (service: "db"), lasts: "10s""#],
         "overload at api < retries at front < error at db",
     ),
-    // Queues that form because something has become slow.
+    // Cases in which the chain must trace queueing to a slow server.
     (&[r#"Slow(5.0) @ (service: "api", count: 1), lasts: "1min""#], "slow server at api"),
     (&[r#"Slow(6.0) @ (service: "embed"), lasts: "1min""#], "wait at model < slow server at embed"),
 ];

@@ -38,7 +38,7 @@ fn diagnostics(name: &str, overrides: &[&str]) -> String {
 const PAGES: &str = r#"component: "pages""#;
 
 #[test]
-fn only_the_side_of_a_partition_that_has_the_lock_can_take_it() {
+fn during_a_partition_only_clients_that_can_reach_the_lock_acquire_it() {
     let results = run("lock-partition", &[]);
     assert_near(errors(&results, "west"), 50.0, 3.0);
     assert_near(errors(&results, "east"), 0.0, 0.0);

@@ -27,7 +27,7 @@ pub(super) fn extend(seed: u64, text: &str) -> String {
     let load = |source: &Source| gameday_analysis::parse(&Source::new("swarm", source.text()), Path::new(".")).ok();
     let mut source = Source::new("swarm", text);
     let scenario = load(&source).expect("a generated scenario is valid").scenario;
-    // The overrides of one change are valid only together.
+    // Group the overrides by change, because the overrides of one change validate only when applied together.
     let mut changes: Vec<Vec<String>> = Vec::new();
     for name in scenario.services.keys() {
         let rollout = ROLLOUTS[rng.below(ROLLOUTS.len())];

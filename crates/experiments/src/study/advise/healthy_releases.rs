@@ -21,7 +21,8 @@ pub(super) fn is_outcome(metric: &Metric) -> bool {
     metric.kind == "release" && [PROMOTED, ROLLED_BACK].contains(&metric.name.as_str())
 }
 
-/// The control runs, which repeat candidates with healthy versions in place of the scenario's releases.
+/// Control runs, which check that a candidate change does not block healthy releases. Each reruns a candidate with
+/// defect-free versions in place of the scenario's releases.
 pub(super) struct Controls<'a> {
     pub(super) runner: Runner<'a>,
     /// Maps each candidate's index to that of its healthy-release control run, or to `None` if the control could not be

@@ -1,4 +1,4 @@
-//! The guessed rates and service times stay within the limits in the files.
+//! Tests that the request rates and service times that the importer guesses fit the limits in the imported files.
 
 use super::*;
 
@@ -9,7 +9,7 @@ fn value(imported: &Imported, path: &str) -> String {
 }
 
 #[test]
-fn default_guesses_apply_when_no_limit_binds() {
+fn import_uses_default_guesses_when_they_fit_all_limits() {
     let imported = manifests(&[web(CALLS_API), inner("api", "resources: {limits: {cpu: 100m}}")]);
     assert_eq!(value(&imported, "workloads.customers.rate"), "\"10/s\"");
     assert_eq!(imported.text.matches(r#"Work("2ms")"#).count(), 2, "{}", imported.text);

@@ -57,7 +57,8 @@ fn simulation_cloned_with_mirrored_calls_in_flight_matches_the_original() {
     assert_eq!(sim.digest(), clone.digest());
 }
 
-/// The attempts at each of the services `a`, `b` and `broken`, when each request runs `steps`.
+/// Simulates a service that runs `steps` for each request, and returns the number of attempts that `a`, `b` and
+/// `broken` receive.
 fn attempts(steps: &str) -> [f64; 3] {
     let text = format!(
         r#"Scenario(name: "order", duration: "10s",

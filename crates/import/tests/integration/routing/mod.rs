@@ -106,7 +106,7 @@ fn compact(text: &str) -> String {
     code.replace(",)", ")").replace(",]", "]")
 }
 
-/// The fields of routing objects that are reported as affecting traffic.
+/// Returns the routing fields that the import reports as unmodelled although they affect traffic.
 fn omitted(imported: &Imported) -> Vec<&str> {
     let all =
         imported.draft.omissions().iter().filter(|omission| omission.affects_traffic && omission.kind != "Deployment");

@@ -23,7 +23,7 @@ pub enum Source {
     Spans,
     /// The sidecars of a service mesh.
     Mesh,
-    /// The ingress proxy, for the requests of workloads.
+    /// The ingress proxy, which measures the requests arriving from the scenario's traffic sources.
     Edge,
     /// cAdvisor, with the `job` label set to the container's service.
     CadvisorByService,

@@ -6,8 +6,8 @@ use super::Counted;
 use crate::base::{Base, Role};
 use crate::model::{Body, Model};
 
-/// Marks the services whose incoming calls from untraced callers must be scaled to match the rate in logs or metrics.
-/// `factor` corrects the rates for gaps in the recording.
+/// Marks the services that have untraced callers, so that those calls are later scaled to match the request rate in
+/// logs or metrics. `factor` corrects that rate for gaps in the recording.
 pub(in crate::structure) fn mark_callees(counted: &[Counted], factor: f64, base: &Base<'_>, model: &mut Model) {
     let mut callers: BTreeMap<usize, Vec<bool>> = BTreeMap::new();
     for endpoint in &model.endpoints {

@@ -79,7 +79,7 @@ pub trait Promote: DynClone {
     /// may have changed.
     fn look(&mut self, now: Time, view: &View<'_>, rng: &mut RequestRng) -> Verdict;
 
-    /// Whether all other shards also reject requests at this time, until this shard has a leader.
+    /// Whether this shard's missing leader currently makes all other shards reject requests too.
     fn stops_all(&self, _now: Time) -> bool {
         false
     }

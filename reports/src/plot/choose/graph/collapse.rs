@@ -11,16 +11,16 @@ use crate::plot::chart::GraphEdge;
 
 /// A graph with no more nodes than this is drawn in full.
 const WHOLE_MAX: usize = 16;
-/// The maximum number of boxes on the call paths that are kept. `ABREAST_MAX` limits them per layer, leaving room for
-/// the boxes that group the other nodes.
+/// The maximum number of boxes that the diagram spends on individually drawn call paths. `ABREAST_MAX` is the limit per
+/// layer, which leaves room for the boxes that summarise all other nodes.
 const PATH_BOXES_MAX: usize = 14;
 const ABREAST_MAX: usize = 2;
 /// The maximum number of layers in the collapsed graph, unless the path to the first root cause needs more.
 const LAYERS_MAX: usize = 8;
 /// When the middle of a long call path is merged into one box, this many nodes stay separate at each end.
 const PATH_ENDS: usize = 3;
-/// The number of top-ranked incident nodes that are never merged into the middle of a path, and whose paths may add an
-/// extra box to a layer.
+/// This many of the most important nodes in incidents get priority in the diagram. They are never merged into the
+/// middle of a path, and their paths may add one extra box to a layer.
 const PROTECTED: usize = 6;
 
 /// A workload, service or component.
@@ -80,8 +80,8 @@ impl<'g> Collapsed<'g> {
             return graph;
         }
         let is_healthy = !nodes.iter().any(|node| node.is_degraded);
-        // Keep no separate path for a caller that is degraded only as an upstream of an incident, because it adds no
-        // information.
+        // Do not draw a separate path to a node that is degraded only because a dependency has an incident. That path
+        // would add no information.
         let is_victim = upstream_of_incidents(nodes, edges);
         for &node in order {
             if is_healthy || nodes[node].position.is_some() || (nodes[node].is_degraded && !is_victim[node]) {
@@ -133,7 +133,7 @@ impl<'g> Collapsed<'g> {
         }
     }
 
-    /// Puts all nodes that can be reached from `sources` and have no box into groups, nearest first.
+    /// Adds each node that is reachable from `sources` and has no box yet to a summary box, in breadth-first order.
     fn group_callees(&mut self, sources: Vec<usize>) {
         let mut queue: VecDeque<(usize, usize)> =
             sources.into_iter().filter_map(|node| Some((node, self.homes[node]?))).collect();

@@ -156,7 +156,8 @@ impl Settings for Predictive {
         std::iter::once(("load".to_owned(), Need::Signal(self.load.clone()))).chain(history).collect()
     }
 
-    /// Panics if the recording has not been read, see [`History::validate`].
+    /// Builds the autoscaler and trains its forecaster on the recorded load history, if any. Panics if that recording
+    /// has not been loaded: see [`History::validate`].
     fn build(&self, context: &ScaleContext) -> Box<dyn Scale> {
         let mut forecaster = self.forecaster();
         let history = self.history.as_ref().map(|history| history.steps(&context.traces, self.step));
@@ -189,7 +190,7 @@ impl Mean {
 struct PredictiveScaler {
     settings: Predictive,
     forecaster: HoltWinters,
-    /// The index of the current step, counted from the start of the run.
+    /// The index of the current load-averaging interval, counted from the start of the run.
     step: u64,
     /// The load measured so far in the current step.
     samples: Mean,

@@ -11,7 +11,7 @@ fn a_healthy_help_desk_has_no_incidents() {
 }
 
 #[test]
-fn background_errors_within_the_budget_are_no_incident() {
+fn background_errors_within_the_error_budget_are_not_reported_as_an_incident() {
     let cases = [
         ("0.05%", r#"(slo: "users", good: "99.9%", within: "200ms")"#),
         ("0.5%", r#"(metric: "users.p99", below: "100ms")"#),
@@ -34,7 +34,7 @@ fn background_errors_within_the_budget_are_no_incident() {
 }
 
 #[test]
-fn background_errors_do_not_stretch_an_incident() {
+fn background_errors_do_not_extend_the_reported_duration_of_an_incident() {
     let faults = r#"faults=[
         (what: Errors("2%"), target: (service: "web"), when: At("0s")),
         (what: Errors("20%"), target: (service: "db"), when: At("4min"), lasts: "1min"),

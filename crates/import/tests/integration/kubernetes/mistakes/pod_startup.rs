@@ -3,7 +3,7 @@
 use super::*;
 
 #[test]
-fn zero_replicas_are_reported_under_an_hpa_but_not_under_keda() {
+fn import_warns_about_zero_replicas_with_an_hpa_but_not_with_keda() {
     let with = |scaler: String| [deployment("api", "replicas: 0", "", REQUEST), scaler].join("\n---\n");
     let hpa = "spec: { scaleTargetRef: { kind: Deployment, name: api }, minReplicas: 2, maxReplicas: 4 }";
     assert_mistake(&with(object("autoscaling/v2", "HorizontalPodAutoscaler", "api", hpa)), "replicas: 0", "disabled");

@@ -1,4 +1,4 @@
-//! Ports, selectors and routes that lead nowhere.
+//! Tests that the importer reports ports, selectors and routes that match nothing.
 
 use super::*;
 
