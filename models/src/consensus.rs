@@ -233,7 +233,8 @@ impl ConsensusGroup {
         self.group.watch().as_ref()?.violation().map(|violation| violation.rule)
     }
 
-    /// Returns the safety checker, if enabled, so that the owner can report what clients have observed.
+    /// Returns the Raft safety checker, if enabled, so that the control plane or store can tell it what clients have
+    /// observed.
     pub(crate) fn checks(&mut self) -> Option<&mut Checks> {
         self.group.watch_mut().as_deref_mut()
     }

@@ -93,7 +93,8 @@ fn experiment(scenario: &Scenario, fault: &Fault) -> Result<Experiment, &'static
             None if is_both_ways && is_partition => json!({ "direction": "both" }),
             None if is_both_ways => return Err("Chaos Mesh needs both ends to affect both directions"),
             None if is_partition && !is_outgoing => json!({ "direction": "from" }),
-            // Without a peer, only the packets that leave the pods can be affected, such as their responses.
+            // Use the outgoing direction: without a peer selector, Chaos Mesh can affect only the packets that leave
+            // the pods, such as their responses.
             None => json!({ "direction": "to" }),
         };
         with("NetworkChaos", merged(more, route))

@@ -26,8 +26,9 @@ pub(crate) struct Check {
     pub(crate) expected: Expected,
     /// How wide the confidence interval may be.
     pub(crate) width: Width,
-    /// A correlated metric of the same requests, with its known mean. The difference between the two is estimated,
-    /// because regression would overfit the one or two congestion episodes in a sample.
+    /// A control variate: a correlated metric of the same requests, with its known mean. The check estimates the plain
+    /// difference between the two metrics, because a fitted coefficient would overfit the one or two congestion
+    /// episodes in a sample.
     pub(crate) paired: Option<(Metric, f64)>,
 }
 
@@ -57,9 +58,9 @@ pub(crate) enum Width {
     /// The target half-width for a rare event. Replications are added to reach it only until [`CALLS_MAX`] calls have
     /// been simulated.
     HalfOfFew(f64),
-    /// For the fraction of requests above a quantile. Holds the fractions above 95% and 105% of the quantile, and the
-    /// target half-width relative to the quantile. Far in the tail of a busy queue, the slowest 0.1% can come from one
-    /// episode in millions of requests, so the target is pursued only up to [`CALLS_MAX`] calls.
+    /// The width limit for a quantile check. Holds the metrics for the fractions of requests above 95% and 105% of the
+    /// quantile, and the target half-width relative to the quantile. Replications stop at [`CALLS_MAX`] calls even if
+    /// the target is missed, because a busy queue's slowest 0.1% can come from one episode in millions of requests.
     Quantile(Metric, Metric, f64),
 }
 
@@ -124,7 +125,8 @@ impl Check {
             Expected::Measured(expected, of) => (expected, ERRORS_MAX * (error * error + of * of).sqrt()),
             Expected::Rare(expected, dispersion) => {
                 let scatter = (dispersion * expected / requests).sqrt();
-                // A difference of up to four events is not significant.
+                // Always tolerate a difference of four occurrences of the rare event, which is not statistically
+                // significant.
                 (expected, (ERRORS_MAX * error.max(scatter)).max(4.0 / requests))
             }
         };

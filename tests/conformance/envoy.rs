@@ -139,7 +139,8 @@ struct LimitCase {
     retries_admitted: Option<u32>,
 }
 
-/// Attempt and outcome counts. Index 0 is before the server's first response, and index 1 is from then on.
+/// Counts of the attempts sent, refused and answered. In each array, element 0 counts those before the server's first
+/// response, and element 1 those after it.
 #[derive(Default)]
 struct Counts {
     sent: [u32; 2],

@@ -210,10 +210,10 @@ pub(crate) fn ring_balance_ensemble(file: &str) -> Vec<Case> {
     Row::all(file).map_or_else(Case::unreadable, |rows| rows.iter().map(case).collect())
 }
 
-/// Checks that both metrics are inside their bands for at least 8 of 10 seeds.
+/// Checks that the maximum and minimum server loads are inside their expected ranges for at least 8 of 10 seeds.
 ///
-/// The bands contain 90% of all rings, so about one row in seven has 3 of 10 outside by chance. Such a row is repeated
-/// with 100 seeds, of which 80 must be inside.
+/// The ranges contain 90% of all rings, so about one test case in seven has 3 of 10 outside by chance. Such a case is
+/// repeated with 100 seeds, of which 80 must be inside.
 fn eight_of_ten(measure: impl Fn(u64) -> [bool; 2]) -> Result<(), String> {
     let mut inside = [0; 2];
     for seed in 0..100 {

@@ -40,7 +40,7 @@ struct Origin {
     headers: BTreeMap<String, String>,
     #[serde(default)]
     fails_ms: Vec<(u64, u64)>,
-    /// The status of a failure. Without one, the origin fails without a response.
+    /// The HTTP status that the origin returns when it fails. If `None`, it fails without responding.
     with_status: Option<u16>,
 }
 

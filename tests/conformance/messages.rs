@@ -200,7 +200,8 @@ struct Bands {
     last_start_ms: (i64, i64),
 }
 
-/// The simulated time of a recording's time zero, in ms. Some events have negative times.
+/// The simulated time, in ms, that corresponds to time zero in a recording. The offset leaves room for recorded events
+/// with negative times.
 const START: i64 = 100_000;
 /// The tolerance for recorded times, in ms.
 const TOLERANCE: i64 = 60;
@@ -429,7 +430,7 @@ struct Visibility {
 
 fn visibility(input: &Visibility, expected: &Value) -> Result<(), String> {
     let mut queue: Queue = read(&json!({ "to": "" }))?;
-    // A message becomes visible just after its timeout, not exactly at it.
+    // Add 1 ms, because a message becomes visible just after its visibility timeout, not exactly at it.
     let hidden_for = |seconds| SimDuration::from_secs(seconds) + SimDuration::from_millis(1);
     queue.visibility_timeout = Some(hidden_for(input.visibility_timeout_s));
     queue.delivery_delay = SimDuration::from_secs(input.delay_s);
@@ -543,7 +544,8 @@ fn lag(flow: &Flow, expected: &Lag) -> Result<(), String> {
     let net = allowed / each_handles_per_s as f64;
     let busy = f64::from(partitions.min(consumers));
     near("largest lag, in s", largest.1, expected.largest_at_s, net)?;
-    // The backlog drains at the capacity minus the arrival rate, which converts the tolerance to seconds.
+    // Convert the tolerance from records to seconds by dividing by the drain rate, which is capacity minus arrival
+    // rate.
     let rate = flow.arrivals_per_s.last().map_or(0, |last| last.1) as f64;
     near("drained, in s", drained, expected.drained_at_s, 2.0 * allowed / (busy * each_handles_per_s as f64 - rate))
 }

@@ -63,7 +63,8 @@ struct Expected {
     connections: Vec<(String, u32, i64)>,
 }
 
-/// The simulated time of a recording's time zero, in ms. Some events have negative times.
+/// The simulated time, in ms, that corresponds to time zero in a recording. The offset leaves room for recorded events
+/// with negative times.
 const START: i64 = 100_000;
 /// The delay before a client's next operation, in ms. It stands for network latency and late thread wake-ups.
 const CLIENT_DELAY_MS: i64 = 2;
@@ -135,7 +136,8 @@ fn pgbouncer(entry: &Entry) -> Result<(), String> {
             if entry.input.connect_on_arrival {
                 run.add(client.at, ReplayEvent::Connects(index));
             } else {
-                // PgBouncer opens a connection when the first client logs in.
+                // Connect the client 200 ms before time zero, because PgBouncer already opens a server connection when
+                // the first client logs in.
                 run.add(-200, ReplayEvent::Connects(index));
             }
             run.add(client.at, ReplayEvent::Continues(index));

@@ -5,7 +5,7 @@ use crate::experiment::{Experiment, Metric, Twin};
 use crate::plan::{Part, limit};
 use crate::table::Row;
 
-/// The utilisation above which idle servers are a rare event.
+/// Above this utilisation, servers count as always busy, and the tests check their idle time as a rare event.
 const ALWAYS_BUSY: f64 = 0.999;
 
 /// The relaxation time (decay to 1/e) in seconds of a queue with `servers` servers and mean service time `work`.
@@ -14,7 +14,7 @@ pub(crate) fn relaxation(rho: f64, servers: f64, work: f64) -> f64 {
     work / (servers * root * root)
 }
 
-/// A load below a system's capacity, which determines the length of its runs.
+/// Describes the load on a stable queueing system. It determines how long an experiment must run.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Load {
     /// The arrival rate, in requests per second.
@@ -113,7 +113,7 @@ fn quantiles(
 ) -> Result<Vec<Check>, String> {
     let columns = row.numbers_after(prefix).map(|column| {
         let (level, quantile) = column?;
-        // The tolerance of a waiting time is relative to the corresponding response time.
+        // Scale the tolerance by the same percentile of the response time, even when checking a waiting time.
         let whole = row.number(&format!("T_p{level}")).unwrap_or(quantile);
         let check = (format!("{prefix}{level}"), above, quantile, limit(rho) * whole);
         Ok(quantile_check(check, percentile(level)?, experiment, rho))
@@ -140,8 +140,8 @@ pub(crate) fn quantile_check(
     }
 }
 
-/// The index of dispersion of requests in the far tail. They occur in bursts, which last as long as a random walk with
-/// negative drift stays above the threshold after overshooting it.
+/// Returns the index of dispersion (variance over mean) of the number of requests above a high latency percentile. Such
+/// requests come in bursts, modelled as the time that a random walk with negative drift stays above the threshold.
 fn tail_dispersion(rho: f64) -> f64 {
     4.0 * rho / ((1.0 - rho) * (1.0 - rho))
 }
@@ -271,7 +271,7 @@ pub(crate) fn mg1(row: &Row) -> Result<Vec<Part>, String> {
     let wait = row.number("Wq_FCFS")?;
     let response = row.number("W_FCFS")?;
     let spread = row.number("sd_Wq_FCFS")?;
-    // The variance of the waiting time determines the third moment of the service time (Takács).
+    // Derive the third moment of the service time from the variance of the waiting time, by Takács's formula.
     let cube = 3.0 * (1.0 - rho) / rate * (spread * spread - wait * wait);
     let work = service_law(service, row.text("parameters")?, [mean, square, cube])?;
     // Scale up the relaxation time for highly variable service times, because very long jobs cause longer congestion.
@@ -290,7 +290,8 @@ pub(crate) fn mg1(row: &Row) -> Result<Vec<Part>, String> {
         Check::new("Lq", Metric::Waiting, row.number("Lq")?, limit * rate * response),
     ];
     if spread.is_finite() {
-        // The mean squared deviation from the true mean is unbiased, unlike the sample standard deviation.
+        // Check the waiting time's mean squared deviation from its true mean, because the sample standard deviation
+        // would be biased.
         let width = Width::Any;
         let variance = Check::new("sd_Wq_FCFS", Metric::WaitSpread(wait), spread * spread, 0.0);
         checks.push(Check { width, ..variance });
@@ -318,7 +319,8 @@ fn service_law(service: &str, parameters: &str, moments: [f64; 3]) -> Result<Str
     Ok(match () {
         () if is(&["determ", "constant"]) => format!("\"{mean}s\""),
         () if is(&["hyper", "h2"]) => {
-            // The means of the two exponential phases follow a two-point distribution.
+            // Fit a mixture of two exponentials, by solving for the two means and their probabilities from the three
+            // moments.
             let [(first, low), (second, high)] = two_points([mean, square / 2.0, cube / 6.0])?;
             format!("Mixture([({first}, {}), ({second}, {})])", exponential(low), exponential(high))
         }

@@ -85,7 +85,7 @@ fn check_page(browser: &Browser, scratch: &Scratch) {
             assert_eq!(list(&found, "unreachable"), [Value::Null; 0], "{place}");
             assert_eq!(found["unnamed"], 0, "{place}: pictures without words");
             assert_eq!((&found["language"], &found["landmarks"]), (&"en".into(), &3.into()), "{place}");
-            // Make sure that the probe inspected a real page.
+            // Require plenty of text and images, so that a blank page cannot pass the checks.
             assert!(found["texts"].as_u64() > Some(100) && found["pictures"].as_u64() > Some(2), "{place}: {found}");
             assert!(found["interactive"].as_u64() > Some(2), "{place}");
             let levels: Vec<u64> = list(&found, "headings").iter().filter_map(Value::as_u64).collect();
@@ -134,7 +134,7 @@ fn at(browser: &Browser, second: f64) -> Spot {
     browser.spot(".plot", (second - from) / (to - from))
 }
 
-/// Each subject's rate in a CSV column at `second`, formatted as on the page.
+/// Reads the rate of each service or workload at time `second` from a CSV column, formatted as on the report page.
 fn recorded(scratch: &Scratch, file: &str, column: &str, second: f64) -> Vec<String> {
     let mut table = csv::Reader::from_path(scratch.0.join(file)).unwrap();
     let column = table.headers().unwrap().iter().position(|name| name == column).unwrap();

@@ -97,8 +97,8 @@ fn run_reports_an_alert_that_fires_only_on_errors_counted_by_a_proxy() {
     let output = run(FROZEN);
     assert_eq!(output.matches("only because a proxy counts").count(), 1, "{output}");
     assert!(output.contains("Errors: fired only because a proxy counts"), "{output}");
-    // With real errors, the proxy note must not appear: a few calls still time out, but the service's own error counts
-    // are enough to fire the alert.
+    // With injected errors, the output must not say that the alert depends on errors counted by a proxy. A few calls
+    // still time out, but the service's own error counts are enough to fire the alert.
     let faults = r#"faults=[
         (what: Errors("50%"), target: (service: "shop"), when: At("2min"), lasts: "4min"),
         (what: Pause, target: (service: "shop", count: 1), when: At("4min"), lasts: "10s"),

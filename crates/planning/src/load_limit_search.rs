@@ -17,9 +17,9 @@ const REQUESTS_MIN: f64 = 50.0;
 /// The load is not raised beyond this many requests per run, or `FACTOR_MIN` times today's load if that is higher.
 const REQUESTS_MAX: f64 = 4e6;
 const FACTOR_MIN: f64 = 16.0;
-/// How many grid steps from the limit to search for the ends of its confidence interval.
+/// The search for each end of the load limit's confidence interval goes at most this many load steps from the limit.
 const INTERVAL_STEPS_MAX: i32 = 32;
-/// The grid reaches down to at least this multiple of today's load.
+/// The range of loads searched always extends down to this fraction of the current load, or lower.
 const LOWEST_FACTOR_MAX: f64 = 0.5;
 /// One step of the search changes the load by at most this factor.
 const STRIDE_MAX: f64 = 2.0;
@@ -169,8 +169,8 @@ impl Search<'_> {
             let is_certain = last.trial.is_certain();
             from = last.factor;
             if let Found::Limit(limit) = found {
-                // Do not look for a confidence interval with only the initial replications (-1 steps), because two can
-                // agree by chance.
+                // Choose how far to search for the confidence interval's ends. With only the initial replications, use
+                // -1 to skip the search, because two replications can agree by chance.
                 let steps = if replications >= most {
                     INTERVAL_STEPS_MAX
                 } else if replications > INITIAL_REPLICATIONS {

@@ -81,7 +81,7 @@ impl<'a> TrialRunner<'a> {
         TrialRunner { runner, known: RefCell::default(), runs: Cell::new(0) }
     }
 
-    /// The replications of all trials so far, whether they were simulated or read from the store.
+    /// The total number of replications so far over all scenario variants, whether simulated or read from the store.
     pub(crate) fn runs(&self) -> u64 {
         self.runs.get()
     }

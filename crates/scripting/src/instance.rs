@@ -1,4 +1,5 @@
-//! A script with its state, which is evaluated once for each decision.
+//! A running Rhai script and its persistent state. The script is evaluated whenever the strategy that it implements
+//! makes a decision.
 
 use std::rc::Rc;
 use std::sync::Arc;

@@ -89,7 +89,7 @@ impl Violation {
     }
 }
 
-/// An observer that receives the side effects of components as well as facts.
+/// An observer that receives the side effects of components in addition to the usual simulation events (`Fact`s).
 trait EffectObserver: Observer<World> {
     fn effect(&mut self, now: Time, effect: Effect);
 }
@@ -128,7 +128,7 @@ fn watch<W: EffectObserver>(loaded: &Loaded, mut observer: W, stop: &AtomicBool)
     Some(observer)
 }
 
-/// Finds the requests that are harmed within a part of the run.
+/// An observer that collects the requests that violate a check within the time `window`.
 struct Victims {
     harm: Violation,
     window: (SimDuration, SimDuration),
@@ -310,7 +310,7 @@ impl EffectObserver for RequestTracer<'_> {
     }
 }
 
-/// Traces the first request that counts against the finding's goal because of its faults.
+/// Traces the first request that violates the finding's goal only when the finding's faults are injected.
 ///
 /// Returns `None` if no single request does, or if `stop` is set.
 pub fn trace_counterexample(subject: &Subject, finding: &Finding, stop: &AtomicBool) -> Option<CounterexampleTrace> {

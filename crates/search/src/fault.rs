@@ -1,8 +1,9 @@
-//! The kinds of fault that a search draws, and one fault of a schedule as it is stored and written.
+//! The kinds of fault that `gameday search` picks from, and how a scheduled fault is stored and written to a scenario.
 //!
 //! A traffic surge is a fault here, but the operator action `Load` in a scenario file.
 //!
-//! Not drawn: faults with more than one numeric parameter, such as releases, scripts, bandwidth limits and clock skew.
+//! The search never picks faults with more than one numeric parameter, such as releases, scripts, bandwidth limits and
+//! clock skew.
 
 use serde::{Deserialize, Serialize};
 use sim_core::SimDuration;
@@ -49,13 +50,14 @@ pub(crate) enum Kind {
     Latency,
     Loss,
     Duplication,
-    /// The node stays cordoned. Uncordoning it would cancel a blocked drain, which would then look recovered.
+    /// Drains a node and leaves it cordoned. Uncordoning it would cancel a blocked drain, which would then look like a
+    /// recovery.
     Drain,
     MemoryStress,
     DnsFailure,
     ExpiredCertificate,
     Load,
-    /// A stored fault that this release does not draw. Its schedule is skipped.
+    /// A fault kind in stored results that this gameday version does not know. Schedules that contain it are skipped.
     #[serde(other)]
     Unknown,
 }
@@ -109,12 +111,13 @@ pub(crate) enum Extent {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ScheduledFault {
     pub(crate) kind: Kind,
-    /// A service, component or workload. `None` for zones, regions and the control plane.
+    /// The name of the targeted service, component or workload. `None` if the fault targets a zone, a region or the
+    /// control plane.
     pub(crate) part: Option<String>,
     pub(crate) extent: Extent,
     pub(crate) strength: u64,
     pub(crate) at: u64,
-    /// 0 if the fault has no duration.
+    /// The fault's duration in seconds, or 0 if it is instantaneous.
     pub(crate) lasts: u64,
 }
 
@@ -131,7 +134,7 @@ impl ScheduledFault {
         self.form().2
     }
 
-    /// The time from which recovery is counted.
+    /// Returns the time in seconds at which the fault ends. Recovery time is measured from then.
     pub(crate) fn end(&self) -> u64 {
         self.at.saturating_add(self.lasts)
     }
@@ -141,8 +144,8 @@ impl ScheduledFault {
         self.kind == Kind::Load
     }
 
-    /// Whether check windows such as `Recovered` can be timed from this fault. Such windows ignore operator actions,
-    /// and wait for a drain to be reverted.
+    /// Whether a check's time window, such as `Recovered`, can be measured from this fault. False for operator actions,
+    /// which such windows ignore, and for drains, which the search never ends.
     pub(crate) fn defines_windows(&self) -> bool {
         !self.is_action() && self.kind != Kind::Drain
     }

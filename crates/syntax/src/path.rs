@@ -24,7 +24,7 @@ pub enum Segment {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Path(pub Vec<Segment>);
 
-/// A map key as a path writes it: quoted where its characters would be misread.
+/// Formats a map key for use in a path, quoting it if it is empty or has special characters.
 pub fn key(name: &str) -> Cow<'_, str> {
     let plain = |c: char| c.is_alphanumeric() || matches!(c, '_' | '-' | '/');
     if !name.is_empty() && name.chars().all(plain) { Cow::Borrowed(name) } else { Cow::Owned(quoted(name)) }
@@ -89,7 +89,8 @@ impl Path {
     }
 }
 
-/// The key at the start of `text`, and how many bytes it takes; `offset` is for messages.
+/// Parses the key at the start of `text`, and returns it with its length in bytes. `offset` locates `text` in the whole
+/// path, for error messages.
 fn leading_key(text: &str, offset: usize) -> Result<(String, usize), ParseError> {
     if let Some(rest) = text.strip_prefix('"') {
         let mut name = String::new();

@@ -136,7 +136,8 @@ impl Source {
         blanked
     }
 
-    /// This source without the bytes `removed`, which are in order. The rest keeps its locations.
+    /// Returns a copy of this source without the byte ranges `removed`, which must be sorted. The remaining text still
+    /// maps to its original locations.
     #[doc(hidden)]
     pub fn without(&self, removed: &[Range<usize>]) -> Source {
         let starts = [0].into_iter().chain(removed.iter().map(|span| span.end));
@@ -176,7 +177,8 @@ impl Source {
         left.map(|(len, _)| len).sum::<usize>() < last + 1 - begin
     }
 
-    /// The override that the byte `offset` came from, if any, and the byte in its argument or the file.
+    /// Traces the byte at `offset` to its origin. Returns the index of the `--set` override that supplied it (`None`
+    /// for the file), and its offset within that argument or file.
     fn origin(&self, offset: usize) -> (Option<usize>, usize) {
         let mut begin = 0;
         for &(len, origin) in &self.pieces {

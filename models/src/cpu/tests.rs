@@ -5,7 +5,7 @@ use sim_core::{Draw, RequestRng, SimDuration, Time};
 use super::cgroup::{CORE, Cgroup, Quota};
 use super::scheduler::Scheduler;
 
-/// A group's weight, the threads that it can run at once, and its quota and period in milliseconds.
+/// A cgroup's CPU weight, the number of threads that it can run at once, and its CFS quota and period in milliseconds.
 type Group = (u64, u64, Option<(u64, u64)>);
 /// A job's start time, cgroup index and CPU time needed. Times are in milliseconds.
 type Job = (u64, u32, f64);

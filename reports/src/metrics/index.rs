@@ -17,7 +17,8 @@ impl<'a> Index<'a> {
     pub(crate) fn new(results: &'a Results) -> Index<'a> {
         let subject = |metric: &'a MetricValue| (metric.metric.kind.as_str(), metric.metric.subject.as_str());
         let mut subjects: BTreeMap<_, Vec<_>> = BTreeMap::new();
-        // Index slices instead of single metrics, because the metrics of one subject are usually contiguous.
+        // Index slices instead of single metrics, because the metrics of one service or workload are usually
+        // contiguous.
         let is_same =
             |a: &MetricValue, b: &MetricValue| a.metric.subject == b.metric.subject && a.metric.kind == b.metric.kind;
         for metrics in results.figures.chunk_by(is_same) {
@@ -26,7 +27,7 @@ impl<'a> Index<'a> {
         Index(subjects)
     }
 
-    /// Whether `subject` has any metric.
+    /// Whether any metric was recorded for `subject`, such as a service or workload.
     pub(crate) fn has(&self, subject: Subject<'_>) -> bool {
         self.0.contains_key(&subject)
     }
@@ -53,7 +54,7 @@ mod tests {
     #[test]
     fn index_agrees_with_linear_search() {
         let mut results = test_results::cluster();
-        // Append a duplicate and a new metric for the first subject, so that its metrics are not contiguous.
+        // Append a duplicate and a new metric for the first measured entity, to test metrics that are not contiguous.
         let first = results.figures[0].metric.clone();
         for name in [first.name.as_str(), "later"] {
             results.figures.push(MetricValue::new(&first.kind, &first.subject, name, "", -1.0));

@@ -187,7 +187,7 @@ fn scaling_all_times_by_ten_scales_latency_by_ten() {
     for name in ["latency.mean", "latency.p50", "latency.p99"] {
         let value = |results: &Results| results.figure("run", "", name).expect("requests were answered").value;
         let ratio = value(&slow) / value(&fast);
-        // Percentiles are accurate to 1%.
+        // Allow the ratio a 1% error, because percentiles are only accurate to 1%.
         assert!((ratio - 10.0).abs() < 0.1, "{name}: {ratio}");
     }
 }

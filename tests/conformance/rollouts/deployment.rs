@@ -118,7 +118,8 @@ fn sizes(rule: &str, input: &Input, expected: &Value) -> Result<(), String> {
         "new_rs_replicas" => {
             let all = input.new_replicas + input.old_replica_sets.iter().sum::<u32>();
             let room = (input.replicas + input.surge()?).saturating_sub(all);
-            // Above the surge limit, the size is unchanged and the caller scales down. Recreate has no limit.
+            // Keep the new ReplicaSet's size if the surge limit leaves no room; scaling down is a separate rule. The
+            // Recreate strategy has no surge limit.
             let size = match input.is_rolling() {
                 true if room == 0 => input.new_replicas,
                 true => sync::grown(input.replicas, input.surge()?, input.new_replicas, all),

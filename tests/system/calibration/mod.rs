@@ -1,4 +1,4 @@
-//! Calibration on the command line.
+//! Tests calibrating scenarios from telemetry through the command line.
 
 mod command;
 mod real_systems;

@@ -40,7 +40,7 @@ impl HashTable {
         ring.chain(after.iter().chain(before).copied())
     }
 
-    /// The position of the point that a key of this hash belongs to.
+    /// Returns the index of the ring point that owns keys with this hash.
     fn first_point(&self, hash: u64) -> usize {
         let Some(&start) = self.starts.get(leading(hash, self.starts.len())) else { return 0 };
         let after = &self.points[start as usize..];

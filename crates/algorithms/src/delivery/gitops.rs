@@ -80,7 +80,7 @@ impl GitOps {
         Ok(())
     }
 
-    /// When a commit that is made now is applied.
+    /// Returns the time of the controller's next Git poll, which applies any commit made at `now`.
     pub fn next_poll(&self, now: Time) -> Time {
         next_multiple(now, self.poll)
     }
@@ -101,7 +101,7 @@ pub struct Backoff {
 }
 
 impl Backoff {
-    /// When a change that is made now is reverted, if ever.
+    /// Returns when the controller will revert a manual cluster change made at `now`, or `None` if self-healing is off.
     pub fn due(&self, now: Time, self_heal: SelfHeal) -> Option<Time> {
         match (self_heal, self.attempts.checked_sub(1)) {
             (SelfHeal::Never, _) => None,
@@ -147,7 +147,7 @@ pub enum Drift {
     Replicas(u32, u32),
     /// The deployed version differs from the version in Git.
     Version,
-    /// The settings that this `Set` action changed.
+    /// The service's settings differ from Git, because the `Set` action with this id changed them.
     Settings(FaultId),
 }
 

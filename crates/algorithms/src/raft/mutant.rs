@@ -31,7 +31,8 @@ labelled! {
         ZeroTerm = "zero term",
         /// Counts acknowledgements from earlier terms.
         StaleAcks = "stale acks",
-        /// Takes the middle of the match indices without sorting them.
+        /// The leader computes the commit index from the middle element of the match indices without sorting them
+        /// first.
         Unsorted = "unsorted progress",
         /// Accepts a snapshot that is older than what is committed.
         SnapshotRace = "snapshot race",
@@ -39,9 +40,9 @@ labelled! {
         StaleMembership = "stale membership",
         /// A leader counts its own entries before they are on its disk.
         Unflushed = "unflushed entry",
-        /// Responds before the write is synced.
+        /// A member responds before its write is synced to disk.
         EarlyAnswer = "early answer",
-        /// Forgets its vote on a restart.
+        /// A member forgets its vote when it restarts.
         LostVote = "lost vote",
         /// Serves lease reads during a leadership transfer.
         TransferRead = "transfer read",

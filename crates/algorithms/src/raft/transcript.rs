@@ -16,7 +16,7 @@ pub struct Transcript {
     lines: String,
     /// The last recorded role, term and configuration of each member.
     known: Vec<Option<(Role, Term, Configuration)>>,
-    /// Whether heartbeats and their answers are written down as well.
+    /// Whether the transcript includes heartbeats and heartbeat responses.
     pub heartbeats: bool,
 }
 

@@ -46,7 +46,8 @@ impl Works {
         self.service_times.len().max(self.tokens.len()) - self.skipped
     }
 
-    /// Maps a request's zero-based sequence number to its index. `None` after the end of the recording.
+    /// Maps a request's zero-based sequence number to its index in the recording. Returns `None` once the recording has
+    /// ended.
     #[inline]
     #[doc(hidden)]
     pub fn index(&self, sequence: u64) -> Option<u32> {

@@ -17,7 +17,8 @@ use super::{LEVEL, PROBABILITY, Replication};
 /// The lag-1 autocorrelation above which batch means give no interval. Twenty independent batches exceed it in about
 /// one run of 200.
 const CORRELATED: f64 = 0.5;
-/// The largest autocorrelation that widens a range, by a factor of 3. Twenty batches cannot measure a larger one.
+/// The autocorrelation of batch means is capped at this value, which widens an estimate's range by a factor of 3.
+/// Twenty batches cannot measure a higher one.
 const CORRELATION_MAX: f64 = 0.8;
 
 /// The estimate of a metric.
@@ -34,7 +35,8 @@ pub(super) struct Estimate {
 pub(super) enum Support {
     /// A confidence interval.
     Interval,
-    /// The value alone, because nothing shows how it varies: a count in a single replication, for example.
+    /// The range is just the value itself, because there is no data on its variance, as for a count in a single
+    /// replication.
     Value,
     /// A cautious range, because neighbouring batches are correlated.
     CorrelatedBatches,
@@ -173,8 +175,8 @@ impl SamplingError {
         let most = if rows.len() >= 5 { between * (1.0 + 50.0 / freedom) } else { f64::INFINITY };
         let within = (squares(&rows) * count / freedom).min(most);
         let variance = between.max(within);
-        // Count the degrees of freedom of only one replication's batches. The larger t covers the error in the
-        // estimated correlation.
+        // For the variance between batches, take the degrees of freedom from only one replication's batches. That gives
+        // a larger t quantile, which allows for error in the estimated autocorrelation.
         let t_between = student(freedom, LEVEL);
         let t_within = student(freedom.max(batches as f64 - 1.0), LEVEL);
         let t = if variance > 0.0 { t_within.max(t_between * (between / variance).sqrt()) } else { t_within };

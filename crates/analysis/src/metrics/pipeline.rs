@@ -42,7 +42,8 @@ fn pipeline_metrics(
     let last = deployed.iter().max_by_key(|push| push.deploying);
     let concluded = deployed.len() - usize::from(last.is_some_and(|push| push.deployed.or(push.failed).is_none()));
     let failed = deployed.iter().filter(|push| push.failed.is_some()).count() as f64;
-    // The first push of each change, and when it or a correction first reached production.
+    // For each change, collect the time of its first push, and the time at which the change or a fix for it first
+    // reached production.
     let mut changes: BTreeMap<u32, (Time, Option<Time>)> =
         (0..).zip(&pushes).map(|(number, push)| (number, (push.at, push.delivered))).collect();
     for rework in measure.cluster.reworked.iter().filter(|rework| rework.pipeline == id) {

@@ -1,4 +1,4 @@
-//! Results of systems with many services, components and incidents, which the analysis finds through indexes.
+//! Tests results for systems with many services, components and incidents, to exercise the analysis's lookup indexes.
 
 use std::path::Path;
 
@@ -14,7 +14,7 @@ fn run(fields: &str) -> Results {
     simulate(&gameday_analysis::parse(&source, Path::new("")).unwrap_or_else(|found| panic!("{}", found.render(false))))
 }
 
-/// `entry` for each number below `count`, separated by commas.
+/// Calls `entry` for each number in `0..count`, and joins the results with commas.
 fn each(count: usize, entry: &dyn Fn(usize) -> String) -> String {
     (0..count).map(entry).collect::<Vec<_>>().join(",\n")
 }
@@ -77,7 +77,7 @@ fn a_long_table_of_replicas_is_cut_and_keeps_the_service_that_was_scaled() {
 
 #[test]
 fn the_capacity_of_a_throttled_service_does_not_fall_as_requests_pile_up() {
-    // Two replicas of 500m complete 100 requests of 10 ms per second.
+    // The expected capacity is 100 req/s: two replicas with 500m of CPU each, and 10 ms of CPU per request.
     for workers in ["16", "5000", "None"] {
         let results = run(&format!(
             r#"duration: "60s", sample_every: "1s",

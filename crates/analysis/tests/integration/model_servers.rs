@@ -22,7 +22,7 @@ fn run(model: &str, balancer: &str, crowd: &str, more: &str) -> Results {
 
 #[test]
 fn cache_aware_balancing_raises_prefix_cache_hits() {
-    // 400 documents of 6,000 tokens; a server has room for some 90.
+    // The workload uses 400 documents of 6,000 tokens, and one server's prefix cache holds about 90 of them.
     let model = r#"Llm(gpu: A100, prefix: 6000)"#;
     let of = |balancer| {
         let results = run(model, balancer, r#"rate: "6/s", prompt: (mean: 6100), output: (mean: 50)"#, "");
@@ -86,7 +86,8 @@ fn models_on_the_same_gpu_share_its_time() {
             run_shared(&format!(r#""a": {model}, "b": {model}, {gpus}"#), 1, &[("a", "5/s"), ("b", "5/s")], "");
         value(&results, "workload", "a-users", "latency.mean")
     };
-    // Each request takes 100 steps and waits half a step to start.
+    // Expect 1,005 ms without GPU sharing: each request takes 100 generation steps of 10 ms, and waits half a step to
+    // start.
     near(both("", ""), 1_005.0, 0.01);
     near(both(r#"on: "gpus","#, r#""gpus": Gpus()"#), 2_010.0, 0.01);
 }

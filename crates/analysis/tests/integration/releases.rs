@@ -136,7 +136,8 @@ fn a_migration_breaks_earlier_versions_regardless_of_file_order() {
         value(&results, "crowd", "failed")
     };
     let [in_order, reversed] = [failed(format!("{before}, {after}")), failed(format!("{after}, {before}"))];
-    // Version 2 keeps serving for half a minute after the migration.
+    // Expect many failures in either file order, because version 2 keeps serving for half a minute after the migration
+    // breaks it.
     assert!(in_order > 500.0 && (in_order - reversed).abs() < 0.05 * in_order, "{in_order} and {reversed}");
 }
 
@@ -168,7 +169,8 @@ fn injected_faults_are_not_attributed_to_a_healthy_release() {
 
 #[test]
 fn an_ab_test_finds_the_better_version_despite_retries() {
-    // 90% of attempts finish before their timeout. These versions add 4 or lose 6 percentage points.
+    // With the current version, 90% of attempts finish before their timeout. The faster version raises that to 94%, and
+    // the slower one lowers it to 84%.
     let test = r#"AbTest(baseline: "90%", effect: "3%", duration: "4min")"#;
     let policies = r#"Retry(attempts: 9, first: "1ms"), Timeout("46ms")"#;
     for (version, phase) in [("latency: 0.8", "promoted"), ("latency: 1.25", "rolled_back")] {
@@ -238,9 +240,10 @@ fn a_rollback_reuses_old_pods_where_possible() {
         // The old pods still run, so traffic returns as soon as balancers are updated. The new pods stay until their
         // delay ends.
         (stays, "1min", "BlueGreen(scale_down_delay: \"0s\")", 0.0..1.5),
-        // The old pods still have 80% of the traffic, and the rest returns at once.
+        // This rollback is fast: the old pods still serve 80% of the traffic, and take back the rest at once.
         (&format!("Canary({steps})"), "1min", "BlueGreen()", 0.0..1.5),
-        // The old pods are in the router's other pool, which a rolling update does not use.
+        // This rollback is slow: a rolling update cannot reuse the old pods, which are in the router's inactive
+        // blue-green pool.
         (stays, "1min", "Rolling()", 3.0..60.0),
         // The rollback starts in the middle of the rollout.
         ("Rolling(max_surge: 1, max_unavailable: 0)", "45s", "Rolling()", 0.0..30.0),

@@ -1,4 +1,5 @@
-//! Root-cause analysis: injects one known problem into a healthy system and checks that it is named.
+//! Tests root-cause analysis by injecting one known problem into a healthy system and checking that the diagnosis
+//! blames it.
 
 use std::path::Path;
 
@@ -6,8 +7,8 @@ use language::text::Source;
 use sim_core::results::{DegradedPeriod, Results};
 use sim_core::root_cause::Evidence;
 
-/// Stock has a capacity of 400 req/s and a load of 100 req/s. So has the database, but the cache absorbs most of its
-/// load.
+/// A healthy shop scenario. The stock service and the database each have a capacity of 400 req/s and a load of 100
+/// req/s, but the cache absorbs most of the database's load.
 const SHOP: &str = r#"Scenario(
     name: "why", duration: "3min", sample_every: "2s",
     regions: { "europe": (city: "frankfurt", zones: 3), "asia": (city: "singapore", zones: 1) },
@@ -249,7 +250,7 @@ fn competing_causes_are_not_reported_as_certain() {
 }
 
 #[test]
-fn the_fault_at_the_root_cause_is_the_trigger() {
+fn the_reported_trigger_is_the_fault_that_targets_the_root_cause() {
     let results = run(r#"Errors("30%") @ service: "stock" | Slow(3.0) @ service: "shop""#);
     assert_eq!(worst(&results).unwrap().trigger.as_deref(), Some("fault Errors stock"));
 }

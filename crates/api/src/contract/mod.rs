@@ -1,5 +1,5 @@
-//! Tests that a strategy keeps the contract of its kind. Call these functions from your own tests, after
-//! [`Registry::install`](crate::Registry::install).
+//! Contract tests for plug-in strategies, such as load balancers and autoscalers. Call these functions from your own
+//! tests, after [`Registry::install`](crate::Registry::install).
 //!
 //! Each takes the strategy as a scenario writes it, such as `"PowerOfChoices(choices: 3)"`, and panics if it breaks a
 //! rule. The strategy runs in a small system under changing load, crashes, errors and a drain. For every kind:
@@ -40,7 +40,8 @@ pub fn balancer(strategy: &str) {
     simulate(&loaded, &|world| world.set_balancer(API, Box::new(Checked(build()))));
 }
 
-/// Tests a call policy, alone and between a retry and a timeout. Every call that it holds must end.
+/// Tests a call policy, alone and between a retry and a timeout. Every call that the policy delays or queues must
+/// eventually complete.
 pub fn policy(strategy: &str) {
     for policies in [strategy.to_owned(), format!(r#"Timeout("1s"), Retry(attempts: 2), {strategy}, Timeout("300ms")"#)]
     {
@@ -123,7 +124,7 @@ fn simulate(Loaded { scenario, inputs, .. }: &Loaded, prepare: &dyn Fn(&mut Worl
     }
 }
 
-/// A balancer whose picks are checked.
+/// Wraps a load balancer, and asserts that each backend that it picks meets the balancer contract.
 #[derive(Clone)]
 struct Checked(Box<dyn Balance>);
 

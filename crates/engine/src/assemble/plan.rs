@@ -34,7 +34,7 @@ fn answer_statuses(steps: &[Step]) -> Vec<Option<u16>> {
     statuses
 }
 
-/// How each step that waits for calls continues after a failure, depth first.
+/// Collects the failover rule, if any, of each step that waits for calls, in depth-first order.
 fn failovers(steps: &[Step]) -> Vec<Option<Failover>> {
     let mut failovers = Vec::new();
     walk("", steps, &mut |_, step| match step {
@@ -131,8 +131,8 @@ impl Assembly<'_> {
                 caught: caught.fraction(),
                 false_alarms: false_alarms.fraction(),
             }),
-            // Compile `Balance` as a cascade that rejects no response: it takes the first success and does not mark it
-            // as degraded.
+            // Compile `Balance` as a `Cascade` (calls tried one at a time) with zero rejection rates, so that it takes
+            // the first success and does not mark it as degraded.
             Step::Balance(_) => self.calls(plan, step, |_| Wanted::Cascade { caught: 0.0, false_alarms: 0.0 }),
             Step::Predict { accuracy, correlation } => {
                 Compiled::Predict(Skill::new(accuracy.fraction(), correlation.fraction()))
@@ -174,7 +174,8 @@ impl Assembly<'_> {
         Compiled::Branch { by, ways: ways.iter().map(|way| (way.weight, self.steps(plan, &way.steps))).collect() }
     }
 
-    /// Compiles a step's calls. `wanted` gives the completion condition for their number.
+    /// Compiles a step's calls. `wanted` receives the number of calls, and returns which responses the step must wait
+    /// for.
     fn calls(&self, plan: &mut Plan, step: &Step, wanted: impl FnOnce(usize) -> Wanted) -> Compiled {
         let sites = self.sites(plan, step.calls());
         let wanted = wanted(sites.len());
@@ -188,7 +189,8 @@ impl Assembly<'_> {
             return vec![1; calls.iter().map(times).sum()].into();
         }
         let total: f64 = calls.iter().zip(weights).map(|(call, weight)| times(call) as f64 * weight).sum();
-        // A weight above the sum of all others always wins, so capping it changes nothing and preserves precision.
+        // Cap each vote weight at 1.5 times the sum of the others. Such a vote wins either way, and the cap keeps the
+        // smaller weights precise as integers.
         let capped = |weight: &f64| if total > *weight { weight.min(1.5 * (total - weight)) } else { 1.0 };
         let weights: Vec<f64> = weights.iter().map(capped).collect();
         let total: f64 = calls.iter().zip(&weights).map(|(call, weight)| times(call) as f64 * weight).sum();

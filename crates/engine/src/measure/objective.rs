@@ -129,8 +129,9 @@ impl Objective {
     }
 }
 
-/// Strips the subject from a check's metric name if the subject is `workload`, the whole run, or the `entry` service
-/// that receives all of the workload's requests. Any other name is returned whole, and so matches no known metric.
+/// Returns a check's metric name without its prefix, if that prefix names `workload`, the whole run, or the `entry`
+/// service that receives all of the workload's requests. Any other name is returned whole, and so matches no known
+/// metric.
 fn metric_of<'a>(workload: &str, entry: Option<&str>, expect: &'a Expect) -> Option<&'a str> {
     let text = expect.metric.as_deref()?;
     let below = |text: &'a str, name: &str| text.strip_prefix(name)?.strip_prefix('.');

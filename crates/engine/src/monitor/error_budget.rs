@@ -6,7 +6,7 @@ use sim_core::{SimDuration, Time};
 
 use super::code;
 
-/// The remaining error budget of an SLO, if the rest of its period has no errors.
+/// Tracks an SLO's remaining error budget, assuming no errors in the rest of the SLO period.
 #[derive(Clone, Debug)]
 pub struct Budget {
     /// The name of the SLO.

@@ -32,7 +32,8 @@ pub(super) struct Losses {
 }
 
 impl Losses {
-    /// Whether no scrape is ever lost, so that the names of targets are not needed.
+    /// Whether the probability of losing a scrape is zero. Callers can then skip building target names, which decide
+    /// which scrapes are lost.
     pub(super) fn are_none(&self) -> bool {
         self.probability <= 0.0
     }
@@ -54,7 +55,7 @@ pub(super) struct Exporters {
     workloads: Workloads,
     releases: Releases,
     budgets: Vec<Budget>,
-    /// The indexes of the budgets of each service.
+    /// For each service, the indices of its error budgets in `budgets`.
     budgets_of: Vec<Vec<usize>>,
     /// The name of each component, and its gauges and counters.
     components: Vec<(String, Vec<(Reading, u64)>)>,

@@ -1,4 +1,5 @@
-//! Lists the events of a replication that can be removed, and builds the scenario without them.
+//! Lists the faults, releases and traffic surges of a replication, and builds the scenario without some of them, to
+//! confirm which caused an incident.
 //!
 //! Nothing is deleted from the scenario: a removed event gets a schedule that never fires. Names, indices, references
 //! and random streams therefore stay as they are.
@@ -12,7 +13,7 @@ use models::chaos::{Named, Schedule, Times, Trigger};
 use sim_core::trigger::Event;
 use sim_core::{Ratio, SimDuration, Time};
 
-/// An event that occurred, and how to remove it.
+/// A possible cause of an incident, such as a fault or release, and how to remove it from the scenario.
 pub(super) struct Removable {
     pub(super) event: Event,
     removal: Removal,
@@ -23,7 +24,7 @@ enum Removal {
     Injection(usize),
     /// A release with a start time.
     Release(usize),
-    /// The defects of a version that a pipeline deploys. The pushes remain.
+    /// Removes the defects of a version that a pipeline deploys, but keeps the pushes that deploy it.
     Defects(usize),
     /// All pushes to a pipeline.
     Pushes(usize),

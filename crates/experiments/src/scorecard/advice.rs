@@ -1,4 +1,5 @@
-//! Suggests one fix per finding: a `--set` override where a single one is enough, and otherwise a description.
+//! Suggests a fix for each scorecard finding: a `--set` override if one override is enough, and otherwise a description
+//! of the change.
 
 use language::layout::Caller;
 use language::schema::{Scenario, Step, split_reference, walk};

@@ -1,4 +1,5 @@
-//! Compares trials with the baseline: which workloads lost goodput, by how much, and under which fault.
+//! Compares fault-injection runs with the fault-free baseline: which workloads lost goodput, by how much, and under
+//! which fault.
 
 use std::collections::BTreeSet;
 
@@ -29,7 +30,8 @@ impl Trials<'_> {
         (0..self.sites.len()).filter(is_client).filter(are_many)
     }
 
-    /// The trials for which `select` returns a value, each with that value.
+    /// Returns the fault-injection runs whose fault `select` maps to `Some`, each with the mapped value, the fault and
+    /// the run's statistics.
     pub(super) fn select<T>(
         &self,
         select: impl Fn(&TrialFault) -> Option<T>,

@@ -1,4 +1,4 @@
-//! Judges each resilience principle from the trials, giving a mark, a finding and a suggested fix.
+//! Grades each resilience principle from the fault-injection runs, with an explanation and a suggested fix.
 
 use std::collections::BTreeSet;
 
@@ -22,8 +22,8 @@ const WAIT_LIMITS: [f64; 2] = [1.0, 10.0];
 /// Goodput counts as fully maintained at this fraction of the expected value, because some requests are always slow
 /// under high load.
 const ALL_SERVED: f64 = 0.95;
-/// The load amplification up to which the retry budget principle is fully and partly met: what a 20% retry budget
-/// allows, and one retry per request.
+/// The highest load amplification factors at which the retry budget principle counts as fully met and as partly met.
+/// The first accommodates a 20% retry budget, and the second one retry per request.
 const AMPLIFIED: [f64; 2] = [1.25, 2.0];
 /// Retries count as having no backoff if the mean gap between two attempts is below this many seconds.
 const NO_WAIT: f64 = 0.01;
@@ -102,7 +102,7 @@ fn below(value: f64, [kept, in_part]: [f64; 2]) -> Mark {
     }
 }
 
-/// Grades a principle that holds in `kept` of `all` places.
+/// Grades a principle that was checked in `all` cases and met in `kept` of them.
 fn of_places(kept: usize, all: usize) -> Mark {
     match kept {
         kept if kept == all => Mark::Kept,
@@ -126,8 +126,8 @@ fn plural(count: u64, what: &str) -> String {
     if count == 1 { format!("one {what}") } else { format!("{count} {what}s") }
 }
 
-/// Whether the fault hits a dependency rather than the service that `site` calls directly, whose loss no client could
-/// tolerate.
+/// Whether the fault leaves the service that call site `site` calls directly running, so that only its dependencies can
+/// be lost. No client could tolerate losing the called service itself.
 fn is_dependency(trials: &Trials<'_>, fault: &TrialFault, site: usize) -> bool {
     !matches!(fault, TrialFault::Down(service) | TrialFault::Paused(service) if *service == trials.called(site))
 }
@@ -189,7 +189,7 @@ fn mean_wait(stats: &TrialStats, site: usize) -> f64 {
     let mut waited = 0.0;
     let mut bad = 0;
     for calls in [TrialPhase::Early, TrialPhase::Late].map(|phase| stats.calls_at(site, phase)) {
-        // A request still in flight at the end of the trial has waited for more than a minute.
+        // Count 60 s for each request still in flight at the end of the run, because it has waited at least that long.
         waited += calls.waited.as_secs_f64() + 60.0 * calls.begun.saturating_sub(calls.ended) as f64;
         bad += calls.begun.saturating_sub(calls.good);
     }

@@ -59,7 +59,7 @@ pub fn analyse_with_summaries(plan: &Plan, samples: &[Vec<Sample>], summaries: &
     let winners = match goal.or_else(|| comparator.default_goal(&plan.groups)) {
         Some((metric, least)) => {
             let best = |group: &Vec<usize>| comparator.winner(metric, least, &feasible(plan, &points, group), group);
-            // A group of one has a winner only if there is a goal.
+            // Skip groups with a single configuration unless the study has a goal, because there is nothing to compare.
             plan.groups.iter().filter(|group| goal.is_some() || group.len() > 1).filter_map(best).collect()
         }
         None => Vec::new(),
@@ -87,13 +87,13 @@ pub fn analyse_with_summaries(plan: &Plan, samples: &[Vec<Sample>], summaries: &
     }
 }
 
-/// Compares the point `best` with each of `others` on the metric at index `metric`.
+/// Compares the configuration `best` with each of `others` on the metric at index `metric`.
 pub(super) fn against(plan: &Plan, results: &StudyResults, metric: usize, best: usize, others: &[usize]) -> Winner {
     let comparator = Comparator { points: &results.points, metrics: &results.metrics, margin: plan.margin };
     comparator.over(metric, best, others, vec![None; results.factors.len()])
 }
 
-/// The points of `group` whose means meet the plan's limits.
+/// Returns the configurations in `group` whose mean metrics meet the study's limits (`subject_to`).
 fn feasible(plan: &Plan, points: &[Point], group: &[usize]) -> Vec<usize> {
     let keeps = |point: &usize| {
         plan.limits.iter().all(|limit| limit.excess(points[*point].estimates[plan.index_of(&limit.metric)].mean) <= 0.0)
@@ -189,7 +189,7 @@ pub fn across_metrics(
     })
 }
 
-/// The factors with the levels that occur in the plan. Numeric levels are sorted.
+/// Lists the varied parameters, each with the values that it takes in the plan. Numeric values are sorted.
 fn factors(plan: &Plan) -> Vec<Factor> {
     let levels = |factor: usize| {
         let mut levels: Vec<&Level> = Vec::new();
@@ -208,7 +208,8 @@ fn factors(plan: &Plan) -> Vec<Factor> {
     plan.factors.iter().enumerate().map(factor).collect()
 }
 
-/// Computes the estimates of one point from its samples. For each factor, `levels` maps a value's label to its index.
+/// Estimates the metrics of one configuration from its samples. For each varied parameter, `levels` maps a value's
+/// label to its index.
 fn point(plan: &Plan, levels: &[BTreeMap<&str, usize>], index: usize, samples: &[Sample]) -> Point {
     let planned = &plan.points[index];
     let level = |(positions, level): (&BTreeMap<&str, usize>, &Level)| positions[level.label.as_str()];
@@ -259,7 +260,8 @@ impl Comparator<'_> {
         all
     }
 
-    /// A paired comparison with an uncorrected p-value. `None` if no replication has a value at both points.
+    /// Compares a metric between two configurations, pairing their replications. The p-value is not corrected for
+    /// multiple comparisons. Returns `None` if no replication has a value in both.
     fn pair(&self, metric: usize, baseline: usize, other: usize) -> Option<Comparison> {
         let samples = |point: usize| &self.points[point].estimates[metric].samples;
         if samples(baseline).is_empty() || samples(other).is_empty() {
@@ -290,8 +292,8 @@ impl Comparator<'_> {
         })
     }
 
-    /// The default goal: the percentage of good requests. If that does not differ between points, it is the success
-    /// rate, and then the p99 latency of all requests.
+    /// Chooses the metric that ranks configurations if the study sets no goal: the percentage of good requests. If that
+    /// does not differ between them, it uses the success rate, and then the p99 latency of all requests.
     fn default_goal(&self, groups: &[Vec<usize>]) -> Option<(usize, bool)> {
         let of_run = |name: &str| self.metrics.iter().position(|metric| metric.kind == "run" && metric.name == name);
         let differs = |metric: usize| {
@@ -416,7 +418,7 @@ mod tests {
     }
 
     #[test]
-    fn verdicts_follow_from_direction_confidence_and_margin() {
+    fn comparison_verdict_depends_on_metric_direction_significance_and_minimum_difference() {
         let points: Vec<Point> = [(1.0, 0.1), (1.0, 0.1), (1.2, 0.1), (0.8, 0.1), (1.02, 40.0)]
             .iter()
             .zip(2..)
@@ -436,7 +438,7 @@ mod tests {
     }
 
     #[test]
-    fn pairing_removes_the_variance_that_points_share() {
+    fn paired_comparison_cancels_noise_shared_by_both_configurations() {
         let points = [
             point(&[paired_samples(1.0, 0.5, 2)]),
             point(&[paired_samples(1.0, 0.5, 3)]),
@@ -444,14 +446,15 @@ mod tests {
         ];
         let metrics = [metric("latency.p99", Better::Lower)];
         let comparator = Comparator { points: &points, metrics: &metrics, margin: 0.05 };
-        // The shared noise has variance 25 / 12 and the independent noise 0.25 / 12, so pairing gains about 100 times.
+        // Expect pairing to reduce the variance about 100-fold: the shared noise has variance 25 / 12, and the
+        // independent noise 0.25 / 12.
         let gain = comparator.pair(0, 0, 1).and_then(|comparison| comparison.gain).unwrap();
         assert!((30.0..300.0).contains(&gain), "{gain}");
         assert_eq!(comparator.pair(0, 0, 2), None, "a figure that makes no sense is not compared");
     }
 
     #[test]
-    fn the_winner_lists_points_that_are_not_significantly_worse() {
+    fn configurations_not_significantly_worse_than_the_winner_are_listed_as_ties() {
         let points = [
             point(&[paired_samples(1.0, 3.0, 2)]),
             point(&[paired_samples(1.0, 3.0, 3)]),

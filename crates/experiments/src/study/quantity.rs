@@ -108,7 +108,8 @@ impl Range {
         Some(list)
     }
 
-    /// The value at the relative position `share`, in [0, 1). Each integer of a linear range covers an equal part.
+    /// Returns the value at the fraction `share` (0 to 1, exclusive) of the range. In a linear integer range, a uniform
+    /// `share` makes every integer equally likely.
     pub(crate) fn at(&self, share: f64) -> String {
         match self.unit {
             Unit::Whole if !self.log => self.write((self.low + share * (self.high - self.low + 1.0)).floor()),
@@ -146,7 +147,7 @@ impl Range {
     }
 }
 
-/// The maximum number of steps or points. A larger number is probably a typo.
+/// The maximum number of steps in a range, or of configurations in a study. A larger number is probably a typo.
 pub(crate) const POINTS_MAX: usize = 100_000;
 
 /// The number at the start of `text` and what follows it.

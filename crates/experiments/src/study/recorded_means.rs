@@ -1,4 +1,5 @@
-//! Points whose replications were not kept, only their means and confidence intervals.
+//! Compares study configurations for which only means and confidence intervals were stored, not individual
+//! replications.
 //!
 //! They cannot be paired, so they are compared with Welch's t-test (Welch 1947). It ignores the positive correlation
 //! that identical traffic causes, so its intervals are wider than paired ones.
@@ -37,7 +38,8 @@ impl Summary {
     }
 }
 
-/// Compares two points without pairing. The p-value is not yet corrected. `None` if either has no value.
+/// Compares a metric between two configurations with an unpaired test. The p-value is not yet corrected for multiple
+/// comparisons. Returns `None` if either has no value.
 pub(super) fn unpaired(
     points: &[Point],
     metric: usize,
@@ -74,12 +76,12 @@ fn variance_of_mean(point: &Point, metric: usize, unit: &str) -> Option<(f64, f6
     }
     let freedom = f64::from(point.replications) - 1.0;
     let error = estimate.half_width? / student(freedom, LEVEL);
-    // For a probability, derive the variance from the mean, because its recorded half-width is Wilson's rather than
-    // Student's.
+    // For a probability, derive the variance from the mean. Its recorded half-width comes from a Wilson interval, not a
+    // t interval, so it does not give the standard error.
     Some((if unit == PROBABILITY { estimate.mean * (1.0 - estimate.mean) / freedom } else { error * error }, freedom))
 }
 
-/// The half-width of the interval of `difference`, and its p-value.
+/// Runs Welch's t-test on a difference of means. Returns the half-width of its confidence interval, and its p-value.
 fn welch(difference: f64, (a, a_freedom): (f64, f64), (b, b_freedom): (f64, f64)) -> (f64, f64) {
     if a + b == 0.0 {
         return (0.0, if difference == 0.0 { 1.0 } else { 0.0 });

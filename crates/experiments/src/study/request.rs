@@ -58,7 +58,7 @@ pub struct Request {
     /// The factor whose values are compared at each combination of the other factors. Defaults to the first
     /// non-numeric factor.
     pub compare: Option<String>,
-    /// The smallest relative difference that counts, as a fraction.
+    /// The smallest relative difference between configurations that counts as meaningful, as a fraction.
     #[serde(skip)]
     pub margin: f64,
     /// The shell command that repeats the study, for reports.
@@ -69,7 +69,7 @@ pub struct Request {
     pub(super) source: Option<Source>,
 }
 
-/// An explicit point: a scenario file with overrides.
+/// An explicitly listed configuration of a study: a scenario file with overrides.
 #[derive(Clone, Debug)]
 pub struct Variant {
     /// The label in tables.
@@ -185,5 +185,5 @@ impl Request {
     }
 }
 
-/// The default for the smallest relative difference that counts, as a fraction.
+/// By default, a difference between configurations counts as meaningful only if it is at least this fraction.
 pub const MARGIN: f64 = 0.05;

@@ -1,5 +1,5 @@
-//! Time series for overlaying the points of a study, from the first replication of each. They are read from stored
-//! results, so nothing is simulated.
+//! Collects time series for a chart that overlays a study's configurations, using the first replication of each. They
+//! are read from stored results, so nothing is simulated.
 
 use gameday_analysis::cell::{Cell, CellName};
 use gameday_analysis::metrics::timeline::{self, TIMELINES_MAX};
@@ -10,9 +10,10 @@ use sim_core::study::StudyResults;
 use super::plan::Plan;
 use super::store::{Record, Store};
 
-/// The timelines of the compared points. If a chart cannot show them all, the baseline and the winners come first.
+/// Returns the time series of the compared configurations. If a chart cannot show them all, the baseline and the
+/// winners come first.
 ///
-/// Returns `None` for a sweep with too many points, because a few of them would not be representative.
+/// Returns `None` for a sweep with too many configurations, because a few of them would not be representative.
 pub fn variants(plan: &Plan, results: &StudyResults, store: &dyn Store) -> Option<Series> {
     let mut points: Vec<usize> = (0..results.points.len()).collect();
     if points.len() > TIMELINES_MAX {

@@ -55,7 +55,7 @@ fn unwrap_shell(command: Command) -> Vec<Command> {
     }
 }
 
-/// The position of a shell's `-c`, or of a group of flags that includes it.
+/// Returns the index in `command` of a shell's `-c` flag, or of combined flags that include it, such as `-ec`.
 fn script_flag(command: &[Word]) -> Option<usize> {
     let after = command.iter().position(|word| SHELLS.contains(&base_name(&word.text)))? + 1;
     let mut flags = command[after..].iter().take_while(|word| word.text.starts_with('-') || word.text == "pipefail");
@@ -125,7 +125,8 @@ pub(super) fn part(origin: &Origin, lines: u32, index: u32) -> Origin {
     }
 }
 
-/// The positions of the programs that `command` may run: its first word, and each word after a wrapper.
+/// Returns the indices of the words in `command` that may name a program: the first word, and each word after a wrapper
+/// such as `exec`.
 pub(super) fn programs(command: &[Word]) -> Vec<usize> {
     let is_wrapper = |word: &Word| {
         let is_option = word.text.starts_with('-') && word.text.contains('=');
@@ -138,7 +139,8 @@ pub(super) fn programs(command: &[Word]) -> Vec<usize> {
     (0..command.len()).filter(is_program).collect()
 }
 
-/// Whether `command` matches one of the product's `commands`: a program name, followed by words in that order.
+/// Whether `command` starts `product`. Each of the product's `commands` patterns is a program name, followed by
+/// arguments that must appear in order.
 pub(super) fn runs(command: &[Word], programs: &[usize], product: &Product) -> bool {
     product.list("commands").iter().any(|pattern| {
         let (program, rest) = pattern.split_once(' ').unwrap_or((pattern, ""));

@@ -1,4 +1,5 @@
-//! Reports the addresses that lead nowhere in the files: unknown names in the cluster, and stores on `localhost`.
+//! Reports configured addresses that reach no imported workload: unknown in-cluster host names, and data stores on
+//! `localhost`.
 
 use std::rc::Rc;
 
@@ -33,7 +34,8 @@ pub(super) fn unknown_hosts(survey: &Survey<'_>, nodes: &mut [Node]) {
     }
 }
 
-/// Reports the address of a store on `localhost`, if that kind of store is a workload and the pod has no sidecar.
+/// Reports a data store address that points to `localhost`, although that kind of store runs as a separate workload and
+/// the calling pod has no sidecar.
 pub(super) fn local_stores(survey: &Survey<'_>, nodes: &mut [Node]) {
     let present: Vec<_> = stores(survey).into_iter().filter_map(|store| engine(survey.workload(store))).collect();
     for index in survey.serving().filter(|_| !present.is_empty()) {

@@ -22,7 +22,8 @@ pub(crate) struct Known {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Host<'a> {
     Service(&'a str),
-    /// A Service, assuming that the last label is its namespace. The files do not state the namespace.
+    /// Probably this Service. The host name's last label is assumed to be the Service's namespace, which the imported
+    /// files do not state.
     LikelyService(&'a str),
     /// A public host name that an Ingress or route maps to this Service.
     Public(&'a str),

@@ -32,7 +32,8 @@ pub(super) fn attribute(changes: &mut [Change], base: &Snapshot, head: &Snapshot
             _ => open.push(change),
         }
     }
-    // If no template was edited and only one setting is left, attribute all remaining changes to it.
+    // If no template was edited and only one changed Helm or Kustomize setting could be the cause, attribute all
+    // unexplained changes in the rendered output to it.
     let has_edited_template = new.values().any(|(name, text)| is_template(text) && is_edited(name));
     let unused: Vec<&Change> = settings.iter().zip(is_used).filter(|entry| !entry.1).map(|entry| entry.0).collect();
     let only =

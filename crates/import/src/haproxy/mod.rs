@@ -18,7 +18,8 @@ use crate::proxy::servers::{self, Resolver};
 use crate::system::{Allowance, Product, Proxy, ProxyEndpoint, ProxyLimit, System, name_and_tag};
 use crate::{File, Reading};
 
-/// Supported directives and parameters. An unread occurrence is overridden or has no effect, so it is not reported.
+/// The supported directives and parameters. These are never reported as unsupported: if the importer does not read an
+/// occurrence, that occurrence is overridden or has no effect.
 const INHERITED: &str = "balance retries retry-on maxconn default_backend default-server timeout.connect \
     timeout.server timeout.queue option.redispatch option.allbackups weight inter fall rise check no-check backup \
     no-backup disabled enabled";
@@ -100,7 +101,8 @@ impl Runner<'_> {
     }
 }
 
-/// Reads the configuration that the workloads mount, and the `inputs`. All workloads and services must be known.
+/// Imports the HAProxy configurations that workloads mount and those given directly in `inputs`. Call this after all
+/// workloads and services have been read.
 pub(crate) fn read(inputs: &[&File], reading: &mut Reading<'_>) {
     let mut configurations = Vec::new();
     let mut used = Vec::new();

@@ -1,4 +1,4 @@
-//! An import that keeps the texts that it has read, so that it can be [compared](crate::changes) with another.
+//! Imports a configuration and keeps the contents of its files, so that two versions can be [compared](crate::changes).
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -10,7 +10,7 @@ use super::{Disk, Imported, Request, SkipKind, gather, interpret};
 use crate::files::read_bounded;
 use crate::{File, FileSystem, ImportError, Options};
 
-/// The files with which a chart or an overlay sets values.
+/// The names of the files in which a Helm chart or a Kustomize overlay sets values.
 const SETTINGS: [&str; 4] = ["values.yaml", "Chart.yaml", "kustomization.yaml", "kustomization.yml"];
 
 /// One version of a system's configuration.
@@ -18,7 +18,7 @@ const SETTINGS: [&str; 4] = ["values.yaml", "Chart.yaml", "kustomization.yaml", 
 pub struct Snapshot {
     /// The result of the import.
     pub imported: Imported,
-    /// The input of the readers. Charts and overlays are rendered.
+    /// The files passed to the format readers, with Helm charts and Kustomize overlays already rendered.
     pub(crate) files: Vec<File>,
     /// The files that the readers opened, by name.
     pub(crate) opened: BTreeMap<String, String>,
@@ -61,7 +61,7 @@ impl Snapshot {
         Ok(Snapshot { imported, files, opened, skipped, sources, options, disk: request.disk, root })
     }
 
-    /// The path of a file from the root.
+    /// Returns a file's path relative to the snapshot's root, which identifies the same file across snapshots.
     pub(crate) fn key(&self, name: &str) -> PathBuf {
         // Canonicalise only the parent folder, because the file itself may not exist.
         let path = real(&join(parent(Path::new(name)), ".")).join(file_name(Path::new(name)));

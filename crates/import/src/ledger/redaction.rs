@@ -9,10 +9,11 @@ use std::sync::LazyLock;
 use crate::yaml::{Node, Value, shown_key};
 
 pub(super) const HIDDEN: &str = "...";
-/// The maximum number of values in a block that is shown.
+/// A YAML block with more values than this is not shown in the import report.
 const VALUES_MAX: usize = 40;
 const CREDENTIALS: &str = "secret passw pass] pwd token key credential auth salt pin";
-/// The ends of the names of fields that hold a quantity, in the singular or the plural.
+/// A field whose name ends in one of these words, or its plural, holds a quantity, so large numbers in it are not
+/// redacted.
 const QUANTITIES: &str = "timeout second sec milli _ms interval period delay deadline duration ttl time limit size \
     length count replica weight percent percentage port status codes conn connection client request pool thread worker \
     processes concurrency retries attempt threshold target burst rate rps backlog share quota cpu memory nofile nproc \
@@ -76,7 +77,7 @@ fn write(node: &Node, path: &str, text: &mut String, shown: &mut bool, left: &mu
 
 /// Returns `value` if it is safe to show at `path`, or else [`HIDDEN`].
 pub(super) fn word<'a>(value: &'a str, path: &str) -> &'a str {
-    // Every setting that is read passes through here, so the lists are split only once.
+    // Split the word lists once and cache them, because this function runs for every imported setting.
     static LISTS: LazyLock<[Vec<&str>; 4]> =
         LazyLock::new(|| [KEYWORDS, UNITS, QUANTITIES, CREDENTIALS].map(|list| list.split(' ').collect()));
     let [keywords, units, quantities, credentials] = &*LISTS;
@@ -92,7 +93,8 @@ pub(super) fn word<'a>(value: &'a str, path: &str) -> &'a str {
     if !is_known {
         return HIDDEN;
     }
-    // Remove words that would falsely match `pin` and `min`.
+    // Remove "mapping" and "admin" from the path, so that they do not match the credential word `pin` and the quantity
+    // word `min`.
     let path = path.to_ascii_lowercase().replace("mapping", "").replace("admin", "");
     let names = |path: &str, list: &[&str]| list.iter().any(|word| path.contains(word));
     // Always redact a positional argument such as `args[3]`: it has no name that shows whether it is safe.

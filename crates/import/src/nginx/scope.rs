@@ -58,7 +58,8 @@ impl<'a> Scope<'a> {
         self.find(name)?.value(format)
     }
 
-    /// The directives called `name` of the innermost block that has any: a list is inherited only as a whole.
+    /// Returns all directives called `name` from the innermost block that has any, because nginx does not merge
+    /// repeated directives with those of outer blocks.
     pub(super) fn list(&self, name: &str) -> Vec<&'a Directive> {
         let lists = self.0.iter().rev().map(|block| block.all(name).collect::<Vec<_>>());
         lists.into_iter().find(|list| !list.is_empty()).unwrap_or_default()

@@ -7,7 +7,7 @@ use crate::ron::{Entry, cite, element, field, fields, list, plain, text};
 use crate::system::{Resources, System, Workload};
 
 impl System {
-    /// The `pod` field. Also appends to the service's `comments`.
+    /// Builds the `pod` field of a workload's service, and appends any explanatory notes to `comments`.
     pub(super) fn pod(&self, workload: &Workload, comments: &mut Vec<String>) -> Entry {
         let mut all = self.resources(workload);
         all.push(startup::startup(workload));

@@ -79,7 +79,8 @@ pub struct System {
     /// The files of a folder that could describe traffic, but were not read.
     #[serde(skip)]
     pub(crate) unread: Vec<ImportError>,
-    /// The origins of the fields of autoscalers, budgets and upstreams, by the type and the name of each.
+    /// Where each field of an autoscaler, disruption budget or upstream got its value, keyed by the object's type and
+    /// name.
     #[serde(skip)]
     pub origins: BTreeMap<(&'static str, String), Origins>,
     /// Which workloads use which databases, caches and brokers.

@@ -54,7 +54,7 @@ fn pod_management_policy_and_update_strategy_are_imported() {
 }
 
 #[test]
-fn the_scope_of_a_volume_is_a_guess_unless_its_storage_class_gives_it() {
+fn volume_scope_is_marked_as_a_guess_unless_the_storage_class_determines_it() {
     let class = |rest: &str| {
         format!(
             "{}\n---\n{{ apiVersion: storage.k8s.io/v1, kind: StorageClass, metadata: {{ name: gp3 }}, {rest} }}",

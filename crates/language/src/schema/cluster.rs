@@ -332,7 +332,7 @@ pub struct PoolScale {
 }
 
 impl PoolScale {
-    /// A candidate change that doubles the maximum, to at least 10 nodes so that a maximum of 0 also grows.
+    /// Proposes doubling the node pool's maximum size, to at least 10 nodes so that a maximum of 0 also grows.
     pub(super) fn candidate_changes(&self) -> Vec<CandidateChange> {
         let max = self.max.saturating_mul(2).max(10);
         vec![CandidateChange::new("max", max, format!("allow up to {max} nodes"))]

@@ -274,7 +274,8 @@ pub struct Short {
     pub steps: Vec<Step>,
 }
 
-/// The error correlation of Mixtral 8x7B and GPT-4 Turbo on 14,042 MMLU questions, from RouteLLM's published answers.
+/// The default correlation between two models' wrong answers. It is that of Mixtral 8x7B and GPT-4 Turbo on 14,042 MMLU
+/// questions, from RouteLLM's published answers.
 fn correlation() -> Ratio {
     Ratio::new(0.43)
 }

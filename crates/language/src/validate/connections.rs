@@ -123,7 +123,8 @@ struct Callees<'a> {
 }
 
 impl<'a> Callees<'a> {
-    /// Adds the calls in `steps`, which hold connections to the `pooled` services.
+    /// Records the services that `steps` call. `pooled` lists the services to which enclosing steps hold a pooled
+    /// connection.
     fn add(&mut self, scenario: &Scenario, steps: &'a [Step], pooled: &[&str]) {
         for step in steps {
             for to in step.calls().iter().map(|call| split_reference(&call.to).0) {

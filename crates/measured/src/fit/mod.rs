@@ -81,7 +81,8 @@ fn adjust(model: &mut Model, simulation: &Simulation, steps: &mut [times::Step],
     change.max(cpu::allocate(model, &rates, is_loaded))
 }
 
-/// Shortens the times that include queueing, after a run that could not finish.
+/// Scales down the service times that still include queueing, after a simulation was too saturated to finish. Returns
+/// how many were changed.
 fn shorten(model: &mut Model) -> f64 {
     let times = model.endpoints.iter_mut().filter_map(|endpoint| endpoint.time.as_mut()).filter(|time| !time.is_exact);
     times.map(|time| (time.mean, time.cpu) = (time.mean * SATURATED_FACTOR, time.cpu * SATURATED_FACTOR)).count() as f64

@@ -64,7 +64,8 @@ pub(crate) struct Call {
     pub(crate) end: u64,
     /// The outermost client span's operation.
     pub(crate) operation: u32,
-    /// The operation that names the peer, which can be that of a nested span.
+    /// The index of the span operation that identifies the called service. It can come from a span nested in the client
+    /// span.
     pub(crate) peer: u32,
     pub(crate) status: Status,
     pub(crate) callee: Option<u32>,

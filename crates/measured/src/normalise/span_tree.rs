@@ -34,7 +34,7 @@ pub(super) struct Builder<'a> {
     linked: Vec<(u32, Link)>,
     monitoring: usize,
     merged: usize,
-    /// The number of calls to dependencies that belong to no request, and the operation of the first.
+    /// The number of outgoing calls that have no parent request, and the first such call's operation as an example.
     orphans: (usize, u32),
 }
 
@@ -274,7 +274,7 @@ impl<'a> Builder<'a> {
         Position { request: Some(self.requests.len() as u32 - 1), call: None }
     }
 
-    /// Begins the request that responds to a call of `caller`.
+    /// Starts a request for the callee's `span`, and links it to the call that request `caller` made.
     fn respond(&mut self, span: &Span, caller: u32, index: Option<usize>) -> Position {
         let position = self.begin(span, Cause::Call(caller));
         let own = Call { callee: position.request, ..call(span, false) };

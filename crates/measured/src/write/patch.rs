@@ -97,7 +97,7 @@ impl<'a, 'b> Patch<'a, 'b> {
         self.edits.extend(is_followed.then_some(Edit { range: at..at, text: indent, mark: None }));
     }
 
-    /// Adds items at the end of the list, map or struct at `path`, which is empty for the scenario.
+    /// Appends items to the list, map or struct at `path`. An empty `path` means the top-level scenario.
     pub(super) fn append(&mut self, path: &str, items: &[Item]) {
         let Some(span) = self.base.span(path).filter(|_| !items.is_empty()) else { return };
         let text = self.base.source.text();

@@ -225,7 +225,8 @@ impl Alertmanager {
 
     fn is_inhibited(&self, labels: &Labels, now: Time) -> bool {
         self.config.inhibitions.iter().enumerate().filter(|(_, rule)| rule.target.hold(labels)).any(|(index, rule)| {
-            // An alert that matches both sides of a rule is not inhibited by alerts that also match both.
+            // If this alert matches both the rule's source and target matchers, ignore inhibiting alerts that also
+            // match both, so that it cannot inhibit itself.
             let is_source = rule.source.hold(labels);
             let mut sources = self.sources.get(&(index, values_of(labels, &rule.equal))).into_iter().flatten();
             sources.any(|source| !(is_source && rule.target.hold(source) || self.alerts[source].has_ended(now)))

@@ -121,7 +121,8 @@ pub fn extract(text: &str) -> String {
     find(text).files.iter().map(file).collect::<Vec<_>>().join("---\n")
 }
 
-/// Whether `text` contains other Kubernetes objects than rules. They may be Secrets, so a copy must not include them.
+/// Whether `text` contains Kubernetes objects other than rules. They may be Secrets, so such a file must not be copied
+/// whole.
 pub fn has_other_objects(text: &str) -> bool {
     find(text).has_other_objects
 }

@@ -222,7 +222,7 @@ mod tests {
         // A late span of an evicted trace starts a new trace.
         collector.receive(at(200), &call(0, 0, 200, true));
         assert_eq!((kept(&mut collector, 11_000), collector.forgotten()), (vec![3, 4, 0], 3));
-        // Evicting a decided trace does not count as a loss.
+        // Evicting traces that already have a sampling decision must not increase the `forgotten` count.
         (10..13).for_each(|id| _ = collector.receive(at(12_000), &call(id, 0, 12_000, true)));
         assert_eq!((kept(&mut collector, 30_000), collector.forgotten()), (vec![10, 11, 12], 3));
     }

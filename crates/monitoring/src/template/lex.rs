@@ -44,7 +44,7 @@ fn close(text: &str) -> Option<&str> {
     trimming.map(str::trim_start).or_else(|| text.strip_prefix("}}"))
 }
 
-/// Reads the action that `rest` starts with, and returns the text after it.
+/// Tokenises the template action (`{{ ... }}`) at the start of `rest` into `tokens`, and returns the text after it.
 fn action<'a>(mut rest: &'a str, tokens: &mut Vec<Token<'a>>) -> Result<&'a str, TemplateError> {
     tokens.push(Token::Open);
     loop {

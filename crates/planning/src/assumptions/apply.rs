@@ -43,7 +43,8 @@ impl Merge<'_> {
         self.unused.push(format!("{}:{}: {path} is not used, because {reason}", self.file, assumed.line));
     }
 
-    /// Merges the services, components or workloads.
+    /// Merges one section of the assumptions file (services, components or workloads) into the scenario's section
+    /// `target`.
     fn entries(&mut self, target: &mut Item, section: &Item) {
         for assumed in section.members() {
             let is_whole = ["endpoints", "to", "mix"].iter().any(|name| assumed.get(name).is_some())

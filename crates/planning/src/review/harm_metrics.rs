@@ -1,4 +1,5 @@
-//! The harm metrics measured in each fault drill, and the statistical test for whether two versions differ in a metric.
+//! The metrics of harm that a review measures under each injected fault, and the statistical test for whether a metric
+//! differs between two versions.
 
 use sim_core::harm::Harm;
 use sim_core::stats::{Interval, mean};
@@ -17,22 +18,23 @@ const HARMS: [Harm; 7] = [
     Harm::BlockedDrain,
     Harm::BlockedRollout,
 ];
-/// The smallest relative increase that counts as a difference. For scale, a third replica cuts the impact of a crash by
-/// a third.
+/// Two versions differ only if one's harm exceeds the other's by at least this fraction. For comparison, adding a third
+/// replica cuts the impact of a crash by a third.
 const MARGIN: f64 = 0.25;
 /// The smallest increase in failed or slow requests that counts as a difference: (requests per run, fraction of the
 /// requests to the targeted service).
 const REQUESTS_MIN: (f64, f64) = (0.25, 2e-4);
-/// In a zone loss, the smallest increase in failed or slow requests that counts, as a fraction of requests. It is
-/// higher than in other drills because a least-busy balancer loses some calls to each dead pod until the loss is
-/// detected, so more replicas would otherwise look worse.
+/// In a zone outage, failed or slow requests must increase by this fraction of all requests to count as a difference.
+/// The threshold is higher than for other faults because a least-busy balancer loses some calls to each dead pod until
+/// the outage is detected, so more replicas would otherwise look worse.
 const ZONE_MIN: f64 = 0.03;
 /// The smallest increase in the time that requests hang, in seconds, that counts as a difference.
 const HANGING_MIN: f64 = 5.0;
 const BACKLOG_MIN: f64 = 10.0;
 /// The confidence levels needed to conclude that two versions (differ, do not differ).
 const LEVELS: (f64, f64) = (0.99, 0.8);
-/// The smallest increase per run that counts for a check, or for harm other than a backlog.
+/// The smallest increase per run that counts as a difference between versions, for failed checks and for harm other
+/// than a backlog.
 const HARM_MIN: f64 = 0.25;
 /// In the first round of seeds, a difference is accepted only if one version's harm exceeds the other's by this factor.
 const FIRST_ROUND_FACTOR: f64 = 3.0;
@@ -58,11 +60,11 @@ pub(super) enum Judgement {
 }
 
 impl Measure {
-    /// The harm metrics to compare in a fault drill. `trial` is a run of the old version in that drill.
+    /// Lists the harm metrics to compare in the fault test `drill`. `trial` is a run of the old version in that test.
     pub(super) fn all(drill: &Drill, trial: &Trial) -> Vec<Measure> {
         let mut all = vec![Measure::Requests];
         all.extend((drill.kind == Kind::LostDependency).then_some(Measure::Hanging));
-        // A bad release is supposed to stall, so a blocked rollout is not harm.
+        // Ignore blocked rollouts when testing a bad release, because such a release is supposed to stall.
         let counts = |harm: &Harm| *harm != Harm::BlockedRollout || !drill.is_bad_release();
         all.extend(HARMS.into_iter().filter(counts).map(Measure::Harm));
         let has_checks = matches!(drill.kind, Kind::AsWritten | Kind::NoFault);

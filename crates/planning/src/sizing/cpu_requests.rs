@@ -18,8 +18,8 @@ const USED: f64 = 0.7;
 const GRAIN: f64 = 10.0;
 /// A CPU request is changed only if it differs by more than this fraction.
 const CHANGE_MIN: f64 = 0.1;
-/// CPU usage is reported as a percentage of a replica's cores, so a replica with unlimited cores gets this many for the
-/// measurement.
+/// The core count given to a replica with unlimited cores while its CPU usage is measured. A finite count is needed
+/// because usage is reported as a percentage of the cores.
 const UNLIMITED: u32 = 1_024;
 
 /// Proposes CPU requests and HPA targets from the usage measured with the capacity settings `values` at the load

@@ -81,7 +81,7 @@ pub(super) struct Name {
     unit: Option<f64>,
 }
 
-/// Continues the hash `key` with a name, without its case and separators.
+/// Mixes a field name into the running hash `key`, ignoring separators. Case is ignored too, except in `%` directives.
 fn key_of(key: u64, name: &str) -> u64 {
     let is_directive = name.starts_with('%');
     name.bytes().filter(|byte| !matches!(byte, b'_' | b'-' | b'.' | b'@')).fold(key, |key, byte| {

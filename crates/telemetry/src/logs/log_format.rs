@@ -1,4 +1,4 @@
-//! Reads text lines by an nginx `log_format` or an Apache `LogFormat`.
+//! Parses text log lines according to an nginx `log_format` or an Apache `LogFormat`.
 
 use super::fields::{Fields, Name, Role};
 use super::record::Parsed;

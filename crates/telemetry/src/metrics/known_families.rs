@@ -33,15 +33,16 @@ pub(super) enum Origin {
     Upstream,
     /// A generator of metrics from spans, which may have been sampled.
     Spans,
-    /// A query or a panel, which is named by its file or column.
+    /// The result of a PromQL query or a dashboard panel, which is identified by its file or column name.
     Expression,
 }
 
-/// Families that have the same origin. The lists are separated by spaces, and omit `_total` and the unit.
+/// A group of metric families with the same origin and role. `names` is separated by spaces, and omits `_total` and
+/// unit suffixes.
 struct Entry {
     origin: Origin,
     role: Role,
-    /// The unit in seconds if the name has none.
+    /// The metric's unit in seconds (0.001 for milliseconds), used if its name has no unit suffix.
     unit: f64,
     /// A label that the series must have, because the names are too general.
     label: &'static str,
@@ -149,13 +150,14 @@ pub(super) const COVERED_PREFIXES: &str = "gameday istio envoy traefik haproxy c
 pub(super) struct Known {
     pub(super) origin: Origin,
     pub(super) role: Role,
-    /// The unit in seconds if the name has none.
+    /// The metric's unit in seconds (0.001 for milliseconds), used if its name has no unit suffix.
     pub(super) unit: f64,
     /// The family's position in `TABLE`. Lower is preferred.
     pub(super) rank: usize,
 }
 
-/// Looks up a name without `_total` and its unit. `fits` says whether a role is possible for the series.
+/// Looks up a well-known metric family by `stem`, its name without `_total` and the unit suffix. `fits` says whether
+/// the series can have a given role.
 pub(super) fn find(stem: &str, fits: &dyn Fn(Role) -> bool, has_label: &dyn Fn(&str) -> bool) -> Option<Known> {
     TABLE.iter().enumerate().filter(|(_, entry)| fits(entry.role)).find_map(|(row, entry)| {
         let column = entry.names.split(' ').position(|name| name == stem)?;

@@ -39,7 +39,8 @@ impl Metrics {
         true
     }
 
-    /// Reads the other keys of a reply, after its series. An empty result is valid.
+    /// Reads the fields of a Prometheus reply other than its series, such as `status`. Call this after reading the
+    /// series. An empty result is valid.
     ///
     /// # Errors
     ///
@@ -79,7 +80,8 @@ fn number(value: &Value) -> Option<f64> {
     value.as_f64().or_else(|| value.as_str()?.parse().ok())
 }
 
-/// The bounds, as bits, and the count of each bucket of a native histogram. Empty buckets are omitted.
+/// Returns the lower bound, upper bound and count of each bucket of a native histogram, with the bounds encoded by
+/// `f64::to_bits`. Empty buckets are omitted.
 fn buckets(pair: &Value) -> impl Iterator<Item = (u64, u64, f64)> {
     let bound = |value: &Value| Some(number(value)?.max(0.0).abs().to_bits());
     let all = pair[1]["buckets"].as_array().into_iter().flatten();

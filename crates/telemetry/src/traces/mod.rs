@@ -60,7 +60,7 @@ pub struct SamplingRatio {
     pub evidence: &'static str,
 }
 
-/// The number of spans that were dropped for one reason, and the first of their names.
+/// The number of spans that were dropped for one reason, and one of their names as an example.
 #[derive(Debug, Default)]
 struct Dropped {
     count: u64,

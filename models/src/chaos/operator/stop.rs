@@ -30,7 +30,8 @@ impl Settings for Stop {
 }
 
 impl Act for Stop {
-    /// Operators manage members directly on their machines, without the control plane.
+    /// Returns false, because operators stop a Raft member directly on its machine rather than through a control plane
+    /// command.
     fn is_command(&self) -> bool {
         false
     }

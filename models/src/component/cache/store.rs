@@ -147,7 +147,8 @@ impl Store {
                 self.fetches.insert(key, (request, Vec::new()));
                 Found::Missing
             }
-            // This request is already fetching the key in an enclosing step, and must not wait for itself.
+            // Report a miss if this request is already fetching the key in an enclosing step, so that it does not wait
+            // for itself.
             (Some((by, _)), _) if *by == request => Found::Missing,
             (Some((_, waiting)), Coalesce::Collapse) => {
                 waiting.push(request);

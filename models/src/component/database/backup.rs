@@ -302,7 +302,7 @@ mod tests {
         let loss = backups.loss(at(20), true);
         assert_eq!(restored(&mut backups, &loss), Some((2, HOUR * 18)));
         assert_eq!(backups.go_back(at(21), Moment { at: at(2), writes: 2 }), 18);
-        // Lost writes are counted only once.
+        // Rewinding to the same point again must report no further lost writes.
         assert_eq!(backups.go_back(at(22), Moment { at: at(2), writes: 2 }), 0);
     }
 

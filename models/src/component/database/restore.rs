@@ -172,7 +172,8 @@ impl Data {
             }
             Step::Drilled(_, found) if found.is_broken => {
                 archive.backups.found_broken(&found);
-                // Abandon any backup that is still running, because it would be broken in the same way.
+                // The test restore found a broken backup. Abandon any backup still running, which would have the same
+                // defect, and start a new one.
                 archive.give_up();
                 self.emit_backup_metric(env, BROKEN, 1);
                 self.back_up(env);

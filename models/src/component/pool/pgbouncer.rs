@@ -169,7 +169,8 @@ impl Bouncer {
 
 impl Rules for Bouncer {
     fn happen(&mut self, now: Time, event: Event) {
-        // Skip the maintenance runs that had no work and were therefore not scheduled.
+        // Advance `next_maintenance` past the maintenance runs that were never scheduled because they had nothing to
+        // do.
         if self.next_maintenance < now {
             self.next_maintenance = self.next_maintenance
                 + MAINTENANCE_INTERVAL

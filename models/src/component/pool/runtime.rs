@@ -23,7 +23,8 @@ const OPENED: u8 = 5;
 const SESSION: u8 = 2;
 const TRANSACTION: u8 = 0;
 
-/// The bit offset within a client id of the nesting depth, which distinguishes nested uses of the pool by one task.
+/// A client id stores its nesting depth from this bit upwards, so that nested uses of the pool by one task get
+/// different ids.
 const DEPTH: u32 = 56;
 
 /// The configuration shared by all pools of a component.
@@ -388,7 +389,8 @@ impl<R: Rules + 'static> ComponentModel for Pools<R> {
                 }
                 id
             }
-            // Outside a session, each nested use counts as a separate client.
+            // The task has no pool session, so give this use its own client id, one nesting level deeper than any
+            // enclosing use.
             None => {
                 let depth = known.map_or(0, |outer| (outer >> DEPTH) + 1);
                 common.depth = common.depth.max(depth);
@@ -425,7 +427,8 @@ impl<R: Rules + 'static> ComponentModel for Pools<R> {
         if let Some(client) = common.clients.get_mut(&id).filter(|client| client.sessions > 0) {
             let nesting = if user.does == SESSION { &mut client.sessions } else { &mut client.uses };
             *nesting -= 1;
-            // Return no connection if an outer use is still active, or if the client is still waiting and so has none.
+            // Skip releasing the connection if an enclosing use of the pool still needs it, or if the client is still
+            // waiting for one.
             if *nesting > 0 || client.waiting_since.is_some() && user.does != SESSION {
                 return;
             }

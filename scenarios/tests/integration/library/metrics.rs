@@ -15,7 +15,8 @@ pub(crate) fn value(results: &Results, subject: &str, name: &str) -> f64 {
     metric(results, subject, name).value
 }
 
-/// The points of `subject` in a column of a series. Each has the end of its step in seconds, and the value.
+/// Reads one column of a time series for the service or workload named `subject`, as pairs of the sampling interval's
+/// end in seconds and the value.
 pub(crate) fn points(results: &Results, series: &str, subject: &str, column: &str) -> Vec<(f64, f64)> {
     let series = results.series.iter().find(|found| found.name == series).expect("a series of that name");
     let column = series.columns.iter().position(|found| found.name == column).expect("a column of that name");

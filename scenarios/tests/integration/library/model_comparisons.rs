@@ -25,8 +25,8 @@ fn peeking_at_an_ab_test_raises_false_positives() {
 #[test]
 #[cfg_attr(debug_assertions, ignore = "eighty runs take minutes without optimisation")]
 fn an_ab_test_allows_for_correlation_between_queued_requests() {
-    // Both versions are identical and 70% utilised. Treating requests as independent gave 17 false positives in 40
-    // tests.
+    // Run an A/A test: both versions are identical and 70% utilised, so any winner is a false positive. A test that
+    // treats requests as independent gives 17 false positives in 40 runs.
     let found = support::run(
         "ab-test",
         &[

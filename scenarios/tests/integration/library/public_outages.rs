@@ -36,8 +36,8 @@ fn each_outage_follows_its_published_timeline_and_fails_its_task() {
         let attempt = Attempt::new(load(name, &[]), name).unwrap();
         for seed in SEEDS {
             let results = simulate(&attempt.on(seed));
-            // Accept an inconclusive check on all seeds but the first: with a fault, that verdict means that the
-            // observed value is within the limits.
+            // Checks must pass on the first seed, but may be inconclusive on the others. In a run with a fault, an
+            // inconclusive check's observed value is still within its limits.
             let allowed = if seed == SEEDS[0] { Verdict::Pass } else { Verdict::Inconclusive };
             let is_wrong = |verdict: Verdict| verdict != Verdict::Pass && verdict != allowed;
             let wrong: Vec<_> = results.checks.iter().filter(|check| is_wrong(check.verdict)).collect();

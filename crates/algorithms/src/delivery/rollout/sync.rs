@@ -168,7 +168,8 @@ pub fn proportional(sets: &[Scaled], replicas: u32, surge: u32, pods: u32) -> Ve
     }
     let allowed = if replicas > 0 { i64::from(replicas) + i64::from(surge) } else { 0 };
     let change = allowed - sizes.iter().map(|&size| i64::from(size)).sum::<i64>();
-    // Larger sets first; among equals the newest when growing, the oldest when shrinking.
+    // Scale the larger replica sets first. Break ties in favour of the newest set when scaling up, and the oldest when
+    // scaling down.
     active.order_by_key(|&index| {
         (std::cmp::Reverse(sets[index].size), if change > 0 { index } else { sets.len() - index })
     });

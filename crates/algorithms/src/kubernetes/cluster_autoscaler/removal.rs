@@ -16,7 +16,7 @@ pub(super) struct Removal<'a> {
     fork: Cluster,
     filters: &'a mut FilterChain,
     budgets: BudgetsLeft,
-    /// The position of the node that took the last pod. The search for the next pod starts there.
+    /// The index of the node that received the last moved pod. The search for a node for the next pod starts there.
     cursor: usize,
     now: Time,
 }

@@ -157,8 +157,9 @@ mod tests {
     const OLD: ReplicaSetId = ReplicaSetId(0);
     const NEW: ReplicaSetId = ReplicaSetId(1);
 
-    /// One sync towards `NEW`. Each character is an ordinal: `o` and `n` are available pods of the old and the new
-    /// revision, `O` and `N` are unavailable ones, `t` is terminating and `-` is missing.
+    /// Runs one controller sync towards revision `NEW`. Each character of `pods` describes the pod with that ordinal:
+    /// `o` and `n` are available pods of the old and the new revision, `O` and `N` are unavailable ones, `t` is
+    /// terminating and `-` is missing.
     fn sync(pod_management: PodManagement, pods: &str, replicas: u32, max_unavailable: u32) -> Vec<Step> {
         let member = |(ordinal, state): (u32, char)| {
             let readiness = match state {

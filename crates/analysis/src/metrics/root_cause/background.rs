@@ -1,4 +1,5 @@
-//! Root causes of harm that no failed or slow client request shows.
+//! Finds the root causes of incidents that clients do not see as failed or slow requests, such as backlogs and lost
+//! data.
 //!
 //! Each kind of harm starts its own chain, such as "consumers fall behind" or "retries repeat the operation". Where the
 //! chain reaches calls that fail or are slow, it continues with the same analysis as for client requests.
@@ -24,15 +25,17 @@ use crate::metrics::Replication;
 
 /// A value has risen if it is this many times what it was before the incident.
 const RISEN: f64 = 1.5;
-/// How many seconds before an incident its cause may have acted, such as a consumer that died before its session ended.
+/// How many seconds before an incident to search for its cause. For example, a consumer dies some time before its
+/// session expires.
 const LOOKBACK: f64 = 60.0;
-/// The analysis of a backlog ends this many steps after the start of its peak.
+/// The period analysed for a backlog ends this many sampling intervals after the backlog starts to peak.
 const PEAK_STEPS: usize = 2;
 
-/// A causal chain, and the part at its root. The chain is empty if no cause was found.
+/// A causal chain, and the service, component or other part of the system where its root cause lies. The chain is empty
+/// if no cause was found.
 type Chain = (Why, Option<Part>);
 
-/// The causal chain of `incident`, and the part at its root.
+/// Returns the causal chain of `incident`, and the part of the system where its root cause lies.
 pub(super) fn explain(mut analysis: Analysis<'_>, replication: &Replication, incident: &DegradedPeriod) -> Chain {
     let layout = analysis.layout;
     let steps = analysis.measure.run.steps.len();
@@ -133,7 +136,7 @@ impl Analysis<'_> {
     }
 }
 
-/// Evidence that a value has risen, if it has.
+/// Returns evidence of a rise if `during` is more than `RISEN` times `before`.
 fn rise(what: &str, unit: &str, (before, during): (f64, f64)) -> Option<Evidence> {
     tracing::debug!(what, before, during, threshold = RISEN * before, "tested for a rise");
     let has_risen = during > RISEN * before && during.is_finite();

@@ -13,28 +13,29 @@ use sim_core::root_cause::Evidence;
 use super::Analysis;
 use crate::metrics::mean;
 
-/// A value has changed if it has grown or shrunk by this factor.
+/// A value counts as changed from its baseline if it has grown or shrunk by more than this factor.
 pub(super) const CHANGED: f64 = 1.25;
 /// A rate has risen if it has grown by this factor, and by this many standard deviations of a Poisson count.
 const RISEN: (f64, f64) = (1.15, 4.0);
-/// A baseline needs at least this many steps and seconds.
+/// The minimum time before an incident that gives a usable baseline, as (sampling intervals, seconds).
 const BASELINE_MIN: (usize, f64) = (3, 5.0);
 /// The baseline is a median over about this many equal blocks of the time before an incident.
 const BLOCKS: usize = 9;
 /// The opening period of an incident, which is searched for its trigger, spans at least this many steps and seconds.
 const OPENING: (usize, f64) = (3, 10.0);
-/// The shortest period in which a trigger is looked for ends this many steps after the onset.
+/// The narrowest search for an incident's trigger ends this many sampling intervals after the incident starts.
 const ONSET_STEPS: usize = 2;
 /// A percentage has fallen only if it has lost this many percentage points.
 pub(super) const DROP_POINTS_MIN: f64 = 1.0;
 
 impl<'a> Analysis<'a> {
-    /// Returns a copy of this analysis that covers the steps `during`.
+    /// Returns a copy of this analysis that covers the sampling intervals `during`.
     pub(super) fn over(&self, during: Range<usize>) -> Analysis<'a> {
         Analysis { onset: self.onset.min(during.start), during, ..self.clone() }
     }
 
-    /// The simulated time in seconds at which a step began. For the step after the last, the end of the run.
+    /// Returns the start time in seconds of sampling interval `step`. The index after the last interval gives the end
+    /// of the run.
     pub(super) fn time(&self, step: usize) -> f64 {
         let steps = &self.measure.run.steps;
         match step.checked_sub(1) {
@@ -43,7 +44,7 @@ impl<'a> Analysis<'a> {
         }
     }
 
-    /// The step that contains a time, or else the nearest one.
+    /// Returns the index of the sampling interval that contains a time, or of the nearest interval.
     pub(super) fn step_at(&self, seconds: f64) -> usize {
         let steps = &self.measure.run.steps;
         steps.partition_point(|step| step.end.as_secs_f64() < seconds).min(steps.len() - 1)
@@ -57,7 +58,7 @@ impl<'a> Analysis<'a> {
         ((OPENING.1 / self.seconds(&(0..1))).ceil() as usize).max(OPENING.0)
     }
 
-    /// The steps just before `step`, and that step itself.
+    /// Returns a short range of sampling intervals that leads up to and includes `step`.
     pub(super) fn lead_up(&self, step: usize) -> Range<usize> {
         step.saturating_sub(self.opening_steps())..(step + 1).min(self.measure.run.steps.len())
     }

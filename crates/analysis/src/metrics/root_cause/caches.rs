@@ -18,7 +18,8 @@ const HIT_RATIO_MIN: f64 = 60.0;
 const MISSES_PER_EVICTION_MAX: f64 = 2.0;
 
 impl Analysis<'_> {
-    /// Extends `chain` with a cache in front of the call `sites` whose hit ratio has fallen, if there is one.
+    /// Looks for a cache whose hit ratio has fallen and whose misses cause the calls from `sites`. Appends it to the
+    /// causal `chain`, and returns whether one was blamed.
     pub(super) fn explain_cold_cache(&self, chain: &mut Chain, sites: &[SiteId]) -> bool {
         self.caches(sites).into_iter().any(|(id, share)| {
             let fallen = self.hit_ratio(id).and_then(|meter| self.reading_evidence(meter));
@@ -26,9 +27,9 @@ impl Analysis<'_> {
         })
     }
 
-    /// Extends `chain` with a cache in front of `sites` whose miss ratio has just risen by more than the `inbound`
-    /// traffic did. It compares with the preceding steps, because traffic that has grown for hours is far above its
-    /// baseline.
+    /// Blames a cache in front of the call `sites` if its miss ratio has just risen by more than the `inbound` traffic
+    /// did. The rise is measured against the sampling intervals just before, because traffic that has grown for hours
+    /// is far above its baseline.
     pub(super) fn explain_sudden_misses(&self, chain: &mut Chain, sites: &[SiteId], inbound: &[SiteId]) -> bool {
         let recent = self.over(self.lead_up(self.during.start).start..self.during.start);
         let load = (self.calls(inbound, &self.during) / self.calls(inbound, &recent.during)).max(1.0);

@@ -63,7 +63,7 @@ impl Analysis<'_> {
         all.filter(|(_, site)| keep(site.caller, site.callee)).map(|(id, _)| id).collect()
     }
 
-    /// The sites that call a service, other than its probes.
+    /// Returns the call sites that call a service, excluding its health probes.
     pub(super) fn sites_to(&self, id: ServiceId) -> Vec<SiteId> {
         self.sites(&|caller, callee| callee == id && caller != Caller::Probes)
     }
@@ -102,7 +102,8 @@ impl Analysis<'_> {
         self.topology.users_of(id).to_vec()
     }
 
-    /// By service: whether it is one of `services`, or called by them directly or indirectly.
+    /// Returns a flag per service that is true if the service is in `services`, or is called by them directly or
+    /// indirectly.
     pub(super) fn reached_from(&self, services: &[ServiceId]) -> Vec<bool> {
         let mut reached = vec![false; self.layout.scenario.services.len()];
         let mut open = services.to_vec();
@@ -114,7 +115,7 @@ impl Analysis<'_> {
         reached
     }
 
-    /// Calls per second through `sites`.
+    /// The calls per second made from the call sites `sites` during the sampling intervals `steps`.
     pub(super) fn calls(&self, sites: &[SiteId], steps: &Range<usize>) -> f64 {
         self.rate(steps, |step| sites.iter().map(|site| step.calls[usize::from(site.0)]).sum())
     }

@@ -41,7 +41,7 @@ fn series_report_oom_killed_containers_and_unschedulable_pods() {
 }
 
 #[test]
-fn the_kubelets_job_appears_only_if_a_rule_names_it() {
+fn kubelet_job_series_appear_only_if_a_rule_selects_that_job() {
     let count = |expr: &str, metric: &str, job: &str| {
         let all = scraped(&load("jobs", CLUSTER, &rules(&[("A", expr)]), &["duration=1min"]));
         let own = all.iter().filter(|series| series.metric == metric);

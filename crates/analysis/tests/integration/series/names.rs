@@ -1,4 +1,4 @@
-//! The names of services in series, and mappings to other names.
+//! Tests how services are named in Prometheus series, and how `monitoring.mappings` renames metrics and labels.
 
 use std::path::Path;
 

@@ -1,7 +1,7 @@
 //! Collects the candidate changes: those that the user gave, and those derived from the scenario's settings.
 //!
-//! A candidate is only a description and its overrides until it is about to be tested. It is then loaded, and dropped if
-//! it is invalid, changes the test or equals another.
+//! A candidate's scenario is loaded only when it is about to be tested. The candidate is then dropped if it is invalid,
+//! duplicates another, or alters the test conditions, such as the faults or the checks.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -21,7 +21,7 @@ use super::{goal, ranking};
 use crate::study::configurations::in_parallel;
 use crate::study::{Factor, Level, Plan, Request, Study};
 
-/// The number of values that are tested from a range without steps.
+/// The number of values to test from a parameter range that gives no step count.
 const SPREAD: u32 = 5;
 /// All candidates are loaded up front if their number times the number of scenario parts is at most this. That takes a
 /// fraction of a second, makes the candidate count exact, and reports every invalid candidate.
@@ -53,13 +53,14 @@ pub(super) struct Offer {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum State {
     Waiting,
-    /// The candidate has been loaded. Holds its index among the plan's points.
+    /// The candidate has been loaded. Holds the index of its configuration in the study plan.
     Loaded(usize),
     Dropped,
 }
 
 impl Candidates {
-    /// Builds the candidate list from `study`, whose first point is the baseline and whose other points are candidates.
+    /// Builds the candidate list from `study`, whose first configuration is the baseline and whose others are candidate
+    /// changes.
     pub(super) fn new(study: Study, request: &Request) -> Candidates {
         let read = || Template::read(&request.scenario, &request.set).map(Arc::new);
         let template = study.configurations.template(0).cloned().map_or_else(read, Ok);
@@ -72,7 +73,7 @@ impl Candidates {
         Candidates { configs, offers }
     }
 
-    /// The plan. Its points are the baseline and the candidates that have been loaded so far.
+    /// Returns the study plan, which holds the baseline and the candidate changes loaded so far.
     pub fn plan(&self) -> &Plan {
         &self.configs.plan
     }
@@ -123,7 +124,7 @@ impl Request {
     }
 }
 
-/// A change for each value of one of the user's factors.
+/// Builds one candidate change for each value of a parameter that the user asked to vary.
 fn own_changes(factor: &Factor, configs: &ConfigurationSet) -> Result<Vec<Level>, Diagnostics> {
     let spread = || (0..SPREAD).map(|at| factor.at(f64::from(at) / f64::from(SPREAD))).collect();
     let sets = factor.grid().unwrap_or_else(spread).into_iter().flat_map(|level| level.settings);

@@ -11,7 +11,8 @@ use super::candidates::State;
 const BATCH_MIN: usize = 2;
 
 impl CandidateSearch<'_> {
-    /// Runs each candidate alone, with two thirds of the budget unless none helps. Returns the points that were run.
+    /// Runs each candidate change on its own, using two thirds of the run budget, or more if none helps. Returns the
+    /// plan indices of the candidates that were run.
     pub(super) fn screen(&mut self, ordered: Ordered, each: u32) -> io::Result<Vec<usize>> {
         let before = self.spent();
         let mut screened = Vec::new();
@@ -40,7 +41,8 @@ impl CandidateSearch<'_> {
         Ok(screened)
     }
 
-    /// The number of candidates that may be screened, if `before` runs were spent before the first.
+    /// Returns how many candidates the first round may test: two thirds of the run budget that is left after `before`
+    /// runs.
     fn room(&self, before: u64) -> usize {
         usize::try_from(self.runs.saturating_sub(before).saturating_mul(2) / 3).unwrap_or(usize::MAX)
     }

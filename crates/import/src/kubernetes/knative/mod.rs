@@ -59,7 +59,8 @@ pub(super) fn service(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<
     Ok(())
 }
 
-/// Gives the main container the readiness probe of the queue proxy, which retries at once unless a period is set.
+/// Gives the main container a readiness probe like that of Knative's queue proxy, which retries at once unless
+/// `periodSeconds` is set.
 fn probe_eagerly(spec: &Node, workload: &mut Workload) {
     let Some(main) = workload.members.iter_mut().find(|member| member.role == ContainerRole::Main) else { return };
     let mut periods = spec

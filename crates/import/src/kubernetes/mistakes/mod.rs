@@ -67,7 +67,7 @@ pub(super) fn check_objects<'a>(objects: &[Object<'a>], all: &[Object<'a>], read
     let positions: BTreeMap<Location, usize> = workloads
         .filter_map(|(at, workload)| Some((workload.origins.of("").next()?.location()?.clone(), at)))
         .collect();
-    // Skip objects that are accepted as a whole: they are either not imported or duplicates.
+    // Skip objects that are marked as needing no report (`Use::Accepted`): they are either not imported or duplicates.
     for object in objects.iter().filter(|object| object.node.used() != Use::Accepted) {
         let mut found = Findings::default();
         if let Some(template) = object.template().filter(|_| WORKLOADS.iter().any(|kinds| is_among(object, kinds))) {
@@ -137,7 +137,7 @@ impl<'a> Object<'a> {
         (!template.is_null()).then_some(template)
     }
 
-    /// Creates an omission, marked as affecting traffic, for the field at `location`.
+    /// Creates an import report entry (`Omission`) for the field at `location`, marked as affecting traffic.
     pub(super) fn field(&self, location: &Location, reading: &Reading<'_>) -> Omission {
         let path = path(self.node, location).unwrap_or_default();
         Omission::new(location.clone(), self.kind(), &self.name(reading), path.trim_start_matches('.'))

@@ -32,7 +32,8 @@ pub(super) fn local_volumes(object: &Object<'_>, pod: &Node, reading: &Reading<'
     for mount in mounts {
         let is_mounted = |volume: &&Node| volume.key("name").peek() == mount.key("name").peek();
         let has_data = mount.key("mountPath").peek().is_some_and(is_data);
-        // A mount without a matching volume refers to a claim template, which is persistent.
+        // Report nothing for a mount without a matching volume: it refers to a volume claim template, which is
+        // persistent.
         let volume = items(pod.key("volumes")).iter().find(is_mounted)?;
         let has = |key: &str| volume.entries().unwrap_or_default().iter().any(|(own, _)| own == key);
         let field = || object.field(&volume.location, reading);

@@ -1,7 +1,7 @@
 //! Writes the limits of a proxy as call policies.
 //!
-//! A policy belongs to one call. A limit that several calls share is therefore divided among them by their traffic,
-//! which is exact only for the guessed mix.
+//! A call policy applies to a single call. A limit that several calls share is therefore divided among them in
+//! proportion to their guessed traffic, which is exact only if that guess is right.
 
 use std::collections::BTreeMap;
 

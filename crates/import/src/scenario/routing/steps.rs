@@ -22,7 +22,7 @@ pub(super) struct Plan<'a> {
     groups: Vec<Vec<&'a ResolvedRoute>>,
     /// The traffic share of each (Service, subset), summed over all groups.
     loads: BTreeMap<(&'a str, Option<&'a str>), f64>,
-    /// The caller's own policies, outside those of the proxy.
+    /// The caller's own call policies, such as retries, which wrap the proxy's policies.
     client_policies: Vec<Entry>,
 }
 
@@ -62,7 +62,7 @@ impl<'a> Plan<'a> {
         sources.into_iter().collect::<Vec<_>>().join(", ")
     }
 
-    /// Each service with its percentage of the requests; 0 for a mirror.
+    /// Lists each service that these routes reach, with its percentage of the requests. A traffic mirror counts as 0%.
     pub(super) fn reached(&self) -> Vec<(f64, String)> {
         let mut reached: Vec<(f64, String)> = Vec::new();
         for route in self.groups.iter().map(|group| group[0]) {
@@ -154,12 +154,14 @@ impl<'a> Plan<'a> {
                 }
             }
         }
-        // Also record the remaining settings in the ledger, such as matches and faults that affect no request.
+        // Mark the routes' remaining settings as handled in the import ledger, although they produce no output.
+        // Examples are path matches, and faults that affect no request.
         all.extend(self.routes().flat_map(|route| citations_only(self.route_steps(route))));
         Some(all)
     }
 
-    /// The origins of the weights that split a workload's requests among its targets.
+    /// Returns where each weight that splits a workload's requests among its targets comes from, such as an input file
+    /// or a guess.
     pub(super) fn target_origins(&self) -> Vec<Origin> {
         let weights = self.routes().flat_map(|route| &route.legs).map(|leg| leg.share.origin.clone());
         let is_guess = self.groups.len() > 1 && self.reached().len() > 1;
@@ -262,7 +264,8 @@ fn respond(status: &Sourced<u16>, reason: &str) -> Entry {
     branch(vec![arm(field("weight", plain(100)), vec![failure(status, reason)])])
 }
 
-/// Fails the request, unless the status is that of a success or a redirect.
+/// Builds a step that fails the request with `status`. For a success or redirect status, only records the setting's
+/// source.
 fn failure(status: &Sourced<u16>, reason: &str) -> Entry {
     let step = match status.value {
         ..400 => return cite(&status.origin),
@@ -286,7 +289,8 @@ pub(super) fn weight(value: f64) -> Ron {
     plain(((value * 1e4).round() / 1e4).max(if value > 0.0 { 1e-4 } else { 0.0 }))
 }
 
-/// Records the settings in `entries` in the ledger without writing them, for entries that are redundant.
+/// Strips redundant `entries` down to their source references, so that the import ledger counts their settings as
+/// handled but nothing is written to the scenario.
 pub(in crate::scenario) fn citations_only(entries: Vec<Entry>) -> Vec<Entry> {
     let mut citations = Citations::default();
     entries.iter().for_each(|entry| entry.citations(&mut citations));

@@ -1,7 +1,7 @@
-//! Writes a caller's side of a store: the steps of its requests, and its connection pools.
+//! Generates the client side of a database, cache or broker: the caller's request steps and connection pools.
 //!
-//! The files do not show what a request does, so it uses each store once and fails without it. A cache is looked up
-//! before the first database, which is read on a miss.
+//! The imported files do not show what a request does, so each request is assumed to use each store once, and to fail
+//! if the store is unavailable. A cache is looked up before the first database, which is read on a miss.
 
 use super::{Access, Link, Stores};
 use crate::origin::Sourced;
@@ -17,7 +17,7 @@ const MISS_SECONDS: f64 = 1e-3;
 /// The assumed client timeout for a cache. `TIMEOUT_SECONDS` applies to all other stores.
 const CACHE_TIMEOUT_SECONDS: f64 = 5.0;
 const TIMEOUT_SECONDS: f64 = 30.0;
-/// The largest connection pool that is written.
+/// Connection pool sizes in the generated scenario are capped at this value.
 const POOL_SIZE_MAX: u32 = COUNT_MAX / 10;
 /// The assumed time limit for getting a pooled connection.
 const POOL_TIMEOUT_SECONDS: f64 = 30.0;

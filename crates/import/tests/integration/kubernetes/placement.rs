@@ -81,7 +81,7 @@ fn guessed_nodes_fit_all_pods_at_the_hpa_maximum_during_a_rollout() {
 }
 
 #[test]
-fn pod_affinity_follows_the_labels_of_other_workloads() {
+fn pod_affinity_selectors_resolve_to_the_workloads_with_matching_labels() {
     let near = |labels| apart(ZONE, labels).replace("podAntiAffinity", "podAffinity");
     let cache = deployment("cache", "", &format!("nodeSelector: {{ {ZONE}: a }}"), "").replace("app: cache", "role: c");
     let imported = manifests(&[&cache, &deployment("api", "replicas: 3", &near("role: c"), ""), &load_balancer()]);

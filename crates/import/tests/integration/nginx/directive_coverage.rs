@@ -1,4 +1,5 @@
-//! Each directive and parameter is modelled, harmless or reported.
+//! Tests that the importer models each nginx directive and parameter, knows it to be harmless, or reports it as not
+//! modelled.
 
 use import::Origin;
 

@@ -74,7 +74,7 @@ fn limit_req_delay_is_imported_only_with_a_burst() {
 }
 
 #[test]
-fn locations_and_services_share_the_rate_of_a_zone() {
+fn locations_and_services_using_one_limit_req_zone_share_its_rate_limit() {
     let locations = "location /a { proxy_pass http://app; } location /b { proxy_pass http://app; }";
     let imported = http(&format!("{APP} {ALL}\nserver {{ limit_req zone=all; {locations} }}"));
     let traffic = r#"workloads={"customers": (mix: {"nginx/a": 1, "nginx/b": 1}, rate: "10/s")}"#;
@@ -99,7 +99,7 @@ fn limit_conn_limits_concurrent_requests() {
 }
 
 #[test]
-fn a_cache_hides_an_outage_only_with_stale_responses() {
+fn proxy_cache_hides_a_backend_outage_only_if_it_may_serve_stale_responses() {
     let cached =
         |more: &str| location("proxy_cache_path /cache keys_zone=pages:1m;", &format!("proxy_cache pages; {more}"));
     let outage = |more: &str| {

@@ -95,7 +95,7 @@ pub trait Replicate: DynClone {
         true
     }
 
-    /// Whether a leader without any data has emptied the shard since the last call.
+    /// Whether, since the last call, the shard has lost its data because a replica with no data became its leader.
     fn take_emptied(&mut self) -> bool {
         false
     }

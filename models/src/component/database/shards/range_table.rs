@@ -19,7 +19,7 @@ pub(super) struct Table {
 /// How records are distributed over the key space.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Layout {
-    /// The nth record at position n.
+    /// Records are packed from the start of the key space: the nth record is at position n.
     Sequential,
     /// Spread evenly over a key space of this length. Adjacent segments on the same shard are merged.
     Spread(u64),
@@ -101,7 +101,7 @@ impl Table {
         is_new
     }
 
-    /// How many records are before a position.
+    /// Returns the number of records that lie before `position` in the key space.
     fn before(&self, position: u64) -> u64 {
         let share = |length: u128| (u128::from(self.records) * u128::from(position) / length) as u64;
         match self.layout {
@@ -189,7 +189,8 @@ impl Table {
         self.moves.remove(index);
         let index = self.index(finished.start);
         self.segments[index].shard = finished.to;
-        // Adjacent slots on the same shard merge into one segment, whereas key ranges stay separate.
+        // With hash slots (`Layout::Spread`), merge the moved segment with neighbours on the same shard. Other layouts
+        // keep their key ranges separate.
         if let Layout::Spread(_) = self.layout {
             for border in [index + 1, index] {
                 if border > 0

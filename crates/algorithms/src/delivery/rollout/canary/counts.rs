@@ -117,8 +117,8 @@ fn drained(set: &SetView, target: u32, spare: u32, next: u32) -> u32 {
     if set.spec > target { set.spec.saturating_sub(spare).max(target) } else { next }
 }
 
-/// Adjusts the sizes of the drained set and the other set to the surge and availability limits, and returns them in
-/// that order.
+/// Adjusts the sizes of the replica set being scaled down (`drain`) and of the `other` set to respect the surge and
+/// availability limits. Returns the sizes in that order.
 fn within_limits(
     drain: &SetView,
     other: &SetView,
@@ -129,7 +129,8 @@ fn within_limits(
     let over = |drained: u32, next: u32| (drained + next).saturating_sub(max_total);
     let kept = next.saturating_sub(over(drained, next));
     let available = drain.available.min(drained) + other.available.min(kept);
-    // If too few pods would be available, the other set keeps more of its pods and the drained set shrinks instead.
+    // If too few pods would be available, keep more pods in the `other` replica set, and shrink the set being drained
+    // to stay within the surge limit.
     let lost = other.available.saturating_sub(kept);
     let kept = kept + lost.min(min_available.saturating_sub(available));
     (drained.saturating_sub(over(drained, kept)), kept)

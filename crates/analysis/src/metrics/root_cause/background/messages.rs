@@ -63,7 +63,8 @@ impl Analysis<'_> {
             }
             _ if failed > 0.0 => {
                 let claim = format!("deliveries from {at} to {consumer} fail, so they are repeated");
-                // A single failure can dead-letter a message, so the failures count however few they are.
+                // Explain the failed deliveries however few they are, because a single failure can dead-letter a
+                // message.
                 let period = if self.failed_attempts(&sites) > 0.0 { self } else { &recent };
                 let failures = period.failures(&sites, &|_| true);
                 let cause = period.explain_links(failures, None, &period.reached_from(&[service]));
@@ -80,8 +81,8 @@ impl Analysis<'_> {
         }
     }
 
-    /// The fault that keeps messages from consumers with spare capacity: one that targets the broker, or a partition
-    /// that can separate a stream from its consumers.
+    /// Finds a fault that stops messages from reaching a consumer that has spare capacity. The fault either targets the
+    /// broker, or is a network partition that can separate a stream from its consumers.
     pub(super) fn broker_outage(&self, id: ComponentId, consumer: ServiceId) -> Option<Finding> {
         let (at, settings) = self.settings_of(id);
         let service = name(self.layout, Part::Service(consumer));
@@ -136,7 +137,7 @@ impl Analysis<'_> {
         resets.map(|(_, count)| count).sum::<f64>() > self.failed_attempts(sites) / 2.0
     }
 
-    /// The scale-ins of a service, if they are what terminated its replicas.
+    /// Returns a finding that blames a service's scale-in events, if they terminated its replicas.
     fn scale_in(&self, id: ServiceId) -> Option<Finding> {
         let grace = self.layout.scenario.services[usize::from(id.0)].pod.termination.grace_period;
         let within = self.time(self.during.start) - grace.as_secs_f64()..=self.time(self.during.end);
@@ -175,7 +176,7 @@ impl Analysis<'_> {
         } else {
             Chain::default()
         };
-        // A consumer with several workers processes its partitions in parallel.
+        // Estimate the busy workers per consumer. They process partitions in parallel, which shortens each poll.
         let parallel =
             self.gauge(service, Gauge::Busy, &self.during) / self.gauge(service, Gauge::Running, &self.during);
         let each = self.service_seconds(service).max(start.service_seconds(service));

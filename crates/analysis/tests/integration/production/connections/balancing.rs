@@ -86,7 +86,8 @@ fn busy(server: &str, client: &str, sleep: &str) -> ConnectionRun {
 fn requests_are_reset_when_the_grace_period_ends() {
     assert_eq!(busy(r#"max_age: "1s""#, "protocol: Grpc", "5s").failed(), 0);
     assert_eq!(busy(r#"max_age: "1s", max_age_grace: "4200ms""#, "protocol: Grpc", "5s").failed(), 0);
-    // The age has a jitter of 10%, and the grace period has none.
+    // Expect resets after 2.9 to 3.1 s: the maximum connection age of 1 s has 10% jitter, and the 2 s grace period has
+    // none.
     let run = busy(r#"max_age: "1s", max_age_grace: "2s""#, "protocol: Grpc", "5s");
     assert_eq!(run.count(Outcome::Reset), run.responses.len());
     let (min, max) =

@@ -1,4 +1,5 @@
-//! The order of creation, deletion and updates. A new pod is ready 28 s after its creation.
+//! Tests the order in which StatefulSet pods are created, deleted and updated. In these tests, a new pod is ready 28 s
+//! after its creation.
 
 use models::cluster::PodState;
 
@@ -93,7 +94,7 @@ fn only_an_ordered_update_waits_for_min_ready() {
 }
 
 #[test]
-fn a_partition_and_on_delete_pause_the_release() {
+fn an_update_partition_or_the_on_delete_strategy_pauses_the_release() {
     let delete = r#"actions=[(do: DeletePods, target: (service: "db", pod: 0), when: At("5min"))]"#;
     for (setting, versions) in [("partition=2", [0, 0, 1]), ("update=OnDelete", [1, 0, 0])] {
         let overrides = [RELEASE, UNDO, delete, &format!("services.db.stateful.{setting}")];
