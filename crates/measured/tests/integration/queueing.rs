@@ -65,7 +65,7 @@ fn no_lock_is_inferred_from_a_slight_slowdown_of_concurrent_requests() {
 }
 
 #[test]
-fn unexplained_wait_before_server_spans_prevents_validation() {
+fn calibration_reports_no_match_if_a_delay_before_server_spans_is_unexplained() {
     let recording = traces(10, 60, |trace, start| {
         let gap = 1.0 - 40.0 * libm::log(trace.uniform());
         let length = trace.about(80.0);

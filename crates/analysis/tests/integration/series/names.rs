@@ -28,7 +28,7 @@ fn mappings_rename_metrics_labels_and_values() {
 }
 
 #[test]
-fn a_mapping_that_would_do_nothing_is_rejected() {
+fn invalid_or_ineffective_prometheus_metric_mappings_are_rejected() {
     for (mapping, message) in [
         (r#"(metric: "http_request_total", name: "x")"#, "http_requests_total"),
         (r#"(name: "x")"#, "`name` requires the `metric` to copy"),

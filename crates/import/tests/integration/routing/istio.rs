@@ -62,7 +62,7 @@ fn only_callers_in_the_mesh_get_its_policies() {
 }
 
 #[test]
-fn clients_of_a_load_balancer_and_database_protocols_get_no_http_policies() {
+fn istio_http_policies_do_not_apply_to_external_clients_or_tcp_ports() {
     let open = deployment("api", 2, &format!("app: api, {SIDECAR}"), "")
         + &service("api", "type: LoadBalancer, ports: [{ port: 80 }]");
     let outside = manifests(&[&open, &route("timeout: 70ms")]);
