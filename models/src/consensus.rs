@@ -73,7 +73,7 @@ pub struct ConsensusGroupSettings {
 /// Identifies a member of a consensus group.
 pub(crate) type GroupMember = (ConsensusGroupId, MemberId);
 
-/// How long the members have been running at the start of the run: long enough to elect a leader, even with long
+/// The age of the group when the run starts. It is long enough for the members to have elected a leader, even with long
 /// election timeouts.
 const AGE: SimDuration = SimDuration::from_secs(600);
 
@@ -93,7 +93,8 @@ pub(crate) enum MemberFault {
 pub struct ConsensusGroup {
     group: Group<Option<Box<Checks>>>,
     places: Vec<Place>,
-    /// The leader and its term. The term distinguishes a re-elected leader, which has forgotten its earlier requests.
+    /// The leader and its term. The term shows when the same member has been re-elected, in which case it has forgotten
+    /// its earlier requests.
     leader: Option<(MemberId, Term)>,
     faults: Vec<(InjectionId, MemberId, MemberFault)>,
     /// The members whose disks are empty.
@@ -420,9 +421,9 @@ impl World {
         members.filter(|(.., place)| zones.contains(&place.zone)).map(|(group_id, id, _)| (group_id, id)).collect()
     }
 
-    /// Selects up to `count` Raft members that match `target`: running members with the leader first or, when choosing
-    /// members to replace (`Hits::Seats`), failed members first. With one cluster per region, selects `count` members
-    /// from each targeted control plane.
+    /// Selects up to `count` Raft members that match `target`. It normally selects running members, starting with the
+    /// leader. When it selects members to replace (`Hits::Seats`), it starts with failed members. With one cluster per
+    /// region, it selects `count` members from each targeted control plane.
     pub(crate) fn first_members(
         &mut self,
         cx: &mut Cx<'_, World>,

@@ -40,10 +40,10 @@ use crate::requests::workload::{ClientNumber, Workload};
 use crate::service::{ReplicaSettings, Servers, Service, ServiceSettings};
 
 /// The maximum number of calls in flight, and of attempts on replicas. The simulation halts above it. The limit
-/// corresponds to about 1 GB of memory, and is many times what the library's scenarios reach when they collapse.
+/// corresponds to about 1 GB of memory. Even the library scenarios that collapse under overload stay far below it.
 ///
-/// It also limits the agenda items that follow from one event, because retries without backoff can repeat forever while
-/// no time passes.
+/// It also limits the number of agenda items that one event can cause, because retries without backoff can repeat
+/// forever while no time passes.
 pub(crate) const IN_FLIGHT_MAX: usize = 2_000_000;
 
 /// An item on the agenda: work that is done within the current event.
@@ -64,8 +64,8 @@ pub(crate) enum Due {
     Resume(TaskId, Admission),
     /// Notifies the components of a change in a replica's process.
     NotifyComponents(ReplicaId, ProcessEvent),
-    /// Tells a model component how many models, including itself, time-share a replica's GPUs. 0 means that the model
-    /// was unloaded from that replica.
+    /// Tells a model server component how many ML models, including its own, time-share a replica's GPUs. 0 means that
+    /// its model was unloaded from that replica.
     ShareGpus(ComponentId, ReplicaId, u32),
     /// Sends a mirrored request to the version under test.
     Mirror(CallId),

@@ -73,8 +73,7 @@ pub(crate) fn changes(values: &[f64]) -> bool {
     known.any(|value| Some(value) != first)
 }
 
-/// The counts of how one kind of self-healing action, such as replacing a pod, ended for one cause, such as a lost
-/// node.
+/// The outcomes of one kind of self-healing action for one cause, such as replacing pods after a node was lost.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct HealingOutcomes {
     /// The cause, for display: "node lost".

@@ -66,8 +66,8 @@ pub fn timeline(results: &Results) -> Vec<(String, String)> {
     lines.into_iter().map(|(at, line)| (format::clock(at), line)).collect()
 }
 
-/// Translates an event type from the journal's `what` column into display text, to be followed by the name of what the
-/// event concerns.
+/// Converts an event type from the journal's `what` column to display text. The caller appends the name of the event's
+/// subject.
 fn event(what: &str) -> &str {
     match what {
         "action" => "operator action:",

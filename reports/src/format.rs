@@ -6,7 +6,7 @@
 
 use sim_core::metric;
 
-/// A latency whose margin exceeds this multiple of its value is shown as unstable, without the interval.
+/// A latency is shown as "unstable", without its interval, if its margin of error exceeds this multiple of its value.
 const UNSTEADY: f64 = 3.0;
 
 /// The readable name of each metric, for use in sentences. Tables show the metric's identifier instead.

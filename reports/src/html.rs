@@ -47,7 +47,8 @@ const METRICS_MAX: usize = 400;
 const SENTENCES_ABOVE: usize = 1;
 /// The maximum number of rows in a table of key metrics.
 const SUBJECTS_MAX: usize = 40;
-/// An upper limit on the number of batches from which the confidence interval of a single run is computed.
+/// The maximum number of batches that a single run is divided into to compute a confidence interval (the method of
+/// batch means).
 const BATCHES_MAX: f64 = 32.0;
 
 /// Renders the report of a run as an HTML document of less than 2 MB.
@@ -279,8 +280,9 @@ fn value_and_bounds(metric: &MetricValue, replications: u32) -> [String; 3] {
     let unit = &metric.metric.unit;
     let includes_placeholder = placeholder_latency::is_in_mean(name, metric.value, metric.high, replications);
     let replacement = placeholder_latency::text(name).filter(|_| includes_placeholder);
-    // Hide confidence bounds that the artificial one-hour latency of failed requests may have inflated. A single run's
-    // interval comes from n batch means, so one affected batch makes the half-width at least 1/n of an hour.
+    // Hide confidence bounds that the one-hour placeholder latency of failed requests may have inflated. A single run's
+    // interval is computed from at most `BATCHES_MAX` batch means. If one of them is the placeholder, the half-width is
+    // at least one hour divided by `BATCHES_MAX`.
     let is_inflated =
         metric.high.is_some_and(|high| placeholder_latency::is_placeholder(name, (high - metric.value) * BATCHES_MAX));
     let bound = |bound: Option<f64>| match bound.filter(|_| !includes_placeholder && !is_inflated) {

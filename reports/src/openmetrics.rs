@@ -57,8 +57,8 @@ pub fn at_end(results: &Results, counters: &[Counters]) -> String {
     Page::new(results, counters, false).text
 }
 
-/// The two exported request metrics. Each has the kind of entity measured, the noun in the metric's name, and the HELP
-/// texts of its counter and histogram.
+/// The two exported request metrics, each as (kind of entity, noun in the metric's name, HELP text of the counter, HELP
+/// text of the histogram).
 const STREAMS: [(&str, &str, &str, &str); 2] = [
     ("workload", "requests", "Completed client requests, by outcome.", "Latency of successful client requests."),
     ("service", "calls", "Completed calls to services, by outcome.", "Latency of successful calls to services."),
@@ -179,7 +179,8 @@ impl Page {
         let readings = self.readings(t_s);
         let mut by_service: BTreeMap<&str, Vec<&Deployment<'_>>> = BTreeMap::new();
         all.iter().for_each(|deployment| by_service.entry(deployment.service).or_default().push(deployment));
-        // The durations of the releases that had finished by sample `at` with a matching outcome.
+        // Returns the durations of a service's releases that had finished by sample `at`. `ended` filters them by their
+        // rollback reason, which is `None` for a promoted release.
         let took = |service: &str, at: usize, ended: &dyn Fn(Option<&str>) -> bool| -> Vec<f64> {
             let finished =
                 by_service[service].iter().filter_map(|deployment| Some((deployment.from_s, deployment.finished?)));

@@ -14,8 +14,8 @@ use sim_core::rng::hash_words;
 
 use crate::trace::trace_id;
 
-/// Each output line (one export request) ends after the trace that brings it to this many calls, to stay within the 4
-/// MB that receivers accept by default.
+/// The number of calls per output line (one export request). A line ends after the trace that reaches this number. This
+/// keeps it within the 4 MB that receivers accept by default.
 const BATCH: usize = 1_000;
 const SERVER: u8 = 2;
 const CLIENT: u8 = 3;

@@ -28,10 +28,11 @@ pub(crate) fn is_placeholder(name: &str, value: f64) -> bool {
 }
 
 /// Infers from a `mean` over replications whether any of them had the one-hour placeholder latency of failed requests.
-/// Used when the individual values are unavailable.
+/// Used when the individual values are unavailable. `high` is the upper end of the mean's confidence interval, if
+/// known.
 ///
-/// One placeholder among n values raises the mean to at least 1/n of an hour, and the standard error to at least 1/n
-/// of its distance from the mean. `high` is the upper end of the mean's confidence interval, if known.
+/// With n replications, one placeholder raises the mean to at least (1 h) / n, and the standard error to at least (1 h
+/// − mean) / n.
 pub(crate) fn is_in_mean(name: &str, mean: f64, high: Option<f64>, replications: u32) -> bool {
     let n = f64::from(replications.max(1));
     let is_wide = high.is_none_or(|high| (high - mean) * n >= FAILURE_MS - mean);

@@ -26,7 +26,8 @@ pub(crate) struct Release<'a> {
     /// The reported incidents that this release triggered. The flag is true if the trigger is confirmed rather than
     /// inferred.
     pub(crate) incidents: Vec<(&'a DegradedPeriod, bool)>,
-    /// Whether this release is the inferred trigger of an incident in at least one of several replications.
+    /// Whether the run has several replications, and this release is the inferred trigger of an incident in at least
+    /// one of them.
     pub(crate) is_suspected: bool,
 }
 
@@ -109,8 +110,8 @@ impl Release<'_> {
     /// Formats the metric with the index `at` in [`METRICS`].
     pub(crate) fn metric(&self, at: usize) -> String {
         let Some(metric) = self.metrics[at] else { return format::MISSING.to_owned() };
-        // Hide a count of zero affected requests or users if the release triggered a request incident. These counts
-        // exclude slow requests by default, so zero would contradict the incident.
+        // Hide a count of zero affected requests or users if the release triggered an incident of failed or slow
+        // requests. These counts exclude slow requests by default, so zero would contradict the incident.
         let is_harm = [metric::HARMED, metric::USERS_HARMED].contains(&METRICS[at].0);
         if is_harm
             && metric.value == 0.0

@@ -4,8 +4,8 @@ use crate::format::printable;
 use crate::junit::attribute;
 use crate::terminal::paragraph;
 
-/// The maximum number of entries shown in a shortened terminal section, and in any section of a pull request comment.
-/// GitHub limits comments to 65,536 characters.
+/// The maximum number of entries shown per section, as (shortened terminal section, pull request comment). GitHub
+/// limits comments to 65,536 characters.
 const ENTRIES_MAX: (usize, usize) = (10, 25);
 /// The maximum number of details listed under one entry in a pull request comment.
 const DETAILS_MAX: usize = 4;

@@ -42,7 +42,7 @@ pub(crate) const INCOMPLETE: &str = "incomplete: the run was stopped early";
 pub(crate) fn summarise(results: &Results) -> Summary {
     let mut sentences: Vec<String> = violations(results).chain(failed_checks(results)).collect();
     let backlog = requests::backlog(results).map(|text| format!("{text}."));
-    // A large backlog comes early, because it makes the metrics of completed requests misleading.
+    // Report a large backlog early in the summary, because it makes the metrics of completed requests misleading.
     let (large_backlog, small_backlog) = if requests::is_overrun(results) { (backlog, None) } else { (None, backlog) };
     sentences.extend(large_backlog);
     sentences.extend(incident::sentences(results));

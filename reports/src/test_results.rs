@@ -1,4 +1,4 @@
-//! Run results for tests, from an outage with every metric to a quiet run with almost none.
+//! Sample run results for tests. They range from an outage with every metric to a quiet run with almost no metrics.
 
 use sim_core::metric_value::MetricValue;
 use sim_core::results::{
@@ -258,7 +258,7 @@ pub(crate) fn scored() -> Results {
     Results { scorecard, ..quiet() }
 }
 
-/// Builds the `outage` results for one replication, with cluster scaling, self-healing and event logs added.
+/// Builds the `outage` results for one replication, and adds cluster scaling, self-healing and event logs.
 pub(crate) fn cluster() -> Results {
     let mut results = outage();
     (results.replications, results.requests) = (1, 2_053_411);
@@ -331,8 +331,8 @@ pub(crate) fn cluster() -> Results {
     results
 }
 
-/// Builds the `outage` results with the variation across replications and a three-layer call graph of nine services
-/// added.
+/// Builds the `outage` results, and adds the variation across replications and a three-layer call graph of nine
+/// services.
 pub(crate) fn meshed() -> Results {
     let mut results = outage();
     let lines = ["p2.5", "p25", "p50", "p75", "p97.5"];
@@ -413,7 +413,7 @@ pub(crate) fn checked() -> Results {
     results
 }
 
-/// Builds the `cluster` results with a causal chain, an alert, lost data and guessed input values added.
+/// Builds the `cluster` results, and adds a causal chain, an alert, lost data and guessed input values.
 pub(crate) fn explained() -> Results {
     let cause = |kind: &str, claim: &str, from_s, evidence| Cause {
         kind: kind.to_owned(),

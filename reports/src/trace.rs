@@ -33,7 +33,7 @@ struct File<'a> {
     trace_events: Events<'a>,
 }
 
-/// A list of events that is built one trace at a time, while it is written.
+/// A list of trace events that is generated during serialisation, one trace at a time.
 struct Events<'a> {
     traces: &'a [Trace],
     seed: u64,
@@ -171,7 +171,7 @@ mod tests {
         }
     }
 
-    /// A page that makes three parallel calls, one of which makes two sequential calls.
+    /// Builds the trace of a page request that makes three parallel calls. One of those makes two sequential calls.
     fn fan_out() -> Trace {
         let calls = vec![
             call(1, None, "page/show", 0, 100),

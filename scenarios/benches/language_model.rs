@@ -1,5 +1,6 @@
-//! Benchmarks LLM serving: one hour of a real conversation trace (19,366 requests, 22.4 million input and 4.1 million
-//! output tokens) on eight replicas, and single steps with 128 requests.
+//! Benchmarks LLM serving in two ways. The first replays one hour of a real conversation trace (19,366 requests, 22.4
+//! million input and 4.1 million output tokens) on eight replicas. The second times single scheduler steps with a batch
+//! of 128 requests.
 //!
 //! Reports single-thread CPU time: `cargo bench -p scenarios --bench language_model`.
 

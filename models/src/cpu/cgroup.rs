@@ -278,8 +278,8 @@ impl<J: Copy> Cgroup<J> {
         if self.updated >= quota.period_end {
             let elapsed = self.updated.since(quota.period_end).as_nanos() / quota.period.as_nanos() + 1;
             quota.period_end = quota.period_end + quota.period * elapsed;
-            // Count at most two periods after an idle gap: the kernel's period timer stops after one whole period
-            // without work, and counts that period too.
+            // After an idle gap, count at most two CFS periods. The kernel counts the first whole period without work,
+            // and then stops its period timer.
             self.counters.periods += if self.counters.periods == 0 { 1 } else { elapsed.min(2) };
             (self.used_max, self.is_throttled) = (self.counters.used + quota.allowance(), false);
         } else if !self.is_throttled {
@@ -311,8 +311,8 @@ impl<J: Copy> Cgroup<J> {
     fn slowed_duration_of(&self, work: u128) -> SimDuration {
         match work.checked_mul(self.full_rate().into()) {
             Some(0) => SimDuration::ZERO,
-            // Add one nanosecond so that the job is complete by then, although `advance_slowly` rounds its progress
-            // down.
+            // `advance_slowly` rounds progress down, so add one nanosecond to ensure that the job has finished after
+            // this duration.
             Some(all) if self.rate > 0 => duration_of(all / u128::from(self.rate)) + SimDuration::from_nanos(1),
             _ => SimDuration::MAX,
         }

@@ -81,7 +81,7 @@ pub(crate) struct CgroupSpec {
     pub(crate) is_sidecar: bool,
 }
 
-/// A replica's CPU usage: whole cores, and millionths of another core.
+/// A replica's CPU usage, as (whole cores, millionths of a core). For example, 2.5 cores is `(2, 500_000)`.
 pub(crate) type Usage = (u64, u32);
 
 #[derive(Clone, Debug)]

@@ -46,7 +46,8 @@ impl ProcessWarmUp {
 pub struct CpuSettings {
     /// The CPU limit, which is enforced as a CFS quota.
     pub limit: Option<Cores>,
-    /// The number of cores that a pod's requests share. With `None`, the service's queueing discipline decides it.
+    /// The number of cores that a pod's requests share. A service with the `Sharing` queue discipline uses that
+    /// discipline's `cores` instead.
     pub cores: Option<u32>,
     /// Whether each core runs an event loop, which completes one piece of work at a time. Without `cores`, there is one
     /// loop.

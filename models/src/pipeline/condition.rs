@@ -16,7 +16,7 @@ pub struct Condition(Expression);
 enum Expression {
     Value(Value),
     Status(Status),
-    /// `needs.<job>.result`, or `needs.*.result` if `None`.
+    /// The result of the named job (`needs.<job>.result`). `None` stands for all needed jobs (`needs.*.result`).
     Result(Option<String>),
     Not(Box<Expression>),
     Binary(Operator, Box<[Expression; 2]>),

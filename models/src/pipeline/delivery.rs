@@ -27,7 +27,7 @@ const APPROVAL_MAX: SimDuration = SimDuration::from_secs(30 * 24 * 3_600);
 const CHANGE: u64 = 1;
 const APPROVAL: u64 = 2;
 
-/// An event of a pipeline run. A run has the number of the push that started it.
+/// An event of a pipeline run. Pushes are numbered, and a run is identified by the number of the push that started it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PipelineEvent {
     /// The team with this index has pushed. The release is deployed if the run succeeds.
@@ -124,11 +124,11 @@ enum Stage {
     /// The job is waiting for its dependencies or its concurrency group, or has ended.
     #[default]
     Idle,
-    /// The job is awaiting manual approval. The flag is whether approval will come in time.
+    /// The job is awaiting manual approval. The flag is true if it will be approved before the approval times out.
     Approval(EventHandle, bool),
     /// The job is waiting for a runner.
     Queued,
-    /// The job is running. The times are its completion and its timeout.
+    /// The job is running. The two times are when it would complete and when it times out.
     Working(EventHandle, Time, Time),
     /// The job's release is being rolled out.
     Deploying(EventHandle),
@@ -316,8 +316,8 @@ impl World {
         let pipeline = &mut self.pipelines.all[contender.pipeline];
         let Some(run) = pipeline.runs.get_mut(&contender.run) else { return };
         if !run.begun {
-            // End a run that never started without running any job, even one whose condition would let it run after a
-            // cancellation.
+            // The run has not started, so end it without running any job. This also skips jobs whose condition lets
+            // them run after a cancellation.
             return self.end_run(cx, contender.pipeline, contender.run, Conclusion::Cancelled);
         }
         let stopped = run.run.cancel(&pipeline.graph);

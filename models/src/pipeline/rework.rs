@@ -55,7 +55,8 @@ impl Rework {
         self.teams[team] = Some(Team { takes, changes, rng });
     }
 
-    /// Records that a team has pushed a defective release, as part of the change that began with push `original`.
+    /// Records that a team has pushed a defective release. `original` is the number of the push that first introduced
+    /// the change.
     pub(super) fn pushed_defect(&mut self, team: u16, original: u32, release: ReleaseId) {
         if self.teams.get(usize::from(team)).is_some_and(Option::is_some) {
             self.unnoticed.push(Defect { team, original, release });

@@ -53,8 +53,8 @@ pub(crate) struct CallRecord {
     /// For a fork (a parallel attempt, such as a hedge), the number of outer policy layers that belong to the parent
     /// call. Otherwise 0.
     pub(crate) floor: u8,
-    /// The number of forks (parallel attempts, such as hedges) started for the original call, or 0 if this call has not
-    /// forked.
+    /// The number of forks (parallel attempts, such as hedges) that the original call has started. It is 0 if this call
+    /// has never forked.
     pub(crate) forks: u16,
     /// The index of the upstream (the replicas of one shard and version) that the call is routed to.
     pub(crate) upstream: u16,
@@ -246,7 +246,7 @@ impl World {
     #[cold]
     fn send_to_same_backend(&mut self, cx: &mut Cx<'_, World>, id: CallId) {
         if self.requests.borrowed_connection(id).is_none() && self.bypasses_balancer(id) {
-            // Send normally instead: this client can choose a connection, but not the replica behind it.
+            // Use normal routing instead. This client can choose a connection, but cannot choose the replica behind it.
             self.requests.calls[id].same_backend = false;
             return self.send(cx, id);
         }
@@ -429,7 +429,7 @@ impl World {
         self.finish_call(cx, id, outcome);
     }
 
-    /// Fails a call before it enters its policies, because its step has no available server.
+    /// Fails a call without passing it through its policies, because the step's server group has no available server.
     #[cold]
     pub(super) fn fail_without_server(&mut self, cx: &mut Cx<'_, World>, id: CallId) {
         self.note_failure(cx.now, id, Outcome::NoBackend);
@@ -687,7 +687,8 @@ fn stop_timer(cx: &mut Cx<'_, World>, layer: &mut Layer) {
 }
 
 impl Requests {
-    /// Reports a call's outcome to the failover state of the step that made it, which chooses that step's next call.
+    /// Reports a call's outcome to the failover logic of the step that made the call. That logic chooses the step's
+    /// next call.
     #[cold]
     fn settle_failover(&mut self, now: Time, id: CallId, outcome: Outcome, detail: Option<ErrorDetail>) {
         let CallRecord { origin, site, began, .. } = self.calls[id];
@@ -761,8 +762,8 @@ impl Requests {
         cx.after(delay, Event::Reach(task));
     }
 
-    /// The caller's end of the network link. `None` for probes, mirrors and components, or if the calling task has
-    /// ended.
+    /// Returns the caller as one end of a network link. Returns `None` for probes, mirrored calls and calls by
+    /// components, or if the calling task has ended.
     pub(crate) fn side_of(&self, id: CallId) -> Option<Side> {
         let call = &self.calls[id];
         match call.origin {

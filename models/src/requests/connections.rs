@@ -193,8 +193,8 @@ impl World {
         !self.requests.connections.has_stream(id) || self.connections(cx).abandon(id)
     }
 
-    /// Makes an arriving request and its connection count once, not twice, towards the replica's connection limit, if
-    /// there is a limit.
+    /// Avoids counting both an arriving request and its connection towards the replica's connection limit, by letting
+    /// them share one slot. Does nothing if there is no limit.
     #[inline]
     pub(super) fn share_connection_slot(&mut self, id: TaskId) {
         let task = &self.requests.tasks[id];
@@ -208,8 +208,8 @@ impl World {
         }
     }
 
-    /// Counts a finished request's connection towards the replica's connection limit again. While the request ran, the
-    /// two were counted as one.
+    /// Gives a connection its own slot in the replica's connection limit again, after the request that shared the slot
+    /// has finished.
     #[inline]
     pub(super) fn return_connection_slot(&mut self, id: TaskId) {
         if let Some(replica) = self.requests.connections.table.unshare_slot(id) {

@@ -145,8 +145,9 @@ impl Requests {
 
 /// Returns the fault injection that caused an error, or `None` if the replica's own `error_rate` caused it.
 ///
-/// An earlier random draw has already failed the response, at the combined error rate of all causes. `unit`, a random
-/// number from 0 to 1, picks the cause as if the injections were applied in turn.
+/// An earlier random draw has already decided that the response fails, using the combined error rate of all causes.
+/// This function only picks the cause, as if the injections were applied one after another. `unit` is a random number
+/// from 0 to 1.
 fn cause_of_error(effects: &[(InjectionId, Effect)], own_rate: f64, unit: f64) -> Option<InjectionId> {
     let mut passes = 1.0 - own_rate;
     for (injection, effect) in effects {

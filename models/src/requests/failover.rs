@@ -77,7 +77,7 @@ struct Progress {
 #[derive(Clone, Default)]
 pub(super) struct Failovers {
     steps: Vec<Rules>,
-    /// The state of each server group, keyed by a list of the calling service and then the called services.
+    /// The state of each server group. Its key lists the calling service, followed by the services that it calls.
     groups: Vec<(Vec<ServiceId>, GroupState)>,
     /// The progress of each task, indexed by its slot.
     progress: Vec<Progress>,
@@ -86,7 +86,8 @@ pub(super) struct Failovers {
 impl Failovers {
     /// Registers a step and returns its index. `services` lists the step's own service, then the target of each call.
     ///
-    /// Steps with the same services and group share their state, as do the locations that use one nginx upstream.
+    /// Steps with the same services and server group share their state, just as nginx `location` blocks do when they
+    /// use the same `upstream`.
     pub(super) fn add(&mut self, mut failover: Failover, services: Vec<ServiceId>) -> u32 {
         failover.attempts = failover.attempts.min(services.len() - 1);
         let group = failover.group.take().map(|group| {
@@ -100,8 +101,8 @@ impl Failovers {
         self.steps.len() as u32 - 1
     }
 
-    /// Decides what a task does next after `failed` of its step's calls have failed. `key` and `rng` are passed to the
-    /// load balancer.
+    /// Decides what a task does next in its step. `failed` is the number of the step's calls that have failed so far.
+    /// `key` and `rng` are passed to the load balancer.
     #[cold]
     pub(super) fn next(
         &mut self,

@@ -32,8 +32,8 @@ pub enum Viewpoint {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
 pub struct MeterKey {
-    /// The replica whose current process counted the requests. `None` if that process has exited, or if no process
-    /// counted them.
+    /// The replica whose current process counted these requests. It is `None` if the counting process has since exited,
+    /// or if the requests were not counted in a process.
     pub process: Option<ReplicaId>,
     /// Where the requests were counted.
     pub viewpoint: Viewpoint,

@@ -126,7 +126,7 @@ pub(crate) enum Op {
     Call {
         sites: Box<[SiteId]>,
         wanted: Wanted,
-        // The number of earlier calls in the endpoint, which selects the random streams of these calls.
+        // The number of earlier calls in the endpoint. It gives each of this step's calls its own random stream.
         before: u32,
     },
     // A call that the task does not wait for, and its number among the endpoint's calls.
@@ -137,11 +137,12 @@ pub(crate) enum Op {
     Answer(Outcome),
     // An error response with this HTTP status.
     Fail(u16),
-    // Each branch has an upper bound (a cumulative fraction or a token count) and a start position.
+    // A choice between branches. Each entry holds a branch's upper bound (a cumulative probability or a token count)
+    // and its start position. The `u32` selects the random stream, as in `Predict`.
     Branch(By, u32, Box<[(f64, Position)]>),
     Jump(Position),
-    // A component use compiles to `Enter`, `AwaitAdmission`, the nested steps and `Leave`. `before` counts the
-    // endpoint's earlier uses, and selects the random stream.
+    // A `Use` step compiles to `Enter`, `AwaitAdmission`, the nested steps and `Leave`. `before` counts the endpoint's
+    // earlier `Use` steps, and selects the random stream.
     Enter {
         component: ComponentId,
         does: u8,
@@ -169,7 +170,7 @@ pub(crate) struct CallSite {
     pub(super) connects: bool,
     /// Whether any pod calls the target service through an egress sidecar.
     pub(super) has_egress: bool,
-    /// The key or shard that calls from this site request.
+    /// The key or shard that each call from this site is for.
     pub(crate) asks: Asks,
     /// The endpoint step that contains this call site, and the site's index within it. Set only if the step has a
     /// [`Failover`].
@@ -184,7 +185,7 @@ pub enum Asks {
     Own,
     /// A different key, sampled for each call.
     Another(KeySampler),
-    /// One shard per call: the first call goes to the first shard, and so on.
+    /// A fan-out to all shards: the first call goes to the first shard, the second to the second, and so on.
     EachShard,
 }
 
@@ -239,10 +240,11 @@ pub struct Plan {
     pub(crate) ops: Vec<Op>,
     pub(crate) endpoints: Table<EndpointId, Endpoint>,
     pub(crate) sites: Table<SiteId, CallSite>,
-    /// For each operation, the position of the `Enter` of the innermost component use that contains it. Empty if no
-    /// endpoint uses a component.
+    /// For each operation, the position of the `Enter` operation that starts its innermost enclosing `Use` step. Empty
+    /// if no endpoint uses a component.
     entered: Vec<Option<Position>>,
-    /// Counters for the endpoint being defined: its calls, its component uses, and its predictions and branches.
+    /// Counters for the endpoint being defined: `calls` counts its calls, `uses` its `Use` steps, and `judgements` its
+    /// predictions and branches.
     calls: u32,
     uses: u32,
     judgements: u32,
@@ -274,13 +276,13 @@ impl Plan {
         })
     }
 
-    /// Sets the key or shard that calls from this call site request.
+    /// Sets the key or shard that each call from this call site is for.
     pub fn ask(&mut self, site: SiteId, asks: Asks) {
         self.sites[site].asks = asks;
     }
 
-    /// Reconfigures a policy at a call site with `exchange`. If the policy cannot be reconfigured, `wrap` first wraps
-    /// it in a policy that can.
+    /// Reconfigures a policy at a call site by calling `exchange` on it. If that returns false, `wrap` wraps the policy
+    /// in a reconfigurable one, and `exchange` is called again.
     pub(crate) fn exchange_policy(
         &mut self,
         site: SiteId,
@@ -348,8 +350,8 @@ impl Plan {
         self.statuses.get(usize::from(service.0)).copied().unwrap_or_default()
     }
 
-    /// Returns where a task starts on a replica whose version replaces some endpoints. `instead` pairs each original
-    /// endpoint with its replacement.
+    /// Returns a task's start position, given that the replica's version may replace the endpoint that begins at
+    /// `start`. `instead` pairs each original endpoint with its replacement.
     pub(crate) fn substitute_start(&self, start: Position, instead: &[(EndpointId, EndpointId)]) -> Position {
         let found = instead.iter().find(|(original, _)| self.endpoints[*original].start == start);
         found.map_or(start, |(_, other)| self.endpoints[*other].start)

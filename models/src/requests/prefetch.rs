@@ -1,8 +1,8 @@
 //! Prefetches the records that the next events will need, so that their cache misses overlap.
 //!
-//! With tens of thousands of requests in flight, a request's records leave the CPU cache between two of its events. A
-//! handler follows ids from one record to the next, and would wait for each in turn. Each loop here takes one such
-//! step for all events, and prefetches the records that the next step reads.
+//! With tens of thousands of requests in flight, a request's records leave the CPU cache between two of its events. An
+//! event handler follows a chain of ids from one record to the next, and would wait for a cache miss at each link. Each
+//! loop here follows one link for all events, and prefetches the records that the next loop reads.
 
 use gameday_algorithms::ids::{CallId, ReplicaId, TaskId};
 use sim_core::prefetch;

@@ -35,7 +35,7 @@ const DIFFICULTY: u64 = 1 << 37;
 /// that a model's accuracy does not change later service times.
 const JUDGEMENT: u64 = 1 << 38;
 /// The maximum recursion depth when a finishing task starts the next queued task. At this depth, the next start is
-/// deferred to the agenda to avoid a stack overflow.
+/// deferred to the agenda (the current event's work queue) to avoid a stack overflow.
 const NESTED_STARTS_MAX: u16 = 128;
 
 /// An attempt on a replica, waiting or in service.
@@ -54,7 +54,7 @@ pub(crate) struct TaskRecord {
     is_queued: bool,
     /// The outcome if the task completes: `Ok`, `Degraded` or `Wrong`.
     quality: Outcome,
-    /// The last step that produced a wrong response, or 0 if none has.
+    /// The position of the last step that produced a wrong response, or 0 if none has.
     wrong_at: Position,
     /// For a background task that runs only the steps inside one `Use` step, the index of that `Use` operation. For any
     /// other task, [`ENDPOINT`].
@@ -277,8 +277,9 @@ impl World {
 
     /// Starts a task that has left the queue.
     ///
-    /// A task that takes no time, such as a duplicate that a ledger suppresses, starts the next one as it ends. A long
-    /// queue of such tasks would overflow the stack, so the chain continues from the agenda when it gets deep.
+    /// A task can take no time, for example when a `Ledger` suppresses it as a duplicate. It then starts the next
+    /// queued task recursively, and a long queue of such tasks would overflow the stack. Beyond a certain depth, the
+    /// next task is therefore deferred to the agenda (the current event's work queue).
     #[inline]
     fn start_queued_task(&mut self, cx: &mut Cx<'_, World>, id: TaskId) {
         self.assign_worker(cx, id);

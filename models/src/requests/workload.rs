@@ -24,8 +24,8 @@ pub(super) const MIN_THINK_TIME: SimDuration = SimDuration::from_millis(1);
 /// Separates the random stream that decides whether a session continues from the request's other streams.
 const VISIT: u64 = 1 << 34;
 
-/// The branch of a request's random stream that decides whether a load factor drops or multiplies the arrival. Extra
-/// arrivals are spread over `EXTRA_ARRIVAL_SPREAD`.
+/// The branch of a request's random stream that applies the workload's load factor, by dropping the arrival or adding
+/// extra ones. Extra arrivals are spread over `EXTRA_ARRIVAL_SPREAD`.
 const LOAD: u64 = (1 << 34) + 1;
 const EXTRA_ARRIVAL_SPREAD: SimDuration = SimDuration::from_secs(1);
 
@@ -111,8 +111,8 @@ pub enum Source {
     Connected(Box<Clients>),
 }
 
-/// Arrival times, generated in batches from their own random stream. Each draw depends on the previous one, and
-/// batching lets the CPU overlap the remaining work.
+/// Arrival times, generated in batches from their own random stream. Batching is faster: each random number depends on
+/// the previous one, but the CPU can overlap the rest of the work for consecutive arrivals.
 #[derive(Clone)]
 pub struct ArrivalStream {
     arrive: Box<dyn Arrive>,
@@ -275,7 +275,8 @@ impl Workload {
         CallRecord { client, key, rng, ..CallRecord::new(Origin::Workload(id), site, from, seed, now) }
     }
 
-    /// Returns the index of an open workload's next request in its recording, or the default if there is no recording.
+    /// Returns the position of an open workload's next request in the recording that it replays. Returns the default
+    /// value if there is no recording.
     #[inline]
     fn next_client(&self) -> ClientNumber {
         self.works

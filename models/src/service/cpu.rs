@@ -105,8 +105,8 @@ impl Servers {
         self.reschedule(cx, cgroup);
     }
 
-    /// Starts the CPU work of a process's start-up: one thread of length `duration` per whole core that the pod
-    /// requests and can use, and at least one thread.
+    /// Starts the CPU work of a process's start-up. It runs one thread for each whole core that the pod requests and
+    /// can use, with a minimum of one. Each thread needs `duration` of CPU time.
     pub(crate) fn start_up(&mut self, cx: &mut Cx<'_, World>, id: ReplicaId, cgroup: CgroupId, duration: SimDuration) {
         let usable = self.replicas[id].cores().unwrap_or(u32::MAX).min(STARTUP_THREADS_MAX);
         let threads = (self.cpus.spec(cgroup).request.as_milli() / 1_000).clamp(1, usable.into());

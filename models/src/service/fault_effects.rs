@@ -22,7 +22,7 @@ pub enum Effect {
     Slow(f64),
     /// Fails this fraction of the responses.
     Errors(f64),
-    /// Fails responses according to this script. The number counts the responses so far.
+    /// Fails responses according to this script. The `usize` is the number of responses so far.
     Script(Script, usize),
     /// Takes away this fraction of the CPU.
     Cpu(f64),
@@ -44,7 +44,7 @@ pub(crate) struct Condition {
     effects: Vec<(InjectionId, Effect)>,
     disk: f64,
     pub(crate) memory: u64,
-    /// While paused: the start of the pause, and the number of workers that were using the CPU.
+    /// Set while the process is paused: when the pause started, and the number of workers that were using the CPU.
     stopped: Option<(Time, u64)>,
     /// The tasks whose current step would have finished during the process pause, each with the step's remaining
     /// duration.
@@ -196,7 +196,7 @@ impl Replica {
 }
 
 impl World {
-    /// Applies an effect to the container of a pod that the injection's fault targets.
+    /// Applies a fault's effect to the targeted container of a pod.
     pub(crate) fn add_effect(
         &mut self,
         cx: &mut Cx<'_, World>,

@@ -105,9 +105,10 @@ pub struct ServiceSettings {
     pub queue: u32,
     /// The order in which queued requests are served.
     pub discipline: Discipline,
-    /// Added to the work of a request for each request already in service on the replica.
+    /// Extra CPU time that a request needs for each other request that is already in service on the replica.
     pub contention: SimDuration,
-    /// The connection limit per replica, which counts persistent connections and held requests. `None` sets no limit.
+    /// The connection limit per replica. Persistent connections and running or queued requests count towards it. `None`
+    /// sets no limit.
     pub connections: Option<u32>,
     /// The memory of each replica, if it is known.
     pub memory: Option<Memory>,
@@ -166,7 +167,8 @@ pub(crate) struct Service {
     pub(crate) versions: Option<Box<Versions>>,
     /// The replicas without a pod, which new pods at the same location reuse.
     pub(crate) vacant: VecDeque<ReplicaId>,
-    /// The number of stable replica ids, as used by hashing balancers, that have been assigned so far.
+    /// The number of replica identities assigned so far. An identity is the stable id by which hashing balancers know a
+    /// replica.
     pub(crate) identities: u64,
     /// The number of replica sets that run this service.
     pub(crate) replica_sets: u32,
@@ -334,8 +336,7 @@ pub(crate) struct Replica {
     pub(crate) warming_since: Option<Time>,
     /// A time-weighted gauge of the number of whole cores that this replica is using.
     pub(crate) working: TimeWeighted,
-    /// The usage of a partial core that has not been added to `working` yet: its start time, and the fraction in
-    /// millionths.
+    /// Fractional CPU usage that has not been added to `working` yet, as (start time, millionths of a core).
     part_core: (Time, u32),
     pub(crate) taken: u64,
     /// The number of attempts that have reached this replica's current pod.

@@ -36,7 +36,8 @@ impl WaitQueue {
         }
     }
 
-    /// The next task to be served or, with priorities, the oldest task of the lowest priority.
+    /// Returns the next task to be served, without removing it. A priority queue instead returns the oldest task of the
+    /// lowest priority.
     pub(crate) fn next(&self) -> Option<TaskId> {
         match self {
             WaitQueue::Fifo(queue) => queue.front().copied(),
@@ -54,7 +55,8 @@ impl WaitQueue {
         }
     }
 
-    /// The key of the sub-queue for this `priority` (0 if there is only one queue), and whether it is empty.
+    /// Returns the key of the sub-queue that holds tasks of this `priority`, and whether that sub-queue is empty. FIFO
+    /// and LIFO queues have a single sub-queue, with key 0.
     pub(crate) fn sub_queue(&self, priority: u8) -> (u8, bool) {
         match self {
             WaitQueue::Fifo(_) | WaitQueue::Lifo(_) => (0, self.is_empty()),

@@ -82,8 +82,8 @@ impl Servers {
         service.upstreams[usize::from(replica.upstream)].pool.hold(replica.backend);
     }
 
-    /// Records that a connection to a replica has closed. `has_slot` is false if a request on the connection currently
-    /// counts towards the connection limit in its place.
+    /// Records that a connection to a replica has closed. `has_slot` says whether the connection counted towards the
+    /// connection limit. It is false while a request on the connection is counted instead.
     pub(crate) fn disconnect(&mut self, from: ReplicaId, has_slot: bool) {
         if has_slot {
             self.count_connection(from, false);

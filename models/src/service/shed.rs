@@ -58,7 +58,8 @@ pub(crate) struct Shedder {
     settings: Shedding,
     /// The time at which the delay will have been above the target for a whole interval (`first_above_time`).
     above_until: Option<Time>,
-    /// Whether CoDel is in its dropping state, the time of the next drop, and the drop count.
+    /// `dropping` is whether CoDel is in its dropping state, `next` is the time of the next drop, and `count` is the
+    /// drop count.
     dropping: bool,
     next: Time,
     count: u32,

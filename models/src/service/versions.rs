@@ -37,7 +37,7 @@ pub(crate) struct Meter {
     pub(crate) recent: Observed,
     /// The requests since the latest release began.
     pub(crate) release: Observed,
-    /// The totals since the start of the run.
+    /// The numbers of requests, errors and wrong responses since the start of the run.
     pub(crate) requests: u64,
     pub(crate) errors: u64,
     pub(crate) wrong: u64,

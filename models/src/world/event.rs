@@ -97,7 +97,8 @@ pub enum Event {
     Component(ComponentId, u64),
 }
 
-/// Hashes only two words per event, because each word adds a sequentially dependent multiplication to the digest.
+/// Hashes only two words per event, for speed. Each word costs a multiplication that must wait for the result of the
+/// previous one.
 impl Hash for Event {
     #[inline(always)]
     fn hash<H: Hasher>(&self, digest: &mut H) {

@@ -89,7 +89,8 @@ pub enum Fact {
         share: Option<u32>,
         /// Why the release is rolled back or stalled.
         reason: Option<RolloutReason>,
-        /// The number of requests to the new version that the analysis result is based on, once there is one.
+        /// The number of requests to the new version on which the canary analysis based its result, once it has a
+        /// result.
         judged: u64,
         /// The error rates of the old and the new version since the release began.
         error_rates: [Option<f64>; 2],
@@ -99,13 +100,13 @@ pub enum Fact {
         release: ReleaseId,
         /// True if the new version served the call; false if pod replacement caused the harm.
         canary: bool,
-        /// The key of the client that sent the request.
+        /// The request's key (see the workload's `keys`), which identifies the affected client.
         key: u64,
     },
     /// A sample of one version of a service with releases: its ready pods, and its completed attempts since the start
     /// of the run.
     Versioned { replica_set: ReplicaSetId, ready: u32, requests: u64, errors: u64, wrong: u64 },
-    /// A pipeline run made progress. A run has the number of the push that started it.
+    /// A pipeline run made progress. `run` is the number of the push that started it.
     Pipeline { pipeline: PipelineId, run: u32, news: PipelineEvent },
     /// An autoscaler changed the desired replica count.
     Scaled { replica_set: ReplicaSetId, from: u32, to: u32, reason: Reason },
@@ -114,12 +115,12 @@ pub enum Fact {
         replica_set: ReplicaSetId,
         /// The predicted requests per second at the end of the forecast horizon.
         value: f64,
-        /// The error of the earlier prediction for the current time, relative to the load.
+        /// The relative error of the earlier forecast for the current time: |predicted − actual| / actual.
         error: Option<f64>,
     },
     /// The API server's statistics since the previous sample.
     ApiRead(api::Reading),
-    /// DNS regained (true) or lost (false) its updates from the API server.
+    /// The cluster's DNS stopped receiving updates from the API server (false), or receives them again (true).
     NamesRenewed(bool),
     /// A consensus group has a new leader, or none.
     Led { of: ConsensusGroupId, leader: Option<MemberId> },

@@ -394,7 +394,8 @@ fn lost_nodes_return_after_all_overlapping_faults_end() {
 
 #[test]
 fn lost_nodes_are_not_replaced_until_capacity_loss_ends() {
-    // The pods are evicted after 340 s. Without nodes, they cannot be replaced until 1,000 s.
+    // The pods on the lost nodes are evicted after 340 s. The nodes themselves are not replaced until the fault ends at
+    // 1,000 s.
     let target = Target { zone: Some(ZoneId(0)), share: Some(0.5), ..Target::default() };
     let pods = Fixture { pods: 8, ..Fixture::default() };
     let loss = |disruption| Fault { target: target.clone(), ..on_all(disruption, 10, 990) };
@@ -480,7 +481,8 @@ fn partitioned_requests_wait_for_the_next_retransmission() {
         let (_, log) = run(Fixture::default().world(), vec![on_messages(partition(one_way), 10, 10)], 60);
         assert!(log.between(11, 20).0.is_empty());
         assert_near(log.share(Outcome::Ok, 0, 60), 1.0);
-        // Retransmissions follow after 0.2, 0.6, 1.4, ..., 12.6 s, so the earliest request waits longest.
+        // TCP retransmits after 0.2, 0.6, 1.4, ..., 12.6 s. The first request in the 10 s partition therefore waits
+        // longest, for 12.6 s.
         let longest = log.responses.iter().map(|(.., latency)| latency.as_secs_f64()).fold(0.0, f64::max);
         assert!((12.5..12.7).contains(&longest), "{longest}");
     }

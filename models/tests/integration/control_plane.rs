@@ -179,7 +179,8 @@ fn replacement_member_counts_towards_quorum() {
     };
     let lose = |disk| Disruption::LoseMembers(LoseMembers { disk });
     let replace = at(8, &*OperatorAction::Replace(Replace { boot: SECOND * 5 }));
-    // Losing a second Raft member would break the quorum if the first lost member had not been replaced.
+    // Lose one Raft member, replace it, and then lose another. Without the replacement, the second loss would break the
+    // quorum.
     let first = at(5, &*lose(Disk::Empty));
     let second = at(25, &*lose(Disk::Torn));
     let log = run(sim(3, vec![first, replace, second]));

@@ -1,4 +1,5 @@
-//! Tests the world as a whole: transcripts of small runs, the policy contract, and conservation of requests.
+//! Tests the world as a whole: the exact events of small runs, the order in which policies are invoked, and that every
+//! request is accounted for.
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -388,10 +389,10 @@ fn every_admitted_call_is_settled_exactly_once() {
     ];
     assert_eq!(
         samples.iter().map(CallPolicy::name).collect::<std::collections::BTreeSet<_>>().len(),
-        // Two policies are left out: a bundle only combines others, and a script needs its interpreter.
+        // Two policies are not tested: `Bundle` only combines other policies, and `RetryScript` needs an interpreter.
         CallPolicy::LIST.len() - 2
     );
-    // Every ordered pair of policies around a server that is overloaded and fails half of its calls.
+    // Test every ordered pair of policies against a server that is overloaded and fails half of its calls.
     for outer in &samples {
         for inner in &samples {
             let ledgers: Vec<_> = (0..3).map(|_| Rc::new(RefCell::new(Ledger::default()))).collect();

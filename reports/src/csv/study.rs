@@ -70,7 +70,7 @@ fn differences(results: &StudyResults) -> String {
     table.text()
 }
 
-/// Writes `winners.csv`, with one row for each configuration (rival) that a winner is compared with:
+/// Writes `winners.csv`, which has one row for each comparison of a winner with another configuration (a rival):
 /// `winner,winner_label,rival,<factors or label of the rival>` and then the `DIFFERENCE` columns.
 fn winners(results: &StudyResults) -> String {
     let mut table = header(results, "winner,winner_label,rival", DIFFERENCE);

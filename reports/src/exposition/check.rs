@@ -94,8 +94,8 @@ pub fn check(text: &str) -> Result<(), ParseError> {
     let mut families: BTreeMap<String, Family> = BTreeMap::new();
     for (index, line) in text.split_inclusive('\n').enumerate() {
         let error = |reason: LineError| ParseError { line: index + 1, reason: reason.to_string() };
-        // Parse the line before checking its terminator, so that a truncated value is reported on the line where it
-        // starts.
+        // Parse the line before checking that it ends with a newline, so that a truncated value is reported on the line
+        // where it starts.
         let (line, ended) = line.strip_suffix('\n').map_or((line, false), |line| (line, true));
         statement(line, &mut families).map_err(error)?;
         if !ended {

@@ -109,11 +109,12 @@ enum Cell {
     /// A duration in seconds.
     Duration,
     Number,
-    /// The percentage of good requests, compared with its earlier value in the named column.
+    /// The percentage of good requests during a fault. The string names the column that holds the percentage before the
+    /// fault.
     GoodRequests(&'static str),
     /// The kind of a journal entry.
     Event,
-    /// The details of a journal entry, whose kind is in the named column.
+    /// The details of a journal entry. The string names the column that holds the entry's kind.
     Details(&'static str),
     Label,
     Name,

@@ -14,7 +14,7 @@ use crate::plot::style::{DARK, REGULAR, SEMI_BOLD, hex};
 /// The only script and style sheet that the content security policy allows.
 pub(super) const SCRIPT: &str = concat!(include_str!("chart.js"), include_str!("explore.js"));
 const STYLE: &str = concat!(include_str!("report.css"), include_str!("explore.css"));
-/// Charts are added until the page reaches this many bytes. This leaves room for the table of contents within 2 MB,
+/// Charts are added until the page reaches this many bytes. With the table of contents, the page then stays under 2 MB,
 /// which is small enough to email.
 const PAGE_MAX: usize = 1_995_000;
 /// The number of charts that are not collapsed, besides the one on the first screen.

@@ -15,8 +15,8 @@ use crate::format;
 
 /// The kinds of entity at which a cause can be located, in order of precedence when several entities share a name.
 const CAUSE_KINDS: [&str; 5] = ["service", "component", "workload", "pool", "region"];
-/// The order of precedence for resolving an incident's subject by name, for incidents other than failed or slow
-/// requests.
+/// The kinds of entity that an incident can affect, in order of precedence when several entities share a name.
+/// Incidents of failed or slow requests do not use this list, because they state their kind.
 const INCIDENT_KINDS: [&str; 5] = ["component", "service", "workload", "pool", "region"];
 /// The maximum number of upstream callers added to a causal chain. More would crowd everything else out of a chart.
 const CALLERS_MAX: usize = 3;
@@ -170,8 +170,8 @@ impl<'a> Ranking<'a> {
         subjects
     }
 
-    /// Returns each entity of `kind` with its metrics as text. They have no common metric to sort by, so they are
-    /// ordered by incident rank and then least healthy first.
+    /// Returns each entity of `kind` with its metrics as text. These entities have no common metric to sort by. They
+    /// are ordered by incident rank, and then from least to most healthy.
     pub(crate) fn own_metrics(&self, kind: &'a str) -> Vec<(&'a str, Vec<String>)> {
         let health = self.health();
         let of_kind = health.iter().enumerate().rev().filter(|(_, periods)| periods[0][0] == kind);
@@ -194,8 +194,8 @@ impl<'a> Ranking<'a> {
     }
 }
 
-/// Maps each service with failed calls to the calling service with the most failures, and that caller's call rate times
-/// its failure percentage.
+/// Finds, for each service with failed calls, the calling service that had the most failures. Returns that caller's
+/// name with its call rate multiplied by its failure percentage.
 fn failing_callers(results: &Results) -> BTreeMap<&str, (&str, f64)> {
     let calls = results.entries("call_graph", ["caller_kind", "caller", "callee", "calls_per_s", "failed_pct"]);
     let number = |text: &str| text.parse::<f64>().unwrap_or(0.0);

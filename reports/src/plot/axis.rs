@@ -62,7 +62,7 @@ impl Axis {
     /// If `min` is not above zero.
     pub(crate) fn logarithmic(min: f64, max: f64, count: usize, label: fn(f64) -> String) -> Axis {
         assert!(min > 0.0, "a logarithmic axis has no zero");
-        // With three ticks per decade, this many decades give twice `count` ticks.
+        // This is the largest number of decades for which three ticks per decade give at most twice `count` ticks.
         let decades_max = 0.66 * count as f64;
         let parts: &[f64] = if libm::log10(max / min) > decades_max { &[1.0] } else { &[1.0, 2.0, 5.0] };
         let first = libm::log10(min).floor() as i32 - 1;
@@ -95,8 +95,8 @@ impl Axis {
         Axis { from, to, logarithmic: false, ticks: (first..=last).map(tick).collect() }
     }
 
-    /// A logarithmic axis of percentiles, up to the highest that `n` observations can resolve and at most 99.9999%.
-    /// Positions are 1 / (1 − percentile).
+    /// A logarithmic axis of percentiles. It ends at the highest percentile that `n` observations can resolve, and at
+    /// most at 99.9999%. A percentile p is placed at 1 / (1 − p), so 99% is at 100.
     pub(crate) fn percentiles(n: u64) -> Axis {
         const NAMED: [&str; 7] = ["0%", "90%", "99%", "99.9%", "99.99%", "99.999%", "99.9999%"];
         let to = (n.max(20) as f64).min(1e6);

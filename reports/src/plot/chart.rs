@@ -25,8 +25,8 @@ pub(crate) struct Caption {
 }
 
 impl Caption {
-    /// Creates a caption that uses `name` as its key. If the name contains a service's or metric's name, it may not be
-    /// unique, so also call [`Chart::keyed`].
+    /// Creates a caption that uses `name` as its key. A name that is built from a service's or metric's name may not be
+    /// unique. In that case, also call [`Chart::keyed`].
     pub(crate) fn new(name: String, title: String, subtitle: String) -> Caption {
         Caption { key: name.clone(), name, title, subtitle }
     }
@@ -104,7 +104,7 @@ pub(crate) enum LineStyle {
     Plain,
     /// Shaded down to the axis.
     Filled,
-    /// Wide and pale, for a reference that other lines are compared with.
+    /// A wide, pale line, used as a reference for the other lines.
     Backdrop,
     /// Each value is held until the next, for discrete counts.
     Steps,
@@ -321,7 +321,7 @@ pub(crate) enum NodeStyle {
     /// A workload or component.
     Other,
     RootCause,
-    /// Several nodes, drawn as a stack.
+    /// A group of several nodes, drawn as a stack of boxes.
     Group,
 }
 

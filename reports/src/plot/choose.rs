@@ -183,7 +183,7 @@ impl<'a> Chooser<'a> {
                 _ => cut.push(chart),
             }
         }
-        // Put the charts of components involved in incidents right after the call graph, because only they show a
+        // Put the charts of components involved in incidents right after the call graph, because no other chart shows a
         // backlog or lost data.
         let after = shown.iter().rposition(|chart| matches!(chart, Chart::Health(_) | Chart::Graph(_)));
         let rest = shown.split_off(after.map_or(shown.len().min(1), |at| at + 1));
@@ -442,7 +442,7 @@ impl<'a> Chooser<'a> {
             [first, second, ..] => Some(second.0 - first.0),
             _ => None,
         });
-        // Each value is plotted at the end of its interval, so the axis starts one interval before the first.
+        // Each value is plotted at the end of its interval, so start the axis one interval before the first value.
         let from = (from - step.unwrap_or(from)).max(0.0);
         let intervals = step.map_or(String::new(), |step| format!("{} intervals", format::duration(step)));
         let (ticks, lanes) = split(&self.windows);

@@ -127,9 +127,9 @@ impl Samples {
     }
 }
 
-/// Returns the indices of the points to keep when downsampling. With more than `most` points, keeps only the minimum,
-/// maximum, last point and first gap of each chunk. The result is limited to half of `most`, because a downsampled
-/// series must also store its own timestamps.
+/// Returns the indices of the points to keep when downsampling. If there are more than `most` points, they are split
+/// into chunks, and each chunk keeps only its minimum, maximum, last point and first gap. About half of `most` points
+/// remain, because a downsampled series must also store its own timestamps.
 fn kept(points: &[(f64, f64)], most: usize) -> Vec<usize> {
     let all: Vec<usize> = (0..points.len()).collect();
     if all.len() <= most {

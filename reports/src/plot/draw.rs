@@ -23,13 +23,14 @@ const HAIRLINE: f64 = 1.0;
 const DOT: f64 = 4.0;
 /// The opacity of the confidence or range band around a line.
 const BAND: f64 = 0.16;
-/// Widths in pixels of the gap between the plot and a legend swatch, of the swatch, and of the gap after it.
+/// The widths in pixels of the parts of a line's legend: the gap after the plot (`LEADER`), the colour swatch
+/// (`SWATCH`) and the gap before the label (`SPACE`).
 const LEADER: f64 = 10.0;
 const SWATCH: f64 = 12.0;
 const SPACE: f64 = 5.0;
-/// The height in pixels of the tick that marks a fault when there are too many to shade.
+/// The height in pixels of a tick mark. Faults are marked with ticks when there are too many to shade.
 const TICK: f64 = 6.0;
-/// Labels a gap in a latency chart, which would otherwise look like missing data.
+/// The label for a gap in a latency chart. Without a label, the gap would look like missing data.
 const GAP_LABEL: &str = "no successes";
 /// A line is connected to its label if it ends within this many pixels of the plot's right edge.
 const REACH: f64 = 6.0;
@@ -181,8 +182,8 @@ impl<'a> Layout<'a> {
 
     fn paint_lines(&self, sheet: &Sheet<'_>, panel: &Panel, area: Area) {
         let plane = sheet.plane(area, &self.x_axis, &panel.axis);
-        // Share the chart's maximum number of points among at most three panels. A chart with more panels may exceed
-        // the maximum, because its lines would otherwise be too coarse.
+        // Divide the chart's point budget by the number of panels, but by no more than three. A chart with more panels
+        // may exceed the budget, because its lines would otherwise be too coarse.
         let points = self.canvas.points / self.panels.len().min(3);
         let stepped = |line: &Line| matches!(line.style, LineStyle::Steps | LineStyle::FilledSteps);
         let needs: Vec<usize> = panel.lines.iter().map(|line| need(&line.points, stepped(line))).collect();

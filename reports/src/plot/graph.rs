@@ -85,7 +85,8 @@ pub(crate) fn svg(chart: &GraphChart, canvas: &Canvas) -> String {
 
 /// The assignment of boxes to layers, and the path of each edge through them.
 struct Plan {
-    /// The layer of each box, followed by that of each dummy node where an edge passes through a layer.
+    /// The layer of each box, followed by the layer of each dummy node. A dummy node marks where an edge passes through
+    /// a layer.
     depth: Vec<usize>,
     /// For each edge, the indices of its upper box, its dummy node in each intermediate layer, and its lower box.
     paths: Vec<Vec<usize>>,
@@ -230,7 +231,8 @@ fn route(path: &[usize], places: &[Area]) -> Vec<(f64, f64)> {
 fn paint_edge(sheet: &Sheet<'_>, edge: &GraphEdge, route: &[(f64, f64)], most: f64) {
     let [.., from, to] = route else { return };
     let color = if edge.failed.is_some_and(|failed| failed >= FAILING) { VERMILION } else { AXIS };
-    // The width ranges from 1 to 4 pixels, with the square root of the rate relative to the busiest edge.
+    // The line width is from 1 to 4 pixels. It grows with the square root of the edge's call rate, relative to the
+    // busiest edge.
     let width = edge.rate.map_or(1.5, |rate| if most > 0.0 { 1.0 + 3.0 * (rate / most).sqrt() } else { 1.0 });
     let dx = to.0 - from.0;
     let dy = to.1 - from.1;

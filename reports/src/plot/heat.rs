@@ -10,7 +10,7 @@ use super::paint::{Area, Sheet};
 use super::style::{Anchor, Canvas, FRAME, Font, HEAT, INK, ON_DARK, ON_PALE};
 use crate::format;
 
-/// The height in pixels of a row with and without printed values.
+/// The height of a row in pixels: `ROW` if its cells show their values, and `LOW_ROW` if they do not.
 const ROW: f64 = 34.0;
 const LOW_ROW: f64 = 20.0;
 /// The first colour step that is dark enough to need light text.

@@ -1,8 +1,8 @@
 //! Spreads line labels apart so that they do not overlap.
 //!
 //! Each label belongs at the end of its line. Where the ends are close together, the labels keep their order and move
-//! as little as possible in the least-squares sense. This is the pool-adjacent-violators algorithm (Ayer et al., 1955),
-//! applied to each preferred position minus the space that the preceding labels need.
+//! as little as possible in the least-squares sense. The code subtracts from each preferred position the space that the
+//! preceding labels need, and then applies the pool-adjacent-violators algorithm (Ayer et al., 1955).
 
 /// Places labels of the given `height` near their `preferred` positions (ascending), without overlap and with their
 /// centres between `top` and `bottom`. If they cannot fit, they are spaced evenly.
@@ -12,7 +12,8 @@ pub(crate) fn spread(preferred: &[f64], height: f64, top: f64, bottom: f64) -> V
     }
     let gaps = (preferred.len() - 1) as f64;
     let height = if gaps * height > bottom - top { (bottom - top) / gaps } else { height };
-    // Each block of touching labels holds the sum of their adjusted preferred positions, and their number.
+    // Touching labels form a block, stored as (sum of positions, number of labels). Each position is the preferred one
+    // minus the space that the preceding labels need.
     let mut blocks: Vec<(f64, usize)> = Vec::new();
     for (at, position) in preferred.iter().enumerate() {
         let mut block = (position - at as f64 * height, 1);

@@ -121,7 +121,7 @@ impl Plane<'_> {
         self.area.draw(&path).expect("writing to a String cannot fail");
     }
 
-    /// Tints the space between the lower and the upper ends of `band`.
+    /// Shades a band whose points are given as (x, lower bound, upper bound).
     pub(crate) fn band(&self, band: &[(f64, f64, f64)], color: RGBColor, opacity: f64) {
         for known in band.split(|point| !(point.1.is_finite() && point.2.is_finite())).filter(|part| part.len() > 1) {
             let upper = known.iter().map(|point| (point.0, point.2));

@@ -84,8 +84,8 @@ fn paint_whiskers(sheet: &Sheet<'_>, mark: &Mark, chart: &ScatterChart, area: Ar
     sheet.line(&[spot(x, low), spot(x, high)], SKY, 1.5);
 }
 
-/// Labels each highlighted point on the first side that has room: right, left, above or below. A point without room is
-/// named only in the table.
+/// Labels each highlighted point on the first side that has room: right, left, above or below. If no side has room, the
+/// point gets no label and is named only in the report's table.
 fn paint_labels(
     sheet: &Sheet<'_>,
     highlighted: &[&Mark],

@@ -66,8 +66,8 @@ pub(crate) fn misses_constraint(results: &StudyResults, point: usize) -> bool {
     match results.winners.iter().find(is_in_group) {
         Some(winner) => winner.excluded.contains(&point),
         None if results.winners.is_empty() => !results.unmet.is_empty(),
-        // No configuration in this group won, so each either violates a constraint or lacks a value for the ranking
-        // metric. Having a value therefore means that this one violates a constraint.
+        // This configuration's group has no winner, so each of its members either violates a constraint or has no value
+        // for the ranking metric. If this one has a value, it must violate a constraint.
         None => results.points[point].estimates[results.winners[0].metric].mean.is_finite(),
     }
 }

@@ -10,7 +10,8 @@ use std::sync::Once;
 use plotters::style::text_anchor::{HPos, Pos, VPos};
 use plotters::style::{Color, FontStyle, IntoFont, RGBColor, TextStyle, register_font};
 
-/// plotters units per display pixel. Its coordinates are integers, and lines snapped to whole pixels look jagged.
+/// The number of plotters coordinate units per display pixel. The plotters crate uses integer coordinates, and lines
+/// would look jagged if they were snapped to whole pixels.
 pub(crate) const SCALE: f64 = 8.0;
 
 pub(crate) const PAPER: RGBColor = RGBColor(0xFF, 0xFF, 0xFF);

@@ -40,7 +40,8 @@ fn faulty(mut results: Results) -> Results {
     results
 }
 
-/// Results that make labels crowd: twelve services that end at the same value, with long names.
+/// Builds results whose line labels compete for space: twelve services with long names, whose lines end at the same
+/// value.
 fn crowded() -> Results {
     let mut results = test_results::outage();
     for series in results.series.iter_mut().filter(|series| series.kind == "service") {

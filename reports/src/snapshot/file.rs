@@ -100,8 +100,8 @@ impl<'a> Snapshot<'a> {
         if self.mentioned.contains(&(kind, name)) {
             return false;
         }
-        // Every gameday version that has these metrics reports them or lists them as omitted, so their absence means an
-        // older version.
+        // A gameday version that has these metrics always reports them or lists them as omitted. If the file does
+        // neither, an older version wrote it.
         if is_about_incidents(name) || Miss::ALL.iter().any(|miss| miss.metric() == name) {
             return true;
         }
@@ -111,8 +111,8 @@ impl<'a> Snapshot<'a> {
         let metric = metric.filter(|_| self.sections.contains(section));
         match self.format {
             1 => !format1::has_metric(kind, name),
-            // Format 2 omits a request metric only if it is rare, or if a related count in the file is zero. Treat any
-            // other missing request metric as added by an upgrade.
+            // Format 2 omits a request metric only if the metric is marked as rare, or if a related count in the file
+            // is zero. Assume that any other missing request metric was added by an upgrade.
             2 => {
                 ["run", "workload", "region", "service"].contains(&kind)
                     && metric.is_some_and(|metric| metric.attention != Attention::Rare)

@@ -8,8 +8,8 @@ use sim_core::results::{DegradedPeriod, Results};
 use super::{LISTED_MAX, on_average};
 use crate::format;
 
-/// Counters that are reported even if their rate is too low for an incident: the metric, its kind of harm, and the
-/// words before and after the component's name.
+/// The counters that are reported even if their rate is too low for an incident. Each entry is (metric, kind of harm,
+/// words before the component's name, words after it).
 const TOLERATED: [(&str, Harm, &str, &str); 2] = [
     (metric::STALE, Harm::StaleReads, "reads from", "were stale (missed an acknowledged write)"),
     (metric::HANDLED_AGAIN, Harm::Redelivery, "records in", "were processed more than once"),

@@ -1,7 +1,8 @@
 //! Describes releases, and the DORA metrics of delivery pipelines with their performance levels.
 //!
-//! The levels are those of the 2024 Accelerate State of DevOps report, page 13. Their change failure rates are not in
-//! order (20% for high performers, 10% for medium ones), so a rate gets the level whose own rate is nearest.
+//! The levels are those of the 2024 Accelerate State of DevOps report, page 13. In that report, the change failure rate
+//! does not rise steadily from level to level: it is 20% for high performers and 10% for medium ones. A measured rate
+//! therefore gets the level with the nearest published rate.
 
 use sim_core::metric;
 use sim_core::results::{DegradedPeriod, Results};

@@ -15,7 +15,8 @@ pub(crate) struct Incident {
     pub(crate) period: String,
     /// The kind and size of the harm: "19% error rate, peak 33%".
     pub(crate) impact: String,
-    /// The trigger, operator actions that are still active, and the affected replications.
+    /// Facts about the incident's context: its trigger, the operator actions that are still active, and how many
+    /// replications had an incident.
     pub(crate) context: Vec<Fact>,
     /// The root cause and what it led to.
     pub(crate) causes: Vec<Fact>,

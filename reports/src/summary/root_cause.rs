@@ -25,7 +25,7 @@ pub(super) fn causes(why: &Why, previous: Option<&Why>) -> Vec<Fact> {
     ];
     let caveats: Vec<String> = caveats.into_iter().flatten().collect();
     let caveats = if caveats.is_empty() { String::new() } else { format!(" ({})", caveats.join("; ")) };
-    // The root comes first, so that a hurried reader does not scale up a service that only shows its effects.
+    // List the root cause first. Otherwise, a hurried reader might scale up a service that only shows symptoms.
     let mut facts = vec![("Root cause", cause(root) + &caveats)];
     facts.extend(effects.iter().rev().map(|effect| ("Effect", cause(effect))));
     facts.extend(why.metastable.as_ref().map(|failure| ("Metastable failure", metastable(failure))));
@@ -71,8 +71,8 @@ fn cause(cause: &Cause) -> String {
 
 fn evidence(evidence: &Evidence) -> String {
     match evidence {
-        // State only the capacity if the load equals it, which happens when callers wait for responses before sending
-        // more.
+        // If the load equals the capacity, state only the capacity. They are equal when callers wait for responses
+        // before they send more.
         Evidence::Load { capacity, demand } if (demand / capacity - 1.0).abs() < 0.01 => {
             format!("running at its capacity of {}", rate(*capacity))
         }
@@ -104,8 +104,8 @@ pub(super) fn rate(value: f64) -> String {
     format!("{} req/s", rough(value))
 }
 
-/// Formats a value with at most three significant digits, because evidence values are means over a period with
-/// approximate bounds.
+/// Formats a value with at most three significant digits. More would be misleading, because evidence values are means
+/// over a period whose start and end are approximate.
 fn rough(value: f64) -> String {
     if value < 10.0 {
         return format::trimmed(value, if value < 1.0 { 2 } else { 1 });

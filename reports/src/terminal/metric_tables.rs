@@ -26,8 +26,8 @@ pub(super) fn table(results: &Results, kind: &str, width: usize, pen: Pen) -> Ve
     let name_max = width - VALUES_MIN;
     let names: Vec<String> = rows.iter().map(|row| label(&ranking, (kind, row.subject), NAME_MAX, name_max)).collect();
     let names: Vec<&str> = names.iter().map(String::as_str).collect();
-    // List the column layouts in order of preference. A table that is too wide drops its second load column before its
-    // margins of error, which are more useful.
+    // List the column layouts in order of preference. A table that is too wide first drops the worker utilisation
+    // column, because the margins of error are more useful.
     let choices = [columns(&rows, true, 2), columns(&rows, true, 1), columns(&rows, false, 2)];
     let heading = kind.to_uppercase();
     let Some(table) = Table::fit_names(&heading, &names, name_max, choices, width) else { return Vec::new() };

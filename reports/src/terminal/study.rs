@@ -12,7 +12,7 @@ use crate::study::{self as text, Constraint};
 
 /// The maximum number of rows in a table. The CSV files have all rows.
 const ROWS_MAX: usize = 40;
-/// The most tied configurations that are listed with their constrained metrics.
+/// The maximum number of configurations tied for best that are listed with their constrained metrics.
 const LEADERS_MAX: usize = 8;
 
 /// The summary of a study in at most `width` columns (at least 40), with ANSI colours if `color` is set.

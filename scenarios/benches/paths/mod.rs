@@ -25,7 +25,8 @@ const FLEET: &str = r#"Scenario(
     },
 )"#;
 
-/// About 1.1 million requests to a fleet; each costs two events, its arrival and the end of its work.
+/// Loads the `FLEET` scenario, which sends about 1.1 million requests. Each request takes two events: its arrival and
+/// the end of its work.
 pub(crate) fn fleet() -> Loaded {
     parse(FLEET)
 }

@@ -35,9 +35,9 @@ use super::{BuildContext, ComponentModel, HarmSignal, Kind, Location, Reading, S
 pub struct Queue {
     /// Endpoint that consumes the messages, as "service/endpoint".
     pub to: String,
-    /// Maximum number of unacknowledged messages per consumer. To keep all of a consumer's workers busy, set it to at
-    /// least their number. The consumer buffers the rest in memory, whatever the size of its service's `queue`. 0 means
-    /// unlimited, or 2,000 for a quorum queue. Default: 1. Upstream: RabbitMQ `prefetch_count`.
+    /// Maximum number of unacknowledged messages per consumer. To keep a consumer busy, set this to at least its number
+    /// of workers. Messages that have no worker yet wait in the consumer's memory, whatever the size of its service's
+    /// `queue`. 0 means unlimited, or 2,000 for a quorum queue. Default: 1. Upstream: RabbitMQ `prefetch_count`.
     #[serde(default = "one")]
     pub prefetch: u32,
     /// Delay before a failed message is redelivered. RabbitMQ uses 0s. Default: 1s; with a `visibility_timeout`, the
@@ -108,10 +108,10 @@ pub enum QueueType {
     #[default]
     Classic,
     /// Quorum queue of RabbitMQ 4.0 to 4.2: a failed message goes to the front, and is dead-lettered after 21
-    /// deliveries. If consumers requeue at once, set `redelivery_delay: "0s"`, because even a brief outage then uses up
-    /// those deliveries. Messages from requests with a `priority` above 4 get two of every three deliveries. With
-    /// `max_deliveries: None`, the default in RabbitMQ 3, a failed message goes to the back unless its consumer was
-    /// lost.
+    /// deliveries. If your consumers requeue at once, set `redelivery_delay: "0s"`, so that the simulation shows how
+    /// even a brief outage uses up those deliveries. Messages from requests with a `priority` above 4 get two of every
+    /// three deliveries. With `max_deliveries: None`, the default in RabbitMQ 3, a failed message goes to the back
+    /// unless its consumer was lost.
     Quorum,
 }
 

@@ -93,7 +93,8 @@ pub(in crate::component) struct Outbox {
     reading: u8,
     /// The buffered messages, ordered by the time at which they arrive or expire, and then by publication.
     messages: BTreeMap<(Time, u64), Buffered>,
-    /// The keys of the messages that cannot be sent, and so are due to expire.
+    /// The keys into `messages` of the messages that cannot currently reach the broker. They expire unless a retry
+    /// succeeds.
     blocked: BTreeSet<(Time, u64)>,
     counts: BTreeMap<ReplicaId, u32>,
     serial: u64,
@@ -107,7 +108,7 @@ struct Buffered {
 }
 
 impl Outbox {
-    /// The number of the outbox's timer. When the component is woken with it, it must call [`Outbox::take_arrived`].
+    /// The ID of the outbox's timer. When this timer fires, the component must call [`Outbox::take_arrived`].
     pub(in crate::component) const WAKE: u64 = u64::MAX - 1;
 
     pub(in crate::component) fn new(settings: &Publisher, reading: u8) -> Outbox {
@@ -175,7 +176,8 @@ impl Outbox {
         self.update(env);
     }
 
-    /// Records buffered messages that are lost, although their requests have succeeded.
+    /// Adds `count` to the metric of unsent messages: those that were lost from a buffer after their requests had
+    /// succeeded.
     pub(in crate::component) fn count_unsent(&self, env: &mut Env<'_, '_>, count: u32) {
         env.emit(self.reading + 1, u64::from(count));
     }

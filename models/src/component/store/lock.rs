@@ -73,7 +73,7 @@ impl Locks {
         self.claims.get(&id).is_some_and(|claim| self.queues[&claim.client.key].front() == Some(&id))
     }
 
-    /// Records that a task has started the nested steps under claim `id`.
+    /// Records that a task has started to run the steps protected by a lock, which it holds through claim `id`.
     pub(super) fn mark_inside(&mut self, id: u64, task: TaskId) {
         self.inside.insert(task, id);
     }
@@ -112,7 +112,7 @@ impl StoreState {
         claim.until = env.now.max(from + self.settings.lease);
         let mut next = claim.until.since(env.now).min(self.settings.lease / 3);
         if env.now == Time::ZERO {
-            // Start a leader that was elected before the run at a random point between two lease renewals.
+            // This leader was elected before the run began, so start it at a random point between two lease renewals.
             let since = next.scale(self.phases.branch(env.identity(claim.client.replica)).unit());
             (claim.until, next) = (env.now + (self.settings.lease - since), next - since);
         }
@@ -192,7 +192,7 @@ impl StoreState {
         group.ids().any(|id| forwards(id) && reaches(id))
     }
 
-    /// Releases the lock of a task that has finished or abandoned the nested steps.
+    /// Releases a task's lock after the task has finished or abandoned the steps that the lock protects.
     pub(super) fn unlock(&mut self, env: &mut Env<'_, '_>, user: &AccessContext) {
         let id = self.locks.inside.remove(&user.task).expect("the task has entered the lock");
         match self.locks.claims.contains_key(&id) {
@@ -210,7 +210,8 @@ impl StoreState {
         env.after(delay, id * KINDS + LEAVES);
     }
 
-    /// Enters a replica that has started to listen into its service's leader election, if there is one.
+    /// Makes a replica a candidate in its service's leader election, if there is one. Called when the replica starts to
+    /// listen.
     pub(super) fn campaign(&mut self, env: &mut Env<'_, '_>, replica: ReplicaId) {
         let (service, upstream) = env.upstream(replica);
         if !self.electorates.contains(&service) {
@@ -227,7 +228,8 @@ impl StoreState {
         env.elect(replica);
     }
 
-    /// Releases the lock of a replica that no longer leads, unless this store deposed it.
+    /// Releases the leader lock of a replica that has given up the leadership, for example because its database found
+    /// it unfit. Does nothing if this store deposed the replica, for example after failed lease renewals.
     pub(super) fn decline(&mut self, env: &mut Env<'_, '_>, replica: ReplicaId) {
         let is_own = |claim: &Claim| claim.client.does == CAMPAIGN && claim.client.replica == replica;
         let holds = |claim: &Claim| claim.holder == Holder::Alive && claim.until < Time::MAX && !claim.has_stepped_down;

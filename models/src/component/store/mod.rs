@@ -218,13 +218,14 @@ struct StoreState {
     operations: BTreeMap<u64, Operation>,
     /// The id of the operation that each task is waiting for.
     waiting: BTreeMap<TaskId, u64>,
-    /// The abandoned writes, ordered by the last log index that may hold them.
+    /// The log index and id of each abandoned write. The index is the highest at which a leader has appended the write.
     abandoned: BTreeSet<(Index, u64)>,
     last_id: u64,
     /// The last acknowledged write to each key.
     acknowledged: BTreeMap<u64, Index>,
     locks: Locks,
-    /// The random stream for how long before the start of the run each service leader last renewed its lease.
+    /// The random stream that staggers the initial leases. It draws how long before the run each service's leader last
+    /// renewed its lease.
     phases: RequestRng,
     /// The services that elect their leader with a lock in this store.
     electorates: Vec<ServiceId>,
@@ -278,7 +279,8 @@ enum Stage {
     Abandoned,
 }
 
-/// The kinds of timer. A timer's number is `operation id * KINDS + kind`, and `MEMBERS` is the Raft group's own timer.
+/// The kinds of timer. A timer's ID is `operation id * KINDS + kind`. The first kind, `MEMBERS`, is the Raft group's
+/// own timer.
 const MEMBERS: u64 = 0;
 const ARRIVES: u64 = 1;
 const FORWARDED: u64 = 2;
@@ -515,8 +517,8 @@ impl StoreState {
         operation.stage = Stage::Abandoned;
         let task = operation.client.task;
         let log_index = operation.log_index;
-        // Keep tracking the write only while it can still take effect, which is until another entry is applied at its
-        // log index.
+        // Keep tracking the write only while it can still take effect. It no longer can once another entry has been
+        // applied at its log index.
         if was_sent && operation.entry.is_none() && log_index > self.applied {
             self.abandoned.insert((log_index, id));
         } else {

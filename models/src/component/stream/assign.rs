@@ -43,8 +43,8 @@ pub struct Member {
     pub topics: BTreeSet<u32>,
     /// The partitions currently assigned to the member.
     pub owns: Vec<Partition>,
-    /// The order in which members may keep an extra partition if the partitions do not divide evenly, lowest first. In
-    /// Kafka, this order is arbitrary.
+    /// The member's rank when the partitions do not divide evenly: members with a lower `turn` keep the extra
+    /// partitions. In Kafka, this order is arbitrary.
     pub turn: u32,
 }
 

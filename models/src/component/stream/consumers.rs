@@ -21,8 +21,8 @@ use super::{
 use crate::component::queue::publisher::{Outbox, published_at};
 use crate::component::{AccessContext, Admission, ComponentModel, Env, ProcessEvent};
 
-/// The ID of the timer for the consumer group's timeouts. A timer ID below [`FETCHED`] is instead the index of a
-/// partition whose retry delay has passed.
+/// The ID of the timer for the consumer group's timeouts. The IDs below [`FETCHED`] are for the retry delays of
+/// partitions, and equal the partition's index.
 const CLOCK: u64 = u64::MAX;
 /// The base ID of the timers that fire when a consumer's batch arrives. The consumer's member number is added to it.
 const FETCHED: u64 = 1 << 32;
@@ -136,7 +136,8 @@ impl Consumers {
         !consumer.is_fetching
     }
 
-    /// Continues a fetch that was delayed, or that must be repeated.
+    /// Processes a consumer's batch when it arrives after a network delay. If `repeats` is set, the previous fetch got
+    /// no response and is sent again first.
     fn resume_fetch(&mut self, env: &mut Env<'_, '_>, member: u32, repeats: bool) {
         if !self.consumers.contains_key(&member) || (repeats && !self.fetch(env, member)) {
             return;

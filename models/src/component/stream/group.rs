@@ -67,7 +67,7 @@ struct Member {
 pub struct Group {
     rules: Rules,
     members: BTreeMap<u32, Member>,
-    /// The owner of each partition, which may have stopped sending heartbeats.
+    /// The member that owns each partition. An owner may have stopped sending heartbeats.
     owners: Vec<Option<u32>>,
     /// The partitions with an offset commit that [`Group::next_saved`] has not returned yet.
     committed: Vec<usize>,
@@ -258,8 +258,8 @@ impl Group {
                 self.owners[partition as usize] = Some(*id);
             }
         }
-        // Partitions that were only revoked are assigned in a second rebalance, once their previous owners have polled
-        // and rejoined.
+        // A cooperative rebalance only revokes the partitions that move. Start a second rebalance to assign them, once
+        // their previous owners have polled and rejoined.
         let taken: Vec<u32> =
             self.owners.iter().zip(before).filter_map(|(owner, before)| before.filter(|_| owner.is_none())).collect();
         if !taken.is_empty() {

@@ -185,8 +185,8 @@ impl Settings for Stream {
             Reading { name: "published", kind: Kind::Count("records"), better: Better::Neither },
             Reading { name: "handled", kind: Kind::Count("records"), better: Better::Neither },
             Reading { name: metric::HANDLED_AGAIN, kind: Kind::Count("records"), better: Better::Lower },
-            // Records whose offsets were committed before processing, and that then failed or were lost when their
-            // consumer died.
+            // Records that were skipped: their offsets were committed before processing, and then the processing failed
+            // or the consumer died.
             Reading { name: metric::SKIPPED, kind: Kind::Count("records"), better: Better::Lower },
             // The time from publication to the end of processing.
             Reading { name: "delay", kind: Kind::Span, better: Better::Lower },

@@ -171,7 +171,7 @@ impl World {
         }
     }
 
-    /// Records that a task could continue, but its process is paused.
+    /// Records that a task is waiting only because its process is paused.
     #[cold]
     pub(in crate::requests) fn note_held(&mut self, now: Time, id: TaskId) {
         self.note(id, WaitOrFailure::Wait(Kind::Paused, now), None);
@@ -194,7 +194,8 @@ impl World {
         }
     }
 
-    /// Records a network delay if a message takes longer than a whole round trip, which jitter would not explain.
+    /// Records a network delay if a one-way message takes longer than a normal round trip. Jitter alone would not
+    /// explain such a delay.
     #[inline]
     pub(crate) fn note_transit(&mut self, id: CallId, route: Route, delay: SimDuration) {
         let usual = self.network.round_trip(route);

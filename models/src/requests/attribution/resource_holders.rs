@@ -15,8 +15,8 @@ use super::{Cause, DegradationCause, Kind, Part};
 use crate::requests::call::{CallRecord, Origin};
 use crate::world::{Fact, World};
 
-/// The maximum number of task or call slots that one sample may scan: a base, plus an allowance per request since the
-/// last sample. This keeps sampling cheap compared with simulating the requests.
+/// The maximum number of task or call slots that one sample may scan, as (base, extra slots per request since the last
+/// sample). This keeps sampling cheap compared with simulating the requests.
 const SCAN_BUDGET: (u64, u64) = (1_024, 4);
 
 /// A limited resource that a request holds.
@@ -26,8 +26,8 @@ pub enum Held {
     Place(Part),
     /// A slot in the concurrency limit of an outgoing call, such as a bulkhead.
     Call(SiteId),
-    /// The failure allowance of a call site's circuit breakers, treated as a limited resource. Each attempt that failed
-    /// since the last sample counts as holding part of it.
+    /// The number of failures that a call site's circuit breakers tolerate, treated as a limited resource. Each attempt
+    /// that failed since the last sample counts as a holder.
     Failure(SiteId),
 }
 

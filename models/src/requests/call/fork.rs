@@ -20,7 +20,8 @@ const ATTEMPTS: u32 = 1 << 16;
 const FORKS: u64 = 1 << 33;
 
 impl Requests {
-    /// Removes a task that has not started if its attempt was cancelled. Returns whether it was removed.
+    /// Removes a task that has not started yet, provided that its attempt was cancelled. Returns whether it was
+    /// removed.
     #[inline(always)]
     pub(crate) fn drop_cancelled(&mut self, id: TaskId) -> bool {
         let is_cancelled = !self.cancelled.is_empty() && {

@@ -31,7 +31,8 @@ impl Runtime<'_, '_> {
         ready.map(|replica| self.address(replica)).collect()
     }
 
-    /// Resolves the names of all services for the clients that run from the start.
+    /// Resolves the DNS names of all services in advance, for the clients that are already running when the simulation
+    /// starts.
     pub(super) fn resolve_at_start(&mut self) {
         for index in 0..self.requests.connections.routes.len() {
             let ClientRoute { service, settings, .. } = self.requests.connections.routes[index];
@@ -122,7 +123,8 @@ impl Runtime<'_, '_> {
         self.follow(call, key, pick);
     }
 
-    /// Whether `key` identifies the queue in which an L7-balanced channel holds the calls that have no address yet.
+    /// Whether `key` identifies a channel's queue of calls that have no address yet. Only channels with L7 balancing
+    /// have such a queue.
     pub(super) fn awaits_any_address(&self, key: GroupKey) -> bool {
         key.address.is_none() && self.requests.connections.route(key.channel).settings.balancing == BalancingLayer::L7
     }
@@ -155,10 +157,11 @@ impl Runtime<'_, '_> {
         }
     }
 
-    /// Picks an address for a request, in round-robin order over the resolved addresses. gRPC skips an address without
-    /// an established connection and connects to it in the background, and does not wait for an address whose last
-    /// connection attempt failed. A retry with `elsewhere` reuses an address that it has tried only if no other is
-    /// usable.
+    /// Picks an address for a request, in round-robin order over the resolved addresses.
+    ///
+    /// gRPC skips an address that has no established connection, and connects to it in the background. It does not wait
+    /// for an address whose last connection attempt failed. A retry with `elsewhere` returns to an address that it has
+    /// already tried only if no other is usable.
     fn pick_for_request(&mut self, call: CallId, channel: ChannelKey) -> Pick {
         let is_grpc = self.requests.connections.route(channel).settings.protocol == HttpProtocol::Grpc;
         let count = match self.resolver(channel) {

@@ -74,8 +74,8 @@ impl Runtime<'_, '_> {
         }
     }
 
-    /// Abruptly closes client channels' connections to a process that exits without sending GOAWAY. gRPC therefore
-    /// makes no transparent retries.
+    /// Abruptly closes the connections from client channels to a process that exits without sending GOAWAY. Without
+    /// GOAWAY, gRPC makes no transparent retries.
     pub(crate) fn close_unannounced(&mut self, replica: ReplicaId) {
         let table = &self.requests.connections.table;
         let open = table.to(replica).filter(|id| table[*id].is_accepted() && self.group_of(*id).is_some());
@@ -84,7 +84,7 @@ impl Runtime<'_, '_> {
         }
     }
 
-    /// Resets client channels' connections to a replica that keeps running, and fails the requests on them.
+    /// Resets the connections from client channels to a replica that keeps running, and fails the requests on them.
     pub(super) fn reset_channels(&mut self, replica: ReplicaId) {
         let table = &self.requests.connections.table;
         let open = table.to(replica).filter(|id| table[*id].is_accepted() && self.group_of(*id).is_some());

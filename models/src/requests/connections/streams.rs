@@ -202,8 +202,8 @@ impl Runtime<'_, '_> {
             self.arm(id);
             return Some(outcome);
         };
-        // An outcome with an HTTP status is the server reporting its own failed operation, not a transport error, so
-        // keep the connection reusable.
+        // If the failure has an HTTP status, the server sent it as a response. It is not a transport error, so the
+        // connection stays reusable.
         let is_response = matches!(self.requests.details.get(call, outcome), Some(ErrorDetail::Status(_)));
         self.release(key, id, is_response || outcome != Outcome::Lost);
         let attempt = self.requests[call].attempts;

@@ -53,7 +53,8 @@ impl World {
         }
     }
 
-    /// Handles the CPU timer of a replica's node, and continues the task or start-up whose work has ended.
+    /// Handles the CPU timer of a replica's node. If CPU work has finished, continues the task or the process start-up
+    /// that it belongs to.
     #[inline(never)]
     pub(crate) fn share(&mut self, cx: &mut Cx<'_, World>, replica_id: ReplicaId) {
         let job = self.servers.finish_job(cx, replica_id);

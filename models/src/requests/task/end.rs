@@ -30,7 +30,8 @@ impl World {
         }
     }
 
-    /// Ends all tasks of a replica whose process has exited: with `outcome`, or without a response if its node is down.
+    /// Ends all tasks of a replica whose process has exited. They respond with `outcome`, or send no response if the
+    /// node is down.
     pub(crate) fn drop_tasks(&mut self, cx: &mut Cx<'_, World>, replica_id: ReplicaId, outcome: Option<Outcome>) {
         self.servers.stop_jobs(cx, replica_id);
         let (replica, service) = self.servers.with_service(replica_id);
@@ -72,7 +73,8 @@ impl World {
         reset.len() as u64
     }
 
-    /// Ends a task whose process has exited: with `outcome`, or without a response if its node is dead.
+    /// Ends a task whose process has exited. It responds with `outcome`, or sends no response if `outcome` is `None`
+    /// because the node is down.
     pub(crate) fn abort_task(&mut self, cx: &mut Cx<'_, World>, id: TaskId, outcome: Option<Outcome>) {
         match outcome {
             Some(outcome) => self.send_response(cx, id, outcome),

@@ -16,12 +16,12 @@ const JUDGING: u64 = 1 << 39;
 /// The state of the downstream calls of a task's current step.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct JoinState {
-    /// The calls in flight, and how many of them must still succeed.
+    /// `pending` is the number of calls in flight, and `needed` is how many of them must still succeed.
     pub(super) pending: u16,
     pub(super) needed: u16,
     /// The number of calls already tried, in a step that makes them one at a time.
     pub(super) tried: u16,
-    /// The weighted vote margin of the correct response. Negative if the wrong one is ahead.
+    /// By how many weighted votes the correct response leads. It is negative if the wrong response is ahead.
     lead: i32,
 }
 

@@ -144,7 +144,7 @@ impl World {
     fn respond(&mut self, cx: &mut Cx<'_, World>, id: TaskId) {
         let task = &mut self.requests.tasks[id];
         let replica = &mut self.servers[task.replica];
-        // Exempt probes from the replica's predefined sequence of failures, so that they do not use up its entries.
+        // Exempt probes from scripted failures, so that they do not consume entries of the replica's failure script.
         let is_probe = |call: Option<&CallRecord>| matches!(call, Some(CallRecord { origin: Origin::Probe(..), .. }));
         let fails =
             replica.condition.is_some() && !is_probe(self.requests.calls.get(task.call)) && replica.fails_by_script();

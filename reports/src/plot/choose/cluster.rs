@@ -75,7 +75,8 @@ impl Chooser<'_> {
         let lines_for = |series: &str, columns: &[LineSpec<'_>]| {
             let series = self.series(series, "service");
             let mut lines = series.map_or(Vec::new(), |series| lines(series, service, columns));
-            // Only the replica count has a sample in the warm-up. Drop it so that all panels start together.
+            // Drop the points in the warm-up. Only the replica count has a sample there, and all panels should start
+            // together.
             let known = |point: &(f64, f64)| point.0 >= self.results.warm_up_seconds;
             lines.iter_mut().for_each(|line| line.points.retain(known));
             lines

@@ -141,7 +141,8 @@ impl Chooser<'_> {
         let definition = &self.results.metrics[metric];
         let factors = &results.factors;
         let mut varied: Vec<usize> = (0..factors.len()).filter(|at| factors[*at].levels.len() > 1).collect();
-        // The compared parameter gets the rows. Of the others, the one with the most values gets the columns.
+        // Use the parameter that the study compares for the rows. For the columns, use the remaining parameter with the
+        // most values.
         let compared = self.compared();
         varied.order_by_key(|at| (Some(*at) != compared, std::cmp::Reverse(factors[*at].levels.len())));
         let &rows = varied.first()?;
@@ -167,7 +168,7 @@ impl Chooser<'_> {
             framed.clear();
             ""
         } else if varied.len() == 2 && results.winners[0].metric == metric {
-            // Each cell is one configuration and this metric ranks the study, so outline the same winners that the
+            // Each cell is one configuration, and the study is ranked by this metric. Outline the same winners that the
             // headline names.
             let leaders: Vec<usize> =
                 results.winners.iter().flat_map(|winner| study::leaders(results, winner)).collect();

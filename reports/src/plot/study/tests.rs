@@ -83,8 +83,8 @@ fn a_heat_map_never_outlines_a_cell_that_misses_a_constraint() {
     // Every point at 180/s is infeasible, so that group has no winner.
     results.winners.pop();
     assert_eq!(marked(&results), [vec![(0, 0), (1, 0)], vec![(0, 1), (1, 1)]]);
-    // With no winner at all, cells are marked infeasible only if `unmet` lists a constraint, which a study without a
-    // goal does not record.
+    // If no group has a winner, cells are marked infeasible only if `unmet` lists a constraint. A study without a goal
+    // leaves `unmet` empty.
     results.winners.clear();
     assert_eq!(marked(&results), [vec![], vec![]]);
     results.unmet = vec!["cost < 1".to_owned()];

@@ -11,16 +11,16 @@ use crate::plot::chart::GraphEdge;
 
 /// A graph with no more nodes than this is drawn in full.
 const WHOLE_MAX: usize = 16;
-/// The maximum number of boxes that the diagram spends on individually drawn call paths. `ABREAST_MAX` is the limit per
-/// layer, which leaves room for the boxes that summarise all other nodes.
+/// The maximum number of boxes that the diagram uses for call paths. `ABREAST_MAX` is the maximum per layer, which
+/// leaves room for the boxes that summarise all other nodes.
 const PATH_BOXES_MAX: usize = 14;
 const ABREAST_MAX: usize = 2;
 /// The maximum number of layers in the collapsed graph, unless the path to the first root cause needs more.
 const LAYERS_MAX: usize = 8;
 /// When the middle of a long call path is merged into one box, this many nodes stay separate at each end.
 const PATH_ENDS: usize = 3;
-/// This many of the most important nodes in incidents get priority in the diagram. They are never merged into the
-/// middle of a path, and their paths may add one extra box to a layer.
+/// The number of top-ranked nodes, among those involved in incidents, that get priority in the diagram. Such a node is
+/// never merged into the middle of a path, and its path may exceed `ABREAST_MAX` by one box per layer.
 const PROTECTED: usize = 6;
 
 /// A workload, service or component.
@@ -63,7 +63,8 @@ pub(super) struct Collapsed<'g> {
     callers: Vec<Option<usize>>,
     /// For each node, the index of its box.
     homes: Vec<Option<usize>>,
-    /// Pairs of box indices whose edges are always drawn, because the second box groups nodes reached from the first.
+    /// Pairs of box indices that are always joined by an edge. The second box is a summary of nodes that are reached
+    /// from the first.
     anchors: Vec<(usize, usize)>,
     pub(super) groups: Vec<Group>,
 }
@@ -235,8 +236,8 @@ fn add_calls(total: &mut GraphEdge, more: &GraphEdge) {
     total.failed = (before + rate > 0.0).then(|| failed / (before + rate));
 }
 
-/// For each node, its caller on the cheapest path from an entry point (Dijkstra's algorithm). Paths are cheap if they
-/// start at a workload with an incident, and run through the causal chain and failing calls.
+/// Finds each node's caller on the cheapest path from an entry point, with Dijkstra's algorithm. The costs favour paths
+/// that start at a workload with an incident, and that follow the causal chain and failing calls.
 fn callers(nodes: &[Node<'_>], calls: &[Vec<&GraphEdge>]) -> Vec<Option<usize>> {
     let node_cost = |node: &Node<'_>| match node {
         Node { position: Some(_), .. } => 0.0,
