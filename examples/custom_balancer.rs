@@ -1,9 +1,10 @@
 //! Implements a custom load balancer and compares it with a built-in one on recorded traffic.
 //!
-//! The traffic is the penalty shoot-out in `scenarios/worldcup98.ron`, when load in Europe exceeds its capacity while
-//! replicas in other regions are idle. Power of two choices uses every replica, but sends most requests across an
-//! ocean. [`NearUnlessFull`] keeps requests in their region while it has spare capacity. This is the simplest form of
-//! the spillover in Google's and Envoy's locality-aware load balancing.
+//! The traffic is from the 1998 World Cup website during a penalty shoot-out (`scenarios/worldcup98.ron`). The load in
+//! Europe exceeds that region's capacity, while replicas in other regions are idle. The built-in power-of-two-choices
+//! balancer uses every replica, but sends most requests across an ocean. [`NearUnlessFull`] keeps requests in their
+//! region while the region has spare capacity. This is the simplest form of the spillover in Google's and Envoy's
+//! locality-aware load balancing.
 //!
 //! ```text
 //! cargo run --release --example custom_balancer
@@ -62,7 +63,8 @@ impl Balance for NearUnlessFull {
     }
 }
 
-/// Overrides that select five minutes of the shoot-out and let any request use a replica in any region.
+/// Scenario overrides that select five minutes of traffic from the World Cup penalty shoot-out, and let any request use
+/// a replica in any region.
 const CHANGES: [&str; 3] =
     ["duration=5min", "workloads.visitors.arrivals.from=45h30min", "services.site.balancer=PowerOfChoices(choices: 2)"];
 
@@ -77,9 +79,9 @@ fn main() -> ExitCode {
     };
     let index = loaded.scenario.services.get_index_of("site").expect("the scenario has a service named `site`");
     let regions = loaded.scenario.regions.len();
-    // The threshold is three times a replica's workers. A lower one does no better than ignoring locality:
+    // Set `full` to three times a replica's worker count. A lower threshold does no better than ignoring locality:
     // cross-region calls stay in flight for a long time, so a few of them make every replica look saturated, and then
-    // all calls spill over.
+    // all calls spill over to other regions.
     let near_unless_full = |world: &mut World| {
         let balancer = NearUnlessFull { full: 12, near: vec![Vec::new(); regions] };
         world.set_balancer(ServiceId(index as u16), Box::new(balancer));

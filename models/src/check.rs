@@ -2,8 +2,8 @@
 //!
 //! [`World::check`] recomputes the world's counters and looks for impossible states, such as work on a dead replica, a
 //! pod on a removed node, or a pod that will never start. It can be called between any two events. [`Ledger`] is an
-//! observer that totals the emitted facts about requests, autoscaler decisions and recoveries, and compares them with
-//! the world's state.
+//! observer that totals the events (`Fact`) that the simulation emits about requests, autoscaler decisions and
+//! recoveries. It compares these totals with the world's state.
 //!
 //! Both are meant for tests: each check takes time proportional to the size of the world.
 
@@ -33,7 +33,8 @@ impl World {
         self.components.iter().for_each(|component| component.check());
     }
 
-    /// Checks that every fault effect belongs to an active injection, and that replicas keep their base settings.
+    /// Checks that every fault effect belongs to an active injection, and that each replica's settings without those
+    /// effects match its pod template.
     fn check_chaos(&self) {
         let active: Vec<InjectionId> = self.active_injections().collect();
         let lasts = |injection: &InjectionId| active.contains(injection);
@@ -257,8 +258,8 @@ impl World {
             in_flight[usize::from(of.service.0)][usize::from(of.upstream)][picked.backend.index()] += 1;
         }
         self.requests.check_connections();
-        // Count, for each replica, the connections that occupy a connection slot and the connections of persistent
-        // clients.
+        // For each replica, count the connections that take up a slot of its connection limit and, separately, those of
+        // long-lived clients.
         let mut counts = vec![(0, 0); self.servers.replicas().len()];
         for connection in self.requests.connections.accepted() {
             let replica = &self.servers[connection.to.replica];
@@ -300,8 +301,9 @@ impl World {
                 let serves = set(other).selected && set(other).subset != versions.stable;
                 assert!(!serves, "superseded {other:?} must receive no traffic");
             }
-            // Measure the surge from the peak desired size, and skip the check while versions from an earlier release
-            // remain. Scaling down and those older versions can both exceed the surge limit temporarily.
+            // Scaling down during a rollout can temporarily exceed the surge limit, so measure the surge from the
+            // highest desired size. Versions left over from an earlier release can exceed it too, so skip the check
+            // while any remain.
             let asked: u32 = deployment.requested_sizes.iter().sum();
             if let Some((surge, _)) = release.rollout.bounds(deployment.wanted_max).filter(|_| active.older.is_empty())
             {
@@ -324,8 +326,8 @@ impl World {
         }
     }
 
-    /// Panics if a balancer has an outdated view of a pod whose state has not changed for `long`. An update may
-    /// take longer only while its control plane has no leader.
+    /// Panics if a load balancer still has an outdated view of a pod after the pod's state has been unchanged for the
+    /// duration `long`. Updates that are waiting for the control plane to elect a leader are exempt.
     pub fn check_endpoints(&self, now: Time, long: SimDuration) {
         for replica_set in self.cluster.replica_sets() {
             for &pod in &replica_set.pods {
@@ -401,7 +403,7 @@ impl Ledger {
         self
     }
 
-    /// Panics unless the state of `world` agrees with this ledger's totals of the events that it has emitted.
+    /// Panics unless the state of `world` agrees with the event totals in this ledger.
     pub fn check(&self, world: &World) {
         assert_eq!(self.arrived, world.requests());
         let ended = self.ended.iter().sum::<u64>();

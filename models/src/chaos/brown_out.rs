@@ -1,7 +1,7 @@
 //! Brownout: a service is slow and fails intermittently, as a degraded dependency does.
 //!
-//! The cause lies behind the service, so pods that start during the fault are also affected, unless the target selects
-//! a random subset.
+//! The fault represents a problem in something that the service relies on, not in its pods. It therefore also affects
+//! pods that start while it is active, unless the target selects a random subset.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};

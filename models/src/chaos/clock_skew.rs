@@ -1,8 +1,9 @@
 //! Clock skew: the clocks of the target pods are offset, drift, or both.
 //!
-//! Deadlines propagate as wall-clock times. A replica whose clock is ahead drops requests that still have time, and one
-//! whose clock is behind processes requests that have expired. Durations use a monotonic clock and are unaffected.
-//! Members of a store have only one clock, so their election timeouts and leases are affected too.
+//! Deadlines propagate as wall-clock times. A replica whose clock is ahead drops requests before their deadline, and
+//! one whose clock is behind processes requests that have expired. Durations use a monotonic clock and are unaffected.
+//! The Raft members of a `Store` component have no separate monotonic clock, so skew also affects their election
+//! timeouts and leases.
 //!
 //! Comparable tools: Jepsen's clock bumps and strobes, and Chaos Mesh's TimeChaos.
 

@@ -58,7 +58,8 @@ impl Hosts {
         self.hosts.values().flat_map(|host| host.zones.iter().map(|zone| (host.region, *zone)))
     }
 
-    /// Takes down the servers in `zones`, and all those of `component`. Returns false if no component is remote.
+    /// Takes down the servers of every remote component in `zones`, and the servers of `component` in all zones.
+    /// Returns false if there are no remote components.
     pub(super) fn lose(&mut self, by: InjectionId, zones: &[ZoneId], component: Option<ComponentId>) -> bool {
         if self.hosts.is_empty() {
             return false;

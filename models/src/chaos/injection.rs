@@ -30,7 +30,8 @@ pub struct Injection {
     pub(super) members: Vec<GroupMember>,
     /// The zones that the injection took down, or in which it makes new nodes unavailable.
     zones: Vec<ZoneId>,
-    /// The zones in which the servers of remote components and Raft members fail together with the nodes.
+    /// The zones in which this injection takes down Raft members and the servers of remote components, as well as
+    /// nodes.
     hosting_zones: Vec<ZoneId>,
     /// The node pools in which the injection makes new nodes unavailable.
     pub(super) pools: Vec<PoolId>,
@@ -314,8 +315,8 @@ impl World {
         places
     }
 
-    /// Ends an injection. If that requires the control plane, as for most operator actions and for agents on nodes, an
-    /// undo command is submitted instead.
+    /// Ends an injection. Most operator actions and the `GreedyAgents` fault can only be undone through the control
+    /// plane. For those, this submits an undo command instead of reverting the injection directly.
     pub(crate) fn end(&mut self, cx: &mut Cx<'_, World>, id: InjectionId) {
         let injection = self.chaos.active.iter().find(|injection| injection.id == id);
         match injection.is_some_and(|injection| self.chaos.faults[injection.fault].ends_by_command) {

@@ -1,8 +1,9 @@
 //! Network latency injection, like `tc netem delay`, Toxiproxy's latency toxic or Netflix's Latency Monkey.
 //!
 //! Each affected message draws its own extra delay, so the distribution expresses both delay and jitter. By default
-//! only one direction is affected, so a call is delayed once. That includes the target's own calls, whose responses are
-//! messages to the target, unless `from` names the sender. Messages between Raft members get the mean delay.
+//! only messages to the target are affected, so a call is delayed once. The responses to the target's own calls are
+//! also messages to the target, so they are delayed too, unless `from` restricts the fault to one sender. Messages
+//! between Raft members get the mean delay.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};

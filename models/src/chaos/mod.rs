@@ -8,12 +8,12 @@
 //!
 //! A fault ([`Disrupt`]) is injected one or more times according to its schedule ([`Recur`]). Each [`Injection`]
 //! selects its victims when it starts, using the fault's own random stream, and reverts only its own effects when it
-//! ends. Overlapping effects are stacked (`service/fault_effects.rs`, a node's outages, `network_rules.rs`), so injections can end
-//! in any order. Faults act on machines, processes and messages, never on controller decisions; controllers react on
-//! their own.
+//! ends. The effects of overlapping injections are recorded separately, so injections can end in any order (see
+//! `service/fault_effects.rs`, `Node::outages` and `network_rules.rs`). Faults act on machines, processes and messages,
+//! never on controller decisions; controllers react on their own.
 //!
-//! Faults injected into pods do not affect pods that start later, as in Chaos Mesh and Litmus. Faults of a location, a
-//! service or a network route do affect new pods, unless the target selects a random subset.
+//! Faults injected into pods do not affect pods that start later, as in Chaos Mesh and Litmus. Faults that apply to a
+//! location, a whole service or a network route do affect new pods, unless the target selects a random subset.
 //!
 //! Not modelled: faults inside parts that the simulator does not represent, such as the contents of disks and caches.
 
@@ -125,7 +125,8 @@ pub enum Hits {
     Calls,
     /// Raft members of the control plane or of a component, leader first.
     Members,
-    /// Membership slots of a Raft group. Slots of lost members are selected first, and the leader's slot last.
+    /// Positions in a Raft group, whether or not the member in that position is running. Those of lost members are
+    /// selected first, and the leader's last.
     Seats,
     /// An object named in the fault's own settings, such as a release or a component. No victims are selected.
     Named,
@@ -159,8 +160,8 @@ pub trait Disrupt: DynClone {
     /// Undoes the injection when it ends. It is not called for an [instantaneous](Settings::at_once) fault.
     fn revert(&mut self, _world: &mut World, _cx: &mut Cx<'_, World>, _injection: &Injection) {}
 
-    /// Returns whether victims are selected among the targets that have failed, as for a repair: nodes that are down,
-    /// and pods that are not ready or on such a node. The default is false.
+    /// Returns whether victims are selected only among failed nodes and pods, as a repair action needs. A node has
+    /// failed if it is down, and a pod if it is not ready or its node is down. The default is false.
     fn selects_failed(&self) -> bool {
         false
     }
@@ -170,8 +171,9 @@ dyn_clone::clone_trait_object!(Disrupt);
 
 /// Builds a fault or schedule from its settings.
 ///
-/// A type that implements `Clone` and [`Disrupt`] or [`Recur`] gets an implementation that clones it. Implement this
-/// trait for separate settings that must resolve names or recordings first.
+/// There is a blanket implementation, which clones `self`, for types that implement `Clone` and [`Disrupt`] or
+/// [`Recur`]. Implement this trait yourself if the settings are a separate type, because names or recorded samples must
+/// be resolved first.
 pub trait Build<T: ?Sized> {
     /// Builds the fault or schedule. The settings must have been validated.
     fn build(&self, context: &BuildContext) -> Box<T>;
@@ -205,7 +207,8 @@ pub trait Settings: Build<dyn Disrupt> {
     /// Returns the kind of object that the fault affects.
     fn hits(&self) -> Hits;
 
-    /// Returns the scenario object that the settings refer to, apart from the target, so that it can be validated.
+    /// Returns the scenario object that the settings refer to by name, such as a release, so that validation can check
+    /// that it exists. The fault's target is not included.
     fn names(&self) -> Named<'_> {
         Named::Nothing
     }
@@ -246,7 +249,7 @@ pub trait Settings: Build<dyn Disrupt> {
         false
     }
 
-    /// Returns the distribution that the fault samples, if any, so that a recording behind it can be loaded.
+    /// Returns the distribution that the fault samples, if any, so that recorded samples can be loaded for it.
     fn distribution(&self) -> Option<&Distribution> {
         None
     }
@@ -435,7 +438,8 @@ pub struct Fault {
     pub until: Option<Awaited>,
     /// The operator, if this is an operator action.
     pub people: Option<Operator>,
-    /// A hash of the fault's name, which separates its per-message random draws from those of other faults.
+    /// A hash of the fault's name. It seeds the fault's random draws for each message, so that they are independent of
+    /// other faults.
     pub identity: u64,
     /// The random stream for selecting victims.
     pub rng: Rng,

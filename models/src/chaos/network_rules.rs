@@ -1,8 +1,8 @@
 //! Network faults, stored as rules that give a source, a destination and an effect on messages.
 //!
-//! Without rules, a message costs one branch. Otherwise each message is matched against every rule with a few integer
-//! comparisons. Nothing is cached, so nothing goes stale when pods change. Random draws come from the request's
-//! generator, branched by the fault's name, so adding a rule does not shift other draws.
+//! Without rules, the only cost per message is one conditional. Otherwise each message is matched against every rule
+//! with a few integer comparisons. Nothing is cached, so nothing goes stale when pods change. Each fault draws from its
+//! own substream of the request's random stream, so adding a rule does not change other draws.
 //!
 //! Kubelet probes stay on their node and are never affected.
 
@@ -295,8 +295,8 @@ impl World {
         let callee = Side::Replica(message.replica);
         let is_request = message.response.is_none();
         let (from, to) = if is_request { (caller, callee) } else { (callee, caller) };
-        // Only a request on a new connection needs a TLS handshake. Pools and channels are already connected, and a
-        // broker delivers on its consumer's connection.
+        // Only a request on a new connection needs a TLS handshake. Connection pools and gRPC channels are already
+        // connected, and a message broker delivers over its consumer's existing connection.
         let needs_handshake = is_request && broker.is_none() && self.requests.connection_of(message.call).is_none();
         let round_trip = self.network.round_trip(message.route);
         let transmission = Transmission { from, to, round_trip, seed: message.seed, is_request, needs_handshake };

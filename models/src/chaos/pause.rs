@@ -5,7 +5,7 @@
 //! applies to the process, so a restarted container runs normally. A paused remote component keeps its data, and is
 //! unreachable until the fault ends.
 //!
-//! Not modelled: a paused caller's own timeouts, which keep running here.
+//! Limitation: the timeouts of a paused process's own calls keep running during the pause.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};

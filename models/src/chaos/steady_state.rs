@@ -20,8 +20,9 @@ const BUCKETS: usize = 10;
 /// A steady-state condition that must hold during the run.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum SteadyState {
-    /// A minimum fraction of the workload's requests that ended in the window must have succeeded, within the latency
-    /// limit if there is one. Requests still in flight beyond the limit count as bad.
+    /// A minimum fraction of the workload's requests must be good, counting those that ended in the window. A good
+    /// request succeeds within the latency limit, if there is one. Requests that are still in flight after that limit
+    /// count as bad.
     Requests {
         /// The workload whose requests are counted.
         workload: WorkloadId,

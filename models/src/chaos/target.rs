@@ -46,7 +46,7 @@ pub struct Target {
 pub(crate) enum Side {
     Client(WorkloadId, RegionId),
     Replica(ReplicaId),
-    /// An external monitor at this location, which is not a pod or a Raft member.
+    /// An observer at this location that is neither a pod nor a Raft member, such as a monitoring system.
     Watcher(Place),
     Member(ConsensusGroupId, MemberId, Place),
     /// A remote component. It has no zone if it is replicated across several.

@@ -1,8 +1,8 @@
 //! Triggers: simulation events that start or end a fault.
 //!
 //! An [`Occurrence`] is an event that has happened. A [`Trigger`] is a condition in a scenario file, which refers to
-//! objects by name. Subsystems report occurrences through `Chaos::occurred`, which costs one branch if there are no
-//! faults.
+//! objects by name. Subsystems report occurrences through `Chaos::occurred`, which costs only one conditional if there
+//! are no faults.
 
 use gameday_algorithms::ids::{AlertId, CheckId, FaultId, PolicyId, ReleaseId, ServiceId};
 use gameday_algorithms::policy::Turn;

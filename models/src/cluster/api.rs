@@ -1,10 +1,10 @@
 //! Routes the traffic of controllers, kubelets and cluster DNS through the API servers.
 //!
 //! Every second, the load on the [API servers](gameday_algorithms::api) is summed: one lease renewal per kubelet every
-//! 10 s, and the list requests of agents that run on every node. A command is an individual request, creating a pod
-//! takes about ten, and every node is notified when a pod is added or removed. A rejected command is retried with
-//! exponential backoff, as in client-go's work queues (from 5 ms, doubling up to 1,000 s), unless a newer decision has
-//! superseded it.
+//! 10 s, and the list requests of agents that run on every node. Most controller commands take one request, but
+//! creating a pod takes about ten. Every node is notified when a pod is added or removed. A rejected command is retried
+//! with exponential backoff, as in client-go's work queues (from 5 ms, doubling up to 1,000 s), unless a newer decision
+//! has superseded it.
 //!
 //! A client is cut off when it gets no response within its own timeout. Kubelets time out after 10 s, so their nodes
 //! appear lost. Controllers lose their leader lease after the same time, and then do not evict pods from nodes. Cluster

@@ -52,8 +52,8 @@ pub struct ContainerObject {
     pub restarts: u32,
     /// Why the container last exited, if it has restarted.
     pub last_exit: Option<Cause>,
-    /// The container's cumulative CPU statistics, if it is running. For a main container, `used` includes earlier pods
-    /// that had the same replica id.
+    /// The container's cumulative CPU statistics, if it is running. Replica ids are reused, and for a main container,
+    /// `used` includes the CPU time of earlier pods with the same replica id.
     pub cpu: Option<CpuUsage>,
     /// The container's memory use. Zero if it is not running, or its memory is not modelled.
     pub memory: Bytes,
@@ -203,8 +203,8 @@ impl Cluster {
         let mut numbers = vec![0; self.pools.len()];
         let mut objects = Vec::new();
         for node in self.nodes.iter() {
-            // Number the nodes of each pool by counting them. This matches their names, because ids of pool nodes are
-            // never reused.
+            // Derive each node's number in its pool from its position in `nodes`. This matches the number in its name,
+            // because the ids of pool nodes are never reused.
             let pool = node.pool.map(|pool| {
                 let number = &mut numbers[usize::from(pool.0)];
                 *number += 1;

@@ -47,7 +47,8 @@ impl ProviderSettings {
 /// The state of the provider's launch rate limiter.
 #[derive(Clone, Debug)]
 pub(crate) struct Provider {
-    /// The time between launches at the sustained rate. `lead` is how far a burst may run ahead of that rate.
+    /// The time between launches at the sustained rate. In a burst, a launch may start up to `lead` earlier than that
+    /// rate would allow.
     interval: SimDuration,
     lead: SimDuration,
     /// When the next launch would be due at the sustained rate.

@@ -33,7 +33,7 @@ pub enum Command {
     Route { release: ReleaseId, traffic: Traffic },
     /// Performs an operator action.
     Act { action: FaultId },
-    /// Reverts an operator action, or a fault that was rolled out to the nodes.
+    /// Reverts an operator action, or a fault that only the control plane can end, such as `GreedyAgents`.
     Undo { injection: InjectionId },
     /// Deletes a pod. `cause` is set if a failure or disruption is the reason.
     Delete { pod: PodId, cause: Option<Cause> },

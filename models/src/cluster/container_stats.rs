@@ -85,7 +85,7 @@ pub(super) struct PodLayout {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ContainerLog {
     layouts: BTreeMap<ServiceId, PodLayout>,
-    /// The containers that faults are aimed at.
+    /// The name of the container that each fault targets, for faults that name one.
     targets: BTreeMap<FaultId, String>,
     open: BTreeMap<(ServiceId, u8), ContainerStats>,
     closed: Vec<(Time, ServiceId, u8, ContainerStats)>,

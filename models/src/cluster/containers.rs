@@ -27,7 +27,8 @@ use crate::world::{Event, World};
 
 /// The index of the main container, whose process is the pod's replica.
 pub(crate) const MAIN: u8 = 0;
-/// The base RNG branch for containers, which keeps each container's random draws independent of its pod's.
+/// Selects a container's random substream when combined with the container's index. The substream keeps the container's
+/// random draws independent of its pod's.
 pub(super) const CONTAINER_RNG_BRANCH: u64 = 1 << 42;
 
 /// The state of a container.
@@ -185,8 +186,8 @@ impl ContainerRecord {
         (self.crash_loop.ended(now).since(now), self.failure.take())
     }
 
-    /// Schedules `event`, which must carry the lifecycle `step`. A crash cancels the pending crash; any other step
-    /// cancels the pending lifecycle timer.
+    /// Schedules `event`, which must be the timer event for `step`. It replaces the pending crash if `step` is a crash,
+    /// and otherwise the pending lifecycle timer.
     pub(super) fn schedule(&mut self, cx: &mut Cx<'_, World>, after: SimDuration, step: PodEvent, event: Event) {
         self.cancel(cx, step);
         *self.timer_of(step) = Some(cx.after(after, event));
@@ -330,7 +331,8 @@ impl Containers {
             || !self.ids().any(|other| goes_first(other) && self[other].runs())
     }
 
-    /// Decides whether SIGTERM must wait for other containers, in a pod whose grace period ends at `deadline`.
+    /// Returns whether a container's SIGTERM must wait until other containers have exited, and updates its shutdown
+    /// times accordingly. `deadline` is the end of the pod's grace period.
     pub(super) fn defers_term(&mut self, now: Time, index: u8, deadline: Time) -> bool {
         let is_deferred = now < deadline && !self.has_turn(index);
         let Some((ending, stage)) = &mut self[index].stop else { return false };

@@ -37,7 +37,7 @@ pub(super) struct Decisions {
     /// The commands that have not been applied yet, by their number in the log.
     pending: BTreeMap<u64, IssuedId>,
     last_number: u64,
-    /// The replicas whose endpoints are updated once there is a leader.
+    /// The replicas whose endpoint updates are waiting for the control plane to elect a leader.
     pub(super) stale_endpoints: Vec<ReplicaId>,
     /// The index of the last Raft log entry that has been applied.
     applied: Index,

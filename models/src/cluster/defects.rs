@@ -1,8 +1,9 @@
 //! The defects of a version: errors, memory leaks, crashes and degradation under load.
 //!
-//! Replicas without defects have no overhead. Defects are evaluated when a request completes. The randomness comes from
-//! the request, so two strategies that send the same request to the same version see the same failure. Leaks are also
-//! checked only then, so an idle replica that is out of memory survives until its next request completes.
+//! Replicas without defects have no overhead. Defects are evaluated when a request completes. The random draw comes
+//! from the request's own stream, so a given request to a given version fails in the same way under every rollout
+//! strategy. Memory leaks are also checked only when a request completes, so an idle replica that is out of memory
+//! survives until then.
 
 use gameday_algorithms::ids::{DefectsId, EndpointId, PodId, ReplicaId, TaskId};
 use gameday_algorithms::outcome::Outcome;

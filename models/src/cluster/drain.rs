@@ -29,8 +29,8 @@ impl World {
         self.cluster.refusals.periods()
     }
 
-    /// The replica set of each pod that is not ready, with the reason. Terminating pods count only if they belong to a
-    /// StatefulSet and their node is down.
+    /// Returns, for each pod that is not ready, its replica set and the reason. A terminating pod is included only if
+    /// it belongs to a StatefulSet and its node is down.
     pub fn unready_pods(&self) -> impl Iterator<Item = (ReplicaSetId, Unready)> {
         self.cluster.unready_pods(&self.servers)
     }
@@ -72,8 +72,8 @@ impl World {
         }
         self.drain_done(cx, id);
         let node = self.cluster.node(id);
-        // Retry later if an eviction was refused, or if the node is being removed, since its terminating pods may never
-        // finish.
+        // Run the drain again later if an eviction was refused. Do the same if the node is being removed, because its
+        // pods may be stuck terminating, and the removal must eventually stop waiting for them.
         if node.drain.is_some() && (refused || node.leaving.is_some()) {
             cx.after(RETRY, Event::Drain(id));
         }

@@ -52,8 +52,8 @@ impl World {
         let record = &mut self.cluster.pods[pod];
         let Some(replica) = record.replica else { return };
         if self.servers.checks_of(replica).is_some() {
-            // Schedule a health check detection only if none is pending, because a pending one will see this change
-            // too.
+            // The proxy's health checks will detect the change. Schedule that detection unless one is already pending,
+            // which will see this change too.
             return if self.servers[replica].detection_timer.is_none() {
                 self.schedule_health_detection(cx, replica)
             };
@@ -174,7 +174,8 @@ impl World {
         (selected && endpoint.is_endpoint(true)).then(|| endpoint.conditions(false))
     }
 
-    /// Passes a request to the first proxy that follows the container `after`, or else to the main container.
+    /// Passes a request to the pod's next proxy sidecar after the container with index `after`. If there is none, the
+    /// request goes to the main container.
     ///
     /// The kubelet's probes bypass the proxies.
     #[inline(never)]
@@ -210,8 +211,8 @@ impl World {
         let is_full = sidecar.time_to_limit(age, self.servers[id].held()) == Some(SimDuration::ZERO);
         self.hold_in_proxy(task, cx.now + work);
         if is_full {
-            // Kill the proxy in a separate event rather than now, because the caller that sent this request may still
-            // be executing one of its endpoint's steps.
+            // The proxy has reached its memory limit. Kill it in a separate event rather than now, because the caller
+            // that sent this request may still be in the middle of an endpoint step.
             self.cluster.schedule_container(cx, pod, proxy, SimDuration::ZERO, PodEvent::Crash);
         }
     }

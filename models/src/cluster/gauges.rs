@@ -175,7 +175,8 @@ impl World {
         pools.map(|(pool, all)| if pool.provision.reserved == 0 { all } else { pool.on_demand_hours(now) }).collect()
     }
 
-    /// Returns the node-hours so far of each pool, in the order of adding. The last entry is for nodes without a pool.
+    /// Returns the node-hours that each pool has used so far, in the order in which the pools were added. The last
+    /// entry is for nodes without a pool.
     pub fn node_hours(&self, now: Time) -> Vec<f64> {
         let mut hours = self.cluster.hours.clone();
         for node in self.cluster.nodes.iter().filter(|node| !node.removed) {

@@ -33,8 +33,8 @@ struct Application {
     /// The replica count that Git declares for each initial replica set of the service. Empty if the manifests set
     /// none.
     replicas: Vec<(ReplicaSetId, u32)>,
-    /// The release that deploys the version in Git. While Git has the initial version, this is a release that rolls
-    /// back to it.
+    /// The release that deploys the version declared in Git. While Git declares the initial version, this is a release
+    /// that rolls back to that version, if there is one.
     release: Option<ReleaseId>,
     has_other_version: bool,
     /// The `Set` actions that changed the cluster directly, without a commit.
@@ -77,9 +77,9 @@ impl Application {
 }
 
 impl Controllers {
-    /// Returns the commits that were fetched from Git but not applied yet, each with its fetch time. If `is_suspended`
-    /// is true, it covers only suspended controllers. Otherwise it covers active controllers, where commits wait for an
-    /// earlier operator action to be applied.
+    /// Returns the commits that were fetched from Git but not applied yet, each with its fetch time. `is_suspended`
+    /// selects either the suspended controllers or the active ones. In an active controller, commits wait only while an
+    /// earlier operator action is being applied.
     pub(super) fn waiting_commits(&self, is_suspended: bool) -> impl Iterator<Item = (Command, Time)> {
         let applications = self.applications.values().filter(move |app| app.is_suspended == is_suspended);
         applications.flat_map(|app| &app.polled).map(|(commit, at)| (commit.command(), *at))
@@ -95,10 +95,11 @@ impl Controllers {
 }
 
 impl World {
-    /// Puts a service under a GitOps controller. Git sets its replica counts only if `settings.replicas` is true.
+    /// Puts a service under a GitOps controller. Git sets the service's replica counts only if `settings.replicas` is
+    /// true.
     ///
-    /// Call this after adding the service's releases, and before the world starts. The controller can return to the
-    /// initial version only if one of these releases does.
+    /// Call this after adding the service's releases, and before the world starts. The controller can restore the
+    /// initial version only if one of these releases is a rollback to that version.
     pub fn set_gitops(&mut self, service: ServiceId, settings: GitOps) {
         let groups = self.cluster.replica_sets.entries().filter(|(_, set)| set.service == service && set.version == 0);
         let mut replicas: Vec<(ReplicaSetId, u32)> = groups.map(|(id, set)| (id, set.desired)).collect();
@@ -139,8 +140,8 @@ impl World {
         applications.filter(|(_, app)| app.is_heal_scheduled && !app.is_suspended).map(|(service, _)| *service)
     }
 
-    /// The commits that are held back because their GitOps controller is suspended, each with the time at which it was
-    /// due.
+    /// The commits that are held back because their GitOps controller is suspended, each with the time at which it
+    /// would otherwise have been applied.
     pub fn suspended_commits(&self) -> impl Iterator<Item = (Command, Time)> {
         self.cluster.gitops.waiting_commits(true)
     }
@@ -172,7 +173,8 @@ impl World {
         application.is_some_and(|app| app.unapplied().any(|commit| commit == Commit::Release(release)))
     }
 
-    /// Starts a release of a managed service, and records whether that is the version in Git.
+    /// Starts a release of a service that has a GitOps controller, and records whether the released version differs
+    /// from the one in Git.
     fn deploy_managed(&mut self, cx: &mut Cx<'_, World>, service: ServiceId, release: ReleaseId) {
         // Allow the release to start again, because an earlier rollout of it may have been undone.
         self.cluster.releases[release].allow_again();
@@ -272,7 +274,8 @@ impl World {
         }
         if token & POLL == 0 {
             application.is_heal_scheduled = false;
-            // Skip self-healing while commits are being applied, because that ends with a sync anyway.
+            // Skip self-healing while commits are being applied, because any drift is reverted after the last commit
+            // anyway.
             if !application.is_applying && !self.drift(service).is_empty() {
                 self.application(service).backoff.record(cx.now);
                 self.sync_with_git(cx, service);

@@ -170,7 +170,7 @@ pub(crate) struct Cluster {
     scheduler: Option<Scheduler>,
     /// The scheduler's next wake-up.
     wake: Option<(Time, EventHandle)>,
-    /// Whether the metrics pipeline reads pods.
+    /// Whether the metrics pipeline is scraping the pods' resource usage.
     is_scraped: bool,
     pools: Table<PoolId, Pool>,
     node_scaling: Option<NodeScaling>,

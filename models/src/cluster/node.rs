@@ -37,7 +37,8 @@ pub(crate) struct Node {
     pub(crate) images: Vec<ReplicaSetId>,
     /// The pods on the node, including terminating ones.
     pub(crate) pods: Vec<PodId>,
-    /// The open incident for the loss of the node, until its return is detected.
+    /// The open incident that records the loss of the node. It is closed when the control plane detects that the node
+    /// is back.
     pub(crate) incident: Option<Incident>,
     /// The open incident for a drain in progress.
     pub(crate) drain: Option<Incident>,
@@ -112,8 +113,8 @@ impl World {
     pub(crate) fn revive_node(&mut self, cx: &mut Cx<'_, World>, id: NodeId) {
         let was_fenced = self.cluster.remediation.forget(id);
         let node = &self.cluster.nodes[id];
-        // Also release the volumes of a removed dedicated node: it was removed with its pod, but its machine still
-        // comes back and unmounts them.
+        // Release the node's volumes, even if it is a dedicated node that was removed together with its pod. Its
+        // machine still comes back and unmounts them.
         if !node.removed || node.pool.is_none() && !was_fenced {
             self.release_volumes(cx, id);
         }
@@ -315,7 +316,8 @@ impl Cluster {
         }
     }
 
-    /// Starts the node lifecycle controller, if there are node pools or API servers, or if `any_may_fail`.
+    /// Starts the node lifecycle controller if it is needed: a fault may take down a node (`any_may_fail`), or the
+    /// scenario has node pools or API servers.
     pub(crate) fn start_monitoring(&self, cx: &mut Cx<'_, World>, any_may_fail: bool) {
         if any_may_fail || !self.pools.is_empty() || self.api.is_some() {
             cx.after(self.settings.lifecycle.monitor_period, Event::MonitorNodes);

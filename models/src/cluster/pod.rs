@@ -26,7 +26,8 @@ pub(crate) struct PodRecord {
     pub(crate) containers: Containers,
     /// When the pod's first container started.
     pub(crate) started: Option<Time>,
-    /// The replica's request count when the main container last started. Per-request memory leaks are counted from it.
+    /// The number of requests that the replica had received when the main container last started. Only later requests
+    /// count towards a per-request memory leak.
     pub(crate) served_before: u64,
     /// The probes of all the pod's containers.
     pub(crate) probes: Vec<Probing>,

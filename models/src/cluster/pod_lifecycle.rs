@@ -147,8 +147,9 @@ impl World {
         id
     }
 
-    /// Chooses the backend pool (upstream) that a new replica at `place` joins: one of `subset` with too few replicas,
-    /// or with none in this zone. Terminating replicas do not count.
+    /// Chooses the backend pool (upstream) that a new replica at `place` joins, among the pools of the traffic subset
+    /// `subset`. It prefers a pool in the replica's region, then one with less than an even share of the replicas, then
+    /// the one with the fewest replicas in the same zone. Terminating replicas do not count.
     pub(crate) fn emptiest_upstream(&self, service: ServiceId, subset: u8, place: Place) -> u16 {
         let owner = &self.servers[service];
         let of_subset = (u16::from(subset)..owner.upstreams.len() as u16).step_by(usize::from(owner.subsets()));

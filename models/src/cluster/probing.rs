@@ -28,7 +28,8 @@ use super::pod::PodRecord;
 use crate::requests::call::{CallRecord, Origin};
 use crate::world::{Event, Fact, World};
 
-/// The RNG branch for the offsets of a pod's first probes, which keeps those draws independent of the pod's others.
+/// Selects the random substream for the offsets of a pod's first probes, so that drawing them does not affect the pod's
+/// other random values.
 const PHASES: u64 = 0x70_68_61_73_65;
 
 /// A probe that all pods of a replica set have.
@@ -81,15 +82,16 @@ impl Probing {
 }
 
 impl PodRecord {
-    /// Whether the instance `id` of a container has passed its probes of this kind.
+    /// Whether a container has passed its probes of this kind. `id` identifies the container's current run, and changes
+    /// on each restart.
     fn has_passed(&self, container: u8, id: ContainerId, kind: ProbeKind) -> bool {
         let mut probes =
             self.probes.iter().filter(|probing| probing.container == container && probing.prober.kind() == kind);
         probes.all(|probing| probing.prober.verdict_of(id) == Verdict::Success)
     }
 
-    /// Whether a container meets the conditions for pod readiness: it is an init container, or is running and has
-    /// passed its startup, readiness and deep probes.
+    /// Whether a container meets the conditions for pod readiness. An init container always does. Any other container
+    /// must be running and have passed its startup, readiness and deep (dependency-checking) probes.
     pub(super) fn is_container_ready(&self, container: u8) -> bool {
         let own = &self.containers[container];
         let passed = |kind| self.has_passed(container, ContainerId(own.restarts()), kind);
@@ -223,8 +225,8 @@ impl Cluster {
     fn probed(&self, pod: PodId, container: u8) -> ProbedPod {
         let record = &self.pods[pod];
         let own = &record.containers[container];
-        // While a container waits to restart, use the id of its previous instance, whose probe results apply until it
-        // starts.
+        // While a container waits to restart, use the id that it had before it exited, because the old probe results
+        // apply until it starts again.
         let id = ContainerId(own.restarts().saturating_sub(u32::from(own.state() == Container::Waiting)));
         let state = match own.state() {
             Container::Waiting => ContainerState::Waiting,

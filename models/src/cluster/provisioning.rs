@@ -56,7 +56,8 @@ struct Order {
 }
 
 impl Pool {
-    /// One index into `places` for each of the pool's zones that is not in `lost`.
+    /// The locations in which the pool can add nodes, as indices into `places`. There is one for each zone that is not
+    /// in `lost`.
     fn open_places(&self, lost: &[ZoneId]) -> Vec<usize> {
         let mut seen = lost.to_vec();
         let is_new = |index: &usize| {

@@ -1,8 +1,8 @@
 //! A separate cluster in each region, with its own control plane and node lifecycle controller.
 //!
 //! A command goes to the control plane of the region that it changes. An operator action that changes several regions
-//! is committed in each of them in turn, and takes effect after the last. One that changes none, such as a setting of
-//! clients, takes effect at once.
+//! is committed in each of them in turn, and takes effect after the last. An action that changes no region, such as a
+//! change to a client setting, takes effect at once.
 //!
 //! Not modelled: API servers per cluster. The clusters share the scheduler's queue and the cluster autoscaler.
 

@@ -64,7 +64,8 @@ pub struct Template {
 pub(crate) struct ReplicaSet {
     pub(crate) service: ServiceId,
     pub(crate) template: Template,
-    /// The scheduler's ids for the set's pod class and disruption budget.
+    /// The id of the set's pod class (resource requests and placement constraints) in the scheduler. `budget` is the id
+    /// of its disruption budget there.
     pub(crate) class: Option<ClassId>,
     pub(crate) budget: Option<BudgetId>,
     pub(crate) desired: u32,

@@ -211,7 +211,8 @@ impl World {
 }
 
 impl Cluster {
-    /// Completes `reading` with the state of these pods and their containers, and passes it to an autoscaler.
+    /// Runs an autoscaler and returns its decision. Its input is `reading`, extended with the state of `pods` and their
+    /// containers.
     fn run_autoscaler(
         &self,
         now: Time,
@@ -252,8 +253,8 @@ impl Cluster {
     }
 }
 
-/// Builds a whole-pod autoscaler reading from that of its `main` container, by summing the resource requests and usage
-/// of all `containers`.
+/// Combines the autoscaler readings of a pod's `containers` into one for the whole pod. Resource requests and usage are
+/// summed, and the other fields come from `main`, the main container's reading.
 fn total<'a>(main: PodReading, containers: impl Iterator<Item = &'a PodReading>) -> PodReading {
     let add = |sum: Resources, cpu: Cores, memory: Bytes| Resources {
         cpu: Cores::milli(sum.cpu.as_milli().saturating_add(cpu.as_milli())),

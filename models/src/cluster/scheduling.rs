@@ -123,8 +123,8 @@ impl World {
         self.cluster.wake_scheduler(cx);
     }
 
-    /// Lists the unschedulable pods as replica set, pod count and kube-scheduler's reasons. A replica set has a
-    /// separate entry for each location to which volumes pin its pods.
+    /// Lists the unschedulable pods as (replica set, pod count, kube-scheduler's reasons). If volumes pin the pods of a
+    /// replica set to different locations, each location gets its own entry.
     pub fn unplaced(&mut self) -> Vec<(ReplicaSetId, u32, Unfit)> {
         let Cluster { scheduler, replica_sets, .. } = &mut self.cluster;
         let Some(scheduler) = scheduler else { return Vec::new() };

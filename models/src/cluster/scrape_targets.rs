@@ -1,8 +1,8 @@
 //! Pods as scrape targets of a monitoring system: decides whether each scrape succeeds.
 //!
-//! A scrape fails like any other request: if the process is not listening, hangs, has a queue that is at its limit or
-//! too slow, or is unreachable. Monitoring then reports the pod as down, whatever its actual state. The result is
-//! computed from the current state without sending a request, so that observation does not change the simulation.
+//! A scrape fails like any other request: if the process is unreachable, is not listening or hangs, or if its queue is
+//! full or too slow. Monitoring then reports the pod as down, whatever its actual state. The result is computed from
+//! the current state without sending a request, so that observation does not change the simulation.
 //!
 //! Source: Prometheus, which scrapes every pod that has an address, with a timeout of 10 s. Not modelled: slow or lossy
 //! links, which rarely fail a scrape.
@@ -33,7 +33,8 @@ pub struct Scraped {
     pub replica: ReplicaId,
     /// Whether the scrape succeeds.
     pub answers: bool,
-    /// The replica's cumulative CPU time in nanoseconds, over all the pods that have run it.
+    /// The replica's cumulative CPU time in nanoseconds. Replica ids are reused, so this includes earlier pods with the
+    /// same id.
     pub worked: u64,
 }
 

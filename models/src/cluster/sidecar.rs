@@ -125,8 +125,8 @@ impl Sidecar {
     /// Starts the background threads, if there are any.
     pub(super) fn start_background(&self, cx: &mut Cx<'_, World>, servers: &mut Servers) {
         let Some(cgroup) = self.background else { return };
-        // Cap the threads at their steady rate only if that is within the CPU limit. Throttled threads have a backlog,
-        // so they run at full speed until the quota is spent.
+        // Cap the background threads at their configured CPU usage, unless that exceeds the CPU limit. In that case
+        // they can never catch up, so they run at full speed until they are throttled.
         if self.exceeded_limit().is_none() {
             // Subtract half a millicore to compensate for the rate being rounded up later.
             let share = (self.background_rate() as f64 - 0.5) / (1e3 * f64::from(self.background_threads()));

@@ -46,7 +46,8 @@ pub struct RefusedEvictions {
     pub is_resolved: bool,
     /// The status of the budget at the last refusal.
     pub budget: BudgetStatus,
-    /// The pods of the service that used up the budget, and why they were not ready.
+    /// Why the budget was used up: the most serious reason for which a pod of the service was not ready, with that
+    /// pod's replica set.
     pub unready: Option<(ReplicaSetId, Unready)>,
 }
 

@@ -37,7 +37,8 @@ struct Running {
     /// The volume claims, by ordinal. Claims outlive their pods.
     claims: BTreeMap<u32, Claim>,
     is_queued: bool,
-    /// When the latest timer fires that re-runs the controller once a pod has passed `minReadySeconds`.
+    /// The time of the most recently set timer. The timer runs the controller again when a pod has been ready for
+    /// `minReadySeconds`.
     wakes: Option<Time>,
 }
 
@@ -126,8 +127,8 @@ impl Cluster {
             "an ordinal of {head:?} has several pods"
         );
         assert_eq!(sets().map(|set| set.desired).sum::<u32>(), spec.replicas, "desired pods of {head:?}");
-        // The current time is not known here. Pass time zero, so that pods that may still be within `minReadySeconds`
-        // count as unavailable.
+        // The current time is not known here, so pass time zero. Any pod that might not yet have been ready for
+        // `minReadySeconds` then counts as unavailable.
         let (members, _) = self.members(Time::ZERO, &pods, min_ready);
         let steps = self.stateful.sets[&head].controller.clone().sync(&spec, &members);
         assert!(!steps.iter().any(|step| matches!(step, Step::Create(_))), "{head:?} has not created a pod");

@@ -70,8 +70,8 @@ impl World {
         }
     }
 
-    /// Begins the termination grace period of a deleted pod's running containers. Containers that are still waiting to
-    /// start never do.
+    /// Begins the termination grace period of a deleted pod's running containers. Containers that are still waiting are
+    /// never started.
     fn stop_pod(&mut self, cx: &mut Cx<'_, World>, pod: PodId) {
         let ids = self.cluster.pods[pod].containers.ids();
         for container in ids.clone() {

@@ -23,9 +23,9 @@ pub struct Effect {
 /// The kind of side effect that a request had in a component.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SideEffect {
-    /// A ledger recorded the operation as completed.
+    /// A `Ledger` component (idempotency keys) recorded the operation as completed.
     Done,
-    /// A ledger recorded an operation that had already been completed before.
+    /// A `Ledger` component recorded a duplicate: the operation had already been completed.
     DoneAgain,
     /// A database replica accepted a write.
     Written,

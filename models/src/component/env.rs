@@ -111,9 +111,10 @@ impl<'q> Env<'_, 'q> {
         self.agenda.push_back(Due::Resume(task, answer));
     }
 
-    /// Calls replica `to` from `site`, bypassing the load balancer. The call carries the key and random stream of
-    /// `user`, whose task does not wait for it. [`ComponentModel::answered`] receives the outcome with `number`.
-    /// If the component has a [location](super::Settings::location), network faults affect the call.
+    /// Calls replica `to` from the call site `site`, bypassing the load balancer. The call uses the request key and
+    /// random stream of `user`, but that task does not wait for it. The outcome is passed to
+    /// [`ComponentModel::answered`] together with `number`. If the component has a
+    /// [location](super::Settings::location), network faults affect the call.
     pub fn call(&mut self, site: SiteId, to: ReplicaId, number: u32, user: &AccessContext) {
         self.begin_call(site, Origin::Component { component: self.id, to, number, is_local: false }, user);
     }
@@ -267,8 +268,8 @@ impl<'q> Env<'_, 'q> {
         self.cluster.replica_sets()[replica_set].service
     }
 
-    /// Returns the version of `service` in a task's call chain. If the service occurs more than once, the nearest
-    /// caller counts.
+    /// Returns the version of `service` that a task's request passed through. If the service occurs more than once in
+    /// the call chain, the occurrence closest to the task counts.
     pub(super) fn version(&self, task: TaskId, service: ServiceId) -> Option<ReplicaSetId> {
         let mut task = Some(task);
         while let Some(id) = task {
@@ -336,7 +337,7 @@ impl<'q> Env<'_, 'q> {
     }
 
     /// Schedules a wake-up with `number` for the next event in this component's consensus group. Returns true if a
-    /// member was removed.
+    /// member has just been removed from the group, in which case its clients must switch to another member.
     pub(super) fn schedule_next_step(&mut self, group: &mut ConsensusGroup, number: u64) -> bool {
         group.schedule_next_step(self.cx, ConsensusGroupId::Component(self.id), Event::Component(self.id, number))
     }
@@ -437,7 +438,8 @@ impl<'q> Env<'_, 'q> {
         self.servers[replica].pod.map_or(0, |pod| self.cluster.identity_of_pod(pod))
     }
 
-    /// Whether the pod with `identity` on this replica has been deleted or is terminating, so that it will be replaced.
+    /// Whether the pod with the given `identity`, which ran this replica, is terminating or has been deleted. Such a
+    /// pod is replaced rather than restarted.
     pub(super) fn is_gone(&self, replica: ReplicaId, identity: u64) -> bool {
         let pod = self.servers[replica].pod.and_then(|pod| self.cluster.pod(pod));
         self.identity(replica) != identity || pod.is_some_and(|pod| pod.deleting.is_some())

@@ -7,8 +7,8 @@ use sim_core::harm::Harm;
 
 /// The names of component metrics (readings) whose values are summed.
 ///
-/// A name refers to a reading of the component or, if it has none of that name, of its shards. A reading that the
-/// component does not have counts as zero.
+/// Each name is looked up first among the component's own metrics, and then among its per-shard metrics. A metric that
+/// does not exist counts as zero.
 pub type Names = &'static [&'static str];
 
 /// The readings of a component that show one kind of harm. Returned by [`Settings::harms`](super::Settings::harms).
@@ -43,12 +43,12 @@ pub enum HarmSignal {
         events: Names,
         /// The metrics (counters or durations) that count all operations. They are the denominator of the event rate.
         total: Names,
-        /// The counters of failures that are never normal if they repeat, such as expelled consumers. While these
-        /// failures repeat, even a low rate of `events` counts as harm.
+        /// The counters of failures that always indicate a problem when they recur, such as consumers being expelled
+        /// from their group. While these failures recur, even a low rate of `events` counts as harm.
         failures: Names,
     },
-    /// Unprocessed work accumulates. Its consumer is the first endpoint in [`Settings::calls`](super::Settings::calls),
-    /// if there is one.
+    /// Unprocessed work accumulates. The consumer of that work is the first endpoint in
+    /// [`Settings::calls`](super::Settings::calls), if there is one.
     #[non_exhaustive]
     Backlog {
         /// The gauges of the items that are not yet processed.

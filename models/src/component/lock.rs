@@ -142,7 +142,7 @@ struct Waiter {
 #[derive(Clone, Copy)]
 struct Release {
     timer: EventHandle,
-    /// The holder's replica, if it could not reach the lock.
+    /// The replica of the lock holder, if its release message is blocked because it cannot reach the lock.
     blocked: Option<ReplicaId>,
 }
 

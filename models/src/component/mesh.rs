@@ -1,8 +1,8 @@
 //! The full mesh component: each replica keeps a thread per peer, so a growing fleet exhausts threads on every replica.
 //!
 //! A replica counts its peers at startup and learns of later ones by gossip. With more peers than threads, it cannot
-//! maintain its map of the fleet, and fails every request that needs the map until it restarts. Shrinking the fleet
-//! does not recover it.
+//! maintain its map of the fleet. It then fails every request that needs the map, and recovers only when it restarts,
+//! even if the fleet shrinks again.
 //!
 //! Source: the outage of the Amazon Kinesis front end on 25 November 2020.
 //!

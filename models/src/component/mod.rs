@@ -134,7 +134,8 @@ pub trait Settings {
         None
     }
 
-    /// Returns the name of the service whose memory holds the component's data, if that service does not use it.
+    /// Returns the name of the service whose memory holds the component's data, such as the server of a shared cache.
+    /// This is for a service whose own endpoints do not use the component.
     fn server(&self) -> Option<&str> {
         None
     }
@@ -201,8 +202,9 @@ pub trait Settings {
         None
     }
 
-    /// Returns the component's location if it is remote: it runs outside its users' processes, so that network faults
-    /// and outages affect it. The default is `None`. A component with a [`group`](Self::group) is where its members are.
+    /// Returns the component's location if it is remote. A remote component runs outside the processes that use it, so
+    /// network faults and outages affect it. The default is `None`. A component with a Raft [`group`](Self::group)
+    /// takes its location from the group's members.
     fn location(&self) -> Option<&Location> {
         None
     }
@@ -441,8 +443,8 @@ pub struct AccessContext {
     pub key: u64,
     /// Whether this is a background task started with [`Env::send`], for which no request waits.
     pub is_errand: bool,
-    /// Whether the nested steps returned a silently wrong response. The simulated system cannot detect this, so a
-    /// component that stores the response must serve it as wrong to later requests.
+    /// Whether the nested steps returned incorrect data that looks like a success. The simulated system cannot detect
+    /// this, so a component that stores the response must also mark it as wrong for the later requests that get it.
     pub is_wrong: bool,
     /// The random stream for all draws caused by this access to the component.
     pub seed: RequestRng,

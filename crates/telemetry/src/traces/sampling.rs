@@ -86,8 +86,8 @@ impl Evidence {
             .or_else(|| rate_attribute(attributes));
         if raw.parent == 0 { &mut self.roots } else { &mut self.children }.add(statement);
         let has_room = self.ids.len() < MAX_IDS || self.ids.last_key_value().is_some_and(|(last, _)| hash < *last);
-        // Skip IDs whose bits 64 to 95 are zero. They are 64-bit IDs or Datadog's, which can have only 63 random bits
-        // and would look sampled.
+        // Skip IDs whose bits 64 to 95 are zero. These are 64-bit IDs or Datadog IDs. Both can have only 63 random
+        // bits, and that limited range would be mistaken for sampling.
         if has_room && (raw.trace >> 64) as u32 != 0 {
             self.ids.insert(hash, raw.trace);
             if self.ids.len() > MAX_IDS {
@@ -121,7 +121,7 @@ impl Evidence {
     }
 
     /// Infers the sampling ratio from the range of the trace IDs. A `TraceIdRatioBased` sampler maps each ID to a
-    /// fraction, and keeps the trace if that is below its ratio.
+    /// number from 0 to 1, and keeps the trace only if that number is below the sampling ratio.
     fn ratio_of_ids(&self) -> Option<f64> {
         const HALF: f64 = (1_u64 << 63) as f64;
         let bound = |fraction: fn(u64, u64) -> f64| {
@@ -162,16 +162,16 @@ fn upper_bound(mut fractions: Vec<f64>) -> Option<f64> {
     if distances.fold(0.0, f64::max) > 2.2 / count.sqrt() {
         return None;
     }
-    // Pick the roundest ratio up to `limit`, because configured ratios are usually round. The true ratio is below
-    // `limit` with a probability of 99.9%.
+    // With a probability of 99.9%, the true ratio is between `largest` and `limit`. Pick the number in that range with
+    // the fewest decimal places, because configured ratios are usually round.
     let limit = largest * (1.0 + 7.0 / count);
     let mut rounded =
         (1..10).map(|digits| libm::pow(10.0, digits.into())).map(|scale| (largest * scale).ceil() / scale);
     rounded.find(|ratio| *ratio <= limit).filter(|ratio| *ratio < 1.0)
 }
 
-/// Reads the sampling ratio from a trace state such as `ot=th:e666`, whose hexadecimal digits are the fraction of
-/// traces that is rejected.
+/// Reads the sampling ratio from a trace state such as `ot=th:e666`. The digits give the rejected share of traces as a
+/// hexadecimal fraction: 0.e666 is 90%, so the ratio is 10%.
 fn threshold(state: &str) -> Option<f64> {
     let entry = state.split(',').find_map(|entry| entry.trim().strip_prefix("ot="))?;
     let digits = entry.split(';').find_map(|field| field.strip_prefix("th:")).filter(|digits| digits.len() <= 14)?;

@@ -92,7 +92,7 @@ pub struct Operation {
     pub name: String,
     /// The instrumentation scope, or the `component` tag.
     pub scope: String,
-    /// What the attributes say about the protocol.
+    /// The protocol and its details, as derived from the span attributes.
     pub protocol: Protocol,
     /// The logical name of the callee: `service.peer.name`, `peer.service` or Zipkin's remote service.
     pub peer_service: String,
@@ -180,7 +180,7 @@ pub enum DatabaseAction {
     Read,
     /// A query or command that changes data.
     Write,
-    /// Waits for a connection, from a pool or a new one.
+    /// Waits to get a connection, either by taking one from a pool or by opening a new one.
     Checkout,
     /// Starts a transaction.
     Begin,

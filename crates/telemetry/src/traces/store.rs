@@ -18,14 +18,15 @@ pub(super) const MAX_TRACE_SPANS: usize = 100_000;
 pub(super) struct Store {
     pub(super) spans: Vec<Span>,
     pub(super) limit: usize,
-    /// Traces whose hash is at least this are dropped to stay within `limit`. `None` until a trace does not fit.
+    /// To stay within `limit`, a trace is dropped if the hash of its ID is at least this value. `None` while all traces
+    /// fit.
     pub(super) threshold: Option<u64>,
     /// The traces that have more than [`MAX_TRACE_SPANS`] spans.
     pub(super) oversized: BTreeSet<u64>,
     pub(super) duplicates: u64,
-    /// The index from which spans may still have a provisional (`PENDING`) process index.
+    /// Spans from this position in `spans` onwards may still have a provisional (`PENDING`) process index.
     first_without_process: usize,
-    /// The index from which spans may still have a provisional (`PENDING`) operation index.
+    /// Spans from this position in `spans` onwards may still have a provisional (`PENDING`) operation index.
     first_without_operation: usize,
 }
 

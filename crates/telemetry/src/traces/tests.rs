@@ -204,7 +204,7 @@ fn downsampling_keeps_whole_traces_regardless_of_input_order() {
     assert_eq!((kept.clone(), share), sample(true));
     assert_eq!(kept.len(), 600);
     assert!(kept.chunk_by(|a, b| a.trace == b.trace).all(|trace| trace.len() == 3));
-    // Allow about three standard errors of 0.013.
+    // The standard error of the share is 0.013, so this tolerance is about three standard errors.
     assert!((share - 0.2).abs() < 0.04, "{share}");
 }
 

@@ -4,8 +4,9 @@
 //! 100%, each arrival triggers extra requests within the next second, as GoReplay does when it amplifies recorded
 //! traffic. The original requests and their arrival times are unchanged.
 //!
-//! Limitation: extra requests are correlated with the ones that trigger them. Over many seconds, the standard deviation
-//! at n times the load grows by n instead of the square root of n.
+//! Limitation: extra requests are correlated with the ones that trigger them, so amplified traffic is too bursty. At 4
+//! times the load, the standard deviation of the request count over many seconds is 4 times as large. With independent
+//! arrivals, it would only double.
 
 use gameday_algorithms::ids::WorkloadId;
 use gameday_algorithms::support::refuse::refuse;

@@ -59,9 +59,9 @@ strategies! {
         Restore(Restore),
         /// Ends all active injections of the named fault.
         End(End),
-        /// Taints the target nodes that are down out-of-service, which frees their pods and volumes.
+        /// Adds the out-of-service taint to the target nodes that are down, which frees their pods and volumes.
         OutOfService(OutOfService),
-        /// Deletes the target nodes that are down, and so their pods. Volumes are freed 6 minutes later.
+        /// Deletes the target nodes that are down, along with their pods. Volumes are freed 6 minutes later.
         DeleteNodes(DeleteNodes),
         /// Force-deletes the target pods that are not ready or whose node is down.
         ForceDeletePods(ForceDeletePods),

@@ -12,15 +12,16 @@ use super::Act;
 use crate::chaos::{Disrupt, Hits, Injection, Replaced, Settings};
 use crate::world::World;
 
-/// Taints the target nodes that are down `node.kubernetes.io/out-of-service`. Their pods are evicted, and force-deleted
-/// within 20s once the node is marked unreachable. Volumes are detached at once. A node that returns loses the taint.
+/// Adds the taint `node.kubernetes.io/out-of-service` to the target nodes that are down. Their pods are evicted, and
+/// force-deleted within 20s once the node is marked unreachable. Volumes are detached at once. A node that returns
+/// loses the taint.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 #[non_exhaustive]
 pub struct OutOfService {}
 
-/// Deletes the Node objects of the target nodes that are down, as with `kubectl delete node`. They and their pods are
-/// removed 40s to 60s later, for good. Volumes stay attached for another 6 minutes.
+/// Deletes the Node objects of the target nodes that are down, as with `kubectl delete node`. The nodes and their pods
+/// are permanently removed 40s to 60s later. Volumes stay attached for another 6 minutes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 #[non_exhaustive]

@@ -1,7 +1,7 @@
 //! Operator action that changes settings at run time without restarts, as a configuration service does.
 //!
-//! A staged change reaches a growing percentage of replicas and client calls. Each replica and key has a fixed rank, so
-//! one that has the new settings keeps them in later stages.
+//! A staged change reaches a growing percentage of replicas and client calls. Replicas and request keys are reached in
+//! a fixed order, so once one has the new settings, it keeps them in later stages.
 //!
 //! Requests in flight are exempt from new limits, and complete under the policies that admitted them. A changed policy
 //! loses its state, and a changed autoscaler restarts from the current replica count. If several actions change one
@@ -76,7 +76,8 @@ impl Change {
     }
 }
 
-/// Maps the `values` of each [`Set`] action to its changes. Each pair holds the new value and the scenario's original.
+/// The changes that each [`Set`] action makes, keyed by the action's `values`. Each change is a pair: the new value,
+/// and the original value from the scenario.
 pub type Changes = BTreeMap<Vec<String>, Vec<[Change; 2]>>;
 
 #[derive(Clone)]
@@ -219,10 +220,10 @@ fn rollout_rank(identity: u64) -> f64 {
     RequestRng::new(identity).unit()
 }
 
-/// A call policy and its successive replacements. Each call is settled by the version that admitted it.
+/// A call policy and its successive replacements. The outcome of each call goes to the version that admitted the call.
 ///
-/// During a staged change, each calling replica and each client key switches at its own stage. The exception is a
-/// policy that keeps state across calls: clients then all switch at the last stage.
+/// During a staged change, each calling replica and each client (identified by its request key) switches to the new
+/// version at its own stage. If the policy keeps state across calls, all clients switch at the last stage instead.
 #[derive(Clone)]
 struct VersionedPolicy {
     first: Box<dyn Policy>,
@@ -232,7 +233,8 @@ struct VersionedPolicy {
     share: f64,
     /// The version that admitted each open call, unless it was the original.
     passed: BTreeMap<CallId, u32>,
-    /// The summed report counters of the policy versions that have been removed.
+    /// The sum of `Report::counts` over the policy versions that have been removed, so that the metrics still include
+    /// them.
     counted: [u64; 2],
 }
 
@@ -298,7 +300,8 @@ impl VersionedPolicy {
     ) -> Settle {
         let number = self.passed.get(&call.id).copied().unwrap_or(0);
         let settled = gameday_algorithms::policy::settle(self.get(number), now, call, outcome, detail);
-        // Stop tracking the call once its outcome is delivered, or if it was cancelled, whatever the policy returns.
+        // Stop tracking the call once the policy delivers its outcome. A cancelled call is finished whatever the policy
+        // returns.
         if (outcome == Outcome::Cancelled || matches!(settled, Settle::Deliver(_)))
             && self.passed.remove(&call.id).is_some()
             && let Some(other) = self.replacements.get_mut(&number)

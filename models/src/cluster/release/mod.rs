@@ -1,15 +1,16 @@
 //! Releases: new versions of a service, each with its own replica set, and the rollout that moves between them.
 //!
 //! ```text
-//! autoscaler ── Scale ──▶ deployment: desired replicas ──▶ look ─▶ rollout ─▶ plan
-//! pods change ───────────────────────────────────────────▶ look               │
+//! autoscaler ── Scale ──▶ deployment: desired replicas ──▶ sync ─▶ rollout ─▶ plan
+//! pods change ───────────────────────────────────────────▶ sync               │
 //!                    Resize (a set) · Route (the traffic) ◀── differences ────┘
 //! ```
 //!
 //! All versions of a service form one deployment, identified by its initial replica set. Scaling that set, for example
 //! by an autoscaler, sets the total for all versions, and the rollout distributes it. Each set exists from the start of
-//! the run, has no pods until its release, and is reused on a rollback to its version. Versions alternate between the
-//! two subsets of their service. Without a traffic split, a new version joins the subset of the previous one.
+//! the run, has no pods until its release, and is reused on a rollback to its version. A service's load balancer has
+//! two traffic subsets, one for the stable version and one for the canary, and successive versions alternate between
+//! them. If a release does not split traffic, its version joins the subset of the previous one.
 
 mod rollout_view;
 mod status;
@@ -64,8 +65,8 @@ pub enum Version {
 pub(crate) struct ReleaseRecord {
     pub(crate) deployment: DeploymentId,
     pub(crate) replica_set: ReplicaSetId,
-    /// A repeatable release alternates between two replica sets. This is the second, which is deployed if `replica_set`
-    /// is the stable version.
+    /// The second of the two replica sets between which a repeatable release alternates. The release deploys this set
+    /// when `replica_set` is already the stable version.
     other: Option<ReplicaSetId>,
     at: Option<Time>,
     pub(crate) rollout: Rollout,
@@ -479,8 +480,8 @@ impl World {
         let record = &mut self.cluster.releases[release];
         let is_new = record.phase.replace(phase) != Some(phase);
         record.reason = reason;
-        // Report a rollback as GitOps drift only if it changes the manifest. Argo Rollouts and Flagger abort without
-        // doing so.
+        // Report a rollback to the GitOps controller as drift only if it changes the manifest. Argo Rollouts and
+        // Flagger abort a rollout without changing the manifest.
         let changes_manifest = matches!(record.rollout, Rollout::Rolling(_) | Rollout::DeployScript(_));
         if is_new && changes_manifest && matches!(phase, Phase::Aborting | Phase::RolledBack) {
             self.note_undo(cx, release);

@@ -20,7 +20,7 @@ pub(super) struct Sets {
     versions: [usize; 2],
     /// The desired replica count of all versions together.
     replicas: u32,
-    /// When the next ready pod becomes available.
+    /// The next time at which a ready pod will have been ready for long enough to count as available.
     next_available: Option<Time>,
 }
 

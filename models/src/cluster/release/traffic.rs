@@ -1,13 +1,13 @@
 //! The traffic of a service with releases: routes each request to a version, records metrics per version, and counts
 //! the calls that a release harmed.
 //!
-//! A call is harmed if it finally failed or was too slow, and the release is to blame for at least one attempt. It is
-//! to blame if the new version served the attempt and differs in a way that explains what went wrong, if the pod was
-//! terminated for the rollout before the load balancer knew, or if there was no pod. It is not blamed for faults of the
-//! network, of nodes, or of dependencies that the new version calls as before.
+//! A call is harmed if it finally failed or was too slow, and the release is to blame for at least one attempt. The
+//! release is to blame in three cases: the new version served the attempt and has a change that explains the problem;
+//! the rollout terminated the pod before the load balancer knew; or there was no pod. The release is not blamed for
+//! faults of the network, of nodes, or of dependencies that both versions call in the same way.
 //!
 //! Each delivery of a message counts as a request to the version that consumes it. Consumers bypass the router, so a
-//! version's share of the messages follows its pods and not its traffic weight.
+//! version's share of the messages depends on its pod count and not on its traffic weight.
 //!
 //! Limitation: if a version has a defect, an injected fault with the same symptom cannot be distinguished from it.
 
@@ -24,8 +24,8 @@ use crate::requests::call::Blame;
 use crate::world::{Fact, World};
 
 impl World {
-    /// Records a call attempt in the metrics of the version that served it, and whether the latest release made it fail
-    /// or slow.
+    /// Records a call attempt in the metrics of the version that served it. If the attempt failed or was slow, also
+    /// records whether the latest release is to blame.
     pub(crate) fn observe(&mut self, now: Time, id: CallId, picked: Picked, outcome: Outcome, latency: SimDuration) {
         let call = &self.requests[id];
         let service = self.requests.target(call.site).1;
@@ -78,8 +78,8 @@ impl World {
                 self.requests.failing(id).map_or((Kind::Error, here), |cause| (cause.kind, cause.at))
             }
             _ => match self.requests.latency_cause(now, id) {
-                // Blame the release if the request was lost and no specific cause of delay was recorded, because it
-                // must have been sent to a pod that no longer exists.
+                // A lost request with no specific cause of delay must have been sent to a pod that no longer exists, so
+                // blame the release.
                 cause if outcome == Outcome::Lost && cause.kind == Kind::LongWork => return true,
                 cause => (cause.kind, cause.at),
             },

@@ -1,9 +1,10 @@
 //! Cache storage: entries indexed by key, and the lists in which an eviction policy orders them.
 //!
-//! An entry is a slot in a few vectors: links to its neighbours, one byte for its list and the policy's note and, where
-//! used, its size and expiry time. That is 16 bytes in addition to the key, or 24 if the entry can expire. A lookup
-//! takes one or two probes of a hash index. Each index word holds the slot number and, in its spare bits, part of the
-//! key's hash, so few other entries are compared. The index is never iterated, so no result depends on its order.
+//! Each entry has the same slot number in a few parallel vectors. These hold the links to its neighbours, one byte for
+//! its list and the policy's own flags and, where needed, its size and expiry time. An entry takes 16 bytes in addition
+//! to the key, or 24 if it can expire. A lookup takes one or two probes of a hash index. Each word in the index holds a
+//! slot number and, in its spare bits, part of the key's hash, so few other keys need to be compared. The index is
+//! never iterated, so no result depends on its order.
 //!
 //! A policy may also keep the keys of evicted entries (ghosts). They are stored in the same vectors, in separate lists.
 
@@ -73,8 +74,8 @@ struct Ends {
     size: u64,
 }
 
-/// The bit fields of an entry's byte in `marks`: its list, its `EntryState` (both bits set for an incorrect response),
-/// and three bits for the eviction policy's own use.
+/// The layout of an entry's byte in `marks`. Bits 0 to 2 hold its list. Bits 3 and 4 hold its `EntryState`, or are both
+/// set if the cached response is incorrect. Bits 5 to 7 are for the eviction policy's own use.
 const LIST: u8 = 0b0000_0111;
 const STATE: u8 = 0b0001_1000;
 const STATE_SHIFT: u32 = 3;

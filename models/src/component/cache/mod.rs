@@ -70,15 +70,16 @@ pub struct Cache {
     #[serde(default)]
     pub purge_expired: bool,
     /// Whether all replicas share one cache. Otherwise each replica has its own, which is reset when its process
-    /// restarts; the replicas of a database shard share one, which survives while any of them is up. Default: false.
+    /// restarts. The replicas of a database shard always share a cache, which survives while any of them is up.
+    /// Default: false.
     #[serde(default)]
     pub shared: bool,
     /// Where a `shared` cache runs. It is empty after an outage. Default: across the zones of its users' first region.
     #[serde(default, skip_serializing_if = "Location::is_default")]
     pub location: Location,
-    /// Service whose memory holds a `shared` cache, such as a Memcached Deployment. The whole cache is emptied when one
-    /// of its processes ends, unless another replica of that database shard is up. Requests must call the service
-    /// themselves. Default: no service.
+    /// Service whose memory holds a `shared` cache, such as a Memcached Deployment. The whole cache is emptied when a
+    /// process of that service exits, unless the service hosts a database and another replica of the same shard is up.
+    /// Using the cache does not call the service; add a `Call` step for that. Default: no service.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub server: Option<String>,
     /// How long a request waits for a `shared` cache that is slow or unreachable. Default: 1s.
@@ -192,7 +193,8 @@ const READINGS: [Reading; 6] = [
     Reading { name: "unwritten", kind: Kind::Level("writes"), better: Better::Neither },
     Reading { name: metric::LOST, kind: Kind::Loss("writes"), better: Better::Lower },
 ];
-/// A cache without coalescing, stale responses or write-behind reports only this many of the metrics in `READINGS`.
+/// The number of metrics, from the start of `READINGS`, that a cache reports if it has no coalescing, stale responses
+/// or write-behind.
 const PLAIN: usize = 2;
 
 const ENTRIES: u64 = 10_000;
@@ -369,8 +371,8 @@ struct Caches {
     sizes: RequestRng,
     /// The cache of each replica. A shared cache has the key `None`.
     stores: BTreeMap<Option<ReplicaId>, Store>,
-    /// Whether each cache that has existed since the run began still needs to be filled with the `preloaded` keys. This
-    /// becomes false when the cache is first used or emptied.
+    /// For each cache that existed at the start of the run, whether it still needs to be filled with the `preloaded`
+    /// keys. This becomes false when the cache is first used or emptied.
     to_preload: BTreeMap<Option<ReplicaId>, bool>,
     /// The requests that are polling a cache lock, by task number.
     waiting: BTreeMap<u64, Waiting>,
@@ -384,8 +386,8 @@ struct Caches {
     is_down: bool,
     /// The service whose memory holds a shared cache.
     server: Option<ServiceId>,
-    /// Whether the service that hosts the cache replicates its data to a standby. If not, any second replica is a surge
-    /// pod of a rollout, and starts empty.
+    /// Whether the service that hosts the cache replicates its data to a standby. Without a standby, a second replica
+    /// can only be a rollout's surge pod, which starts empty.
     has_standby: bool,
 }
 

@@ -46,8 +46,9 @@ pub enum Coalesce {
     /// Request collapsing, as in Varnish: every miss waits for the fetch in flight. If the result cannot be cached, all
     /// waiting requests fetch at once, and the key is not coalesced again until a result is cached.
     Collapse,
-    /// Cache lock: misses on a key with no entry, not even an expired one, poll every 500ms. If the fetch fails, the
-    /// first request to poll fetches and the others keep waiting. Upstream: nginx `proxy_cache_lock`.
+    /// Cache lock: while one request fetches a key, other requests for it poll every 500ms. This applies only if the
+    /// key has no entry, not even an expired one. If the fetch fails, the first request to poll fetches and the others
+    /// keep waiting. Upstream: nginx `proxy_cache_lock`.
     Lock {
         /// How long a request waits before it fetches the response itself. Default: 5s.
         /// Upstream: nginx `proxy_cache_lock_timeout`.

@@ -93,8 +93,8 @@ proptest! {
     }
 }
 
-/// The conformance family cache-miss-ratios checks the miss counts against libCacheSim's on recorded keys. Those
-/// recordings are not always available, so this snapshot detects a change in any policy without them.
+/// Detects any change in the behaviour of an eviction policy. The `cache-miss-ratios` conformance tests compare miss
+/// counts with libCacheSim's, but they need recorded traces that are not always available.
 #[test]
 fn miss_counts_of_each_policy_match_the_snapshot() {
     let sampler = Keys::Zipf { keys: 5_000, exponent: 0.9 }.sampler();
@@ -164,8 +164,8 @@ fn stale_responses_are_served_only_within_their_windows() {
     store.fetched(at(0), 7, 0, 1, at(10));
     assert_eq!((store.ask(at(9), 7, 1), store.ask(at(10), 7, 2)), (HIT, Found::Stale { fetch: true }));
     assert_eq!(store.ask(at(11), 7, 3), Found::Stale { fetch: false });
-    // The refresh fails, so the next request retries it. Later, every request must fetch, but can fall back to the
-    // stale response.
+    // The refresh fails, so the next request retries it. Once `stale_while_revalidate` has run out, every request must
+    // fetch, but can still fall back to the stale response if the fetch fails.
     store.failed(at(12), 7, 2, EntryState::Failure);
     assert_eq!((store.ask(at(12), 7, 4), store.ask(at(15), 7, 5)), (Found::Stale { fetch: true }, Found::Missing));
     assert!(store.has_old(at(69), 7) && !store.has_old(at(70), 7));

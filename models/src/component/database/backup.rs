@@ -331,7 +331,8 @@ mod tests {
         for log_every in [None, Some(HOUR)] {
             let mut backups = Backups::new(Backup { log_every, ..Backup::default() }, RequestRng::new(7));
             assert!(backups.begin(at(0)) && backups.end(at(3), at(0)) && backups.begin(at(24)));
-            // Lose all disks at each minute until the next backup completes.
+            // For each minute until the next backup completes, compute the data loss if all disks failed at that
+            // minute.
             let mut loses = |minute| {
                 let now = at(3) + MINUTE * minute;
                 let loss = backups.loss(now, false);

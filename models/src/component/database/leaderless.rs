@@ -82,8 +82,9 @@ impl KeyState {
         lost
     }
 
-    /// Records that a replica dropped writes in favour of a concurrent write. The writes that they had replaced are
-    /// lost too, unless the winning write had seen them. Returns the number of acknowledged writes lost.
+    /// Records that a replica discarded the writes in `dropped` in favour of a concurrent write. Older writes that the
+    /// dropped ones had overwritten are lost too, unless the winning write had seen them. Returns the number of
+    /// acknowledged writes lost.
     fn lose(&mut self, replica: usize, dropped: &[Dot]) -> u64 {
         let (Some(last), false) = (self.replicas[replica].writes().first(), dropped.is_empty()) else { return 0 };
         let seen = self.replicas[replica].seen();
@@ -93,8 +94,8 @@ impl KeyState {
         lost.filter(|record| record.acknowledged < Time::MAX).count() as u64
     }
 
-    /// Removes a replica and its disk. Returns the number of acknowledged writes that no other replica has. Its
-    /// replacement receives all other writes.
+    /// Removes a replica and its disk. Returns the number of acknowledged writes that are lost because no other replica
+    /// has them. The replica's replacement receives all the remaining writes.
     fn leave(&mut self, replica: usize, gone: &BTreeSet<usize>) -> u64 {
         self.in_flight.retain(|(_, to, _)| !gone.contains(to));
         let incoming = self.in_flight.iter().map(|(_, _, incoming)| incoming);
@@ -134,8 +135,8 @@ impl LeaderlessState {
         LeaderlessState { conflicts, keys: BTreeMap::new(), gone: BTreeSet::new(), down: BTreeSet::new(), written: 0 }
     }
 
-    /// Performs a write coordinated by replica `at`, whose clock shows `clock`. The quorum is `need` of the replicas
-    /// for which `counts` returns true.
+    /// Performs a write. `at` is the coordinating replica, and `clock` is the time on that replica's clock. The write
+    /// needs `need` acknowledgements, and `counts` tells which replicas count towards that quorum.
     pub fn write(
         &mut self,
         (now, clock): (Time, i64),
@@ -192,8 +193,8 @@ impl LeaderlessState {
         Some((at, newer.filter(|record| record.acknowledged <= now).count()))
     }
 
-    /// Sends its missed writes to a replica that is reachable again; they arrive after `delay`. Returns the replication
-    /// lag of each of those writes, and the number of acknowledged writes found to be lost.
+    /// Sends a reconnected replica the writes that it missed. They arrive after `delay`. Returns the replication lag of
+    /// each of those writes, and the number of acknowledged writes found to be lost.
     pub fn rejoin(&mut self, now: Time, replica: usize, delay: SimDuration) -> (Vec<SimDuration>, u64) {
         let mut took = Vec::new();
         let mut lost = 0;

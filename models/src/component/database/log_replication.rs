@@ -144,7 +144,7 @@ impl Replica {
         self.settled + self.pending.len() as Position
     }
 
-    /// Sends the next write to the replica, leaving the leader at time `at`.
+    /// Sends the next write to the replica. The write leaves the leader at time `at`.
     fn send(&mut self, at: Time, apply: SimDuration) {
         let (last_received, last_applied) = self.pending.back().copied().unwrap_or_default();
         let received = (at + self.delay).max(last_received).max(self.synced_at);
@@ -337,7 +337,8 @@ impl ShardReplicas {
         self.following.synchronous.count(self.ids().count())
     }
 
-    /// Whether enough followers for synchronous replication are at most one write behind.
+    /// Whether the followers have caught up: at least as many as synchronous replication needs are at most one write
+    /// behind.
     fn has_caught_up(&self, now: Time) -> bool {
         let has = |id: &CopyId| self.leader != Some(*id) && self.missing(now, *id) <= 1;
         self.ids().filter(has).count() >= self.needed()
@@ -500,8 +501,8 @@ impl ShardReplicas {
     /// Truncates the log after `last`. Returns the number of acknowledged writes that are lost.
     fn truncate_log(&mut self, last: Position) -> u64 {
         let kept = last.saturating_sub(self.settled) as usize;
-        // If the truncation point is before the start of the retained log, count every write in between as lost,
-        // because all of them had been acknowledged.
+        // If `last` is before the start of the retained log, the writes between the two are no longer stored. Count
+        // them all as lost, because all of them had been acknowledged.
         let older = self.settled.saturating_sub(last);
         self.first_lost = self.log.iter().skip(kept).find(|entry| entry.is_acknowledged).map(|entry| entry.writer);
         let lost =

@@ -15,8 +15,8 @@ pub struct Member {
     pub place: Place,
     /// Whether the replica's process is running.
     pub is_up: bool,
-    /// Whether the replica started while all existing volumes were in use, as in a surge during a rollout. It syncs to
-    /// a disk of its own until a volume becomes free.
+    /// Whether the replica started while all existing volumes were in use, as a rollout's surge pod does. Such a
+    /// replica copies the data to a disk of its own, and uses that until a volume becomes free.
     pub is_early: bool,
 }
 

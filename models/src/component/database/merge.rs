@@ -45,7 +45,8 @@ pub enum Conflicts {
 }
 
 impl Conflicts {
-    /// Returns a replica's clock reading in nanoseconds. Its fixed skew is drawn from the replica's own generator.
+    /// Returns a replica's clock reading in nanoseconds. Each replica has a fixed clock skew, which is drawn from its
+    /// random stream `own`.
     pub fn clock(self, now: Time, mut own: RequestRng) -> i64 {
         let error_max =
             if let Conflicts::LastWriterWins { clock_error } = self { clock_error } else { SimDuration::ZERO };
@@ -190,8 +191,8 @@ impl Versions {
         self.seen.merge(&other.seen);
     }
 
-    /// Keeps only the write with the latest timestamp. Returns the discarded writes that it had not seen, which count
-    /// as lost.
+    /// Keeps only the write with the latest timestamp. Returns the lost writes: those that were discarded although the
+    /// winning write had not seen them.
     fn keep_last(&mut self) -> Vec<Dot> {
         let Some(last) = self.writes.iter().max_by_key(|write| (write.clock, write.dot)).cloned() else {
             return Vec::new();

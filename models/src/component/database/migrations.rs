@@ -75,7 +75,7 @@ impl SchemaVersions {
         self.0.iter().any(|change| change.version == version && change.applied.is_some())
     }
 
-    /// Records that the migration for `version` has completed. That version cannot use the database until then.
+    /// Records that the migration for `version` has completed, which that version needs before it can use the database.
     pub fn change(&mut self, service: ServiceId, version: ReplicaSetId, expands: bool, applied: Moment) {
         let before = self.0.extract_if(.., |change| change.version == version).next();
         let since = before.map_or(applied.at, |change| change.since);
@@ -139,7 +139,7 @@ impl Data {
         self.schema.change(env.service_of(version), version, expands, applied);
     }
 
-    /// Whether the service versions that a task's request passed through are compatible with the schema.
+    /// Whether every service version in the task's call chain is compatible with the current schema.
     pub(super) fn fits(&self, env: &Env<'_, '_>, user: &AccessContext) -> bool {
         let fits = |service| {
             let version = env.version(user.task, service);

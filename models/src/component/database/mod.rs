@@ -133,7 +133,8 @@ const IN_DOUBT: u8 = 4;
 pub(super) const COMMON: [Reading; 2] = [
     // Reads that missed an acknowledged write.
     Reading { name: metric::STALE, kind: Kind::Count("reads"), better: Better::Lower },
-    // Records that were dropped or lost with their shard's last disk, and are in no backup.
+    // Records that are permanently lost and in no backup, because their table was dropped or their shard lost its last
+    // disk.
     Reading { name: metric::DESTROYED, kind: Kind::Loss("records"), better: Better::Lower },
 ];
 
@@ -492,7 +493,7 @@ impl Data {
                     return None;
                 }
                 Lock::Fails => {
-                    // Release any row lock that the write was granted after its transaction had ended.
+                    // The write may have been granted the row lock after its transaction ended, so release that lock.
                     self.release(env, user);
                     return Some(Outcome::Error);
                 }
@@ -638,8 +639,9 @@ impl Data {
         (0..self.shards.len() as u16).for_each(|shard| self.poll_shard(env, shard));
     }
 
-    /// Handles the exit of a replica's process. If its pod is gone, its volume passes to a replacement that is already
-    /// running. Without `volumes`, the disk is lost.
+    /// Handles the exit of a replica's process. If its pod has been deleted, its volume passes to a replacement pod
+    /// that is already running, if there is one. If the `volumes` setting is false, the deleted pod's disk is lost
+    /// instead.
     fn stop(&mut self, env: &mut Env<'_, '_>, number: u16, replica: ReplicaId) {
         let Shard { members, replication, .. } = &mut self.shards[usize::from(number)];
         let Some(copy) = members.on(replica) else { return };

@@ -26,7 +26,8 @@ use super::log_replication::Position;
 pub enum Persistence {
     /// Nothing: the replica restarts empty, even after a graceful shutdown. Upstream: Redis `save ""`.
     Off,
-    /// The last snapshot. A graceful shutdown takes one, and so does the start of the run. Upstream: Redis RDB.
+    /// The last snapshot. A snapshot is also taken at a graceful shutdown and at the start of the run. Upstream: Redis
+    /// RDB.
     Snapshots {
         /// Save points. A snapshot is taken when both the time and the number of writes since the last one reach those
         /// of a save point. Default: `[("1h", 1), ("5min", 100), ("1min", 10000)]`. Upstream: Redis `save`.

@@ -30,7 +30,7 @@ pub(super) const OF_BACKUPS: [Reading; 6] = [
     Reading { name: "rpo", kind: Kind::Span, better: Better::Lower },
     // The time from a loss until the data was available again.
     Reading { name: "rto", kind: Kind::Span, better: Better::Lower },
-    // The RPO and RTO that a total data loss at the start of a test restore would have had.
+    // The RPO and RTO measured by a test restore, assuming that all data was lost when the test started.
     Reading { name: "drill_rpo", kind: Kind::Span, better: Better::Lower },
     Reading { name: "drill_rto", kind: Kind::Span, better: Better::Lower },
 ];
@@ -75,7 +75,8 @@ pub(super) struct Archive {
     is_planned: bool,
     /// The replicas whose disks the running backup reads.
     read_from: Vec<ReplicaId>,
-    /// The shards without an available replica, each with the loss that results if none returns.
+    /// The shards that have no available replica. Each maps to the data loss that will result if none of its replicas
+    /// returns.
     silent: BTreeMap<u16, Loss>,
     /// The current data loss, if a backup can restore it.
     loss: Option<Loss>,
@@ -218,8 +219,9 @@ impl Data {
         self.copy_time(self.largest() + restoration.replayed / self.shards.len() as u64) + verify
     }
 
-    /// Loses the data of these shards. If a backup exists, the data is unavailable until it is restored. Otherwise the
-    /// shards start empty, or without tables if those were dropped `by_mistake`.
+    /// Handles the loss of these shards' data. If a backup exists, the data is unavailable until it is restored.
+    /// Otherwise the shards start empty. `by_mistake` means that the tables were dropped, in which case the shards have
+    /// no tables either.
     pub(super) fn lose(&mut self, env: &mut Env<'_, '_>, shards: Range<u16>, by_mistake: bool) {
         let now = env.now;
         if let Some(archive) = &mut self.archive {
@@ -249,7 +251,7 @@ impl Data {
         self.emit_records(env);
     }
 
-    /// Empties a shard permanently, including the replicas that were copying it.
+    /// Permanently discards a shard's data, including on replicas that were still in their initial sync.
     fn destroy(&mut self, env: &mut Env<'_, '_>, number: u16) {
         let held = self.keys.held()[usize::from(number)].records;
         let shard = &mut self.shards[usize::from(number)];

@@ -126,8 +126,8 @@ impl Rows {
     /// The transactions that wait for this one, directly or transitively. Usually there are none.
     fn waiting_for(&self, id: TransactionId) -> BTreeSet<TransactionId> {
         let mut found = BTreeSet::new();
-        // Remember the row through which each transaction was found, to skip it later: the waiters behind the
-        // transaction on that row are already in `found`.
+        // Each entry in `next` is a transaction and the row on which it was found waiting. That row is skipped when the
+        // transaction is visited, because the later waiters for the row are already in `found`.
         let mut next = vec![(id, None)];
         while let Some((id, known)) = next.pop() {
             let Some(Transaction { parts, wants, .. }) = self.transactions.get(&id) else { continue };
@@ -160,8 +160,8 @@ impl Rows {
         if self.rows.get(&(shard, key)).is_some_and(holds_lock) { self.free((shard, key)) } else { Vec::new() }
     }
 
-    /// Passes a row lock to the next waiter. Returns that writer, and any others of its transaction that wait for the
-    /// row.
+    /// Passes a row lock to the next waiting writer. Returns that writer, and any other writers of the same transaction
+    /// that are waiting for the row.
     fn free(&mut self, place: Place) -> Vec<u64> {
         let Some(next) = self.rows.get_mut(&place).and_then(|row| row.waiting.pop_front()) else {
             self.rows.remove(&place);
@@ -264,8 +264,8 @@ impl Rows {
         self.notify(id, shard)
     }
 
-    /// Handles a shard's loss of contact with the coordinator. Unless the transaction is prepared there, its locks are
-    /// released. Returns the writers that get them.
+    /// Handles a shard's loss of contact with a transaction's coordinator. The transaction's locks on the shard are
+    /// released, unless it is prepared there. Returns the writers that get those locks.
     pub fn forget(&mut self, id: TransactionId, shard: u16) -> Vec<u64> {
         let part = self.transactions.get(&id).and_then(|transaction| transaction.parts.get(&shard));
         if part.is_some_and(|part| !part.is_prepared) { self.notify(id, shard) } else { Vec::new() }
@@ -284,7 +284,7 @@ impl Rows {
         free.into_iter().flat_map(|key| self.free((shard, key))).collect()
     }
 
-    /// Panics unless each row belongs to a write that is under way, or to a transaction that has not ended; for tests.
+    /// Panics unless each row lock is held by a write in progress or by a transaction that has not ended. For tests.
     pub(super) fn check(&self, is_under_way: impl Fn(u64) -> bool) {
         for (place, Row { owner, waiting }) in &self.rows {
             let holds_lock = match *owner {

@@ -46,7 +46,8 @@ fn count_lost_writes(rng: &mut Rng, choose: impl Fn(Vec<(u64, CopyId)>) -> Optio
             17 => {
                 lost += replicas.set_state(now, leader, State::Down);
                 let others: Vec<CopyId> = replicas.ids().filter(|id| *id != leader).collect();
-                // Mark replicas that were only partitioned from the old leader as up, so that they can be elected.
+                // Replicas that were partitioned from the old leader are still running. Mark them as up, so that they
+                // can be elected.
                 for id in others.iter().filter(|id| replicas.state(**id) == State::Cut).collect::<Vec<_>>() {
                     replicas.set_state(now, *id, State::Up);
                 }

@@ -4,7 +4,8 @@
 //! partitioned, the request is retransmitted until the client's timeout, and sent again as soon as the link recovers.
 //! Without faults and without an explicit location, the task enters immediately and no event is scheduled.
 //!
-//! Not modelled: the whole round trip precedes the operation, so a request that times out never takes effect.
+//! Not modelled: a request that takes effect although its client times out. The whole round trip is simulated before
+//! the operation runs.
 
 use std::collections::BTreeMap;
 
@@ -108,7 +109,7 @@ impl Env<'_, '_> {
     pub fn round_trip(&mut self, user: &AccessContext) -> Option<SimDuration> {
         let Some(server) = self.server().filter(|_| !self.is_direct()) else { return Some(SimDuration::ZERO) };
         match self.trip(&AccessContext { seed: user.seed.branch(NETWORK_RNG_BRANCH), ..*user }, server) {
-            // Treat an error response as a delivery, because the client would resend the message.
+            // Count a message that gets an error response as delivered, because a real client would resend it.
             Trip::Takes(time) | Trip::Fails(time, Outcome::Error) => Some(time),
             Trip::Fails(..) | Trip::Blocked => None,
         }

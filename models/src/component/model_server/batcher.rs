@@ -182,8 +182,8 @@ impl Batches {
         let largest = self.settings.largest() as usize;
         let available = self.waiting.len().min(largest);
         let preferred = preferred_batch_size.iter().map(|size| *size as usize).filter(|size| *size <= available);
-        // Without a queue delay, pick the smallest preferred size: a batch closes as soon as it reaches a preferred
-        // size, even while the model instance is still busy.
+        // Without a queue delay, pick the smallest preferred size. This matches Triton, which stops adding to a batch
+        // as soon as it reaches a preferred size, even while the model instance is still busy.
         let preferred = if *delay == SimDuration::ZERO { preferred.min() } else { preferred.max() };
         let is_late = *first + *delay <= now;
         match preferred {

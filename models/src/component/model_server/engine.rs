@@ -13,7 +13,8 @@ use sim_core::{SimDuration, Time};
 use super::hardware::{Hardware, Speed, preparation};
 use super::scheduler::{Limits, Request, Scheduler, Step};
 
-/// A run of engine steps that are planned together ends after this long, so that progress is reported regularly.
+/// The maximum duration of a sequence of engine steps that are planned together. The limit ensures that progress is
+/// reported regularly.
 const REPORT_INTERVAL: SimDuration = SimDuration::from_secs(1);
 
 /// An event that the engine reports.
@@ -47,7 +48,7 @@ struct StepPlan {
     speed: f64,
     /// The factor by which the CPU can slow down before the GPUs have to wait for it.
     slack: f64,
-    /// Whether the speed has changed. If so, the plan ends with the current step, and `ends` is final.
+    /// Whether the speed changed during the current step. If so, the plan ends with this step, at the time in `ends`.
     is_last: bool,
 }
 

@@ -1,17 +1,18 @@
 //! Estimates the GPU time of one inference step (forward pass) of a language model.
 //!
 //! Every step reads all weights once, so up to a few hundred tokens cost the same as one. Beyond that, the step is
-//! compute-bound (a **roofline** model with a rounded corner). Attention also reads the keys and values of all earlier
-//! tokens. Five parameters per GPU are fitted to the kernel times measured by Vidur (Agrawal et al., MLSys 2024). Of 71
-//! combinations of model and GPU count, all but one (a 7B model on eight H100s) are matched within 20% for every step.
+//! compute-bound. This is a **roofline** model, with a smooth transition between the two cases. Attention also reads
+//! the keys and values of all earlier tokens. Five parameters per GPU are fitted to the kernel times measured by Vidur
+//! (Agrawal et al., MLSys 2024). Of 71 combinations of model and GPU count, all but one (a 7B model on eight H100s) are
+//! matched within 20% for every step.
 //!
 //! With tensor parallelism, the GPUs run two all-reduce operations per layer. Their cost is also fitted to Vidur's
-//! measurements, on servers with NVLink. For the A40, which was not measured, it is derived from the speed of its
-//! bridge.
+//! measurements, on servers with NVLink. For the A40, which was not measured, the cost is derived from the speed of the
+//! bridge that connects the GPUs.
 //!
 //! The CPU prepares each step while the GPUs compute the previous one (vLLM's default, `--async-scheduling`). That
-//! takes 126 µs plus 50 µs per decoding request, as fitted to vLLM by inference-sim. A slow or throttled CPU therefore
-//! has no effect until the GPUs have to wait for it.
+//! takes 126 µs plus 50 µs per decoding request, as fitted to vLLM by the inference-sim project. A slow or throttled
+//! CPU therefore has no effect until the GPUs have to wait for it.
 //!
 //! Not modelled: the remaining overhead between steps. To use measured times instead, set [`StepTime`].
 
@@ -209,7 +210,7 @@ impl ModelConfig {
         3.0 * f64::from(self.hidden_size) * f64::from(self.intermediate_size)
     }
 
-    /// The number of weights in the input embedding, and equally in the output projection.
+    /// The number of weights in the input embedding. The output projection has the same number.
     fn vocabulary(&self) -> f64 {
         f64::from(self.vocab_size) * f64::from(self.hidden_size)
     }

@@ -2,8 +2,8 @@
 //!
 //! A block is allocated for its first token and freed when the request ends. A full block is **cached**: it keeps its
 //! contents after it is freed, until it is reallocated, so a prompt with the same prefix need not be computed again.
-//! Blocks without cached contents are reallocated first, then the least recently freed, starting from the end of each
-//! request.
+//! Blocks without cached contents are reallocated first, and then cached blocks in the order in which they were freed.
+//! A request's blocks are freed from last to first.
 //!
 //! Source: vLLM's block pool.
 //!
@@ -20,7 +20,8 @@ const NULL: BlockId = 0;
 /// Identifies the contents of a full block.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct BlockKey {
-    /// Whether the text is shared by several requests, and the text's id.
+    /// The text that the block's tokens belong to: `(true, prefix id)` for a shared prompt prefix, or `(false, request
+    /// number)` for text that is unique to one request.
     pub text: (bool, u64),
     /// The index of the block within the text.
     pub index: u32,

@@ -181,8 +181,8 @@ impl Scheduler {
         self.blocks.clear_cache();
     }
 
-    /// Queues a request. Returns false if it cannot affect the schedule until another request ends, because an earlier
-    /// request is still waiting.
+    /// Queues a request. Returns false if it queues behind an earlier request. In that case, the schedule cannot change
+    /// until a running request ends.
     pub fn add(&mut self, request: Request) -> bool {
         let sequence = Sequence {
             request,

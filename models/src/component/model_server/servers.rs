@@ -46,8 +46,8 @@ pub(super) trait InferenceServer: Clone {
         Vec::new()
     }
 
-    /// Returns the current values of the first three metrics, which are gauges. A gauge that the server does not have
-    /// is 0.
+    /// Returns the current values of the component's gauges, which are the first three metrics in its `readings`. A
+    /// gauge that this kind of server does not have is 0.
     fn levels(&self) -> [u64; 3];
 
     /// Empties the server's cache.

@@ -198,7 +198,8 @@ impl HikariCp {
 
 impl Rules for HikariCp {
     fn happen(&mut self, now: Time, event: Event) {
-        // Move `next_housekeeping` past the runs that were never scheduled because they had no work.
+        // Housekeeping runs that have nothing to do are not scheduled, so advance `next_housekeeping` past any that
+        // were skipped.
         if self.next_housekeeping < now {
             let missed = now.since(self.next_housekeeping).as_nanos().div_ceil(self.housekeeping.as_nanos());
             self.next_housekeeping = self.next_housekeeping + self.housekeeping * missed;

@@ -169,8 +169,8 @@ impl Bouncer {
 
 impl Rules for Bouncer {
     fn happen(&mut self, now: Time, event: Event) {
-        // Advance `next_maintenance` past the maintenance runs that were never scheduled because they had nothing to
-        // do.
+        // Maintenance runs that have nothing to do are not scheduled, so advance `next_maintenance` past any that were
+        // skipped.
         if self.next_maintenance < now {
             self.next_maintenance = self.next_maintenance
                 + MAINTENANCE_INTERVAL

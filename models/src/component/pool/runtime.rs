@@ -23,8 +23,8 @@ const OPENED: u8 = 5;
 const SESSION: u8 = 2;
 const TRANSACTION: u8 = 0;
 
-/// A client id stores its nesting depth from this bit upwards, so that nested uses of the pool by one task get
-/// different ids.
+/// The position of the lowest bit that holds the nesting depth in a client id. The depth gives each of a task's nested
+/// uses of the pool a different id.
 const DEPTH: u32 = 56;
 
 /// The configuration shared by all pools of a component.
@@ -125,7 +125,8 @@ struct Pool<R> {
 struct Client {
     /// When the client started to wait for a connection, if it is waiting.
     waiting_since: Option<Time>,
-    /// The nesting depths of the client's sessions, and of its connection uses within them.
+    /// The number of nested session steps that the client is inside. `uses` counts the nested steps within them that
+    /// use a connection.
     sessions: u32,
     uses: u32,
 }
@@ -153,8 +154,8 @@ impl<R: Rules> Pool<R> {
         self.act(env, common, None);
     }
 
-    /// Performs the actions that the pool's state machine has queued. `failure` holds the reason if the server has just
-    /// caused a connection attempt to fail.
+    /// Performs the actions that the pool's state machine has queued. If a connection attempt has just failed because
+    /// of the server, `failure` is the reason.
     fn act(&mut self, env: &mut Env<'_, '_>, common: &mut Common, mut failure: Option<Kind>) {
         while let Some(act) = self.rules.shelf().next_act() {
             match act {

@@ -94,7 +94,7 @@ pub struct Broker {
     hidden: BTreeSet<(Time, u32)>,
     /// The message groups, which keep related messages in order. There are none unless the queue is `fifo`.
     groups: Groups,
-    /// The position of a quorum queue in its cycle of high-priority and normal deliveries.
+    /// Where a quorum queue is in its delivery cycle of two high-priority messages followed by one normal message.
     cycle: u8,
     consumers: BTreeMap<u32, Consumer>,
     /// The consumers below their prefetch limit, by priority and then in round-robin order.
@@ -233,7 +233,7 @@ impl Broker {
         Some((number, self.messages[&number].deliveries))
     }
 
-    /// Hides a message for `by` from now, even if it has already become visible again.
+    /// Hides a message from consumers until `now + by`, even if it has already become visible again.
     pub fn extend(&mut self, now: Time, message: u32, by: SimDuration) {
         if let Some(Message { position, .. }) = self.messages.get(&message) {
             self.waiting.remove(position);
@@ -400,8 +400,8 @@ impl Broker {
         }
     }
 
-    /// The message to deliver next. In every third delivery, a quorum queue prefers an older normal message to one of
-    /// high priority.
+    /// The message to deliver next. On every third delivery, a quorum queue delivers a normal-priority message ahead of
+    /// a high-priority one, provided that the normal message is older.
     fn head(&self) -> Option<(Position, u32)> {
         let (&first, &number) = self.waiting.first_key_value()?;
         let yields = self.cycle == HIGH_PRIORITY_WEIGHT && first.0 && first.1 != Reverse(0);

@@ -35,7 +35,8 @@ struct Adaptive {
 }
 
 impl Adaptive {
-    /// The paper's REPLACE: moves the last entry of the list that exceeds its target size to that list's ghost list.
+    /// Evicts the last entry of whichever LRU list exceeds its target size, and keeps its key in the corresponding
+    /// ghost list. The ARC paper calls this REPLACE.
     fn replace(&self, entries: &mut Entries, incoming: &IncomingEntry) {
         let once = entries.size_of_list(ONCE) as f64;
         let is_long = once > self.once_room || (once == self.once_room && incoming.ghost == Some(OFTEN_GONE));

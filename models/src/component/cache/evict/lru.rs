@@ -1,7 +1,7 @@
 //! Least recently used (LRU) eviction: evicts the entry that has gone unused for longest.
 //!
 //! It relies on recently used keys being used again. One scan over many keys flushes the cache; [`TwoQ`](super::TwoQ)
-//! and later policies are designed to resist scans.
+//! and other newer policies are designed to resist scans.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};

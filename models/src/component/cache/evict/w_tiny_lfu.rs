@@ -109,7 +109,7 @@ struct Sketch {
     dense: Vec<u16>,
     /// The counters in use, by index. They move to `dense` once there are many.
     sparse: BTreeMap<usize, u16>,
-    /// Hits until all counts are halved.
+    /// The number of hits that remain until all counts are halved.
     until_old: u64,
     lasts: u64,
 }

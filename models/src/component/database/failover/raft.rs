@@ -27,8 +27,8 @@ const AGE: SimDuration = SimDuration::from_secs(600);
 /// The minimum heartbeat interval. With a shorter one, the leader would do little but send heartbeats.
 const HEARTBEAT_MIN: SimDuration = SimDuration::from_millis(10);
 
-/// The Raft group used to sample election times is clamped to this size. Larger groups hardly take longer, and a group
-/// of two needs two votes, like a group of three.
+/// The minimum and maximum size of the Raft group that is simulated to sample election times. Larger groups take hardly
+/// longer to elect a leader. A group of two is simulated as three, because both need two votes.
 const MEMBERS: RangeInclusive<usize> = 3..=9;
 
 impl Settings for Raft {

@@ -107,7 +107,7 @@ struct Election {
     fails_at: Time,
     /// When each replica asks for votes.
     election_times: BTreeMap<CopyId, Time>,
-    /// The number of votes cast in the last failed election, and the time until which those masters cannot vote again.
+    /// The number of masters that voted in the last failed election, and the time until which they cannot vote again.
     votes: (usize, Time),
 }
 
@@ -176,7 +176,8 @@ mod tests {
 
     const LOST: Time = Time::from_nanos(100_000_000_000);
 
-    /// The seconds since the failure, the number of reachable masters from then on, and each replica's missing writes.
+    /// A state of the cluster in a test, as (its start in seconds after the failure, the number of reachable masters,
+    /// the number of writes that each replica is missing).
     type ClusterState = (f64, usize, &'static [u64]);
 
     /// Runs a failover in a cluster of `masters` shards. Returns the final decision, and its time in seconds after the
@@ -236,8 +237,9 @@ mod tests {
 
     #[test]
     fn votes_cast_in_a_failed_election_delay_the_next() {
-        // The more up-to-date replica requests votes before 13.2 s, when only one master is reachable. The other does
-        // so when both are, but one of them has already voted.
+        // The more up-to-date replica requests votes before 13.2 s, while only one of the two remaining masters is
+        // reachable. When the other replica requests votes, both masters are reachable, but one of them has already
+        // voted.
         let (verdict, after) = run_failover(redis(), 3, &[(0.0, 2, &[]), (12.0, 1, &[5, 0]), (13.2, 2, &[5, 0])]);
         assert_eq!(verdict, Verdict::Promote(CopyId(1)));
         assert!((32.5..34.2).contains(&after), "after {after} s");

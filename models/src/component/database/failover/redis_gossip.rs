@@ -92,8 +92,9 @@ pub(super) fn until_failed(
     }
 }
 
-/// Whether more than `span` lies between two times, in whole milliseconds as in Redis. The rounding matters with a
-/// short timeout: a reply is at most 500 ms old after five ticks, but a ping is often over 1 s old after ten.
+/// Whether the time between `from` and `to` exceeds `span`, after rounding each down to whole milliseconds as Redis
+/// does. The rounding matters with a short node timeout. After five ticks, a reply never counts as older than 500 ms,
+/// but after ten ticks, a ping often counts as older than 1 s.
 fn is_longer(from: u64, to: u64, span: u64) -> bool {
     (to / 1000).saturating_sub(from / 1000) > span / 1000
 }

@@ -52,8 +52,8 @@ pub struct Leader {
     /// Upstream: Patroni 4.1 `maximum_lag_on_failover`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub maximum_lag_on_failover: Option<Bytes>,
-    /// The data that a replica still has after a restart. A leader that restarts before a failover makes its followers
-    /// discard the rest. Default: `Snapshots()` with `RedisCluster` failover, as in Redis 7.0, and otherwise
+    /// The data that a replica still has after a restart. If a leader restarts before a failover, its followers discard
+    /// the writes that it has lost. Default: `Snapshots()` with `RedisCluster` failover, as in Redis 7.0, and otherwise
     /// `AppendOnly`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub persistence: Option<Persistence>,
@@ -284,7 +284,8 @@ impl SingleLeader {
         self.race.get_or_insert_with(|| LeaderRace::new(now, maximum_lag, self.is_ending, &mut self.rng))
     }
 
-    /// Whether the leader is running, and can reach at least half of its followers or all that are up.
+    /// Whether the shard has a working leader. The leader must be running, and must reach either at least half of its
+    /// followers or every follower that is up.
     fn has_leader(&self, env: &Env<'_, '_>, members: &Members) -> bool {
         self.copies.leader().is_some_and(|leader| {
             let others = members.iter().filter(|(id, _)| *id != leader).count();

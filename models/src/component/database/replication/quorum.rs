@@ -1,4 +1,4 @@
-//! Leaderless replication: any replica accepts reads and writes, and responds once a quorum has.
+//! Leaderless replication: any replica accepts reads and writes, and responds once a quorum of replicas has responded.
 //!
 //! With replicas in several regions, a local quorum responds quickly and the regions converge later.
 //! [`LeaderlessState`] tracks which replicas have each write. This module connects it to the simulated replicas and

@@ -4,8 +4,9 @@
 //! space are assigned to shards, and each shard has its own replicas. A range can be split or moved. It stays on its
 //! old shard until the copy completes, so every key is on exactly one shard at all times.
 //!
-//! `range_table` holds the key space. Each strategy is a file that positions keys and decides which ranges move. Its state
-//! machine observes accesses and the growth of the data, and returns the splits and moves that are [due](Shards::due).
+//! `range_table` holds the key space. Each strategy has its own file, with a state machine that maps keys to positions
+//! and decides which ranges move. The state machine observes accesses and the growth of the data, and returns the
+//! splits and moves that are [due](Shards::due).
 //!
 //! Not modelled: merging of small ranges, and shard weights.
 
@@ -117,7 +118,8 @@ trait Divide: DynClone {
     /// Called for every read and write, so that the strategy can measure load.
     fn record_access(&mut self, _table: &Table, _now: Time, _key: u64) {}
 
-    /// Returns the next split or move, if one is due. A split must already be applied to the table, and a move begun.
+    /// Returns the next split or move, if one is due. Before returning it, the implementation must apply the split to
+    /// the table, or begin the move there.
     fn due(&mut self, _table: &mut Table, _now: Time) -> Option<Due> {
         None
     }
@@ -175,8 +177,8 @@ impl Shards {
         self.table.moved(what);
     }
 
-    /// Sets whether a shard is drained of all its data, or gets an even part of it. Initially empty shards start as
-    /// draining.
+    /// Sets whether a shard is draining. A draining shard gives up all its data, and the other shards share the data
+    /// evenly. Shards that are initially empty start as draining.
     pub fn set_draining(&mut self, shard: u16, drains: bool) {
         self.table.draining[usize::from(shard)] = drains;
     }

@@ -82,8 +82,9 @@ const fn add(sum: u16, byte: u8) -> u16 {
     sum
 }
 
-/// The contribution of `key:` and of each digit to a key's checksum, indexed by the number of digits that follow. The
-/// checksum is the XOR of the contributions, so the CPU can look up all digits in parallel.
+/// A lookup table for the checksum of a name such as `key:17`. `PARTS[n][d]` is the contribution of the digit `d` when
+/// `n` more digits follow it, and `d` = 10 stands for the prefix `key:`. The checksum is the XOR of the contributions,
+/// so the CPU can look up all digits in parallel.
 const PARTS: [[u16; 11]; 21] = {
     let mut parts = [[0; 11]; 21];
     parts[0][10] = add(add(add(add(0, b'k'), b'e'), b'y'), b':');
@@ -146,8 +147,8 @@ fn slots(table: &Table) -> Vec<u64> {
     slots
 }
 
-/// Returns the target number of slots for each shard, following redis-cli: a source shard keeps an equal part, rounded
-/// down, and the remainder goes to the receiving shards in round-robin order.
+/// Returns the target number of slots for each shard, following redis-cli. Each shard that is not draining gets an
+/// equal share, rounded down. The remaining slots are dealt in turn to the shards that do not have to give up slots.
 fn goals(slots: &[u64], draining: &[bool]) -> Vec<u64> {
     let active_shards = draining.iter().filter(|drains| !**drains).count() as u64;
     let Some(part) = SLOTS.checked_div(active_shards) else { return slots.to_vec() };

@@ -1,9 +1,9 @@
 //! MongoDB's balancer, which chooses the source and destination shards of a range migration.
 //!
-//! Draining shards migrate first, to the emptiest shard. Otherwise the fullest shard migrates to the emptiest, if one
-//! is above the mean and the other below it. A shard takes part in one migration at a time. Before MongoDB 6.0.3,
-//! shards are compared by chunk count, with no minimum difference. Since then, they are compared by data size, and must
-//! differ by at least three range sizes.
+//! Ranges on draining shards move first, to the emptiest shard. Otherwise a range moves from the fullest shard to the
+//! emptiest, if one is above the mean and the other below it. A shard takes part in one migration at a time. Before
+//! MongoDB 6.0.3, shards are compared by their number of ranges (chunks), with no minimum difference. Since then, they
+//! are compared by data size, and must differ by at least three times the range size.
 
 /// The state of a shard, as the balancer sees it.
 #[derive(Clone, Copy, Debug)]
