@@ -19,7 +19,7 @@ pub struct FaultId(pub u16);
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct CheckId(pub u16);
 
-/// An alert's index among the alerts that trigger something in the simulation.
+/// An alert's index among all alerting rules, in file order, followed by the anomaly detectors.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct AlertId(pub u16);
 

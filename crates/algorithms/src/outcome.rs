@@ -32,7 +32,8 @@ labelled! {
         NoBackend = "no_backend",
         /// A required downstream call failed.
         Dependency = "dependency",
-        /// The caller abandoned the call because it timed out or ended upstream. This is not a failure of the replica.
+        /// The caller abandoned the call, because the caller timed out or its own request ended. This is not a failure
+        /// of the replica.
         Cancelled = "cancelled",
         /// A rate or concurrency limit rejected the call before it was sent.
         Throttled = "throttled",

@@ -7,14 +7,15 @@
 //! - Errors: the recent error rate.
 //! - Connections: c / (c + C), where c is (calls in flight + 1) / weight and C is the mean over all backends.
 //!
-//! Recent values decay with time constant `tau`. Each backend has one extra sample with average latency and no error.
-//! As its real samples decay, its score returns to that prior and it is tried again. Latency and errors are tracked per
-//! caller region. Only successes and timeouts count towards latency, so fast rejections do not improve a score.
+//! Recent values decay with time constant `tau`. Each backend also has one fixed prior sample, with average latency and
+//! no error. As its real samples decay, its score returns to that prior, so an avoided backend is tried again. Latency
+//! and errors are tracked per caller region. Only successes and timeouts count towards latency, so fast rejections do
+//! not improve a score.
 //!
-//! Across regions, the network's round trip d is kept apart from the latency l, and adds 2d / (d + L) to that signal.
-//! So it matters little for slow calls, and outweighs any load for quick ones. Errors then count ten times, so that a
-//! distant backend is better than a near one that fails a tenth of its calls. The backends are sampled in the nearest
-//! region and in one other, drawn at random.
+//! If the backends span several regions, l excludes the network round trip d to the backend's region. Instead,
+//! `2d / (d + L)` is added to the latency signal. Distance therefore matters little for slow calls, and outweighs any
+//! load for quick ones. The weight of errors is also multiplied by ten, so that a distant backend beats a near one that
+//! fails a tenth of its calls. Backends are sampled from the nearest region and from one other random region.
 //!
 //! The algorithm is specific to gameday and has no reference implementation. It is inspired by the multi-signal
 //! balancers of Netflix (2018) and Prequal (2024).
@@ -40,12 +41,14 @@ pub struct Adaptive {
     pub cpu: f64,
     /// Weight of memory utilisation in the score, 0 or more. Default: 0.25.
     pub memory: f64,
-    /// Weight of recent latency, relative to the mean of all replicas, 0 or more. It includes the network latency to
-    /// other regions, so near replicas are preferred. Default: 1.
+    /// Weight of the latency signal in the score, 0 or more. The signal is a replica's recent latency relative to the
+    /// mean of all replicas. It includes the network latency to other regions, so near replicas are preferred. Default:
+    /// 1.
     pub latency: f64,
     /// Weight of the recent error rate in the score, 0 or more. Default: 2.
     pub errors: f64,
-    /// Weight of calls in flight, relative to the mean of all replicas, 0 or more. Default: 1.
+    /// Weight of the connections signal in the score, 0 or more. The signal is a replica's calls in flight relative to
+    /// the mean of all replicas. Default: 1.
     pub connections: f64,
     /// Number of distinct replicas sampled and compared per call, 1 to 16. `None` compares all replicas, which herds
     /// traffic onto the one that looked best at the last scrape. Default: 2.

@@ -33,8 +33,8 @@ pub struct Backends {
     pub cpu: Vec<f64>,
     /// Each backend's memory utilisation at the last scrape, from 0 to 1.
     pub memory: Vec<f64>,
-    /// For each backend that represents a group, such as a region: how many members can take calls, and how many are in
-    /// service (including ejected members).
+    /// For each backend that represents a group, such as a region, the numbers of its members as (able to take calls,
+    /// in service). Ejected members count as in service.
     pub(super) members: Vec<(u32, u32)>,
     /// The actual reachability of each backend, which the balancer may not know yet.
     reached: Vec<Reachability>,

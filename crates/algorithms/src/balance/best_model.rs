@@ -23,7 +23,8 @@ use crate::support::refuse::refuse;
 
 const WINDOW_MAX: u32 = 1_000_000;
 
-/// Automatic model selection: a bandit learns which call of a `Balance` step gives the most correct responses in time.
+/// Automatic model selection. A multi-armed bandit learns which of a `Balance` step's alternative calls most often
+/// returns a correct response in time.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 #[non_exhaustive]
@@ -37,7 +38,8 @@ pub struct BestModel {
     pub feedback: Ratio,
     /// The time until it is known whether a response was correct. Failures and late responses count at once. Default: 0s.
     pub delay: SimDuration,
-    /// The number of latest scores, over all models, on which the choice is based. Default: 2000.
+    /// The size of the sliding window: the choice is based on this many of the most recent scores, counted over all
+    /// models. Default: 2000.
     pub window: u32,
 }
 

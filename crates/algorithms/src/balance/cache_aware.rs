@@ -22,8 +22,8 @@ use crate::support::refuse::refuse;
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct CacheAware {
-    /// Percentage of a prompt that a replica's cached prefix must exceed to count as a match. Default: 30%. Upstream:
-    /// SGLang `cache_threshold`.
+    /// The minimum prefix match. A replica matches only if its cached prefix covers more than this percentage of the
+    /// prompt. Default: 30%. Upstream: SGLang `cache_threshold`.
     pub cache_threshold: Ratio,
     /// Load is unbalanced if the busiest replica exceeds the least busy by more than this many calls in flight, and
     /// `balance_rel_threshold` is also exceeded. Default: 64. Upstream: SGLang `balance_abs_threshold`.
@@ -63,7 +63,8 @@ impl Settings for CacheAware {
     }
 }
 
-/// A segment of a prompt: the ID of a document, and the length of the prefix of that document which is included.
+/// A segment of a prompt, as (document ID, length). The segment consists of the start of that document, up to that
+/// length.
 pub type Part = (u64, u32);
 
 /// The prompt length to assume when the balancer knows only a request's key and not its prompt.
@@ -73,8 +74,8 @@ const LENGTH: u32 = 1_000;
 #[derive(Clone, Debug)]
 pub struct Router {
     settings: CacheAware,
-    /// The longest prefix of a document that was sent, keyed by the hash of the preceding text, the document and the
-    /// backend.
+    /// How much of each document has been sent to each backend, as a prefix length. The key is (hash of the text before
+    /// the document, document ID, backend).
     sent: BTreeMap<(u64, u64, BackendId), u32>,
 }
 

@@ -11,9 +11,9 @@
 //! - `Maglev`: backends take turns filling a table, each along its own permutation (Eisenbud et al. 2016). Load is
 //!   almost perfectly even, and slightly more keys move.
 //!
-//! With a load bound, a backend whose calls in flight reach its fair share times the bound passes the call to the next
-//! backend (Mirrokni, Thorup and Zadimoghaddam 2018). A backend ejected by passive health checks stays in the table
-//! while its keys go to the next backend. A backend that is down is removed from the table.
+//! A load bound, such as 125%, limits each backend's calls in flight to that percentage of its fair share. Further
+//! calls go to the next backend (Mirrokni, Thorup and Zadimoghaddam 2018). A backend ejected by passive health checks
+//! stays in the table while its keys go to the next backend. A backend that is down is removed from the table.
 //!
 //! The hash function is gameday's own, so a key does not map to the same backend as in a real proxy.
 

@@ -25,8 +25,7 @@ impl Settings for FastWeightedRoundRobin {
     }
 }
 
-/// Weights are multiplied by this factor, as in HAProxy, so that integer division preserves the remainders of small
-/// weights.
+/// The factor by which weights are multiplied, as in HAProxy. It keeps integer division precise when weights are small.
 const SCALE: i64 = 16;
 
 #[derive(Clone, Default)]

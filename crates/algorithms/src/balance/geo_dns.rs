@@ -81,7 +81,8 @@ impl Settings for GeoDns {
     }
 
     fn build(&self, context: &BuildContext) -> Box<dyn Balance> {
-        // The checkers are spread evenly over one interval: the first checks immediately, the last an interval later.
+        // The time until the fraction `share` of the health checkers has noticed a change. Their checks are spread
+        // evenly over one interval: the first checks immediately, and the last an interval later.
         let checks = |share: f64| self.request_interval.scale(f64::from(self.failure_threshold - 1) + share);
         let root = StaleRegionRouter {
             by_region: ByRegion::new(&self.regions, context),

@@ -19,8 +19,8 @@ pub(crate) struct HashTable {
     /// For a ring: the number of points per backend, and all points in ascending order with their owners.
     counts: Vec<u64>,
     points: Vec<(u64, BackendId)>,
-    /// An index from a hash's leading bits to the first point with at least those bits. Points are spread evenly, so a
-    /// lookup scans only a few from there.
+    /// An index that speeds up ring lookups. It maps a hash's leading bits to the first point whose leading bits are
+    /// equal or greater. Points are spread evenly, so a lookup scans only a few points from there.
     starts: Vec<u32>,
     /// For Maglev: the owner of each entry.
     entries: Vec<BackendId>,

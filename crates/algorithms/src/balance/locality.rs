@@ -31,9 +31,9 @@ pub enum Locality {
     /// its earlier name `PreferClose`. Both names are accepted.
     #[serde(alias = "PreferSameZone")]
     PreferClose,
-    /// Calls stay in the caller's zone while at least 72% of its ready replicas are not ejected. The shortfall goes to
-    /// the rest of the region, and then to other regions. Requires `outliers` or `health`. Upstream: Istio 1.28
-    /// `localityLbSetting`.
+    /// Calls stay in the caller's zone while at least 72% of its ready replicas are not ejected. Below that, a growing
+    /// percentage of calls goes to the rest of the region, and then to other regions. Requires `outliers` or `health`.
+    /// Upstream: Istio 1.28 `localityLbSetting`.
     Failover,
 }
 

@@ -104,8 +104,8 @@ impl BackendId {
 /// [`Follows::Calls`], it calls [`sent`](Self::sent) for every call that it sends, and [`settled`](Self::settled)
 /// exactly once for each of them.
 pub trait Balance {
-    /// Returns how much the balancer needs to know about calls in flight. The default is [`Follows::Calls`]; a lower
-    /// level skips the notifications and runs faster.
+    /// Returns how much the balancer needs to know about calls in flight. The default is [`Follows::Calls`]. The other
+    /// values skip the per-call notifications, which makes the simulation faster.
     fn follows(&self) -> Follows {
         Follows::Calls
     }
@@ -172,7 +172,8 @@ impl Clone for Box<dyn Balance> {
 pub enum WhenFull {
     /// The call goes to another backend with spare capacity, and queues only if there is none.
     Another,
-    /// The call queues for the first backend that has capacity.
+    /// The call queues even if other backends have spare capacity, and takes the next slot that becomes free on any
+    /// backend.
     Wait,
     /// The call queues for the chosen backend.
     WaitForIt,
@@ -194,7 +195,7 @@ pub enum Follows {
 /// The call for which a balancer chooses a backend.
 #[derive(Debug)]
 pub struct Choice<'a> {
-    /// The request key, for hashing balancers.
+    /// The request's key (see the workload's `keys`), which hashing balancers map to a backend.
     pub key: u64,
     /// The caller's region.
     pub region: RegionId,
@@ -235,7 +236,8 @@ impl<'a> Choice<'a> {
         Choice { zone, ..self }
     }
 
-    /// Sets whether the backends in `tried` could serve the call, and are only being avoided by a retry or hedge.
+    /// Sets whether same-zone routing may reuse a backend in `tried`. Pass true if those backends could serve the call,
+    /// and a retry or hedge only prefers to avoid them.
     #[inline]
     #[doc(hidden)]
     pub fn repeatable(self, may_repeat: bool) -> Choice<'a> {
@@ -350,7 +352,8 @@ crate::plugin::open_strategies! {
         Tiers(Tiers),
         /// Your own rule: a script that returns the replica for each call.
         Script(ScriptedBalancer),
-        /// Automatic model selection: a bandit learns which backend gives the most correct responses in time.
+        /// Automatic model selection. A multi-armed bandit learns which backend most often returns a correct response
+        /// in time.
         BestModel(BestModel),
     }
 }

@@ -26,8 +26,8 @@ pub struct Outliers {
     /// this rule is disabled. Upstream: Envoy `consecutive_gateway_failure`, Istio `consecutiveGatewayErrors`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub gateway_errors: Option<u32>,
-    /// Interval between sweeps, which compare success rates and return ejected replicas. Default: 10s. Upstream: Envoy
-    /// `outlier_detection.interval`.
+    /// Interval between periodic checks, which compare the replicas' success rates and end expired ejections. Default:
+    /// 10s. Upstream: Envoy `outlier_detection.interval`.
     pub interval: SimDuration,
     /// Base ejection time, multiplied by the replica's number of recent ejections. Default: 30s. Upstream: Envoy
     /// `base_ejection_time`.
@@ -49,9 +49,10 @@ pub struct Outliers {
     /// Number of requests that a replica must handle in an interval for its rates to be evaluated. Default: 100.
     /// Upstream: Envoy `success_rate_request_volume` and `failure_percentage_request_volume`.
     pub requests_min: u32,
-    /// An ejection or return that follows the previous routing update within this time affects routing only after the
-    /// same time again, so a replica that fails on its return keeps its traffic that long. Default: no delay; Envoy's
-    /// default is 1s. Upstream: Envoy 1.40 `common_lb_config.update_merge_window`.
+    /// The window in which routing updates are merged. If a replica is ejected or returns within this time of the
+    /// previous update, the next update is delayed by this time. A replica that fails as soon as it returns therefore
+    /// keeps its traffic that long. Default: no delay; Envoy's default is 1s. Upstream: Envoy 1.40
+    /// `common_lb_config.update_merge_window`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub merge_window: Option<SimDuration>,
 }

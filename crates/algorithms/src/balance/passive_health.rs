@@ -5,7 +5,8 @@
 //! `fail_timeout`. A pool's only backend is never ejected.
 //!
 //! Times are truncated to whole seconds, like nginx's clock, so backends ejected in the same second return together.
-//! After a cascading failure, this decides whether they share the load or are overloaded one by one as they return.
+//! This matters after a cascading failure: backends that return together share the load, whereas those that return one
+//! by one are each overloaded.
 //!
 //! Source: nginx's `ngx_http_upstream_round_robin.c`.
 
@@ -29,7 +30,7 @@ pub struct PassiveHealth {
     /// Which outcomes count as failures. Default: `NoAnswer`, which corresponds to `error timeout` in nginx. Upstream:
     /// nginx `proxy_next_upstream`.
     pub counts: FailureKind,
-    /// Statuses of responses that also count as failures, such as `[502, 503]`. Default: none. Upstream: nginx
+    /// HTTP statuses that also count as failures, such as `[502, 503]`. Default: none. Upstream: nginx
     /// `proxy_next_upstream http_503`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub statuses: Vec<u16>,
@@ -57,7 +58,8 @@ impl PassiveHealth {
         self.statuses.iter().try_for_each(|status| validate_status(*status)).map_err(|error| error.under("statuses"))
     }
 
-    /// Whether an outcome counts as a failure of the backend, whatever its status.
+    /// Whether an outcome counts as a failure of the backend under the `counts` setting. This does not check
+    /// `statuses`.
     pub(crate) fn is_failure(&self, outcome: Outcome) -> bool {
         match self.counts {
             FailureKind::NoAnswer => {
@@ -84,7 +86,8 @@ struct Record {
     fails: u32,
     /// The time of the backend's last failure.
     failed_at: Time,
-    /// The start of the current `fail_timeout` window: the last failure, or the first pick after the previous window.
+    /// When the current `fail_timeout` window began. A new window begins at each failure, and at the first pick after a
+    /// window has expired.
     checked_at: Time,
 }
 

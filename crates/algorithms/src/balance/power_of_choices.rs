@@ -2,8 +2,9 @@
 //!
 //! Sampling two backends instead of one shortens the longest queue from about log n to log log n (Mitzenmacher 2001;
 //! Vvedenskaya, Dobrushin and Karpelevich 1996). It also avoids the herding that occurs when many balancers with stale
-//! data all pick the least loaded backend. With unequal weights, the model follows Envoy's least request and draws
-//! nothing: it uses an earliest-deadline-first schedule with weight / (calls in flight + 1).
+//! data all pick the least loaded backend. If weights are unequal, the model follows Envoy's least-request balancer and
+//! does not sample. It uses an earliest-deadline-first schedule instead, in which each weight is divided by (calls in
+//! flight + 1).
 //!
 //! [`Sampling::Ring`] models HAProxy's `random`, which samples points on its hash ring. Ten servers of weight 1 then
 //! get 7% to 13% each instead of 10%. The ring follows `lb_chash.c` and uses one of Bob Jenkins's hash functions.
@@ -40,8 +41,8 @@ pub enum Sampling {
     Distinct,
     /// Sampling with replacement: a replica may be sampled more than once.
     Repetition,
-    /// Sampling with replacement on HAProxy's hash ring, which has 16 points per unit of weight. It is even only with
-    /// weights of about 100.
+    /// Sampling with replacement on HAProxy's hash ring, which has 16 points per unit of weight. Traffic is spread
+    /// evenly only if weights are large (about 100).
     Ring,
 }
 
@@ -121,7 +122,8 @@ struct Ring {
     sample: Sample,
 }
 
-/// `SCALE` is the number of points per unit of weight. `RANGE` is the distance between the hash inputs of two backends.
+/// `SCALE` is the number of ring points per unit of weight. Each backend gets its points by hashing consecutive
+/// integers from its own block of `RANGE` integers.
 const SCALE: u32 = 16;
 const RANGE: u32 = 4_096;
 

@@ -32,9 +32,12 @@ pub struct Proxy {
     /// Active health checks, which the proxy uses instead of the cluster's readiness information. Default: none.
     /// Upstream: HAProxy `check`.
     pub check: Option<Checks>,
-    /// Whether requests wait in the queue while the service has no ready replica, as in Knative's activator, whose
-    /// timeout is 5min. As in Knative, terminating pods are then also drained without loss, unless the service sets
-    /// `routing.endpoint_lag`. If false, requests that find no replica fail at once with `NoBackend`, as in HAProxy.
+    /// Whether requests wait in the queue while the service has no ready replica.
+    ///
+    /// If true, the proxy acts like Knative's activator, whose timeout is 5min. Terminating pods are then also drained
+    /// without losing requests, unless the service sets `routing.endpoint_lag`. If false, requests that find no replica
+    /// fail at once with `NoBackend`, as in HAProxy.
+    ///
     /// Default: true if the service's autoscaler can scale to zero and there is no `check`, otherwise false. Unless the
     /// autoscaler is `Kpa`, a default of true causes a warning.
     #[serde(skip_serializing_if = "Option::is_none")]

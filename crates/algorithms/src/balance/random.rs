@@ -1,7 +1,7 @@
 //! Weighted random load balancing.
 //!
-//! It is stateless, so many independent balancers perform as well as one. Load is uneven over short periods: n randomly
-//! fed queues behave like n separate M/M/1 queues.
+//! It is stateless, so many independent balancers perform as well as one. Load is uneven over short periods: n backends
+//! that receive calls at random behave like n separate M/M/1 queues.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};

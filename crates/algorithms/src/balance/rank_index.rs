@@ -1,8 +1,10 @@
-//! An index for least connections with smooth round-robin tie-breaking that avoids scanning all backends.
+//! An index that lets the least-connections balancer pick without scanning all backends. Ties are broken by smooth
+//! round robin.
 //!
-//! Open backends are ranked by calls in flight, and ordered by credit within each rank. As in
-//! [`Credits`](super::smooth_round_robin::Credits), a pick credits every candidate of the lowest rank with its weight and charges
-//! the total to the chosen one. All weights are equal, so the credit is stored once per rank.
+//! A backend's rank is its number of calls in flight. Within each rank, the available backends are ordered by their
+//! round-robin credit. As in [`Credits`](super::smooth_round_robin::Credits), a pick credits every candidate of the
+//! lowest rank with its weight and charges the total to the chosen one. All weights are equal, so the credit is stored
+//! once per rank.
 
 use std::cmp::Reverse;
 

@@ -41,7 +41,8 @@ impl ServerGroup {
         self.servers.push(Server { weight, is_backup, max_conns });
     }
 
-    /// Returns whether a balancer works without the locations and metrics of replicas, which a group does not have.
+    /// Returns whether `balancer` can be used for a server group. It must not need replica locations or metrics,
+    /// because a group has neither.
     pub fn supports(balancer: &Balancer) -> bool {
         matches!(
             balancer,

@@ -127,7 +127,8 @@ pub(super) struct Ramp {
 impl Ramp {
     /// Creates the state for backends whose configured weights are at most `max_weight`.
     pub(super) fn new(settings: SlowStart, max_weight: u32) -> Ramp {
-        // The scale is no larger than necessary, because HAProxy's algorithms lose precision above a weight of 256.
+        // Keep the scale factor as small as possible, because HAProxy's algorithms lose precision above a weight of
+        // 256.
         let scale = STEPS.div_ceil(max_weight.max(1));
         Ramp { settings, scale, weights: Vec::new(), warming: Vec::new(), next_update: Time::MAX }
     }

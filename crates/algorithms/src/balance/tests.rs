@@ -271,7 +271,7 @@ fn near(count: usize, probability: f64, trials: usize) -> bool {
 
 #[test]
 fn round_robin_orders_match_the_real_proxies() {
-    // Recorded from the real proxies. Envoy starts at an arbitrary point of its cycle.
+    // The expected orders were recorded from the real proxies. Envoy starts at an arbitrary point of its cycle.
     for (balancer, weights, order) in [
         ("RoundRobin()", vec![4, 2, 1], "ABCABCA"),
         ("SmoothWeightedRoundRobin()", vec![5, 1, 1], "AABACAAAABACAA"),
@@ -299,7 +299,7 @@ fn passive_health_check_ejects_and_later_retries_a_backend() {
             .collect();
         transcript += &format!("{at:>2}s B {}: {calls}\n", if up { "up  " } else { "down" });
     }
-    // One call tries B whenever 10 s have passed since its last failure. A success readmits it.
+    // Once 10 s have passed since B's last failure, one trial call goes to B. If that call succeeds, B's ejection ends.
     insta::assert_snapshot!(transcript, @r"
      0s B down: ABCACA
      1s B down: CACACA
@@ -494,8 +494,8 @@ fn latency_is_tracked_per_caller_region() {
 
 #[test]
 fn peak_ewma_decays_like_finagle() {
-    // Every pick compares both backends. A took 100 ms at 0 s, which decays to 100 e^-1 = 36.8 ms after one tau. B took
-    // 40 ms at 10 s.
+    // Every pick compares both backends. A's call at 0 s takes 100 ms. By 10 s (one `tau`), that estimate has decayed
+    // to 100 / e = 36.8 ms. B's call at 10 s takes 40 ms, so A is picked next.
     let mut bench = Bench::new("PeakEwma()", &[1, 1]);
     let answer = |bench: &mut Bench, other: u32, millis| {
         let picked = bench.hold(0, &[other]).unwrap();
@@ -506,8 +506,8 @@ fn peak_ewma_decays_like_finagle() {
     bench.now = Time::ZERO + SimDuration::from_secs(10);
     answer(&mut bench, 0, 40);
     assert_eq!(bench.turns(1), "A");
-    // A's latest call took 5 ms at 10 s, so its estimate stays at 36.8 e^0 + 5 (1 - e^0) = 36.8 ms. A call in flight
-    // doubles A's cost to 73.6, so B (40) is picked.
+    // A's latest call took 5 ms, but no time has passed since the previous update, so its estimate stays at 36.8 ms. A
+    // call in flight doubles A's cost to 73.6 ms, so B (40 ms) is picked.
     bench.hold(0, &[1]).unwrap();
     let b = bench.hold(0, &[]).unwrap();
     assert_eq!(b.backend, BackendId(1));
@@ -578,7 +578,7 @@ fn balancer_instances_track_only_their_own_calls() {
     // Calls alternate between two round-robin instances that both start at backend A, so each backend is picked twice
     // in a row.
     assert_eq!(Bench::new(&tiers("RoundRobin()"), &[1, 1]).turns(8), "AABBAABB");
-    // A completion is credited to the instance that sent the call. The second instance's call to A ends, so that
+    // Each balancer instance is notified only when its own calls end. The second instance's call to A ends, so that
     // instance finds A idle on its next turn.
     let mut bench = Bench::new(&tiers("LeastConnections(ties: HaProxy)"), &[1, 1]);
     let held: Vec<Picked> = (0..4).map(|_| bench.hold(0, &[]).unwrap()).collect();
@@ -591,7 +591,8 @@ fn balancer_instances_track_only_their_own_calls() {
 #[test]
 fn tier_weights_each_group_by_its_available_backends() {
     let tiers = "Tiers([(split: Region, balancer: SmoothWeightedRoundRobin()), (balancer: RoundRobin())])";
-    // The regions have the weights 1 + 3, 2 and 2. Then the backend with weight 3 goes down.
+    // Backends 0 and 3 share the first region, so the three regions have weights 4, 2 and 2. Backend 3 then goes down,
+    // which lowers the first region's weight to 1.
     let mut bench = Bench::new(tiers, &[1, 2, 2, 3]);
     let counts = bench.shares(800, ok);
     assert_eq!(counts, [200, 200, 200, 200]);

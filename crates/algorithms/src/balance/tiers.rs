@@ -43,7 +43,7 @@ pub struct Tier {
 /// The groups among which a load-balancing tier chooses.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum Split {
-    /// This many independent instances of the next tier, each in front of all replicas.
+    /// The given number of independent instances of the next tier. Each instance can reach all replicas.
     Copies(u32),
     /// One group per region.
     Region,

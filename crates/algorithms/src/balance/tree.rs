@@ -1,8 +1,8 @@
 //! A tree of balancers, which implements `Tiers` and `Geographic`.
 //!
-//! Each node groups the backends below it, and its balancer sees each group as one backend. A group is open if any
-//! member is. It has the total weight and mean utilisation of its open members, and the calls in flight that passed
-//! through this node. Nodes in the last tier see the real backends.
+//! Each node groups the backends below it, and its balancer sees each group as one backend. A group is open (able to
+//! take calls) if any member is. Its weight is the total of its open members, and its utilisation is their mean. Its
+//! calls in flight are those that passed through this node. Nodes in the last tier see the real backends.
 //!
 //! Only [stale routing](super::region_routing) may choose a group that is not open. If the group's machines are down,
 //! one of them gets the call and never responds.
@@ -34,8 +34,8 @@ pub(crate) struct Tree {
 #[derive(Clone)]
 struct Node {
     tier: usize,
-    /// The nearest ancestor node that tracks calls in flight, and the ID by which its balancer knows the branch that
-    /// leads to this node.
+    /// The nearest ancestor that tracks calls in flight, as (node index, branch ID). The branch ID is the entry in that
+    /// ancestor's `parts` that leads to this node.
     above: Option<(usize, BackendId)>,
     balancer: Box<dyn Balance>,
     /// The parts (groups or real backends) among which this node's balancer chooses.
@@ -168,14 +168,15 @@ impl Tree {
     /// calls.
     #[inline]
     fn visit_path(&mut self, picked: Picked, mut visit: impl FnMut(&mut Node, Picked)) {
-        // A call that bypassed the balancer has `via` 0, which is the root and never a leaf. Attribute such a call to
-        // the first of the parallel balancer instances.
+        // In a tree with a `Copies` tier, `via` is the index of the leaf node that picked the backend. A call that
+        // bypassed the balancer has `via` 0 (the root, never a leaf), so attribute it to the first of the parallel
+        // balancer instances.
         let is_chosen = self.has_copies && picked.via > 0;
         let leaf = if is_chosen { picked.via as usize } else { self.homes[picked.backend.index()] };
         let part = self.nodes[leaf].part_of[picked.backend.index()].expect("a call went to a backend of this node");
         let mut step = Some((leaf, part));
-        // Choose the `via` value to show the leaf balancer. With a `Copies` tier, `picked.via` holds this tree's own
-        // node index, so pass 0. Otherwise return the value that the leaf balancer set when it picked.
+        // Choose the `via` value to pass to the leaf node's balancer. With a `Copies` tier, `picked.via` holds this
+        // tree's own node index, so pass 0. Otherwise pass back the value that the leaf's balancer set when it picked.
         let mut via = if self.has_copies { 0 } else { picked.via };
         while let Some((node, part)) = step {
             let node = &mut self.nodes[node];

@@ -10,7 +10,7 @@ struct History {
     /// The address of the latest attempt, if the client selected it.
     latest: Option<Address>,
     avoided: Vec<Address>,
-    /// The attempt number of gRPC's transparent retry of a refused attempt, if there is one.
+    /// If the server refused an attempt and gRPC resent it (a transparent retry), the attempt number of that retry.
     resent: Option<u32>,
 }
 

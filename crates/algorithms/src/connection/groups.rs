@@ -171,8 +171,8 @@ impl Groups {
         *backoff = Some(Backoff { error, delay, until });
     }
 
-    /// Returns gRPC's minimum connect timeout after failed attempts, which equals the next backoff delay. It is zero if
-    /// no attempt has failed.
+    /// Returns the minimum connect timeout for the group's next attempt. After a failed attempt, gRPC allows at least
+    /// the next backoff delay. If no attempt has failed, the minimum is zero.
     pub fn min_connect_timeout(&self, key: GroupKey) -> SimDuration {
         let backoff = self.0.get(&key).and_then(|group| group.backoff);
         backoff.map_or(SimDuration::ZERO, |backoff| next_backoff(backoff.delay))
@@ -196,7 +196,8 @@ impl Groups {
         self.0.iter().map(|(key, group)| (*key, &group.queue))
     }
 
-    /// Returns the available connections of each of the channel's groups that has no queued calls.
+    /// Returns the channel's connections that no call is waiting for. Each item lists the available connections of one
+    /// group whose queue is empty.
     pub fn unwanted(&self, channel: ChannelKey) -> impl Iterator<Item = &VecDeque<ConnectionId>> {
         let groups = self.0.range(GroupKey { channel, address: None }..);
         let groups = groups.take_while(move |(key, _)| key.channel == channel).map(|(_, group)| group);

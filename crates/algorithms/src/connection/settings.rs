@@ -7,7 +7,8 @@ use sim_core::{SettingsError, SimDuration};
 use crate::ids::{ServiceId, WorkloadId};
 use crate::support::refuse::refuse;
 
-/// When Linux stops retransmitting a SYN, with the default `tcp_syn_retries` of 6 and no `tcp_syn_linear_timeouts`.
+/// The time after which Linux stops retransmitting a SYN, with the default `tcp_syn_retries` of 6 and no
+/// `tcp_syn_linear_timeouts`.
 const SYN_TIMEOUT: SimDuration = SimDuration::from_secs(127);
 /// The minimum connect timeout of gRPC's connection backoff protocol.
 const GRPC_CONNECT_TIMEOUT: SimDuration = SimDuration::from_secs(20);
@@ -31,8 +32,9 @@ pub enum Caller {
 #[serde(default, deny_unknown_fields)]
 #[non_exhaustive]
 pub struct ServerConnections {
-    /// Time without requests after which the server closes a connection. An HTTP/1.1 request that crosses the close on
-    /// the network is reset. Default: none. Upstream: Node.js `keepAliveTimeout` (5s), gRPC `MAX_CONNECTION_IDLE`.
+    /// Time without requests after which the server closes a connection. An HTTP/1.1 request is reset if it is sent
+    /// before the client has learnt of the close. Default: none. Upstream: Node.js `keepAliveTimeout` (5s), gRPC
+    /// `MAX_CONNECTION_IDLE`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub idle_timeout: Option<SimDuration>,
     /// Maximum concurrent requests per HTTP/2 or gRPC connection. Default: unlimited. Upstream: HTTP/2
@@ -47,9 +49,10 @@ pub struct ServerConnections {
     /// Upstream: gRPC `MAX_CONNECTION_AGE_GRACE`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub max_age_grace: Option<SimDuration>,
-    /// Maximum client and upstream connections of a replica together. At the limit, it closes an idle HTTP/1.1 client
-    /// connection. If there is none, it refuses new clients, and calls that need a new upstream connection fail with
-    /// status 500. Default: unlimited. Upstream: nginx `worker_connections` times `worker_processes`.
+    /// Maximum number of connections per replica, counting both client and upstream connections. At the limit, the
+    /// replica closes an idle HTTP/1.1 client connection. If there is none, it refuses new clients, and calls that need
+    /// a new upstream connection fail with status 500. Default: unlimited. Upstream: nginx `worker_connections` times
+    /// `worker_processes`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub worker_connections: Option<u32>,
 }
@@ -78,11 +81,12 @@ pub enum HttpProtocol {
     /// HTTP/1.1 with keep-alive: one request at a time per connection. A client that gives up closes the connection.
     #[default]
     Http1,
-    /// HTTP/2 as in Envoy: requests share a connection, and another is opened at the server's `max_streams`.
+    /// HTTP/2 as in Envoy: requests share a connection. When it reaches the server's `max_streams`, the client opens
+    /// another.
     Http2,
-    /// gRPC: requests share a connection and queue at the server's `max_streams`. A request that the server refuses as
-    /// it shuts down is resent once. After a failed connection, calls fail at once until the client has reconnected,
-    /// which it tries with a backoff of 1s to 2min.
+    /// gRPC: requests share a connection, and queue when it reaches the server's `max_streams`. If the server refuses a
+    /// request because it is shutting down, the request is resent once. After a connection fails, calls fail at once
+    /// until the client has reconnected. The client tries to reconnect with a backoff of 1s to 2min.
     Grpc,
 }
 
@@ -181,9 +185,9 @@ pub struct ClientConnections {
     /// `keepalive_requests`, Envoy `max_requests_per_connection`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub max_requests: Option<u32>,
-    /// Time limit for opening a connection. It does not apply to requests on an open one, which need a `Timeout` policy.
-    /// After a failure, gRPC extends it to its backoff. Default: 20s for Grpc, otherwise Linux's limit of 127s.
-    /// Upstream: nginx `proxy_connect_timeout`, gRPC `MIN_CONNECT_TIMEOUT`.
+    /// Time limit for opening a connection. It does not limit requests on an open connection: use a `Timeout` policy
+    /// for that. After a failed attempt, gRPC raises the limit to the backoff delay if that is longer. Default: 20s for
+    /// Grpc, otherwise Linux's limit of 127s. Upstream: nginx `proxy_connect_timeout`, gRPC `MIN_CONNECT_TIMEOUT`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub connect_timeout: Option<SimDuration>,
     /// Network round trips to open a connection: 1 for TCP, 2 with TLS 1.3, and 3 with TLS 1.2. Default: 1.

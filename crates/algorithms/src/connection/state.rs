@@ -139,7 +139,7 @@ pub struct Connection {
     /// The time of the next handshake step or retransmission.
     step_at: Time,
     stalled_since: Option<Time>,
-    /// The request that counts together with this connection as one towards the replica's connection limit.
+    /// The request that shares this connection's slot in the replica's connection limit, if any. The two count as one.
     pub(super) tenant: Option<TaskId>,
     timer: Option<(Time, EventHandle)>,
     /// This connection's neighbours in the linked list of connections to the same replica.
@@ -199,8 +199,8 @@ impl Connection {
         self.stalled_since.is_some()
     }
 
-    /// Whether this connection itself counts towards the replica's connection limit. It does not while a request on it
-    /// is counted instead.
+    /// Whether this connection takes its own slot in the replica's connection limit. It does not while it shares a slot
+    /// with one of its requests.
     pub fn has_own_slot(&self) -> bool {
         self.is_accepted() && self.tenant.is_none()
     }
@@ -222,8 +222,9 @@ impl Connection {
     /// Checks whether a request sent now races with the server closing the idle connection. If so, returns the time at
     /// which the client learns of the close.
     ///
-    /// The server's timer starts half a round trip before the client has the response, and the request needs the other
-    /// half. So the window is one round trip long, and ends when the close reaches the client.
+    /// The server's idle timer starts half a round trip before the client receives the last response, and a new request
+    /// takes half a round trip to reach the server. A request therefore loses the race if it is sent within one round
+    /// trip before the close reaches the client.
     pub fn loses_race(&self, now: Time, server_idle: SimDuration, round_trip: SimDuration) -> Option<Time> {
         let closes = self.idle_since().filter(|_| self.is_accepted())? + server_idle;
         (now + round_trip > closes).then_some(closes.max(now))

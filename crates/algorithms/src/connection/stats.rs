@@ -33,8 +33,8 @@ pub struct ConnectionStats {
     pub connect_failures: u64,
     /// Connections that timed out while opening.
     pub connect_timeouts: u64,
-    /// The connect timeouts that occurred with a timeout setting shorter than a handshake takes on a healthy network.
-    /// They are included in `connect_timeouts`.
+    /// The connection attempts that timed out because the connect timeout is shorter than a handshake on a healthy
+    /// network. They are included in `connect_timeouts`.
     pub premature_timeouts: u64,
     /// Calls that were queued for a stream or a connection.
     pub waits: u64,

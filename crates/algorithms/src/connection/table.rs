@@ -115,7 +115,7 @@ impl ConnectionTable {
         self.ends(replica).accepted + self.ends(replica).outbound
     }
 
-    /// Whether a pool has a connection to a replica, even a closed one.
+    /// Whether any connection pool holds a connection to the replica, even one that the server has closed.
     pub fn is_pooled(&self, replica: ReplicaId) -> bool {
         self.ends(replica).pooled > 0
     }
@@ -164,7 +164,8 @@ impl ConnectionTable {
         }
     }
 
-    /// Completes the handshake of a connection that reaches its maximum age at `expires`.
+    /// Completes the handshake of a connection. `expires` is the time at which the connection will reach its maximum
+    /// age.
     pub fn accept(&mut self, now: Time, id: ConnectionId, expires: Time) {
         let connection = &mut self.connections[id];
         (connection.server, connection.handshake) = (ServerSide::Accepted, None);

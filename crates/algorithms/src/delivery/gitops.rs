@@ -1,8 +1,8 @@
 //! GitOps: a controller that pulls a service's desired state from Git, and reverts changes made in the cluster.
 //!
-//! Argo CD watches the cluster. It reverts the first change at once, and then waits 2 s after its previous sync, three
-//! times as long after each further one, and at most 5 min. A new commit resets this backoff. Flux reverts changes only
-//! at its interval. With either, applying a commit also reverts all other changes.
+//! Argo CD watches the cluster. It reverts the first change at once. If changes repeat, it backs off between syncs: 2
+//! s, 6 s, 18 s and so on, up to 5 min. A new commit resets this backoff. Flux reverts changes only at its interval.
+//! With either, applying a commit also reverts all other changes.
 //!
 //! Sources: Argo CD 3.5, `autoSync` and `selfHealRemainingBackoff` in controller/appcontroller.go; the Flux
 //! documentation of `Kustomization.spec.interval`.
@@ -92,7 +92,8 @@ fn next_multiple(now: Time, interval: SimDuration) -> Time {
     now + SimDuration::from_nanos(interval.as_nanos() - passed)
 }
 
-/// The backoff between self-healing syncs: how often drift was reverted since the current commit, and when last.
+/// The backoff between self-healing syncs. It holds the number of reverts since the current commit, and the time of the
+/// last one.
 #[derive(Clone, Copy, Debug, Default)]
 #[doc(hidden)]
 pub struct Backoff {

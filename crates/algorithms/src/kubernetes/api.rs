@@ -12,9 +12,9 @@
 //! Source: Kubernetes API Priority and Fairness (the suggested configuration; `list_work_estimator.go`; a request waits
 //! for at most a quarter of `--request-timeout`).
 //!
-//! Not modelled: fairness between the clients of a level, differences between servers, and memory. Large lists can
-//! exhaust memory long before the seats, which removes the isolation between levels (KEP-3157). `priorities: false`
-//! approximates that case.
+//! Not modelled: fairness between the clients of a level, differences between servers, and memory. In a real cluster,
+//! large lists can exhaust memory long before all seats are taken, which removes the isolation between levels
+//! (KEP-3157). `priorities: false` approximates that case.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -56,8 +56,8 @@ pub struct ApiSettings {
     pub dns: Option<DnsCache>,
 }
 
-/// How long DNS names still resolve during an API outage: first from cluster DNS, then from each node's cache, which
-/// models the CoreDNS `cache` plugin.
+/// How long DNS names still resolve during an API server outage. Cluster DNS keeps responding at first, and then each
+/// node's cache does. The node cache models the CoreDNS `cache` plugin.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct DnsCache {
@@ -153,7 +153,7 @@ impl ApiSettings {
         self.write_cost(objects) * (objects / OBJECTS_PER_SEAT).clamp(1.0, SEATS_MAX)
     }
 
-    /// Returns the cost of a write of which `nodes` nodes are notified, in seat-seconds.
+    /// Returns the cost of a write, in seat-seconds. `nodes` is the number of nodes that must be notified of it.
     pub fn write_cost(&self, nodes: f64) -> f64 {
         self.request.as_secs_f64() + self.object.as_secs_f64() * nodes
     }
@@ -388,7 +388,8 @@ mod tests {
         let endless = f64::INFINITY;
         assert_eq!(divide(245.0, [60.0, 40.0, endless]), [60.0, 40.0, 145.0]);
         assert_eq!(divide(245.0, [endless; 3]), [70.0, 50.0, 125.0]);
-        // Even when idle, the `Nodes` level does not lend 72% of its concurrency limit, nor the `System` level 60%.
+        // Even when idle, the `Nodes` level keeps 72% of its concurrency limit, and the `System` level keeps 60%. Each
+        // lends only the rest.
         let [nodes, _, others] = divide(245.0, [0.0, 0.0, endless]);
         assert_eq!((nodes, others.round()), (0.0, 245.0 - 50.0 - 30.0));
     }

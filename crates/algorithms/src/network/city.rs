@@ -5,12 +5,13 @@
 //! us-west-1. The values include real routing detours: Cape Town reaches São Paulo via the northern hemisphere, five
 //! times slower than a direct cable. New York and Toronto use the values of nearby Ashburn and Montreal.
 //!
-//! Lagos has no cloud region, so its row is the great-circle distance at 100 km/ms, half the speed of light in fibre.
-//! That gives a round trip of 100 ms to London, against 99 ms measured.
+//! Lagos has no cloud region, so its latencies are computed from the great-circle distance at 100 km/ms, half the speed
+//! of light in fibre. That gives a round trip of 100 ms to London, against 99 ms measured.
 //!
-//! The other cities host AWS, Google Cloud or Azure regions, whose names are accepted as aliases. Their latency is the
-//! great-circle distance at the effective speed between the nearest measured cities. If both are nearest to the same
-//! measured city, the route is assumed to be twice the distance.
+//! The other cities host AWS, Google Cloud or Azure regions, whose names are accepted as aliases. The latency between
+//! two such cities is estimated from their great-circle distance. The estimate takes the measured city nearest to each,
+//! and uses the latency per kilometre between those two. If that is the same city for both, the fibre route is assumed
+//! to be twice the great-circle distance.
 
 use std::fmt;
 
@@ -266,7 +267,8 @@ mod tests {
 
     #[test]
     fn estimated_latencies_are_close_to_measured_ones() {
-        // Leave-one-out check: estimate each of the thirteen measured cities from its nearest neighbour.
+        // Leave-one-out check: estimate the latencies of each of the thirteen measured cities from those of its nearest
+        // neighbour.
         let mut ratios = Vec::new();
         for from in 0..MEASURED - 1 {
             let others = (0..MEASURED - 1).filter(|&other| other != from);

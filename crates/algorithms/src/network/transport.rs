@@ -1,9 +1,9 @@
 //! TCP retransmission, which turns a lost message into a delay.
 //!
 //! The first timeout is the round-trip time plus 200 ms: RFC 6298 adds four times the round-trip variation, and Linux
-//! sets that to at least `TCP_RTO_MIN`. Each further timeout doubles, up to 120 s (`TCP_RTO_MAX`). The sender gives up
-//! after 15 retransmissions (`tcp_retries2`). On a short path that takes 924.6 s, the value in Linux's ip-sysctl
-//! documentation.
+//! raises that addition to at least `TCP_RTO_MIN`. Each further timeout doubles, up to 120 s (`TCP_RTO_MAX`). The
+//! sender gives up after 15 retransmissions (`tcp_retries2`). On a short path that takes 924.6 s, the value in Linux's
+//! ip-sysctl documentation.
 //!
 //! Not modelled: fast retransmit, which needs more data after the lost segment than a call sends.
 

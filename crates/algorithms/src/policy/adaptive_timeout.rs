@@ -1,9 +1,9 @@
 //! Adaptive timeout: a multiple of a recent latency percentile.
 //!
-//! A fixed timeout is too long for a fast service and too short for one that has slowed slightly. This one is
-//! recomputed after each batch of calls, where timed-out calls count with the time that they waited. If a service slows
-//! permanently, the timeout follows it, by at most its factor per batch and within its bounds. The percentile uses the
-//! nearest rank, with a histogram precision of 1%.
+//! A fixed timeout is too long for a fast service and too short for one that has slowed slightly. This timeout is
+//! recomputed after each batch of calls. For a call that timed out, the time that it waited counts as its latency. If a
+//! service slows permanently, the timeout grows by at most the factor `times` per batch, and stays between `min` and
+//! `max`. The percentile uses the nearest-rank method, on a histogram with a precision of 1%.
 //!
 //! Not modelled: per-replica estimates. All calling replicas of a service share one.
 

@@ -13,7 +13,8 @@
 //! when they complete, and a call that completes after the breaker has opened changes nothing. With [`Window::InARow`],
 //! it opens on consecutive failures instead, and closes only if all trial calls succeed.
 //!
-//! Source: resilience4j's state machine, recorded in the `circuit-breaker-timelines` cases.
+//! Source: resilience4j's state machine, whose recorded behaviour the `circuit-breaker-timelines` conformance tests
+//! replay.
 //!
 //! Not modelled: the automatic transition to half-open, and manually forced states.
 
@@ -232,7 +233,8 @@ pub struct Breaker {
     in_a_row: u32,
     refused: u64,
     opened: u64,
-    /// The origin of the one-second buckets, which aligns them with wall-clock seconds.
+    /// The time from which the one-second buckets of a time-based window are counted. It aligns them with wall-clock
+    /// seconds.
     epoch: Time,
 }
 

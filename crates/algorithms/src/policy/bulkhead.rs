@@ -6,7 +6,8 @@
 //! Sources: resilience4j's `Bulkhead`, whose queue is unbounded and limited only by `wait`; Polly's
 //! `maxQueuingActions`; Envoy's `conn_pool_base.cc` for `connect_time`.
 //!
-//! Not modelled: connections that close, and a call that waits for a new connection taking one that is freed earlier.
+//! Not modelled: connections that close. Also, a call that waits for a new connection does not switch to one that
+//! becomes free earlier.
 
 use std::collections::BTreeMap;
 
@@ -38,8 +39,8 @@ pub struct Bulkhead {
     /// Default: no connections are needed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub connect_time: Option<SimDuration>,
-    /// Whether each request key has its own limit. Calls over it are rejected, so `queue` must be 0. Default: false.
-    /// Upstream: nginx `limit_conn`.
+    /// Whether each request key (see the workload's `keys`) has its own limit. Calls over a key's limit are rejected,
+    /// so `queue` must be 0. Default: false. Upstream: nginx `limit_conn`.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub per_key: bool,
 }

@@ -34,7 +34,8 @@ impl Settings for Deadline {
 
 impl Policy for Deadline {
     fn admit(&mut self, now: Time, call: &mut CallContext<'_>) -> Admit {
-        // Save the outer deadline for `settle` to restore, so that an outer retry gives each attempt its own limit.
+        // Save the call's previous deadline, which `settle` restores. If a retry policy wraps this one, each attempt
+        // then gets its own time limit.
         call.memo.span = call.deadline.since(Time::ZERO);
         *call.deadline = (*call.deadline).min(now + self.0);
         let left = call.deadline.since(now);

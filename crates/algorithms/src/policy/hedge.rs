@@ -1,12 +1,12 @@
 //! Hedged requests: sends a second attempt when the first is slow, and uses the first successful response.
 //!
 //! Hedging cuts tail latency for a few percent of extra load (Dean and Barroso, "The Tail at Scale", 2013). The delay
-//! is fixed or is an observed latency percentile. Hedges do not bias that estimate, because their responses also arrive
-//! after the delay. As in gRPC, a failure sends the next attempt immediately, and losing attempts are cancelled if they
-//! have not reached a worker.
+//! is fixed or is an observed latency percentile. Hedging does not bias that percentile, because a hedged call still
+//! takes longer than the delay. As in gRPC, a failure sends the next attempt immediately, and losing attempts are
+//! cancelled if they have not reached a worker.
 //!
-//! Not modelled: cancelling work that has started, and gRPC's throttling, so hedging can overload a service that is
-//! near capacity.
+//! Not modelled: cancelling work that has started, and gRPC's throttling of hedges. Hedging can therefore overload a
+//! service that is near capacity.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};

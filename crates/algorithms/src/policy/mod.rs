@@ -1,9 +1,9 @@
 //! Client-side resilience policies: timeouts, deadlines, retries, hedging, circuit breakers, bulkheads and limits.
 //!
-//! Policies are layers, as in tower, listed outermost first. A call passes down through each layer's [`Policy::admit`],
-//! and then one attempt is sent to a backend. The outcome passes back up through [`Policy::settle`], where a layer
-//! delivers it or retries. A layer that has set a timer can use [`Policy::wake`] to end the call, or to send a parallel
-//! attempt, called a fork.
+//! Policies are layers, as in the `tower` crate, listed outermost first. A call passes down through each layer's
+//! [`Policy::admit`], and then one attempt is sent to a backend. The outcome passes back up through [`Policy::settle`],
+//! where a layer delivers it or retries. A layer that has set a timer can use [`Policy::wake`] to end the call, or to
+//! send a parallel attempt, called a fork.
 //!
 //! # Contract
 //!
@@ -55,8 +55,8 @@ use crate::script::ScriptedRetry;
 /// Only [`admit`](Self::admit) and [`settle`](Self::settle) are required. Install policies with
 /// `models::requests::plan::Plan::site`. Take all randomness from [`CallContext::draws`].
 pub trait Policy: DynClone {
-    /// Declares that the policy treats all successful calls alike, so that the simulator can skip `admit` and their
-    /// `settle`. It is read once, when the policy is installed. The default skips nothing.
+    /// Returns whether the policy treats all successful calls alike. If it does, the simulator can skip `admit`, and
+    /// can skip `settle` for a success. The hint is read once, when the policy is installed. The default skips nothing.
     fn habit(&self) -> FastPathHint {
         FastPathHint::None
     }
@@ -92,7 +92,8 @@ pub trait Policy: DynClone {
     /// Switches the fraction `share` of callers, from 0 to 1, to the policy `new`. `is_next_stage` is true if this
     /// extends the previous change to more callers.
     ///
-    /// The default returns false, and the simulator then wraps the policy in one that handles the switch.
+    /// Returns whether the policy has handled the switch. The default returns false, and the simulator then wraps the
+    /// policy in one that handles it.
     fn exchange(&mut self, _new: Box<dyn Policy>, _share: f64, _is_next_stage: bool) -> bool {
         false
     }
@@ -190,7 +191,7 @@ pub enum Turn {
 }
 
 impl Turn {
-    /// Returns the transition's value in the fault log.
+    /// Returns the text that describes this transition in the fault log.
     pub const fn label(self) -> &'static str {
         match self {
             Turn::Opens => "opens",
@@ -256,7 +257,7 @@ pub struct CallContext<'a> {
     pub priority: u8,
     /// The user's number in a closed workload, otherwise 0.
     pub client: u32,
-    /// The request key.
+    /// The request's key (see the workload's `keys`), which per-key limits use.
     pub key: u64,
     /// The deadline, which propagates to downstream calls. It is [`Time::MAX`] if there is none.
     pub deadline: &'a mut Time,
@@ -357,7 +358,8 @@ impl CallPolicy {
     }
 }
 
-/// Returns the changes that `gameday advise` tries: half and double the time `limit` of the policy called `name`.
+/// Returns the changes that `gameday advise` tries for the policy called `name`: half and double its time limit,
+/// `limit`.
 fn other_limits(name: &str, limit: SimDuration) -> [CandidateChange; 2] {
     let change = |span| {
         CandidateChange::new("", format!("{name}(\"{span}\")"), format!("set the {} to {span}", name.to_lowercase()))

@@ -73,8 +73,8 @@ pub enum Jitter {
     Full,
     /// Equal jitter: uniform between half of `w` and `w`.
     Equal,
-    /// Decorrelated jitter: uniform between `first` and three times the previous backoff, which starts at `first`.
-    /// `factor` is ignored.
+    /// Decorrelated jitter: uniform between `first` and three times the previous backoff. For the first retry, `first`
+    /// serves as the previous backoff. `factor` is ignored.
     Decorrelated,
     /// Proportional jitter: uniform within `w` plus or minus this percentage.
     PlusMinus(Ratio),

@@ -3,8 +3,8 @@
 //! A canary checks that the new version does no harm, whereas an A/B test checks that it is an improvement. The metric
 //! is the percentage of good requests: those with a correct response, within the latency threshold `within` if that is
 //! set. The sample size follows from the minimum detectable effect, and a scenario with too little traffic for it fails
-//! validation. Unplanned early looks inflate the false positive rate, so the test uses either a few planned looks with
-//! group sequential boundaries, or an always-valid p-value.
+//! validation. Unplanned early looks at the results inflate the false positive rate, so the test uses either a few
+//! planned looks (interim analyses) with group sequential boundaries, or an always-valid p-value.
 //!
 //! ```text
 //! requests  ────┬────┬────┬────┬────▶ required sample size
@@ -20,8 +20,8 @@
 //! missing ones are unlikely to be good. Checks are guardrails: a version that fails one is rolled back, whatever the
 //! test finds.
 //!
-//! A bandit gives no statistical guarantee. It shifts traffic to the version that appears better, which stays at the
-//! end.
+//! A multi-armed bandit can replace the test, but gives no statistical guarantee. It shifts traffic to the version that
+//! appears better, and keeps that version at the end.
 //!
 //! Sources: see `sim_core::stats::experiment`. Not modelled: business outcomes such as purchases, more than two
 //! versions, and correlation between the requests of one user.
@@ -107,8 +107,8 @@ impl AbTest {
         1.0 - self.confidence.fraction()
     }
 
-    /// Returns the significance boundary of each planned interim analysis, and the number of requests that each version
-    /// needs by the last analysis with an even traffic split.
+    /// Returns the significance boundary of each planned interim analysis, and the sample size. The sample size is the
+    /// number of requests that each version needs by the last analysis, assuming an even traffic split.
     fn plan(&self) -> (Vec<f64>, f64) {
         let aim = Aim { alpha: self.alpha(), power: self.power.fraction() };
         let baseline = self.baseline.fraction();

@@ -69,7 +69,7 @@ impl Settings for DeployScript {
 #[derive(Clone)]
 struct Running {
     settings: DeployScript,
-    /// When the old servers are stopped.
+    /// The time at which the script stops the old replicas.
     replaces_at: Option<Time>,
     checked: u32,
     healthy: bool,

@@ -89,8 +89,8 @@ pub trait Settings {
         None
     }
 
-    /// The traffic that the analyses need, for those whose traffic weight is known in advance. Scenario validation
-    /// compares it with the workloads. The default is no requirement.
+    /// The traffic that each analysis needs. An analysis is included only if its traffic weight is known in advance.
+    /// Scenario validation compares this traffic with the workloads. The default is no requirement.
     fn demands(&self) -> Vec<Demand> {
         Vec::new()
     }
@@ -271,8 +271,8 @@ pub struct Traffic {
     pub canary: u32,
     /// Whether each request is also mirrored to the canary. The caller does not wait for the mirrored response.
     pub mirror: bool,
-    /// If set, `canary` applies only to this fraction of users, in parts per million. Other users never reach the
-    /// canary.
+    /// The fraction of users who can reach the canary, in parts per million. If it is set, the `canary` percentage
+    /// applies only to these users.
     pub users: Option<u32>,
 }
 
@@ -356,7 +356,8 @@ pub struct Plan {
     pub judged: u64,
     /// The time of the next call of [`RollOut::look`] if no pod changes before then. `None` sets no timer.
     pub again: Option<Time>,
-    /// Whether the rollout has finished. From then on, the remaining version only follows the desired replica count.
+    /// Whether the rollout has finished. From then on, the remaining version is only scaled to the desired replica
+    /// count.
     pub done: bool,
 }
 

@@ -118,7 +118,8 @@ pub fn clean_up(old: &[SetView], sizes: &mut [u32], most: u32) -> u32 {
     cleaned
 }
 
-/// Removes `beyond` pods from the old sets, oldest first. `beyond` is the number of available pods above the minimum.
+/// Removes `beyond` pods from the old sets, oldest first. `beyond` is the number of available pods in excess of the
+/// required minimum.
 pub fn spare(sizes: &mut [u32], beyond: i64) {
     let mut left = u32::try_from(beyond).unwrap_or(0);
     for size in sizes.iter_mut().rev() {
@@ -133,7 +134,8 @@ pub fn spare(sizes: &mut [u32], beyond: i64) {
 pub struct Scaled {
     /// The set's current desired size.
     pub size: u32,
-    /// The Deployment's replica count plus its maximum surge when this replica set was last scaled, if known.
+    /// The Deployment's replica count plus its maximum surge, as they were when this replica set was last scaled.
+    /// `None` if unknown.
     pub max_before: Option<u32>,
 }
 
@@ -154,8 +156,9 @@ pub fn fraction(set: Scaled, replicas: u32, surge: u32, pods: u32) -> i64 {
 
 /// Returns the sizes of the sets, newest first, when their Deployment is scaled during an update.
 ///
-/// Kubernetes has a special case that gives all pods to a new set which already has the desired count. It applies only
-/// if that set was last scaled to the same count, which is not a scaling event, so it cannot occur here.
+/// One special case of Kubernetes is omitted: it gives all pods to a new set that already has the desired count. That
+/// case requires the desired count to be unchanged since the set was last scaled, and this function is called only when
+/// the count has changed.
 pub fn proportional(sets: &[Scaled], replicas: u32, surge: u32, pods: u32) -> Vec<u32> {
     let mut sizes: Vec<u32> = sets.iter().map(|set| set.size).collect();
     let mut active: Vec<usize> = (0..sets.len()).filter(|&index| sets[index].size > 0).collect();
@@ -215,7 +218,8 @@ impl Status {
     }
 }
 
-/// Whether an update whose last progress was `since` ago has missed its deadline. A complete update never has.
+/// Whether an update has missed its progress deadline. `since` is the time elapsed since its last progress. A complete
+/// update is never late.
 pub fn is_late(deadline: Option<SimDuration>, since: SimDuration, is_complete: bool) -> bool {
     deadline.is_some_and(|deadline| !is_complete && since > deadline)
 }

@@ -280,7 +280,7 @@ fn ab_test_meets_its_false_positive_rate_and_power() {
         let ends = (0..400).map(|seed| run_ab_test(&*rollout, good, 0, seed).1);
         ends.filter(|reason| !matches!(reason, Some(Reason::NoGain | Reason::Inconclusive))).count()
     };
-    // The ranges allow for four standard errors.
+    // Each accepted range is the expected count plus or minus four standard errors.
     let false_positives = found(&five_points(), [900, 900]);
     assert!((3..=37).contains(&false_positives), "expected 5% false positives: {false_positives}");
     let worse = found(&five_points(), [900, 850]);

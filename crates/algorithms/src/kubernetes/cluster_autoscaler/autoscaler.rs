@@ -163,8 +163,8 @@ impl ClusterAutoscaler {
         Some((Action::Add { pool: offers[index].pool, count: offers[index].nodes }, places[index]))
     }
 
-    /// Estimates how many nodes a scale-up of this pool would add, and how many pending pods it would schedule. With a
-    /// `zone`, it considers the pods that have volumes; otherwise, all other pods.
+    /// Estimates how many nodes a scale-up of this pool would add, and how many pending pods it would schedule. If
+    /// `zone` is given, only pods with volumes are considered. Otherwise only pods without volumes are.
     fn offer(
         &mut self,
         now: Time,

@@ -1,7 +1,8 @@
 //! Selects the nodes that are eligible for scale-down, before checking whether their pods fit elsewhere.
 //!
-//! Source: `core/scaledown/eligibility/eligibility.go` as of release 1.35. Earlier releases kept a node whose
-//! utilisation was exactly at the threshold, and did not keep one without allocatable resources.
+//! Source: `core/scaledown/eligibility/eligibility.go` as of release 1.35. Earlier releases differ in two cases: a node
+//! whose utilisation was exactly at the threshold was not eligible, and a node without allocatable resources was
+//! eligible.
 
 use sim_core::{SimDuration, Time};
 

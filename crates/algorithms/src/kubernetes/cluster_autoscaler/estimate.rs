@@ -29,7 +29,7 @@ pub struct Estimate {
     pub pods: Vec<(PodKey, ClassId)>,
 }
 
-/// Packs pods into new nodes like `template`, at most `max_nodes` of them.
+/// Packs the pods into at most `max_nodes` new nodes, each built from `template`.
 pub fn estimate(
     cluster: &Cluster,
     filters: &mut FilterChain,

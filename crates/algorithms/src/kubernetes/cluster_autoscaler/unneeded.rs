@@ -56,7 +56,7 @@ impl Unneeded {
     }
 
     /// Returns the nodes that have been unneeded for long enough and whose pools may shrink, empty nodes first. `nodes`
-    /// must be sorted by ID. Each returned node is subtracted from its size in `pools`.
+    /// must be sorted by ID. For each returned node, the size of its pool in `pools` is reduced by one.
     pub fn removable_at(
         &self,
         now: Time,

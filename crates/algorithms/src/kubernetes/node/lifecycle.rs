@@ -57,9 +57,9 @@ pub struct LifecycleSettings {
     /// `node.kubernetes.io/out-of-service`, as set by a node remediation operator.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub out_of_service_after: Option<SimDuration>,
-    /// The Node object of a node that is down is deleted this long after it is marked unreachable, as when a cloud
-    /// provider terminates the instance. The node and its pods are removed 40s to 60s later, for good. Default: never.
-    /// Upstream: the Kubernetes cloud node lifecycle controller.
+    /// Automatic deletion of a node that is down, as when a cloud provider terminates the instance. The Node object is
+    /// deleted this long after the node is marked unreachable. The node and its pods are permanently removed 40s to 60s
+    /// later. Default: never. Upstream: the Kubernetes cloud node lifecycle controller.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub delete_after: Option<SimDuration>,
 }
@@ -309,7 +309,8 @@ impl Lifecycle {
 }
 
 impl Node {
-    /// Records a new heartbeat, if any, and returns the condition before the grace period is checked.
+    /// Records a new heartbeat, if any, and returns the node's condition. It does not check whether the heartbeat is
+    /// overdue.
     fn observe_heartbeat(&mut self, now: Time, view: &NodeView, effects: &mut Vec<Effect>) -> Condition {
         let Some((at, ready)) = view.heartbeat else { return self.condition };
         if self.heartbeat.is_none_or(|last| last < at) {

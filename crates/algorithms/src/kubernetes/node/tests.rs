@@ -133,7 +133,7 @@ fn partial_disruption_slows_evictions_in_a_large_zone() {
 #[test]
 fn no_pods_are_evicted_when_all_zones_are_down() {
     assert_snapshot!(script(&[2, 2], 300, |zone, node| {
-        // One zone fails after the other, at which point existing taints are removed.
+        // Zone 0 fails at 60 s and zone 1 at 100 s. Once both are down, the existing taints are removed.
         Some((if zone == 0 { 60 } else { 100 }, if node == 3 { 1_000 } else { 200 }))
     }), @r"
          0s  ready [0, 1, 2, 3]

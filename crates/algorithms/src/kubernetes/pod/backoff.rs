@@ -1,7 +1,8 @@
 //! Exponential backoff, and the restart delays of a crashing container (CrashLoopBackOff).
 //!
-//! Sources: client-go, util/flowcontrol/backoff.go, without its keys and its jitter (which the kubelet does not use for
-//! containers); kubelet, kuberuntime_manager.go (`doBackOff`).
+//! Sources: client-go, util/flowcontrol/backoff.go, and kubelet, kuberuntime_manager.go (`doBackOff`). Unlike
+//! client-go's version, this backoff tracks a single item instead of one per key. It also has no jitter, which the
+//! kubelet does not use for containers.
 //!
 //! Not modelled: the kubelet checks the backoff only when it syncs the pod, so real restarts are up to a few seconds
 //! later.
@@ -48,7 +49,8 @@ impl Backoff {
         self.entry.map_or(SimDuration::ZERO, |entry| entry.wait)
     }
 
-    /// Doubles the delay, or restarts from the initial delay if the backoff had expired at `event`.
+    /// Doubles the delay. If the backoff had already expired at the time `event`, restarts from the initial delay
+    /// instead.
     pub fn next(&mut self, now: Time, event: Time) {
         let wait = self.valid(event).map_or(self.initial, |entry| (entry.wait * 2).min(self.max));
         self.entry = Some(Entry { wait, updated: now });
@@ -64,7 +66,7 @@ impl Backoff {
         self.valid(event).is_some_and(|entry| now.since(event) < entry.wait)
     }
 
-    /// Whether less than the current delay passed between the last update and `event`.
+    /// Whether the time `event` falls within the current delay, counted from the backoff's last update.
     pub fn is_waiting_since_update(&self, event: Time) -> bool {
         self.valid(event).is_some_and(|entry| event.since(entry.updated) < entry.wait)
     }

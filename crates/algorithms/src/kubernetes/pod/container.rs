@@ -102,8 +102,8 @@ impl ContainerTemplate {
 /// Computes a pod's effective request for one resource, from the requests of its main container and of its other
 /// containers in start order.
 ///
-/// It is the sum over the containers that keep running, or more if an init container needs more together with the
-/// native sidecars that start before it.
+/// The result is the larger of two amounts. One is the sum over the containers that keep running. The other is the peak
+/// during startup: an init container's request plus those of the native sidecars that start before it.
 pub fn effective_request(main: u64, others: impl IntoIterator<Item = (ContainerKind, u64)>) -> u64 {
     let mut regular = main;
     let mut native = 0_u64;

@@ -68,8 +68,8 @@ impl DeleteRank {
             .then_with(|| cost(first).cmp(&cost(second)))
             .then_with(|| second.colocated.cmp(&first.colocated))
             .then_with(|| {
-                // If the pods became ready at different times, that decides the order, even if the times are so close
-                // that the IDs break the tie. Restarts are compared only otherwise.
+                // Compare restart counts only if the pods became ready at the same time. Otherwise the ready times
+                // decide the order, or the IDs do if those times are close.
                 let ids = || first.id.cmp(&second.id);
                 let ready = |pod: &Deletable| pod.ready_since.filter(|_| pod.ready).map(stored);
                 self.compare_ages(now, ready(first), ready(second), ids)
@@ -79,8 +79,8 @@ impl DeleteRank {
             })
     }
 
-    /// Compares two pods by age: unknown ages sort first, then younger pods. On the logarithmic scale, `ids` orders
-    /// ages within the same power of two. Returns `None` if the ages are equal.
+    /// Compares two pods by age: unknown ages sort first, then younger pods. On the logarithmic scale, two different
+    /// ages within the same power of two are ordered by the tie-breaker `ids`. Returns `None` if the ages are equal.
     fn compare_ages(
         &self,
         now: Time,

@@ -8,7 +8,7 @@
 
 use super::Phase;
 
-/// The pod state that determines whether it is an endpoint.
+/// The parts of a pod's state that determine whether the pod is an endpoint.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct EndpointPod {
     /// The pod's phase.

@@ -74,7 +74,7 @@ impl Termination {
     pub fn begin(&self, requested: Time) -> Ending {
         const SECOND: u64 = 1_000_000_000;
         let hook = self.pre_stop.min(self.grace_period);
-        // The kubelet subtracts only whole seconds from the grace period.
+        // The kubelet rounds the hook's duration down to whole seconds before subtracting it from the grace period.
         let spent = SimDuration::from_secs(hook.as_nanos() / SECOND);
         let left = self.grace_period.saturating_sub(spent).max(GRACE_PERIOD_MIN);
         let term = requested + hook;

@@ -1,9 +1,10 @@
 //! The Knative Pod Autoscaler (KPA): scales on the mean number of concurrent requests, and to zero when there are none.
 //!
 //! Every 2s it computes ceil(mean concurrency / (`target` × `utilization`)) over a stable window and a shorter panic
-//! window. If the panic window asks for `panic_threshold` of the ready pods, the larger count applies, and nothing is
-//! scaled in until a stable window has passed below the threshold. A request that arrives at zero replicas is acted on
-//! within 1s; Knative's activator triggers an evaluation at once.
+//! window. Panic mode starts if the panic window's count reaches `panic_threshold` times the ready pods. The larger of
+//! the two counts then applies, and no pods are removed until the load has stayed below the threshold for a whole
+//! stable window. At zero replicas, a request triggers a scale-up within 1s, whereas Knative's activator triggers an
+//! evaluation at once.
 //!
 //! Sources: Knative Serving 1.23, `pkg/autoscaler/scaling/autoscaler.go`, `pkg/reconciler/autoscaling/kpa/scaler.go`
 //! and `config/core/configmaps/autoscaler.yaml`.
@@ -49,12 +50,14 @@ pub struct Kpa {
     /// The length of the panic window, as a percentage of `stable_window`. Default: 10%. Upstream: Knative
     /// `panic-window-percentage`.
     pub panic_window: Ratio,
-    /// Panic mode starts when the panic window asks for this multiple of the ready replicas. Default: 2.0. Upstream:
-    /// Knative `panic-threshold-percentage`, divided by 100.
+    /// Panic mode starts when the load in the panic window needs at least this many times the number of ready replicas.
+    /// Default: 2.0. Upstream: Knative `panic-threshold-percentage`, divided by 100.
     pub panic_threshold: f64,
-    /// The highest ratio of desired to ready replicas. Default: 1000. Upstream: Knative `max-scale-up-rate`.
+    /// The scale-up limit: the desired count is at most the number of ready replicas times this factor. Default: 1000.
+    /// Upstream: Knative `max-scale-up-rate`.
     pub max_scale_up_rate: f64,
-    /// The highest ratio of ready to desired replicas. Default: 2. Upstream: Knative `max-scale-down-rate`.
+    /// The scale-down limit: the desired count is at least the number of ready replicas divided by this factor.
+    /// Default: 2. Upstream: Knative `max-scale-down-rate`.
     pub max_scale_down_rate: f64,
     /// How long a lower replica count must be recommended before it applies, up to 1h. Default: 0s. Upstream: Knative
     /// `scale-down-delay`.
@@ -163,7 +166,8 @@ impl PodAutoscaler {
         libm::ceil(mean / (self.settings.target * self.settings.utilization.fraction()))
     }
 
-    /// The replica count for the stable and panic windows, within the limits on the rate of scaling.
+    /// Returns the recommended replica count, within the limits on the rate of scaling. It is based on the stable
+    /// window and, in panic mode, also on the panic window.
     fn recommend(&mut self, now: Time, ready: u32) -> u32 {
         let settings = &self.settings;
         let ready = f64::from(ready.max(1));

@@ -50,7 +50,8 @@ pub trait Scale: DynClone {
         self.decide(now, reading)
     }
 
-    /// The time until the next call of [`decide`](Self::decide), and before the first. Must be greater than zero.
+    /// The interval between calls of [`decide`](Self::decide), which is also the delay before the first call. Must be
+    /// greater than zero.
     fn period(&self) -> SimDuration;
 
     /// Whether the autoscaler uses [`Reading::pods`]. If false, the pods are not scraped and that slice is empty, which
@@ -59,8 +60,8 @@ pub trait Scale: DynClone {
         true
     }
 
-    /// Whether a [`Signal::Waiting`] of a service is its mean since the last call of [`decide`](Self::decide), rather
-    /// than its current value. The default is false.
+    /// Whether a service's backlog ([`Signal::Waiting`]) is reported as its mean since the last call of
+    /// [`decide`](Self::decide), rather than as its current value. The default is false.
     fn averages_backlog(&self) -> bool {
         false
     }

@@ -200,7 +200,7 @@ impl Scale for QueueScaler {
         }
     }
 
-    /// The greatest common divisor of the HPA's sync period and KEDA's polling interval.
+    /// The greatest common divisor of the HPA's sync period and KEDA's polling interval, so that both can run on time.
     fn period(&self) -> SimDuration {
         let mut divisor = self.hpa.period().as_nanos();
         let mut remainder = self.settings.polling.as_nanos();

@@ -1,8 +1,9 @@
 //! Scheduled scaling, for load that is known in advance.
 //!
-//! Each entry of `steps` applies until the next one, and the sequence repeats if `every` is set. Before the first step,
-//! `min` applies, or in later cycles the last step of the previous cycle. Each entry of `windows` applies once and sets
-//! a minimum for its duration. The highest applicable count wins, as with several cron triggers in KEDA.
+//! Each entry of `steps` applies until the next one, and the sequence repeats if `every` is set. Before the first
+//! entry, `min` applies. In later cycles, the last entry of the previous cycle applies instead. Each entry of `windows`
+//! applies once and sets a minimum for its duration. The highest applicable count wins, as with several cron triggers
+//! in KEDA.
 //!
 //! A schedule does not react to the actual load.
 

@@ -138,7 +138,7 @@ fn queue_length_scales_from_and_to_zero() {
 fn a_request_between_two_keda_polls_triggers_a_scale_up_from_zero() {
     let settings: Autoscaler = ron("QueueLength(average: 5)");
     let mut scaler = settings.build(&ScaleContext::default());
-    // A single request arrives and is rejected before 15 s. The next poll is at 30 s.
+    // A single request arrives and is rejected before the evaluation at 15 s. KEDA's next poll is at 30 s.
     let replicas = [0, 1_000, 0].into_iter().zip([0, 15, 30]).map(|(waiting, at)| {
         let reading = Reading { desired: 0, current: 0, pods: &[], signals: &[Some(waiting)] };
         scaler.decide(Time::ZERO + SimDuration::from_secs(at), &reading).replicas
@@ -194,8 +194,8 @@ fn the_forecast_follows_the_trend_before_a_full_season() {
     }
     let last = last.unwrap();
     let forecast = last.forecast.unwrap();
-    // The load rises by 1 per step and has reached 100. The 60 s horizon ends in the fifth step from here, so expect
-    // 105.
+    // The load rises by 1 req/s in each 15 s interval, and has reached 100. The 60 s horizon falls in the fifth
+    // interval from now, so the forecast is 105.
     assert!((forecast.value - 105.0).abs() < 0.01, "{forecast:?}");
     assert!(forecast.error.unwrap() < 0.001);
     assert_eq!((last.replicas, last.reason), (105, Reason::Forecast));

@@ -1,13 +1,13 @@
 //! Step scaling with two thresholds and cooldowns, as is common for VM groups.
 //!
-//! It scales out above the upper threshold and in below the lower one (by default half the upper), so that a scale-out
-//! does not immediately trigger a scale-in. A scale-out waits for `cooldown_out` after the last scale-out. A scale-in
-//! waits for `cooldown_in` after the last step in either direction. A scale-in never delays a scale-out, because too
-//! few replicas do more harm than too many. No cooldown applies at the start of a run.
+//! The autoscaler adds replicas above the upper threshold, and removes them below the lower one (by default half the
+//! upper). The gap keeps a scale-out from immediately triggering a scale-in. A scale-out waits for `cooldown_out` after
+//! the last scale-out. A scale-in waits for `cooldown_in` after the last step in either direction. A scale-in never
+//! delays a scale-out, because too few replicas do more harm than too many. No cooldown applies at the start of a run.
 //!
 //! Utilisation is the total usage of the ready pods divided by their total requests. With memory thresholds, a
 //! scale-out needs either resource above its threshold and a scale-in needs both below, as with several alarms on one
-//! group. Unlike the HPA, it does not discard samples taken during startup.
+//! group. Unlike the HPA, this autoscaler does not discard samples taken during startup.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -28,10 +28,11 @@ pub struct Threshold {
     pub min: u32,
     /// The maximum replica count.
     pub max: u32,
-    /// The mean CPU utilisation above which it scales out, as a percentage of the CPU request. Default: 70%.
+    /// The mean CPU utilisation above which the autoscaler scales out, as a percentage of the CPU request. Default:
+    /// 70%.
     #[serde(default = "above_default")]
     pub above: Ratio,
-    /// The mean CPU utilisation below which it scales in. Default: half of `above`.
+    /// The mean CPU utilisation below which the autoscaler scales in. Default: half of `above`.
     #[serde(default)]
     pub below: Option<Ratio>,
     /// Additional thresholds for memory utilisation. If omitted, only CPU is considered.

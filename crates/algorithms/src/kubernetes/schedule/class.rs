@@ -105,7 +105,8 @@ pub enum WhenUnsatisfiable {
 /// Whether a topology spread constraint takes the pod's node affinity, or the nodes' taints, into account.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum NodePolicy {
-    /// Excludes the nodes that the pod's node affinity, or the nodes' taints, rule out from the skew calculation.
+    /// Includes a node in the skew calculation only if the pod's node affinity, or the node's taints, allow the pod
+    /// there.
     Honor,
     /// Includes all nodes in the skew calculation.
     Ignore,
@@ -131,7 +132,8 @@ pub struct SpreadConstraint {
 }
 
 impl SpreadConstraint {
-    /// A constraint with the defaults of Kubernetes: hard, affinity honoured, taints ignored.
+    /// Creates a constraint with the Kubernetes defaults: it is `DoNotSchedule`, honours node affinity and ignores
+    /// taints.
     pub fn new(topology_key: &str, max_skew: u32, selector: Selector) -> SpreadConstraint {
         SpreadConstraint {
             topology_key: topology_key.to_owned(),
@@ -153,7 +155,7 @@ pub enum Owner {
     Replicated,
     /// A DaemonSet, which runs one pod per node. The pod is not rescheduled when its node is removed.
     DaemonSet,
-    /// The node itself: the mirror of a static pod.
+    /// The node itself. The pod is a mirror pod, which represents a static pod.
     Node,
     /// No owner (a bare pod). It would not be replaced, so it blocks the removal of its node.
     Nobody,

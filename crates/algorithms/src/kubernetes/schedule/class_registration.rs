@@ -64,14 +64,14 @@ pub(super) struct Spread {
     pub(super) tally: TallyId,
     pub(super) max_skew: u32,
     pub(super) min_domains: u32,
-    /// Whether the constraint's selector matches the pods that have the constraint.
+    /// Whether the pod being scheduled matches its own constraint's selector, and so adds to the count of its domain.
     pub(super) counts_itself: bool,
     /// Whether this is a soft constraint in which each node is its own domain.
     pub(super) by_node: bool,
 }
 
-/// A pod affinity or anti-affinity term that raises or lowers the score of nodes in the same topology domain as the
-/// pods that `tally` counts.
+/// A pod affinity or anti-affinity term used for scoring. `tally` counts the relevant pods, and nodes in the same
+/// topology domain as those pods get a higher or lower score.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ScoringTerm {
     pub(super) key: KeyId,
@@ -82,7 +82,7 @@ pub(super) struct ScoringTerm {
     pub(super) own: bool,
 }
 
-/// An affinity term of one class, which also affects the scheduling of the classes that it matches.
+/// An affinity term declared by one pod class. It also affects the scheduling of every class that its selector matches.
 #[derive(Clone, Debug)]
 pub(super) struct OwnedTerm {
     wanted: Match,
@@ -318,8 +318,9 @@ impl Cluster {
     }
 }
 
-/// A pod's effective request for a resource (`resourcehelper.PodRequests`): the sum over its containers and sidecars,
-/// or an init container plus the sidecars before it, whichever is more. An unset request counts as `unset`.
+/// A pod's effective request for a resource (`resourcehelper.PodRequests`). It is the sum over the containers and
+/// sidecars, or the peak during startup if that is higher. The peak is an init container plus the sidecars that start
+/// before it. A missing request counts as the amount `unset`.
 fn effective_request(spec: &ClassSpec, amount_in: impl Fn(&Requests) -> Option<u64>, unset: u64) -> i64 {
     let mut sidecars = 0;
     let mut most = 0;

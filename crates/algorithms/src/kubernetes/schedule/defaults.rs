@@ -9,8 +9,8 @@ pub const MIN_FEASIBLE_NODES: usize = 100;
 /// The search for feasible nodes stops once it has found this percentage of all nodes. `NODES_A_PERCENT` lowers the
 /// percentage as the cluster grows.
 pub const NODES_TO_FIND_PERCENTAGE: usize = 50;
-/// The scheduler's search for feasible nodes stops at `NODES_TO_FIND_PERCENTAGE - nodes / NODES_A_PERCENT` per cent of
-/// the cluster's nodes.
+/// The search for feasible nodes covers less of a larger cluster: `NODES_TO_FIND_PERCENTAGE` is lowered by one
+/// percentage point for every this many nodes. With 1,000 nodes, the search stops at 50 - 1000 / 125 = 42%.
 pub const NODES_A_PERCENT: usize = 125;
 /// The lower limit on the percentage of feasible nodes at which the search stops. It applies to the largest clusters.
 pub const MIN_NODES_TO_FIND_PERCENTAGE: usize = 5;

@@ -1,7 +1,7 @@
 //! Counts of matching pods per topology domain (host, zone or other label value).
 //!
-//! Each spread constraint and affinity term of a class has a tally. It is updated when a pod is placed or removed, so
-//! plugins never have to count pods.
+//! Each spread constraint and affinity term of a pod class has a counter, called a tally. It is updated when a pod is
+//! placed or removed, so plugins never have to count pods.
 
 use super::class::ClassId;
 use super::label_columns::{KeyId, NONE};

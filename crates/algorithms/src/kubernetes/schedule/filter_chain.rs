@@ -62,7 +62,7 @@ impl FilterChain {
         }
     }
 
-    /// Whether any filter in the bit set depends on more than the node being checked.
+    /// Whether any filter in the bit set `filters` depends on other nodes as well as the node being checked.
     pub(super) fn any_non_local(&self, filters: u32) -> bool {
         self.filters.iter().enumerate().any(|(index, filter)| filters & bit(index) != 0 && !filter.is_local())
     }

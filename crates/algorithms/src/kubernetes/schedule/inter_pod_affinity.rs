@@ -1,8 +1,8 @@
 //! The InterPodAffinity plugin: pod affinity and anti-affinity.
 //!
 //! Two pods are co-located if their nodes have the same value for the term's topology key. Required terms filter nodes,
-//! and required anti-affinity is symmetric. Preferred terms score nodes, counting those of both the incoming pod and
-//! the existing pods. A pod with affinity to its own kind can be scheduled if no such pod exists yet.
+//! and required anti-affinity is symmetric. Nodes are scored by the preferred terms of both the incoming pod and the
+//! existing pods. A pod that matches its own required affinity can be scheduled even if no matching pod exists yet.
 //!
 //! Source: `framework/plugins/interpodaffinity/{filtering,scoring}.go`.
 
@@ -22,8 +22,8 @@ use crate::place::NodeId;
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct InterPodAffinity {
-    /// The score weight of an existing pod's required affinity term that matches the incoming pod. Default: 1.
-    /// Upstream: kube-scheduler `InterPodAffinityArgs.hardPodAffinityWeight`.
+    /// The weight added to a node's score if an existing pod in its topology domain has a required affinity to the
+    /// incoming pod. Default: 1. Upstream: kube-scheduler `InterPodAffinityArgs.hardPodAffinityWeight`.
     pub hard_pod_affinity_weight: i64,
     /// Whether the preferences of existing pods are ignored unless the incoming pod has preferred terms of its own.
     /// Default: false. Upstream: kube-scheduler `InterPodAffinityArgs.ignorePreferredTermsOfExistingPods`.

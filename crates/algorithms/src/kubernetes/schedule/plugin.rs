@@ -1,7 +1,7 @@
 //! The scheduler's plugin traits and their registry: filters reject nodes, and scores rank the remaining ones.
 //!
-//! A new plugin needs one file and one entry in [`FilterPlugin`] or [`ScorePlugin`]. Each call handles many nodes, so a
-//! plugin owns its inner loop and does each lookup once.
+//! A new plugin needs one file and one entry in [`FilterPlugin`] or [`ScorePlugin`]. Each call to a plugin handles many
+//! nodes, so that the plugin can do its lookups once, outside the loop over the nodes.
 
 use dyn_clone::DynClone;
 use sim_core::strategies;

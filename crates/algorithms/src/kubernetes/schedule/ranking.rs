@@ -9,7 +9,8 @@ use super::plugin::Score;
 use super::settings::WeightedScore;
 use crate::place::NodeId;
 
-/// A cached sum of node-local scores, and the node's change count when it was computed.
+/// A cached sum of the scores that depend only on a node's own pods. `changes` is the node's count of pod additions and
+/// removals when the sum was computed, which shows whether the entry is stale.
 #[derive(Clone, Copy)]
 struct CachedScore {
     changes: u32,

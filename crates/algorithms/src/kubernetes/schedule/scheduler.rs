@@ -175,8 +175,8 @@ impl Scheduler {
         self.queue.tried().filter(|unplaced| !self.nominations.contains_key(&unplaced.pod))
     }
 
-    /// Returns, for each class with unschedulable pods, their number and the reasons why the nodes currently reject
-    /// them.
+    /// Returns each class that has unschedulable pods, as (class, number of those pods, why the nodes currently reject
+    /// them).
     pub fn unschedulable_reasons(&mut self) -> Vec<(ClassId, u32, Unfit)> {
         let mut classes: Vec<(ClassId, PodKey, u32)> = Vec::new();
         for Unplaced { pod, class, .. } in self.unplaced() {

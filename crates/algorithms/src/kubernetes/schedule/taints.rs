@@ -1,8 +1,8 @@
 //! Taints and tolerations.
 //!
-//! Follows `k8s.io/component-helpers/scheduling/corev1` and the TaintToleration plugin. Nodes share few distinct lists
-//! of taints, so each list is stored once. For each list, a pod class records whether it is excluded and how many soft
-//! taints it does not tolerate.
+//! Follows `k8s.io/component-helpers/scheduling/corev1` and the TaintToleration plugin. Many nodes have the same list
+//! of taints, so each distinct list is stored once. For each list, a pod class records whether those taints exclude its
+//! pods, and how many `PreferNoSchedule` taints it does not tolerate.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};

@@ -114,7 +114,8 @@ impl PodTopologySpread {
     }
 }
 
-/// Inverts the raw scores as `100 * (max + min - score) / max`, so the fewest pods score 100. Ignored nodes score 0.
+/// Inverts the raw scores as `100 * (max + min - score) / max`, so that the nodes whose domains have the fewest pods
+/// score 100. Ignored nodes score 0.
 fn normalize(nodes: &[NodeId], scores: &mut [i64], ignored: impl Fn(NodeId) -> bool) {
     let counted = || nodes.iter().zip(&*scores).filter(|(node, _)| !ignored(**node)).map(|(_, score)| *score);
     let (least, most) = counted().fold((i64::MAX, 0), |(least, most), score| (least.min(score), most.max(score)));

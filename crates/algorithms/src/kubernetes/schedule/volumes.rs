@@ -25,8 +25,9 @@ impl Pin {
 }
 
 impl Cluster {
-    /// Returns a copy of the pod class `base` that can run only on nodes with the same value of the label `key` as
-    /// `home`, the node where the volume was provisioned. Returns `base` itself if `home` lacks that label.
+    /// Returns a copy of the pod class `base` that is restricted to the nodes that can use its volume. `home` is the
+    /// node where the volume was provisioned, and an allowed node must have the same value for the label `key`. Returns
+    /// `base` itself if `home` lacks that label.
     #[doc(hidden)]
     pub fn pinned(&mut self, base: ClassId, key: &'static str, home: NodeId) -> ClassId {
         let Some(value) = self.nodes.labels[home.0 as usize].get(key).cloned() else { return base };

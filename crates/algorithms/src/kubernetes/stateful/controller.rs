@@ -1,14 +1,15 @@
 //! The StatefulSet controller: decides which pods to create and delete. Each revision is a replica set.
 //!
-//! Source: `updateStatefulSet` in `stateful_set_control.go`. A `max_unavailable` above 1 follows the rules of the
-//! `MaxUnavailableStatefulSet` feature gate, and 1 follows the rules without it.
+//! Source: `updateStatefulSet` in `stateful_set_control.go`. If `max_unavailable` is above 1, the controller behaves as
+//! with the `MaxUnavailableStatefulSet` feature gate enabled. If it is 1, the controller behaves as with the gate
+//! disabled.
 
 use std::collections::BTreeMap;
 
 use super::{PodManagement, StatefulSet, StatefulUpdate};
 use crate::ids::ReplicaSetId;
 
-/// The desired state.
+/// The desired state of a StatefulSet.
 #[derive(Clone, Copy, Debug)]
 #[doc(hidden)]
 pub struct Spec {
@@ -32,7 +33,7 @@ pub struct Member {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[doc(hidden)]
 pub enum Readiness {
-    /// Ready for at least `minReadySeconds`.
+    /// The pod has been ready for at least `minReadySeconds`.
     Available,
     Unavailable,
     Terminating,
@@ -55,7 +56,8 @@ pub enum Step {
 #[doc(hidden)]
 pub struct Controller {
     settings: StatefulSet,
-    /// The revisions of the pods whose creation the control plane has yet to apply, by ordinal.
+    /// The pods that have been requested but that the control plane has not created yet. Maps each ordinal to its
+    /// revision.
     creating: BTreeMap<u32, ReplicaSetId>,
 }
 

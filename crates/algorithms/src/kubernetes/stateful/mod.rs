@@ -36,8 +36,9 @@ pub struct StatefulSet {
     pub pod_management: PodManagement,
     /// How a release replaces pods. Default: RollingUpdate. Upstream: Kubernetes `spec.updateStrategy.type`.
     pub update: StatefulUpdate,
-    /// Pods with a lower ordinal keep the old version, and the release pauses once the others are updated. Default: 0.
-    /// Upstream: Kubernetes `spec.updateStrategy.rollingUpdate.partition`.
+    /// The lowest ordinal that a release updates. Pods with a lower ordinal keep the old version, and the release
+    /// pauses once the others are updated. Default: 0. Upstream: Kubernetes
+    /// `spec.updateStrategy.rollingUpdate.partition`.
     pub partition: u32,
     /// The persistent volume of each pod. Omit it for file storage that any node can mount, such as NFS. Default: none.
     /// Upstream: Kubernetes `spec.volumeClaimTemplates`.
@@ -78,7 +79,7 @@ pub enum PodManagement {
     /// even a rollback waits until a broken pod is deleted.
     #[default]
     OrderedReady,
-    /// Pods are created and scaled in all at once. Updates still proceed from the highest ordinal, but as in
+    /// Scaling creates or deletes all pods at once. Updates still proceed from the highest ordinal, but as in
     /// Kubernetes 1.31 they do not wait for `min_ready`.
     Parallel,
 }

@@ -17,9 +17,9 @@ enum State {
     Detached,
     Attaching,
     Mounted,
-    /// Mounted on a lost node, by a pod that still exists.
+    /// The volume is still mounted on a lost node, and its pod still exists.
     Stranded(NodeId),
-    /// Mounted on a lost node whose pod is gone. It is detached by force at this time.
+    /// The volume is still mounted on a lost node, but its pod is gone. It is force-detached at the given time.
     Abandoned(NodeId, Time),
 }
 

@@ -3,10 +3,11 @@
 //! Unlike a [`Bulkhead`](super::Bulkhead), an adaptive limit needs no knowledge of the callee's capacity, which changes
 //! with releases and faults. By Little's law, concurrency is rate times latency, so rising latency at a constant rate
 //! indicates a growing queue. An [`Estimate`] derives the limit from that. Calls over the limit are rejected
-//! immediately. The estimator sees only timeouts from policies listed after it.
+//! immediately. The estimator sees a timeout only if the timeout policy is listed after this one, and so runs inside
+//! it.
 //!
-//! Sources: Netflix's concurrency-limits, whose decisions the `adaptive-limits` cases replay; Envoy's adaptive
-//! concurrency filter.
+//! Sources: Netflix's concurrency-limits, whose decisions the `adaptive-limits` conformance tests replay; Envoy's
+//! adaptive concurrency filter.
 
 mod envoy;
 mod netflix;
@@ -140,7 +141,7 @@ impl Settings for AdaptiveConcurrency {
 #[derive(Clone)]
 struct ConcurrencyLimiter {
     estimate: Box<dyn Estimate>,
-    /// The limit when the latest call arrived.
+    /// The concurrency limit that applied to the most recent call.
     limit: u32,
     in_flight: u32,
     refused: u64,

@@ -187,8 +187,9 @@ pub struct Vegas {
     /// Percentage of each computed change that is applied. Default: 100%. Upstream: Netflix concurrency-limits
     /// `smoothing`.
     pub smoothing: Ratio,
-    /// How often the lowest observed latency is reset: after this value times the limit in calls, scaled by a random
-    /// factor from 0.5 to 1. 0 disables resets. Default: 30. Upstream: Netflix concurrency-limits `probeMultiplier`.
+    /// How often the lowest observed latency is reset, as a multiple of the concurrency limit. With 30 and a limit of
+    /// 20, it is reset after 600 calls times a random factor from 0.5 to 1. A value of 0 disables resets. Default: 30.
+    /// Upstream: Netflix concurrency-limits `probeMultiplier`.
     pub forget: u32,
 }
 

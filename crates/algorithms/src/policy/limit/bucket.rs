@@ -32,11 +32,11 @@ pub struct LeakyBucket {
     /// Number of calls above the rate that are accepted in a burst. Default: 0. Upstream: nginx `limit_req burst`.
     #[serde(default)]
     pub burst: u32,
-    /// Whether calls in a burst proceed immediately instead of being delayed to the rate. Default: false. Upstream:
+    /// Whether calls in a burst proceed immediately instead of being spaced out at `rate`. Default: false. Upstream:
     /// nginx `limit_req nodelay`.
     #[serde(default)]
     pub at_once: bool,
-    /// Number of calls in a burst that proceed immediately. Later calls are delayed to the rate. Requires `burst`, and
+    /// Number of calls in a burst that proceed immediately. Later calls are spaced out at `rate`. Requires `burst`, and
     /// cannot be combined with `at_once`. Default: 0. Upstream: nginx 1.22 `limit_req delay`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub delay: Option<u32>,

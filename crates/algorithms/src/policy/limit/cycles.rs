@@ -2,7 +2,7 @@
 //! cycle.
 //!
 //! Cycles run from the start of the simulation, with or without calls. Unused permits do not accumulate. The
-//! `rate-limiter-cycles` cases are recordings of the library.
+//! `rate-limiter-cycles` conformance tests replay recordings of the library.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};

@@ -23,7 +23,7 @@ use super::{Admit, CallContext, Policy, Report, Settings, Settle};
 use crate::metric_spec::{Kind, Reading};
 use crate::outcome::Outcome;
 
-/// The number of keys tracked before the limiters of idle keys are discarded.
+/// A per-key limit discards the limiters of idle keys once it tracks at least this many keys.
 const KEYS: usize = 1_024;
 
 /// A rate-limiting algorithm. A per-key limit uses one clone for each key.

@@ -72,8 +72,8 @@ impl Default for LatencyCheck {
 pub struct MannWhitney {
     /// The confidence level of the interval around the estimated latency shift. Default: 98%.
     pub confidence: Ratio,
-    /// The margin by which the confidence interval must lie above zero for the check to fail, as a percentage of the
-    /// estimated shift. Default: 25%.
+    /// How far the confidence interval must lie above zero for the check to fail, as a percentage of the estimated
+    /// shift. With 25% and a shift of 20 ms, the check fails if the interval's lower end is above 5 ms. Default: 25%.
     pub tolerance: Ratio,
 }
 

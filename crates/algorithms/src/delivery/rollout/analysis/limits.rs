@@ -53,7 +53,7 @@ pub struct Limits {
     pub consecutive_success: Option<u32>,
     /// The number of measurements to take. Default: 1, or unlimited if `repeated` is true.
     pub count: Option<u32>,
-    /// Whether there is an interval after which a measurement is repeated.
+    /// Whether the metric has an interval, so that it is measured repeatedly.
     pub repeated: bool,
 }
 
@@ -109,7 +109,8 @@ impl Limits {
         if terminating { Status::Successful } else { Status::Running }
     }
 
-    /// Returns the status for an exceeded limit. If several are exceeded, the last one in the list wins.
+    /// Returns the status for an exceeded limit, if any. If several are exceeded, `Error` takes precedence over
+    /// `Inconclusive`, and `Inconclusive` over `Failed`.
     fn exceeded(&self, counters: &Counters) -> Option<Status> {
         let failure = u32::try_from(self.failure.unwrap_or(0)).ok();
         let limits = [

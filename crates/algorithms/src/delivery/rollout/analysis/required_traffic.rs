@@ -22,8 +22,8 @@ pub struct Demand {
 }
 
 impl Demand {
-    /// Returns the traffic that an analysis needs, or `None` if it tolerates any number of inconclusive measurements or
-    /// accumulates requests across them.
+    /// Returns the traffic that an analysis needs per interval. Returns `None` if there is no minimum, because all its
+    /// measurements may be inconclusive, or because all its checks use the requests since the analysis began.
     pub(in crate::delivery::rollout) fn for_analysis(place: &str, percent: u32, analysis: &Analysis) -> Option<Demand> {
         let Analysis { interval, min_requests: requests, count, inconclusive_limit, .. } = *analysis;
         let accumulates = analysis.checks.iter().all(|check| matches!(check, Check::MannWhitney(_)));

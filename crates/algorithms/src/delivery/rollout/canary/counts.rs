@@ -216,9 +216,9 @@ pub struct Retreat<'a> {
 }
 
 impl Retreat<'_> {
-    /// Returns the canary weight that the rollback moves to next: the weight of the last step that needs fewer canary
-    /// pods than now. The current number is the canary's available pods or the stable set's shortfall, whichever is
-    /// larger.
+    /// Returns the canary weight that the rollback moves to next. This is the weight of the last step that needs fewer
+    /// canary pods than there are now. The canary's current size is taken to be its available pods, or the number of
+    /// pods that the stable set is missing, whichever is larger.
     pub fn weight(&self) -> u32 {
         let pods = self.canary.max(self.replicas.saturating_sub(self.stable));
         let needs_fewer = |step: &u32| weight_to_replicas(self.replicas, *step, self.weight_max) < pods;

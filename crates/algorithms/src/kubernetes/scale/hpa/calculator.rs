@@ -106,8 +106,9 @@ impl Calculator {
         Ok(proposal(self.conservative_count(reading.desired, seen.ratio, filled.ratio, samples.len())))
     }
 
-    /// Returns the replica count for `filled`, the usage ratio with values assumed for missing samples. Keeps `current`
-    /// if that ratio is within tolerance, or would scale in the opposite direction to the measured ratio `seen`.
+    /// Returns the replica count when some samples are missing. `seen` is the ratio of usage to target from the real
+    /// samples, and `filled` is that ratio with assumed values added. Keeps `current` if `filled` is within tolerance,
+    /// or would scale in the opposite direction to `seen`.
     fn conservative_count(&self, current: u32, seen: f64, filled: f64, count: usize) -> u32 {
         let reversed = (seen < 1.0 && filled > 1.0) || (seen > 1.0 && filled < 1.0);
         if self.tolerances.permit(filled) || reversed {
@@ -149,7 +150,8 @@ impl Calculator {
 #[derive(Clone, Copy)]
 struct Pods {
     metric: PodMetric,
-    /// The resource whose request the target is a percentage of, for utilisation metrics.
+    /// For a utilisation metric, the resource being measured. `target` is then a percentage of the pods' requests for
+    /// it.
     percent_of: Option<Resource>,
     target: i64,
 }
@@ -159,7 +161,8 @@ impl Pods {
         Measure::PerPod(self.metric, self.target).failure()
     }
 
-    /// Returns each pod's resource request. Even pods whose samples are ignored must have one.
+    /// Returns each pod's resource request. For a utilisation metric, this fails if any pod has no request, even a pod
+    /// whose sample is ignored.
     fn requests(self, pods: &[PodReading]) -> Result<Vec<Option<i64>>, Failure> {
         let Some(resource) = self.percent_of else { return Ok(vec![None; pods.len()]) };
         pods.iter().map(|pod| resource.requested(pod).map(Some).ok_or(Failure::NoRequest(resource))).collect()
@@ -188,7 +191,7 @@ impl Pods {
     /// Adds assumed samples for unready pods and for pods without a sample.
     fn fill_in(self, samples: &mut Vec<Sample>, groups: &Groups, ratio: f64, requests: &[Option<i64>]) {
         let full = |request: Option<i64>| match request {
-            // If the target is above 100%, pods without a sample count as being at the target.
+            // Assume that a pod without a sample uses 100% of its request, or the target percentage if that is higher.
             Some(request) => (i128::from(request) * i128::from(self.target.max(100)) / 100) as i64,
             None => self.target,
         };

@@ -13,7 +13,8 @@ use crate::kubernetes::scale::reading::{PodReading, PodSample};
 pub struct Startup {
     /// The time after a pod starts in which its CPU sample counts only if it was taken after the pod became ready.
     pub cpu_initialization: SimDuration,
-    /// An unready pod whose readiness last changed within this time of its start is treated as never having been ready.
+    /// The period after a pod starts in which readiness changes are attributed to startup. If a pod is unready and its
+    /// readiness last changed in this period, it counts as never having been ready.
     pub initial_readiness_delay: SimDuration,
 }
 

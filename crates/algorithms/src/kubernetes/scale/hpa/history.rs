@@ -1,7 +1,7 @@
 //! Stabilisation: recent recommendations hold back scaling.
 //!
-//! The history stores raw recommendations. If it stored stabilised ones, the first high value would never expire. The
-//! list matches horizontal.go slot for slot, including the reuse of the last expired slot.
+//! The history stores raw recommendations. If it stored stabilised ones, the first high value would never expire.
+//! Entries are stored in the same order as in Kubernetes' horizontal.go: a new one overwrites the last expired one.
 
 use sim_core::{SimDuration, Time};
 

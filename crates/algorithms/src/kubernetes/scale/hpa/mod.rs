@@ -4,13 +4,13 @@
 //! target. The highest proposal applies. A five-minute stabilisation window keeps a short dip from removing replicas,
 //! and rate limits keep a spike from adding too many at once.
 //!
-//! Source: kubernetes/kubernetes `pkg/controller/podautoscaler`, whose table tests are replayed by the conformance
-//! families `hpa-*`. The controller's defaults are from `config/v1alpha1/defaults.go`, and the API server's from
+//! Source: kubernetes/kubernetes `pkg/controller/podautoscaler`, whose table tests are replayed by the `hpa-*`
+//! conformance tests. The controller's defaults are from `config/v1alpha1/defaults.go`, and the API server's from
 //! `pkg/apis/autoscaling/v2`.
 //!
-//! The modules, from the innermost: [`usage`] (the usage ratio), [`groups`] (which pods count), [`calculator`] (one
-//! metric), [`history`] (stabilisation), [`behavior`], [`changes`] and [`rates`] (rate limits), and [`controller`] (the
-//! reconcile loop).
+//! The modules, from the lowest level to the highest: [`usage`] (the usage ratio), [`groups`] (which pods count),
+//! [`calculator`] (one metric), [`history`] (stabilisation), [`behavior`], [`changes`] and [`rates`] (rate limits), and
+//! [`controller`] (the reconcile loop).
 //!
 //! A utilisation metric needs the [`requests`] of every container that it covers. Not modelled: pod-level requests.
 
@@ -88,8 +88,9 @@ pub struct Hpa {
     /// Upstream: Kubernetes `--horizontal-pod-autoscaler-cpu-initialization-period`.
     #[serde(default = "cpu_initialization_default")]
     pub cpu_initialization: SimDuration,
-    /// An unready pod whose readiness last changed within this time of its start counts as never having been ready.
-    /// Default: 30s. Upstream: Kubernetes `--horizontal-pod-autoscaler-initial-readiness-delay`.
+    /// The period after a pod starts in which readiness changes are attributed to startup. If a pod is unready and its
+    /// readiness last changed in this period, it counts as never having been ready. Default: 30s. Upstream: Kubernetes
+    /// `--horizontal-pod-autoscaler-initial-readiness-delay`.
     #[serde(default = "initial_readiness_delay_default")]
     pub initial_readiness_delay: SimDuration,
 }

@@ -54,9 +54,9 @@ fn replica_counts(
     times.iter().map(evaluate).collect()
 }
 
-/// Replays the HPA test of the Kubernetriks simulator (tests/test_hpa.rs). The CPU load alternates between 8 times a
-/// pod's CPU request for 500 s and twice that request for 200 s. The HPA evaluates every minute once the pods run, with
-/// a 60% target and no stabilisation.
+/// Replays the HPA test of the Kubernetriks simulator (tests/test_hpa.rs). The total CPU load alternates between two
+/// levels: 8 times one pod's CPU request for 500 s, and 2 times for 200 s. The HPA evaluates every minute once the pods
+/// run, with a 60% target and no stabilisation.
 fn kubernetriks(target: Metric) -> Vec<u32> {
     let settings = Hpa { metrics: vec![target], downscale_stabilization: SimDuration::ZERO, ..Hpa::up_to(100) };
     let requested = 100_000;
@@ -76,8 +76,8 @@ fn an_average_value_target_reproduces_the_kubernetriks_trace() {
 
 #[test]
 fn percentage_rounding_stops_the_kubernetriks_trace_at_twelve_replicas() {
-    // With the load of 8 pods on 12 replicas, utilisation truncates to 66%, which is just within the tolerance of the
-    // 60% target, so scaling stops. Kubernetriks uses 66.7% and scales further.
+    // On 12 replicas, the high load gives a utilisation of 8/12, which is truncated to 66%. That is just within the
+    // tolerance of the 60% target, so scaling stops. Kubernetriks uses 66.7% and scales further.
     let utilization = Metric::Cpu { utilization: Some(Ratio::new(0.6)), average: None };
     assert_eq!(kubernetriks(utilization), [5, 9, 14, 4, 7, 12]);
 }

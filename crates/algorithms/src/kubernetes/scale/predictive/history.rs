@@ -42,8 +42,8 @@ impl History {
 
     forward_check!(pub fn check(&self, traces: &Traces));
 
-    /// Returns the load of each step in requests per second, oldest first. The last step ends when the run begins.
-    /// Panics if the recording has not been loaded.
+    /// Splits the recording into intervals of length `step`, and returns the load of each in requests per second,
+    /// oldest first. The last interval ends when the run begins. Panics if the recording has not been loaded.
     pub(super) fn steps(&self, traces: &Traces, step: SimDuration) -> Vec<f64> {
         let trace = traces.counts(&self.file, &self.column).expect("a recording of counts has not been read");
         let until = self.until.unwrap_or(length(trace)).min(length(trace));
