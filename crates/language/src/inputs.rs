@@ -163,7 +163,7 @@ impl Inputs {
         self.traffic_context(workload, duration)
     }
 
-    /// Checks that recorded arrivals were loaded. The error has the name of the offending setting and a message.
+    /// Checks that the recorded arrivals were loaded. An error is a pair of the offending setting's name and a message.
     pub(crate) fn traffic(&self, arrivals: &Arrivals) -> Result<(), (&'static str, String)> {
         let read = |setting, file: &str, column: &str| self.failure(file, column).map_err(|error| (setting, error));
         match arrivals {

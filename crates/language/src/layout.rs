@@ -256,8 +256,8 @@ impl<'a> Layout<'a> {
 
     /// The replica sets of a service: its initial groups, followed by its released versions.
     pub fn pods_of(&self, service: ServiceId) -> impl Iterator<Item = ReplicaSetId> {
-        // The initial replica sets are sorted by service, so binary search them. Scan the rest, at most two sets per
-        // release, linearly.
+        // The initial replica sets are sorted by service, so use a binary search for them. They are followed by at most
+        // two sets per release, which are scanned linearly.
         let sorted = &self.pods[..self.pods.len().saturating_sub(2 * self.scenario.releases.len())];
         let groups = sorted.partition_point(|pods| pods.service.0 < service.0)
             ..sorted.partition_point(|pods| pods.service.0 <= service.0);

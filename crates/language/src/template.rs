@@ -25,7 +25,7 @@ pub struct Template {
     document: OnceLock<Document>,
     scenario: Scenario,
     files: CachedFiles,
-    /// Cached service hashes from the first scenario variant that is hashed, except for the services that this variant
+    /// A cache of each service's hash, filled when the first variant is hashed. It omits the services that this variant
     /// overrides.
     hashed: OnceLock<IndexMap<String, (Service, u64)>>,
 }

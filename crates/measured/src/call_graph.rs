@@ -32,7 +32,7 @@ impl Model {
             .max(self.cpu_outside_holds(endpoint))
     }
 
-    /// The part of an endpoint's own time that is CPU time.
+    /// The fraction of an endpoint's own time (the time outside its calls) that is CPU time.
     pub(crate) fn cpu_share(&self, endpoint: usize) -> f64 {
         let Some(time) = &self.endpoints[endpoint].time else { return 0.0 };
         (time.cpu / (time.mean + self.held_time(endpoint)).max(1e-9)).min(1.0)

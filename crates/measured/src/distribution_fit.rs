@@ -75,7 +75,8 @@ impl Shape {
         best.filter(|best| best.0 < distance - DISTANCE_MAX).map_or(shape, |best| best.1)
     }
 
-    /// The Kolmogorov-Smirnov distance from sorted values; 0 for a constant or a gamma distribution.
+    /// The Kolmogorov-Smirnov distance between this distribution and the sorted `values`. It is 0 for a constant or a
+    /// gamma distribution.
     fn distance(&self, values: &[f64]) -> f64 {
         if self.is_gamma || self.variance() == 0.0 {
             return 0.0;

@@ -41,8 +41,8 @@ fn has_room(own: &Latency, callee: &Latency) -> bool {
     quantile(&own.samples, 0.5) >= quantile(&callee.samples, FAST_CALL_QUANTILE)
 }
 
-/// Reports each guessed call that was removed or made less frequent. If the latencies do not rule out that every
-/// request makes the call, the calibration is also prevented from counting as validated.
+/// Reports each guessed call that was removed or made less frequent. If the latencies still allow that every request
+/// makes the call, the change is uncertain, so the calibration cannot count as validated.
 pub(crate) fn report(base: &Base<'_>, model: &mut Model) {
     let by_service = model.by_service();
     for index in 0..model.endpoints.len() {

@@ -69,7 +69,8 @@ pub struct Options {
     /// The fraction of requests that have a trace, from 0 to 1. A ratio derived from a log or request counter takes
     /// precedence.
     pub sample_ratio: Option<f64>,
-    /// The unit of a log's durations in seconds, if its format does not fix it.
+    /// The length in seconds of the unit of a log's durations, such as 0.001 for milliseconds. It applies if the log's
+    /// format does not define the unit.
     pub duration_unit: Option<f64>,
     /// The nginx `log_format` or Apache `LogFormat` of text logs.
     pub log_format: Option<String>,

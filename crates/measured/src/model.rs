@@ -224,8 +224,8 @@ pub(crate) struct Transit {
     /// The transit time left after subtracting simulated queueing and CPU time. It is modelled as a wait in the
     /// callers.
     pub(crate) fitted: f64,
-    /// The maximum transit time to model in the called service instead of its callers: the sampling error of the spans,
-    /// or the whole transit time if there is no caller.
+    /// The maximum part of the transit time that is modelled in the called service instead of its callers. If the
+    /// endpoint has no caller, all of it is. Otherwise the maximum is the sampling error of the spans' mean duration.
     pub(crate) own_max: f64,
 }
 
@@ -298,7 +298,7 @@ pub(crate) struct Queue {
 pub(crate) struct Cache {
     pub(crate) name: String,
     pub(crate) server: usize,
-    /// The endpoint that reads the cache, and the number of distinct keys in its requests.
+    /// The endpoint that reads the cache. `keys` is the number of distinct keys in that endpoint's requests.
     pub(crate) endpoint: usize,
     pub(crate) keys: u64,
     pub(crate) hit_ratio: f64,

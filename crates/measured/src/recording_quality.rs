@@ -13,8 +13,8 @@ const REQUESTS_MIN: f64 = 50.0;
 const UNEXPLAINED: (f64, f64) = (0.005, 0.1);
 /// A high error rate is reported only for a workload with at least this fraction of all requests.
 const BUSY_SHARE: f64 = 0.1;
-/// The time by which a client span exceeds its server span counts as queueing only beyond this multiple of the same
-/// difference for the fastest calls.
+/// Transit time (the client span's duration minus the server span's) counts as queueing only to the extent that it
+/// exceeds this multiple of the fastest calls' transit time.
 const TRANSIT_FACTOR: f64 = 3.0;
 
 pub(crate) fn check(model: &mut Model) {

@@ -74,7 +74,8 @@ impl System {
         let (name, pods) = match (&budget.max_unavailable, &budget.min_available) {
             _ if budgets.len() > 1 => ("MaxUnavailable", "0".to_owned()),
             (Some(max_unavailable), _) => ("MaxUnavailable", max_unavailable.clone()),
-            // Convert a `minAvailable` count that several workloads share into the number of pods that each may lose.
+            // If several workloads share a `minAvailable` count, convert it to `MaxUnavailable`: their total number of
+            // pods minus that count.
             (None, Some(min_available)) => match pods.zip(min_available.parse::<u32>().ok()) {
                 Some((pods, min_available)) => ("MaxUnavailable", pods.saturating_sub(min_available).to_string()),
                 None => ("MinAvailable", min_available.clone()),

@@ -1,4 +1,4 @@
-//! Writes the `stateful` field of a StatefulSet. Values equal to the scenario's defaults are implied.
+//! Writes the `stateful` field of a StatefulSet. Values that equal the scenario's defaults are left out of the file.
 
 use super::values::given;
 use crate::ron::{Entry, field, fields, plain, text};

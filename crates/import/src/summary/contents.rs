@@ -89,7 +89,8 @@ fn plain(entry: &Entry) -> Option<&str> {
     }
 }
 
-/// Collects the services that the `to` and `mix` fields below `entry` name, and whether every mention of each is a guess.
+/// Adds to `found` each service that is named in a `to` or `mix` field below `entry`. A service maps to true if every
+/// mention of it is a guess.
 fn targets<'a>(entry: &'a Entry, is_guess: bool, is_target: bool, found: &mut BTreeMap<&'a str, bool>) {
     let is_guess = is_guess || entry.has_guess();
     let is_target = is_target || matches!(entry.key(), "to: " | "mix: ");

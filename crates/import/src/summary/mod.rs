@@ -15,7 +15,7 @@ use crate::{Draft, Note, Omission, Origin};
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct Position {
-    /// The file. For rendered text it is the template, resource or patch, where that is known.
+    /// The file. For the output of Helm or Kustomize, this is the source template, resource or patch, if it is known.
     pub file: String,
     /// The line in `file`, if it is known.
     pub line: Option<u64>,

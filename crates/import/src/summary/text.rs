@@ -11,7 +11,7 @@ use crate::layout::SkipKind;
 /// The maximum number of rows per section, and of names per row.
 const MAX_ROWS: usize = 15;
 const MAX_NAMES: usize = 8;
-/// Labels are aligned up to this width, and a longer value is cut off.
+/// The maximum width, in characters, to which labels are padded. Setting values longer than this are truncated.
 const MAX_LABEL: usize = 40;
 
 /// A label and its text.
@@ -77,7 +77,8 @@ impl Summary {
         self.page(shows_all, true)
     }
 
-    /// The summary without the services, calls and guesses, which telemetry is about to change. It ends in a blank line.
+    /// The summary to show before calibration. It omits the services, calls and guesses, because calibration is about
+    /// to change them. It ends in a blank line.
     pub fn text_before_calibration(&self, shows_all: bool) -> String {
         self.page(shows_all, false) + "\n"
     }

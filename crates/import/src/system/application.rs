@@ -60,9 +60,9 @@ pub(crate) struct Application {
     pub(crate) pool: PoolSettings,
     /// Whether the application is a task queue worker, such as Celery or Sidekiq, which can use Redis as its broker.
     pub(crate) is_task_queue: bool,
-    /// The number of messages that each thread reserves.
+    /// The number of messages that each thread prefetches from the broker.
     pub(crate) prefetch: Option<Sourced<u32>>,
-    /// The number of messages that each process reserves.
+    /// The number of messages that each process prefetches from the broker.
     pub(crate) process_prefetch: Option<Sourced<u32>>,
     /// The number of messages that each process handles concurrently. Applies only if the workload consumes a queue.
     pub(crate) consumers: Option<Sourced<u32>>,
@@ -75,7 +75,7 @@ pub(crate) struct Application {
 /// How many requests one replica handles.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Capacity {
-    /// The number of processes, if each can use only one core.
+    /// The number of processes. Set only if each process is limited to one core.
     pub(crate) processes: Option<Sourced<u32>>,
     /// The maximum number of concurrent requests per process. An inner `None` means unlimited.
     pub(crate) threads: Option<Sourced<Option<u32>>>,

@@ -35,7 +35,7 @@ pub(crate) struct CallGraph {
     pub(crate) externals: BTreeMap<String, String>,
     /// Maps the scenario name of each external dependency to its host name, unless the host comes from a Secret.
     pub(crate) external_hosts: BTreeMap<String, String>,
-    /// The known ports of the hosts outside the files, by the names of the caller and the callee.
+    /// The known ports of hosts outside the imported files, keyed by (caller name, callee name).
     pub(crate) outside_ports: BTreeMap<(String, String), BTreeSet<u16>>,
 }
 
@@ -97,7 +97,8 @@ impl CallGraph {
 }
 
 impl Outgoing {
-    /// Returns the fraction of this workload's requests that make any one of its outgoing calls.
+    /// Returns the fraction of this workload's requests that make a given outgoing call. It is the same for all of its
+    /// calls.
     pub(crate) fn share(&self) -> f64 {
         1.0 / f64::from(self.period) / if self.is_router { self.edges.len() as f64 } else { 1.0 }
     }

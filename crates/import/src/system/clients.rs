@@ -1,4 +1,4 @@
-//! The settings of an application's clients, which variables such as `STOCK_TIMEOUT_MS` give.
+//! An application's client settings, as read from environment variables such as `STOCK_TIMEOUT_MS`.
 
 use crate::origin::Origin;
 
@@ -30,7 +30,7 @@ pub(crate) enum ClientOption {
 #[derive(Clone, Debug)]
 pub(crate) struct ClientSetting {
     pub(crate) option: ClientOption,
-    /// The [words] of the variable's name that precede the option.
+    /// The [words] that precede the option in the variable's name, such as `STOCK` in `STOCK_TIMEOUT_MS`.
     pub(crate) prefix: Vec<String>,
     /// Whether this is the default for calls to services that have no setting of their own.
     pub(crate) is_general: bool,
@@ -55,7 +55,7 @@ pub(crate) struct ClientTarget<'a> {
 }
 
 impl Clients {
-    /// The most specific setting for `target` that has one of `options`.
+    /// Finds the most specific setting for `target`, among those that set one of `options`.
     pub(crate) fn find(&self, options: &[ClientOption], target: ClientTarget<'_>) -> Option<&ClientSetting> {
         let all = || self.0.iter().filter(|setting| options.contains(&setting.option));
         all().next()?;

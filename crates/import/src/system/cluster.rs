@@ -51,7 +51,7 @@ impl Requirement {
         self.accepts(labels.get(&self.key).map(String::as_str))
     }
 
-    /// Whether the label may have this value; `None` stands for a missing label.
+    /// Whether a label with this value meets the requirement. `None` stands for a missing label.
     pub(crate) fn accepts(&self, value: Option<&str>) -> bool {
         let is_listed = value.is_some_and(|value| self.values.iter().any(|listed| listed == value));
         let numbers = || Some((value?.parse::<i64>().ok()?, self.values.first()?.parse::<i64>().ok()?));

@@ -44,7 +44,7 @@ pub(crate) struct Member {
     pub(crate) pre_stop_seconds: f64,
     /// How long an init container's command sleeps, in seconds.
     pub(crate) sleep_seconds: Option<f64>,
-    /// The numbers of the ports that are named for gRPC or HTTP/2.
+    /// The numbers of the ports whose names indicate gRPC or HTTP/2.
     pub(crate) multiplexed_ports: Vec<String>,
     /// The Services that the application calls through this sidecar.
     pub(crate) egress: Vec<String>,

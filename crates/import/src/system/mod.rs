@@ -95,7 +95,7 @@ pub struct System {
     pub(crate) ledger: Ledger,
     #[serde(skip)]
     pub(crate) graph: CallGraph,
-    /// The real names of the objects whose names in the scenario include their namespace.
+    /// The original Kubernetes names of objects whose scenario names were qualified with their namespace.
     #[serde(skip)]
     pub(crate) object_names: BTreeMap<String, String>,
     #[serde(skip)]
@@ -110,7 +110,8 @@ pub struct System {
     pub(crate) proxies: Proxies,
     #[serde(skip)]
     pub(crate) experiments: Vec<Experiment>,
-    /// The ports in a workload's addresses for a service, keyed by (workload, service).
+    /// The ports on which a workload calls a service, according to its configured addresses. Keyed by (workload,
+    /// service).
     #[serde(skip)]
     pub(crate) called_ports: BTreeMap<(String, String), Vec<String>>,
     /// The Service addresses found in the workloads' settings, except those for telemetry.
@@ -123,7 +124,7 @@ pub struct System {
 pub struct Note {
     /// The name of the workload, service or other object that the note is about. Empty for a general note.
     pub about: String,
-    /// A sentence without its full stop.
+    /// The note, as a sentence without its full stop.
     pub text: String,
 }
 

@@ -17,7 +17,7 @@ const SCHEMES: [(&str, u16); 10] = [
     ("redis", 6379),
 ];
 
-/// Name fragments of ports that are served separately from application requests.
+/// A port whose name contains one of these strings does not serve application requests.
 const SIDE_PORTS: &[&str] = &["metric", "admin", "manage", "health", "debug", "prom", "status", "probe", "monitor"];
 
 /// The ports of the running containers of a pod.

@@ -70,7 +70,8 @@ pub(crate) enum Product {
 pub(crate) struct Proxy {
     pub(crate) product: Product,
     pub(crate) processes: Sourced<u32>,
-    /// nginx: the limit of each process on all its connections. HAProxy: the limit on clients, or 0 for none.
+    /// The connection limit. For nginx, it applies per process and covers both client and upstream connections. For
+    /// HAProxy, it covers client connections, and 0 means no limit.
     pub(crate) connections: Sourced<u32>,
     /// The endpoints. Empty if the proxy only serves files.
     pub(crate) endpoints: Vec<ProxyEndpoint>,
@@ -102,7 +103,7 @@ pub(crate) struct Forward {
     /// The fraction of the endpoint's requests that go to this pool.
     pub(crate) share: f64,
     pub(crate) connect_timeout_seconds: Sourced<f64>,
-    /// The limit on the wait for each attempt's response. Both timeouts can be infinite.
+    /// The time to wait for each attempt's response. This and `connect_timeout_seconds` can be infinite.
     pub(crate) timeout_seconds: Sourced<f64>,
     /// The failures after which another server is tried.
     pub(crate) retry_on: Sourced<Vec<Failure>>,
@@ -150,7 +151,8 @@ pub(crate) struct Recovery {
 /// A limit on the requests of one or more endpoints.
 #[derive(Clone, Debug)]
 pub(crate) struct ProxyLimit {
-    /// Identifies a shared counter: the zone's definition, and the virtual server if the zone counts per server.
+    /// Identifies the counter, which limits can share. It consists of the definition of the nginx shared memory zone
+    /// and, if the zone counts per virtual server, that server's location.
     pub(crate) zone: (Origin, Option<Location>),
     /// Whether each client has its own count.
     pub(crate) per_key: bool,
@@ -161,7 +163,8 @@ pub(crate) struct ProxyLimit {
 
 #[derive(Clone, Debug)]
 pub(crate) enum Allowance {
-    /// A leaky bucket. `delay` requests of a burst pass at once, or all with `no_delay`.
+    /// A leaky bucket rate limit. The first `delay` requests of a burst pass immediately. With `no_delay`, the whole
+    /// burst does.
     Rate {
         rate: Sourced<RequestRate>,
         burst: Sourced<u32>,
@@ -200,7 +203,8 @@ pub(crate) struct ProxyCache {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ServerPool {
     pub(crate) name: String,
-    /// False for an implicit pool, which is a single address and is named after it.
+    /// Whether the configuration declares the pool. If not, the pool consists of a single address and is named after
+    /// that address.
     pub(crate) is_declared: bool,
     /// Whether all worker processes share this pool's connection counts, as with nginx's `zone`.
     pub(crate) is_shared: bool,
@@ -209,7 +213,8 @@ pub(crate) struct ServerPool {
     pub(crate) keepalive: Option<Keepalive>,
     /// The length and the timeout, in seconds, of the queue of requests that wait for a server.
     pub(crate) queue: Option<(u32, f64)>,
-    /// Set if requests wait for a server at its connection limit, instead of skipping it. It can be infinite.
+    /// How long a request may wait for a server that is at its connection limit, which can be infinite. If `None`,
+    /// requests skip such a server instead.
     pub(crate) queue_timeout_seconds: Option<Sourced<f64>>,
     /// The statuses that count as failures of a server.
     pub(crate) statuses: Vec<u16>,
@@ -271,7 +276,8 @@ pub(crate) struct Keepalive {
 #[derive(Clone, Debug)]
 pub(crate) struct PoolTarget {
     pub(crate) workload: String,
-    /// The positions in [`ServerPool::servers`]. There is at least one, unless the pool has none.
+    /// The indices in [`ServerPool::servers`] of the servers that lead to this workload. Empty only if the pool has no
+    /// servers.
     pub(crate) servers: Vec<usize>,
     /// The number of addresses that the proxy sees: one per replica, or one for a ClusterIP.
     pub(crate) addresses: u32,
@@ -283,7 +289,8 @@ pub(crate) struct PoolTarget {
     pub(crate) is_stale: bool,
 }
 
-/// How a proxy balances the replicas of a workload. A service has one balancer, so the first pool decides.
+/// How a proxy balances the replicas of a workload. A simulated service has only one balancer, so if several pools lead
+/// to the workload, the first pool's settings are used.
 #[derive(Clone, Debug)]
 pub(crate) struct ProxyBackend {
     pub(crate) method: Sourced<Method>,
@@ -348,12 +355,13 @@ impl System {
         self.proxies.get(workload).filter(|proxy| !proxy.endpoints.is_empty())
     }
 
-    /// Whether the calls of a workload follow from the configuration of a proxy.
+    /// Whether `workload` is a proxy that forwards requests, so that its calls come from its proxy configuration.
     pub(crate) fn is_proxy(&self, workload: &str) -> bool {
         self.forwarding_proxy(workload).is_some()
     }
 
-    /// The workloads that a proxy calls, each with its calls per request if all endpoints get the same traffic.
+    /// The workloads that a proxy calls, each with the mean number of calls that it receives per request to the proxy.
+    /// All of the proxy's endpoints are assumed to get the same traffic.
     pub(crate) fn proxy_callees(&self, workload: &str) -> Option<Vec<(f64, String)>> {
         let proxy = self.forwarding_proxy(workload)?;
         let mut shares: BTreeMap<&str, f64> = BTreeMap::new();

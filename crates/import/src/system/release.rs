@@ -17,7 +17,8 @@ pub(crate) struct Release {
     pub(crate) scales_stable: Option<Sourced<bool>>,
     pub(crate) min_pods: Option<Sourced<u32>>,
     pub(crate) preview_replicas: Option<Sourced<u32>>,
-    /// The percentage of the traffic that Flagger shifts back per interval during a promotion.
+    /// The percentage of the traffic that Flagger shifts from the canary back to the primary in each interval of a
+    /// promotion.
     pub(crate) promotion_step: Option<Sourced<u32>>,
     /// Whether Flagger selects the requests for the new version by their headers.
     pub(crate) is_matched: bool,

@@ -67,7 +67,7 @@ pub struct Behavior {
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Rules {
-    /// How long earlier recommendations hold back a change.
+    /// The stabilisation window: how far back the autoscaler considers its earlier recommendations before it scales.
     pub stabilization_window_seconds: f64,
     /// Max, Min or Disabled.
     pub select_policy: String,

@@ -5,8 +5,8 @@ use std::path::Path;
 
 use regex_lite::Regex;
 
-/// The layers of modules, lowest first. A module may import only modules listed before it, and the scenario writer may
-/// import no other layer than [`BASE`].
+/// The layers of modules, lowest first. A module may import only modules listed before it. The scenario writer may
+/// import only from its own layer and [`BASE`].
 const ORDER: [&str; 5] = [BASE, INFERENCE, READERS, WRITER, DRIVERS];
 const BASE: &str = "origin units files misspelt yaml ledger system port_protocols build_variables mounts";
 const INFERENCE: &str = "applications builds calls listeners";

@@ -165,7 +165,8 @@ impl Node {
         self.text().and_then(boolean) == Some(false)
     }
 
-    /// Parses the text; `None` for null, and an error that says what was `expected` if `parse` fails.
+    /// Parses the node's text with `parse`, or returns `None` for null. If `parse` fails, the error says what was
+    /// `expected`.
     pub(crate) fn read<T>(&self, expected: &str, parse: impl Fn(&str) -> Option<T>) -> Result<Option<T>, ParseError> {
         if self.is_null() {
             return Ok(None);

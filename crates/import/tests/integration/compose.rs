@@ -1,4 +1,4 @@
-//! Docker Compose projects. The expected merges are those of `docker compose config`.
+//! Tests the import of Docker Compose projects. Files are expected to merge as they do in `docker compose config`.
 
 use import::{Options, System};
 use sim_core::results::Verdict;

@@ -1,9 +1,10 @@
-//! Projects that `docker compose up` rejects, and similar projects that it accepts.
+//! Tests that the importer reports Compose projects that `docker compose up` rejects, but not similar projects that it
+//! accepts.
 
 use super::support::import_with;
 
-/// Imports a Compose file with the service `a` on line 2, `b` on line 3 and then `rest`. Returns the reports that
-/// affect traffic.
+/// Imports a Compose file with the service `a` on line 2, `b` on line 3 and then `rest`. Returns the reported omissions
+/// and mistakes that affect traffic.
 fn reported(a: &str, b: &str, rest: &str) -> Vec<String> {
     let text = format!("services:\n  a: {{ image: a, {a} }}\n  b: {{ image: b, {b} }}\n{rest}");
     let imported = import_with(&[("compose.yaml", &text)], &[("b/Dockerfile", "FROM b\nHEALTHCHECK CMD true\n")]);

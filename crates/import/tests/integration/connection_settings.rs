@@ -1,4 +1,4 @@
-//! Connections and routing in imported Kubernetes manifests and nginx configuration.
+//! Tests the import of connection and routing settings from Kubernetes manifests and nginx configuration.
 
 use std::path::Path;
 
@@ -61,7 +61,7 @@ fn upstream(text: &str, caller: &str) -> Option<ClientConnections> {
     load(text, &[]).scenario.services[caller].upstreams.get("api").copied()
 }
 
-/// The verdict if each pod of `api` can serve 20 req/s, and 60 req/s arrive.
+/// Returns the verdict of the scenario's first check when each pod of `api` can serve 20 req/s and 60 req/s arrive.
 fn verdict(text: &str) -> Verdict {
     let overrides = [
         "duration=1min",
@@ -73,7 +73,7 @@ fn verdict(text: &str) -> Verdict {
     support::simulate(&load(text, &overrides)).checks[0].verdict
 }
 
-/// Asserts that the comments contain `words`, wherever their lines break.
+/// Asserts that the scenario's comments contain `words`, ignoring line breaks.
 #[track_caller]
 fn assert_notes(text: &str, words: &str) {
     let joined = text.split_whitespace().filter(|word| *word != "//").collect::<Vec<_>>().join(" ");
@@ -208,7 +208,8 @@ fn nginx_keepalive_and_connection_limits_are_imported() {
     assert_eq!(upstream(&nginx(&conf.replace("keepalive 32;", "")), "nginx").unwrap().keepalive, Some(0));
     assert!(is_guess(&nginx(&conf.replace("processes 2", "processes auto")), "worker_connections: 100"));
 
-    // 200 connections carry 100 requests, each with one connection to the client and one to the upstream.
+    // Each request needs one connection to the client and one to the upstream, so 200 connections allow 100 concurrent
+    // requests.
     let failed = |rate: &str| {
         let slow = r#"services.api.endpoints.request=[Sleep("2s")]"#;
         let results = support::simulate(&load(&text, &["duration=10s", "services.api.workers=None", slow, rate]));

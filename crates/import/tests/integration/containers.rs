@@ -1,4 +1,4 @@
-//! Manifests whose pods have several containers.
+//! Tests the import of manifests whose pods have several containers.
 
 use language::schema::Service;
 use models::pod::container::ContainerKind;

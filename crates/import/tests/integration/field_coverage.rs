@@ -17,7 +17,8 @@ const TEMPLATES: [(&str, &str); 6] = [
     ("nginx.conf", include_str!("files/accounting/nginx.conf")),
 ];
 
-/// An input file with `<<one|other>>` choices, split into each choice with its preceding text, and the trailing text.
+/// An input file that contains `<<one|other>>` choices. `choices` pairs the text before each choice with its two
+/// alternatives, and `end` is the text after the last choice.
 struct Template {
     name: &'static str,
     choices: Vec<(&'static str, [&'static str; 2])>,

@@ -1,4 +1,4 @@
-//! Imports third-party configuration, and inspects or runs the scenario.
+//! The importer's integration tests. They import third-party configuration, and then inspect or run the scenario.
 
 mod alerts;
 mod applications;

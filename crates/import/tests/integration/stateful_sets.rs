@@ -1,4 +1,4 @@
-//! StatefulSets in imported manifests.
+//! Tests the import of StatefulSets.
 
 use std::path::Path;
 
@@ -14,7 +14,7 @@ fn manifest() -> String {
     std::fs::read_to_string(path("statefulset.yaml")).expect("the manifest exists")
 }
 
-/// The text and the scenario that a manifest is imported as.
+/// Imports `manifest`. Returns the scenario's text, and the scenario loaded with `overrides`.
 fn import(manifest: &str, overrides: &[&str]) -> (String, Loaded) {
     let file = import::File { name: "store.yaml".to_owned(), text: manifest.to_owned() };
     let text = import::read(&[file]).unwrap_or_else(|error| panic!("{error}")).scenario("store", &["store.yaml"]);

@@ -1,4 +1,4 @@
-//! Imports text, and loads and runs the result.
+//! Test helpers that import configuration text, and then load and run the resulting scenario.
 
 use std::path::Path;
 

@@ -37,7 +37,8 @@ fn add(strategy: &Registration, types: &mut Value) {
     types[strategy.family]["oneOf"].as_array_mut().expect("a family is an enum").push(variant);
 }
 
-/// Prepends `prefix` to each `$ref` to one of `names`. A reference to the root becomes a reference to `prefix`.
+/// Adds `prefix` to the target of each `$ref` that refers to one of `names`. A reference to the schema's root is
+/// redirected to the definition named `prefix`.
 fn rename_references(schema: &mut Value, prefix: &str, names: &[String]) {
     match schema {
         Value::Array(items) => items.iter_mut().for_each(|item| rename_references(item, prefix, names)),

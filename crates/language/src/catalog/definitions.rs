@@ -1,8 +1,10 @@
 //! Lists each type of scenario and study files exactly once, and assigns it to a reference page (its topic).
 //!
 //! The schema has more named types than a user sees. Newtypes are replaced by their content, and a struct that only one
-//! variant uses becomes the fields of that variant. A type belongs to the first topic from whose roots it is reachable
-//! without passing another root, so a new type needs no registration.
+//! variant uses becomes the fields of that variant.
+//!
+//! Each topic has root types. A type belongs to the first topic whose roots lead to it without passing through another
+//! root, so a new type needs no registration.
 
 use serde_json::Value;
 
@@ -29,7 +31,7 @@ const TOPICS: &[(&str, &[&str])] = &[
     ("study", &["Study"]),
 ];
 
-/// The prefix of a doc comment's last sentence when that sentence names the equivalent setting in the modelled product.
+/// Starts the optional last sentence of a doc comment, which names the equivalent setting in the modelled product.
 const UPSTREAM: &str = "Upstream: ";
 
 /// A struct or an enum.
@@ -100,7 +102,7 @@ pub struct TypePart {
     pub text: String,
     /// If this segment names a struct or enum, the key of that type's definition.
     pub definition: Option<String>,
-    /// The units as Markdown, if the text names a quantity.
+    /// The units as Markdown, if this segment names a quantity type, such as a duration.
     pub unit: Option<&'static str>,
 }
 

@@ -216,7 +216,8 @@ impl<'a> Types<'a> {
         if let Some(value) = field.get("default") {
             return self.value(field, value);
         }
-        // schemars omits a default that serde skips when it serialises, so it is inferred from the type.
+        // schemars leaves out a default if serde would skip it when serialising. Infer such a default from the field's
+        // type.
         let inferred = match json_type(field) {
             _ if is_optional(field) => "None",
             Some("array") => "[]",
@@ -308,8 +309,8 @@ impl<'a> Types<'a> {
         }
     }
 
-    /// Builds an example value as RON, from the schema's example, its default, or else a made-up value. For a string,
-    /// that is the first quoted text in its description.
+    /// Builds an example value as RON. Uses the schema's example, or else its default, or else a made-up value. A
+    /// made-up string is the first quoted text in the schema's description.
     fn example(&self, schema: &'a Value) -> String {
         if let Some(example) = schema["examples"].get(0) {
             return self.value(schema, example);

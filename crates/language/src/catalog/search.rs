@@ -168,8 +168,8 @@ fn by_member(definitions: &[Definition], is_match: &dyn Fn(&str) -> bool) -> Vec
     groups
 }
 
-/// Whether the search matches a real product's setting that `description` names in backticks in its "Upstream:"
-/// sentence. The match can be the whole name or a dotted suffix, such as `replicas` in `spec.replicas`.
+/// Whether `is_match` accepts any of the backticked setting names in the "Upstream:" sentence of `description`. It may
+/// match a whole name or a dotted suffix, such as `replicas` in `spec.replicas`.
 fn has_upstream_name(description: &Description, is_match: &dyn Fn(&str) -> bool) -> bool {
     let mut names = description.upstream.split('`').skip(1).step_by(2);
     names.any(|name| is_match(name) || name.match_indices('.').any(|(at, _)| is_match(&name[at + 1..])))

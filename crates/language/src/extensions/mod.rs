@@ -1,8 +1,8 @@
 //! Declares new scenario settings that cannot be added as struct fields, because the public struct is exhaustive and a
 //! new field would be a breaking change.
 //!
-//! For example, `Service` cannot gain a field `zone_limit`, because that would break struct literals. This declares the
-//! setting instead, once it is also listed in `SETTINGS`:
+//! For example, `Service` cannot gain a field `zone_limit`, because that would break struct literals. Instead, declare
+//! the setting as follows, and list it in `SETTINGS`:
 //!
 //! ```
 //! use language::extensions::Setting;
@@ -16,9 +16,11 @@
 //! A file then has `services: { "shop": (replicas: 4, zone_limit: 2) }`, as for any other field. The setting works
 //! with `--set`, is stored with results, is part of a run's identity, and appears in the schema and the reference.
 //!
-//! A `Set` action cannot change such a setting, and reports that. A value belongs to the name or position of its owner.
-//! Experiments add and remove the faults, actions, releases, checks and workloads of a parsed scenario, so a test
-//! rejects a declaration below those sections until that code moves the values too.
+//! A `Set` action that tries to change such a setting reports that it cannot.
+//!
+//! Each value is stored under the name or list position of its owner. Experiments add and remove faults, actions,
+//! releases, checks and workloads in a parsed scenario, but do not move the stored values to match. A test therefore
+//! rejects a setting that is declared inside one of those sections.
 //!
 //! The enums of strategies cannot gain a variant either. A new built-in strategy is an entry in `strategies`, and
 //! becomes the `Custom` variant of its family, as a plug-in does.
@@ -93,7 +95,8 @@ impl Field {
 }
 
 impl<T> Setting<T> {
-    /// Declares a field of the schema's type `owner`. In `path`, a `*` stands for every map key or list index.
+    /// Declares a setting as a field of the schema type named `owner`. In `path`, a `*` stands for any map key or list
+    /// index.
     pub const fn new(owner: &'static str, path: &'static str, description: &'static str) -> Setting<T> {
         Setting { field: Field { owner, path, description }, value: PhantomData }
     }

@@ -14,11 +14,13 @@ pub struct Calibration {
     pub verdict: CalibrationVerdict,
     /// One or two sentences that compare the scenario with the recording. Default: empty.
     pub summary: String,
-    /// The highest request rate that lasted 30 s, by workload. A run warns if its own differs much. Default: none.
+    /// The highest recorded request rate that lasted 30 s, by workload. A run warns if its sustained rate is much
+    /// higher or lower. Default: none.
     pub rates: IndexMap<String, Rate>,
-    /// The highest rate of a shorter spike, by workload. A run warns if its own is much higher. Default: as `rates`.
+    /// The highest recorded request rate in a spike shorter than 30 s, by workload. A run warns if its peak rate is
+    /// much higher. Default: as `rates`.
     pub peaks: IndexMap<String, Rate>,
-    /// Limits that the recording never approached, and that are therefore assumed. Default: none.
+    /// Capacity limits that had to be assumed, because the recorded load never approached them. Default: none.
     pub unknowns: Vec<CalibrationUnknown>,
 }
 
@@ -28,7 +30,7 @@ pub struct Calibration {
 pub enum CalibrationVerdict {
     /// The simulation agrees with the recording.
     Matches,
-    /// The simulation disagrees with the recording. `--fail-on-inconclusive` then fails.
+    /// The simulation disagrees with the recording. A run with `--fail-on-inconclusive` then fails.
     Mismatch,
     /// The simulation was not compared with the recording.
     #[default]

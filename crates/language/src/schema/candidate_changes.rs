@@ -154,8 +154,9 @@ impl Scenario {
         changes.into_iter().filter(|change| !(change.is_choice && is_alone)).collect()
     }
 
-    /// The peak traffic period, starting a minute early. Traffic counts as peak while it exceeds its minimum by more
-    /// than 5% of its range. `None` if there is no peak, or if it starts within the first minute.
+    /// Returns the period of peak traffic, with its start moved one minute earlier. Traffic counts as peak while its
+    /// rate is above the minimum by more than 5% of the difference between maximum and minimum. Returns `None` if there
+    /// is no peak, or if it starts within the first minute.
     fn peak_period(&self) -> Option<(SimDuration, SimDuration)> {
         let step = self.step();
         let profiles = || self.workloads.values().filter_map(|workload| workload.rate.as_ref());

@@ -128,8 +128,8 @@ impl Scenario {
         self.injections()
     }
 
-    /// Returns the region of a remote component: that of its `location`, or else the first in which one of its users
-    /// runs. `None` if the component is not remote, or the scenario has no regions.
+    /// Returns the region of a remote component. This is the region in its `location`, or else the first region with a
+    /// service that uses the component. Returns `None` if the component is not remote, or the scenario has no regions.
     pub fn region_of_component(&self, name: &str) -> Option<&str> {
         let named = self.components.get(name)?.location()?.region.as_deref();
         if named.is_some() || self.regions.len() < 2 {
@@ -171,12 +171,12 @@ pub struct Target {
     pub labels: Labels,
     /// Selects the pods of this version: the service's initial version, or one from `releases`. Default: any version.
     pub version: Option<String>,
-    /// Selects one pod by its number in healing.csv: 3 for "shop-3". Default: any pod.
+    /// Selects one pod by its number, such as 3 for "shop-3" in the output file `healing.csv`. Default: any pod.
     pub pod: Option<u32>,
     /// Selects the clients of this workload, for network faults. Default: any workload.
     pub workload: Option<String>,
-    /// Selects the servers of a broker, a shared cache or a shared lock, or the members of a store, leader first.
-    /// Default: no component.
+    /// Selects a component's servers (for a broker, shared cache or shared lock) or its members (for a store, starting
+    /// with the leader). Default: no component.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub component: Option<String>,
     /// Restricts the selection to this region. Default: any region.
@@ -186,7 +186,7 @@ pub struct Target {
     pub zone: Option<u16>,
     /// Restricts the selection to this node pool. Default: any pool.
     pub pool: Option<String>,
-    /// Selects one node by its number in healing.csv. Default: any node.
+    /// Selects one node by its number, as shown in the output file `healing.csv`. Default: any node.
     pub node: Option<u32>,
     /// Number of matching targets to pick at random (the blast radius). Default: all of them.
     pub count: Option<u32>,

@@ -44,8 +44,9 @@ pub struct PodContainer {
     /// Background CPU use and memory use: `(cpu: "50m", memory: "60MiB")`. Default: none.
     #[serde(default)]
     pub usage: ContainerUsage,
-    /// CPU time per request, which makes the container a proxy, as in a service mesh. Each request passes through it
-    /// before it reaches the main container, and fails while it does not listen. Probes bypass it. Default: none.
+    /// CPU time per request. Setting it makes the container a proxy, as in a service mesh. Each request passes through
+    /// the proxy before it reaches the main container, and fails if the proxy is not listening. Probes bypass the
+    /// proxy. Default: none.
     pub work: Option<Distribution>,
     /// Services that the main container calls through this sidecar, as through the Cloud SQL Auth Proxy. New calls to
     /// them are refused while the sidecar does not listen. Default: none.
@@ -62,16 +63,16 @@ pub struct PodContainer {
     /// Probability that the process fails at the end of its startup, and is restarted with backoff. Default: 0%.
     #[serde(default)]
     pub failure_rate: Ratio,
-    /// Services that must be reachable at the end of its startup. Otherwise the process fails, and is restarted with
-    /// backoff. Default: none.
+    /// Services that must be reachable at the end of the container's startup. Otherwise the process fails, and is
+    /// restarted with backoff. Default: none.
     #[serde(default)]
     pub needs: Vec<String>,
     /// Startup, liveness and readiness probes, which check that the process listens. Init containers have none.
     /// Default: none.
     #[serde(default)]
     pub probes: Probes,
-    /// Duration of its preStop hook, within the pod's grace period. Default: 0s. Upstream: Kubernetes
-    /// `lifecycle.preStop`.
+    /// Duration of the container's preStop hook, which counts towards the pod's grace period. Default: 0s. Upstream:
+    /// Kubernetes `lifecycle.preStop`.
     #[serde(default)]
     pub pre_stop: SimDuration,
     /// How the process handles SIGTERM. A proxy that drains refuses new requests, and exits when the pod has none in
@@ -162,13 +163,13 @@ impl PodContainer {
 }
 
 impl Pod {
-    /// The CPU that the whole pod requests of its node, if any container requests some.
+    /// The effective CPU request of the whole pod, or `None` if no container requests CPU.
     pub fn effective_cpu(&self) -> Option<Cores> {
         self.effective(self.cpu.map(Cores::as_milli), |container| container.cpu_request().map(Cores::as_milli))
             .map(Cores::milli)
     }
 
-    /// The memory that the whole pod requests of its node, if any container requests some.
+    /// The effective memory request of the whole pod, or `None` if no container requests memory.
     pub fn effective_memory(&self) -> Option<Bytes> {
         self.effective(self.memory.map(Bytes::count), |container| container.memory_request().map(Bytes::count))
             .map(Bytes::new)
@@ -195,7 +196,8 @@ impl Pod {
         self.containers.iter().enumerate().filter(|(_, container)| container.kind != ContainerKind::Init)
     }
 
-    /// The first sidecar that lacks the request which an HPA metric needs, with its index in `containers`.
+    /// Finds the first sidecar without the resource request that the HPA `metric` needs. Returns the sidecar with its
+    /// index in `containers`.
     pub fn lacking_request(&self, metric: &ResourceMetric<'_>) -> Option<(usize, &PodContainer)> {
         let is_needed = metric.container.is_none() && metric.utilization.is_some();
         self.sidecars().find(|(_, sidecar)| is_needed && !sidecar.requests(metric.resource))
@@ -220,8 +222,8 @@ impl Service {
         )
     }
 
-    /// The highest CPU utilisation that the pods can reach, as a fraction of their request. Returns `Some` only if the
-    /// sidecars' CPU requests keep it too low for `hpa` to ever scale up.
+    /// Detects a CPU target that `hpa` can never reach, because the sidecars' CPU requests keep the pods' utilisation
+    /// too low. In that case, returns the highest possible utilisation as a fraction of the pod's request.
     pub fn unreachable_cpu_target(&self, hpa: &Hpa) -> Option<f64> {
         let metrics = hpa.resource_metrics();
         let is_cpu = |metric: &&ResourceMetric<'_>| metric.resource == Resource::Cpu;

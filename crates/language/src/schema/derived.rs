@@ -118,8 +118,8 @@ impl Scenario {
         self.metric_specs(component)
     }
 
-    /// Whether the replicas of `service` store the data of `component`. This is the case if the service has a `Use`
-    /// step on the component whose operation takes no nested steps.
+    /// Whether the replicas of `service` store the data of `component`. They do if one of the service's `Use` steps
+    /// performs an operation on the component, and that operation takes no nested steps.
     pub fn keeps(&self, service: &Service, component: &str) -> bool {
         let data = self.components.get_full(component).filter(|(.., component)| component.divides(1).is_some());
         data.is_some_and(|(index, ..)| self.kept_by(service).contains(&index))
@@ -171,8 +171,7 @@ impl Scenario {
 
     /// The number of shards of the data that a service stores, or 1 if it stores none.
     pub fn shards_of(&self, service: &str) -> u16 {
-        // Use this service's regions without searching for the data's owner: validation allows only one service to
-        // store a component's data.
+        // Validation allows only one service to store a component's data, so the data is in this service's regions.
         let division = |service| {
             let data = &self.components[self.kept_by(service).pop_first()?];
             data.divides(self.regions_with(service).len().max(1) as u16)
@@ -281,8 +280,8 @@ impl Scenario {
         Some((service, endpoint))
     }
 
-    /// The sampling interval: `sample_every`, or else the shortest round interval that gives at most 360 samples, up to
-    /// 1h.
+    /// The sampling interval. It is `sample_every` if that is set. Otherwise it is the shortest round interval (such as
+    /// 10s or 30s) that gives at most 360 samples, but no longer than 1h.
     pub fn step(&self) -> SimDuration {
         let short = [1, 5, 10, 50, 100, 500].into_iter().map(SimDuration::from_millis);
         let long = [1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 900, 1_800].into_iter().map(SimDuration::from_secs);

@@ -54,8 +54,8 @@ impl Scenario {
     }
 }
 
-/// The part of the run that a check covers. A request stays in its window however late it ends. The warm-up is always
-/// excluded.
+/// The part of the run that a check covers. A request that falls in this window counts even if it ends after the
+/// window. The warm-up is always excluded.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub enum During {
@@ -64,8 +64,8 @@ pub enum During {
     Whole,
     /// From the start until the first fault is injected.
     BeforeFaults,
-    /// While any fault is active, with all requests in flight then. An instantaneous fault counts for one sampling
-    /// interval.
+    /// While any fault is active. Includes every request that is in flight during that time. An instantaneous fault
+    /// counts as active for one sampling interval.
     Faults,
     /// From the end of the last fault until the end of the run.
     AfterFaults,

@@ -12,8 +12,8 @@ use serde::{Deserialize, Serialize};
 pub struct ServiceMetadata {
     /// The `namespace` label. Default: default. Upstream: Kubernetes `metadata.namespace`.
     pub namespace: Option<String>,
-    /// Name of the workload, with which its pods' names begin. Default: the service's name. Upstream: Kubernetes
-    /// `metadata.name`.
+    /// Name of the Kubernetes workload, which is also the prefix of its pods' names. Default: the service's name.
+    /// Upstream: Kubernetes `metadata.name`.
     pub name: Option<String>,
     /// Kind of the workload. Default: StatefulSet if `stateful` is set, otherwise Deployment. Upstream: Kubernetes
     /// `kind`.

@@ -139,8 +139,8 @@ pub struct Scenario {
     /// their effect on requests. Default: false.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub scorecard: bool,
-    /// The lowest resilience score with which `gameday run` passes. It implies `scorecard`, and is one of the checks
-    /// of `gameday compare`. Default: no limit.
+    /// The minimum resilience score that `gameday run` needs to pass. Setting it enables `scorecard`. `gameday compare`
+    /// also applies it as a check. Default: no limit.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub min_resilience_score: Option<Ratio>,
     /// Limits on the faults that `gameday search` generates. Default: at most 3 faults, each lasting at most 2min.
@@ -250,7 +250,7 @@ pub struct Service {
     pub memory: Option<Memory>,
     /// Baseline error rate: the percentage of responses that are errors. Default: 0%.
     pub error_rate: Ratio,
-    /// HTTP statuses of failed responses, on which callers' policies select. Default: 503 for overload, otherwise 500.
+    /// HTTP statuses of failed responses, which callers' policies can match. Default: 503 for overload, otherwise 500.
     #[serde(skip_serializing_if = "ErrorStatuses::is_default")]
     pub statuses: ErrorStatuses,
     /// Whether all replicas refuse connections. Default: false.

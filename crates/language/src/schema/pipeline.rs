@@ -47,8 +47,8 @@ pub struct Team {
 pub struct Rework {
     /// The time from finding the defect until the correction is pushed, at least 1s.
     pub takes: Distribution,
-    /// The results of a correction with their relative weights, as in the team's `changes`. A defective one is reworked
-    /// again.
+    /// The changes that a correction can produce, with their relative weights, in the same form as the team's
+    /// `changes`. A correction that is itself defective is reworked again.
     pub changes: IndexMap<String, f64>,
 }
 

@@ -47,8 +47,8 @@ impl Service {
         self.proxy.map(|proxy| Proxy { hold: proxy.hold.or(self.holds_by_default().then_some(true)), ..proxy })
     }
 
-    /// Whether gameday is only assuming that the proxy holds requests at zero replicas: `hold` defaults to true, but
-    /// not every group uses Knative's autoscaler.
+    /// Whether it is only an assumption that the proxy holds requests while the service has zero replicas. This is the
+    /// case if `hold` defaults to true although some replica group does not use Knative's autoscaler.
     pub(crate) fn assumes_hold(&self) -> bool {
         let is_knative =
             |group: &Group| matches!(group.autoscaler.as_ref().unwrap_or(&self.autoscaler), Autoscaler::Kpa(_));

@@ -23,8 +23,8 @@ pub struct Search {
     pub lasts: SimDuration,
     /// Maximum percentage of pods, responses, messages, cores or a memory limit that a fault affects. Default: 50%.
     pub share: Ratio,
-    /// Maximum factor by which a fault slows down work. A surge multiplies traffic by up to a third of this, or by
-    /// 2 if that is more. Default: 10.
+    /// Maximum factor by which a fault slows down work. It also limits traffic surges, which multiply the traffic by at
+    /// most `max(slowdown / 3, 2)`. Default: 10.
     pub slowdown: u32,
     /// Maximum network latency that a fault adds to a message. Default: 1s.
     pub delay: SimDuration,

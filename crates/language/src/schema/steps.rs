@@ -115,15 +115,15 @@ pub enum Step {
     },
 }
 
-/// Load balancing with failover across different services, as in an nginx `upstream` (1.31). Each call is one server,
-/// and no response counts as degraded. Steps of one service that have the same servers, `balancer` and `health` share
-/// their state, as do its replicas.
+/// Load balancing with failover across different services, as in an `upstream` of nginx 1.31. Each call stands for one
+/// server. Unlike in a fallback, a response from another server does not count as degraded. Within a service, steps
+/// with the same servers, `balancer` and `health` share their balancing and health state, and so do all replicas.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct BalancedCalls {
-    /// The call to each server. A service without a ready replica counts as a refused connection, unless `retry_on` has
-    /// `NoReplica`: it is then skipped without using up an attempt, as after a failed health check.
+    /// The call to each server. A service without a ready replica counts as a refused connection. If `retry_on` has
+    /// `NoReplica`, such a service is instead skipped without using up an attempt, as after a failed health check.
     pub of: Vec<Call>,
     /// Weight of each server, in the order of `of`. Default: equal weights. Upstream: nginx `weight`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -274,8 +274,8 @@ pub struct Short {
     pub steps: Vec<Step>,
 }
 
-/// The default correlation between two models' wrong answers. It is that of Mixtral 8x7B and GPT-4 Turbo on 14,042 MMLU
-/// questions, from RouteLLM's published answers.
+/// The default correlation between two models' wrong answers. It was measured between Mixtral 8x7B and GPT-4 Turbo on
+/// 14,042 MMLU questions, using RouteLLM's published answers.
 fn correlation() -> Ratio {
     Ratio::new(0.43)
 }

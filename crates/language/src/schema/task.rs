@@ -23,8 +23,8 @@ pub struct Task {
     pub servers: u32,
 }
 
-/// The fields that a fix may change, including everything nested in them, by the path of their parent. `*` matches any
-/// name or index. A fix may also change any `policies` field.
+/// The fields that a fix may change, as (path of the parent, field names). Everything nested in these fields may change
+/// too, and so may any `policies` field. In a path, `*` matches any name or index.
 #[rustfmt::skip]
 const CHANGEABLE: &[(&[&str], &[&str])] = &[
     (&[], &["name", "description", "seed", "replications", "expect", "scorecard", "min_resilience_score", "search", "monitoring", "bundles"]),

@@ -110,8 +110,9 @@ impl Exports {
         let names = selector.labels().filter(|matcher| self.selects_by_name(metric, matcher));
         let fewest = names.map(|matcher| named(&matcher.value)).min_by_key(|all| (all.len() == 0, all.len()));
         if let Some(mut services) = fewest {
-            // If none of the services that the selector names exports the metric, also try a service that does. That
-            // match fails too, but its error points at the labels instead of claiming that the metric is missing.
+            // Improve the error message when the selector names only services that lack this metric. Also trying a
+            // service that has the metric still fails, but the error then blames the labels instead of claiming that
+            // the metric is missing.
             let mut other =
                 self.services.iter().find(has).filter(|_| !services.clone().any(|service| has(&service))).into_iter();
             return matches(&mut services.by_ref().chain(&mut other));

@@ -90,7 +90,7 @@ impl Exports {
         labels
     }
 
-    /// The names of the metrics and labels that the mapping with this index can refer to.
+    /// Returns the (metric names, label names) that the entry of `monitoring.mappings` at `index` can refer to.
     pub(crate) fn mappable(&self, index: usize) -> (Vec<String>, Vec<String>) {
         let mut names = Vec::new();
         let mut labels = Vec::new();

@@ -113,8 +113,8 @@ impl ServiceNames {
             ControllerKind::DaemonSet => (self.kind.label(), self.workload.clone()),
             ControllerKind::Deployment | ControllerKind::Rollout => ("ReplicaSet", replica_set.clone()),
         };
-        // Use Kubernetes-style pod names only for StatefulSets and services with `metadata`. Other pods keep their
-        // names from the reports.
+        // Use Kubernetes-style pod names only for StatefulSets and services with `metadata`. Other pods have the same
+        // names as in gameday's reports.
         let is_real = metadata.is_some() || self.kind == ControllerKind::StatefulSet;
         let fields = vec![
             ("pod_prefix", if is_real { owner.clone() } else { target.clone() }),

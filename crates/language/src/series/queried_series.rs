@@ -130,11 +130,12 @@ impl Exports {
         first.filter(|first| first.group.source != metric.group.source)
     }
 
-    /// Lists the exporters to skip for metric names that several exporters share, because no rule queries their
-    /// version.
+    /// Lists the exporters to skip for metric names that several exporters share. An exporter is skipped if no rule
+    /// needs its version of such a metric.
     ///
-    /// `up == 0` means the services' pods unless a rule names the kubelet's job. A container's series carry the job of
-    /// its service or that of the kubelet, and exporting both without need would double every sum over them.
+    /// For example, `up == 0` refers only to the services' pods, unless a rule names the kubelet's job. Likewise, a
+    /// container's series can have the `job` label of its service or of the kubelet. Exporting both versions would
+    /// double every sum over them, so that is done only if the rules need both.
     fn unused_sources(&self, selectors: &[&Selector]) -> Vec<Source> {
         let mut unused = vec![Source::Kubelet, Source::State, Source::Cadvisor];
         let mut needs_job_of_service = false;
@@ -193,11 +194,11 @@ fn named_bounds(matcher: &Matcher) -> Vec<(f64, String)> {
     text.split(['|', '(', ')', '^', '$']).filter_map(bound).collect()
 }
 
-/// Returns a histogram's bucket bounds in seconds, and the `le` values omitted because they spell an existing bound
-/// differently ("1" and "1.0").
+/// Returns a histogram's bucket bounds in seconds, and the `le` values that are omitted because they spell an existing
+/// bound differently, such as "1" and "1.0".
 ///
-/// `histogram_quantile` adds up buckets with equal bounds, so a bound has two spellings only if every rule selects
-/// single buckets.
+/// Both spellings are exported only if every rule selects buckets by `le`. Otherwise, `histogram_quantile` would add up
+/// the two buckets, because their bounds are equal.
 fn bounds(metric: &Metric, selectors: &[Selector]) -> (Vec<(f64, String)>, Vec<String>) {
     let is_bound = |matcher: &&Matcher| matcher.label == "le";
     let reads_all = selectors.iter().any(|selector| !selector.labels().any(|matcher| is_bound(&matcher)));

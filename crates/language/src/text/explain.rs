@@ -214,7 +214,8 @@ impl FailureSite<'_> {
         mistake
     }
 
-    /// The name of the variant whose only field is at the path, such as `Lease` in `Lease(store: "etcd")`.
+    /// If the failure's path points to the only field of a variant, returns the variant's name, such as `Lease` in
+    /// `Lease(store: "etcd")`.
     fn variant_around_field(&self) -> Option<&str> {
         let (parent, _) = self.outline.follow(&self.parent().0);
         let Kind::Group(group) = &parent.node.kind else { return None };

@@ -122,7 +122,7 @@ fn decode_text(folder: DataFiles<'_>, file: &str) -> Result<(String, bool), File
     Ok((sim_core::text::decode(bytes).map_err(unreadable)?, may_quote))
 }
 
-/// The time in column `index` of the current row, which is in units of `nanos`.
+/// Parses the time in column `index` of the current row. `nanos` is the length of the column's unit in nanoseconds.
 fn time(rows: &Rows, index: usize, nanos: u64) -> Result<Time, FileError> {
     let text = rows.cell(index);
     let time = match text.parse::<u64>() {

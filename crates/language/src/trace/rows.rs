@@ -33,7 +33,8 @@ pub(super) struct Rows {
 }
 
 impl Rows {
-    /// Opens a file whose header is the first row with a name for which `is_wanted` holds, or else its first row.
+    /// Opens a CSV file and finds its header. The header is the first row that has a column name accepted by
+    /// `is_wanted`, or else the first row of the file.
     pub(super) fn open(folder: DataFiles<'_>, file: &str, is_wanted: &dyn Fn(&str) -> bool) -> Result<Rows, FileError> {
         let opened = open(folder, file)?;
         let may_quote = folder.may_quote(file);

@@ -18,7 +18,8 @@ const UNKNOWNS_MAX: usize = 3;
 /// Returns the calibration verdict, and a warning about limits that calibration could not determine. Empty if the
 /// scenario was not calibrated.
 ///
-/// The verdict has the path `calibration` only if it is informational: the run stays within the validated range.
+/// If the run stays within the validated range, the verdict is only informational. Only in that case is its `path`
+/// exactly `calibration`.
 pub fn calibration_caveats(scenario: &Scenario) -> Vec<Problem> {
     let Some(calibration) = &scenario.calibration else { return Vec::new() };
     let verdict = failed_calibration(scenario).unwrap_or_else(|| validated_range(scenario, calibration));

@@ -11,11 +11,14 @@ use crate::text::{Code, Problem, key};
 /// The maximum number of fault injections that a run records in detail. Later injections are only counted.
 pub const RECORDED_INJECTIONS_MAX: usize = 10_000;
 
-/// Returns the warnings that a run shows beside its verdict: [`calibration_caveats`], faults whose effect is not
-/// simulated, stream consumers that rely on parallel partitions, the [`connection_hazards`] that a run cannot show,
-/// [`assumed_holds`], [`held_releases`], releases that GitOps may never apply, ignored weights, checks of shard sizes,
-/// [`undeclared_egress`], services that a zone loss spares by chance, injections
-/// that are not recorded, and [`not_modelled`]. The scenario must be valid.
+/// Returns the warnings that a run shows beside its verdict. The scenario must be valid.
+///
+/// The warnings include [`calibration_caveats`], [`assumed_holds`], [`held_releases`], [`undeclared_egress`],
+/// [`not_modelled`], and those [`connection_hazards`] that a run cannot show.
+///
+/// They also cover faults whose effect is not simulated, stream consumers that rely on parallel partitions, releases
+/// that GitOps may never apply, ignored balancer weights, unreliable checks of shard sizes, services that a zone loss
+/// spares by chance, and injections that are not recorded.
 pub fn caveats(scenario: &Scenario, inputs: &Inputs) -> Vec<Problem> {
     let mut found = calibration_caveats(scenario);
     found.extend(ineffective_faults(scenario));
@@ -60,7 +63,8 @@ pub fn ignored_weights(scenario: &Scenario) -> Vec<Problem> {
     scenario.services.iter().filter_map(warning).collect()
 }
 
-/// Returns a warning if a lost zone has no replica of some service only because replicas fill the zones in order.
+/// Returns a warning if a service escapes a zone loss only because replicas are assigned to zones in order. For
+/// example, a service with two replicas has none in the third zone.
 fn spared_by_zone_loss(scenario: &Scenario) -> Option<Problem> {
     let is_loss = |(_, fault): &(usize, &Fault)| matches!(fault.what, Disruption::LoseZone(_));
     let losses = scenario.faults.iter().enumerate().filter(is_loss);

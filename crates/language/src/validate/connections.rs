@@ -97,8 +97,8 @@ impl Check<'_> {
         }
     }
 
-    /// Rejects a connection that bypasses per-request load balancing if the callee needs it, to route by key or to
-    /// queue in a proxy.
+    /// Rejects a connection that bypasses per-request load balancing when the called service depends on it. A service
+    /// does so if it routes requests by key or queues them in a proxy.
     fn sticky(&mut self, connection: &ConnectionUse<'_>) {
         let scenario = self.scenario;
         let Some(service) = scenario.services.get(connection.to) else { return };
@@ -208,7 +208,7 @@ fn has_latency(scenario: &Scenario, is_workload: bool) -> bool {
     (!is_workload && network.same_zone != zero) || (crosses_zones && network.same_region != zero)
 }
 
-/// A warning if a caller that resolves addresses by itself ignores settings of the service's balancer.
+/// Returns a warning if a caller resolves pod addresses itself, and so bypasses the settings of the service's balancer.
 fn bypassed(scenario: &Scenario, connection: &ConnectionUse<'_>) -> Option<Problem> {
     let service = &scenario.services[connection.to];
     let splits_traffic = scenario.releases.iter().filter(|release| release.service == connection.to).any(|release| {

@@ -177,7 +177,8 @@ impl Check<'_> {
         }
     }
 
-    /// Checks that each `ContainerResource` metric names a long-running container that has what the metric needs.
+    /// Checks that each `ContainerResource` metric names the main container or a sidecar, and that this container has
+    /// the resource settings that the metric needs.
     fn container_metrics(&mut self, path: &str, name: &str, service: &Service, hpa: &Hpa) {
         let main = service.main_container(name);
         for metric in hpa.resource_metrics() {

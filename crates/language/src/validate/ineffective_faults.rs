@@ -58,7 +58,7 @@ fn has_timestamps(component: &Component) -> bool {
 /// The calls of a scenario.
 #[derive(Default)]
 struct Calls {
-    /// The caller and the called service.
+    /// Each call as (caller, name of the called service).
     links: Vec<(Caller, String)>,
     have_deadlines: bool,
 }
@@ -159,8 +159,8 @@ impl EffectCheck<'_> {
         matches!(what, Disruption::DnsFailure(_) | Disruption::ExpiredCertificate(_)).then_some(name)
     }
 
-    /// Finds a component whose replication traffic this network fault selects but does not affect in the simulation.
-    /// Also returns a suggested fix.
+    /// Finds a component whose replication traffic matches this network fault, although the simulation does not apply
+    /// the fault to that traffic. Also returns a suggested fix.
     fn unaffected_replication(&self) -> Option<(String, &'static str)> {
         let Fault { what, target, from, .. } = self.fault;
         let is_lossy = matches!(what, Disruption::Loss(_) | Disruption::Reordering(_) | Disruption::Bandwidth(_));
@@ -192,7 +192,8 @@ impl EffectCheck<'_> {
         })
     }
 
-    /// Whether `host` keeps several copies of each shard of a database, some of them in the region of `side`.
+    /// Whether the service `host` keeps several copies of each shard of `database`. If the fault selector `side` names
+    /// a region, the service must also run there.
     fn is_replicated(&self, host: &Service, database: &str, side: &Target) -> bool {
         let shards = self.scenario.division(database).map_or(1, |division| u32::from(division.shards));
         host.replica_count() > shards

@@ -129,7 +129,8 @@ struct Check<'a> {
     problems: Vec<Problem>,
     /// The number of known names that have been searched for "did you mean" suggestions.
     compared: usize,
-    /// Pointers that identify the services which other services call. The set is computed on first use.
+    /// The services that other services call, identified by their addresses in memory. The set is computed on first
+    /// use.
     called_by_services: OnceCell<BTreeSet<*const Service>>,
 }
 

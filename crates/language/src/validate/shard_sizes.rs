@@ -11,7 +11,8 @@ use crate::layout::{Caller, each_call};
 use crate::schema::{Expect, Scenario, Workload, walk};
 use crate::text::{Code, Problem};
 
-/// Returns a warning for each check of `size.max` whose shard does not grow as a real one would.
+/// Returns a warning for each check on a shard's `size.max` metric, if the simulated shard does not grow as a real one
+/// would.
 pub fn unreliable_sizes(scenario: &Scenario) -> Vec<Problem> {
     let warning = |(index, check): (usize, &Expect)| {
         let shard = check.metric.as_deref()?.strip_suffix(".size.max")?;

@@ -38,8 +38,8 @@ pub fn held_releases(scenario: &Scenario) -> Vec<Problem> {
     scenario.services.iter().filter_map(problem).collect()
 }
 
-/// Returns a warning for each StatefulSet with a release whose `min_ready` does not slow the update down. The scenario
-/// must be valid.
+/// Returns a warning for each StatefulSet whose releases set `min_ready` without effect, because `Parallel` pod
+/// management does not wait for it. The scenario must be valid.
 pub fn ignored_min_ready(scenario: &Scenario) -> Vec<Problem> {
     let problem = |(name, service): (&String, &Service)| {
         let releases = scenario.releases.iter().filter(|release| release.service == *name);

@@ -7,8 +7,8 @@ use crate::layout::each_call;
 use crate::schema::{Scenario, Step, walk};
 use crate::text::{Code, Problem, key};
 
-/// Returns a warning for each service's `statuses` if no policy or health check selects on a status. The scenario must
-/// be valid.
+/// Returns a warning for each service that sets `statuses`, if no policy or health check depends on a status. The
+/// scenario must be valid.
 pub fn unused_statuses(scenario: &Scenario) -> Vec<Problem> {
     let mut is_used = scenario.services.values().any(|service| {
         service.outliers.is_some() || service.health.as_ref().is_some_and(|health| !health.statuses.is_empty())

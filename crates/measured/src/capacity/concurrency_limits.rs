@@ -12,21 +12,21 @@ use crate::samples::median;
 /// A concurrency limit is inferred only if unrestricted random arrivals would be expected to exceed it at least this
 /// many times. The probability that they never do is then 0.03%.
 const EXCEEDED_MIN: f64 = 8.0;
-/// To allow for inexact timestamps, a span's end is moved earlier by at least its duration divided by this value.
+/// To allow for inexact timestamps, a span's end is moved earlier by at least `duration / END_MARGIN_DIVISOR`.
 const END_MARGIN_DIVISOR: u64 = 100;
 /// A span counts as a handover (it waited for a free slot) if it starts within this fraction of the mean duration after
 /// another span ends.
 const HANDOVER_SHARE: f64 = 0.05;
-/// A span that starts within this many seconds after another ends is always soon enough to count as having waited for
-/// its slot.
+/// A span that starts within this many seconds after another ends always counts as a handover, however short the spans
+/// are.
 const HANDOVER_MIN_S: f64 = 0.004;
 /// A concurrency level counts as the usual peak only if it was reached at least this many times.
 const PEAK_STARTS_MIN: f64 = 5.0;
-/// An inferred concurrency limit may be exceeded at most this fraction as often as unrestricted random arrivals would
-/// exceed it.
+/// A candidate concurrency limit is rejected if it is exceeded too often. The tolerance is this fraction of the number
+/// of times that unrestricted random arrivals would exceed it.
 const VIOLATIONS_MAX: f64 = 0.05;
-/// To infer a concurrency limit, at least this fraction of the arrivals expected to hit it must start right after
-/// another span ends.
+/// To infer a concurrency limit, the number of handovers must be at least this fraction of the number of arrivals that
+/// are expected to hit the limit.
 const HANDOVERS_MIN: f64 = 0.4;
 /// To infer a concurrency limit, the number of spans that start right after another ends must exceed chance by this
 /// many standard deviations.
@@ -76,8 +76,8 @@ struct Level {
     /// The number of spans that random arrivals would start at this concurrency level. `starts` is the observed number.
     expected: f64,
     starts: f64,
-    /// The delay of each span that started right after another ended (a handover), and the number of handovers expected
-    /// by chance.
+    /// For each handover, the delay from the end of one span to the start of the next. `by_chance` is the number of
+    /// handovers expected by chance.
     handovers: Vec<f64>,
     by_chance: f64,
 }

@@ -15,8 +15,8 @@ use crate::samples::{mean, sorted};
 
 /// A service is CPU-bound if its CPU usage exceeds this fraction of its busy time.
 const CPU_BOUND_SHARE: f64 = 0.5;
-/// If an inferred lock admits exactly as many requests as the service has cores, and covers more than this fraction of
-/// a request's time outside calls, it is treated as CPU saturation instead of a lock.
+/// An inferred lock is treated as CPU saturation if two conditions hold. It admits exactly as many requests as the
+/// service has cores, and it covers more than this fraction of a request's time outside calls.
 const CORE_LOCK_SHARE: f64 = 0.7;
 
 pub(super) fn infer(subject: &Subject<'_>, base: &Base<'_>, model: &mut Model) {
@@ -25,8 +25,8 @@ pub(super) fn infer(subject: &Subject<'_>, base: &Base<'_>, model: &mut Model) {
     let cores = service.cores.map(|cores| (cores / subject.processes as f64).ceil().max(1.0) as usize);
     let busy = groups.iter().flatten().map(|period| period.seconds()).sum::<f64>()
         / (subject.traced.period.end - subject.traced.period.start);
-    // Look for a lock in a CPU-bound service only if its simulated threads would share cores: a lock is then needed to
-    // make requests run one after another. Waiting for a core is already simulated without one.
+    // In a CPU-bound service, look for a lock only if its simulated threads would share cores. Only a lock can then
+    // make its requests run one after another. In other CPU-bound services, the wait for a core is already simulated.
     let shares_cores = !service.is_event_loop && !subject.is_dependency;
     let is_computing = matches!(service.cpu, Cpu::Measured { cores, .. } if cores > CPU_BOUND_SHARE * busy)
         || service.cpu == Cpu::Saturating;

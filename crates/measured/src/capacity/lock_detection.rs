@@ -40,8 +40,8 @@ const CONTENDED_MIN: usize = 10;
 const IMPOSSIBLE_ONE_IN: usize = 30;
 /// The minimum number of overlapping requests needed to conclude that requests do not compete for cores.
 const CROWDED_MIN: usize = 15;
-/// Requests are taken not to compete for cores if overlapping slows them by less than this fraction divided by the
-/// number of cores.
+/// Requests are assumed not to compete for cores if overlapping slows them by less than the fraction `FREE_SLOWDOWN_MAX
+/// / cores`.
 const FREE_SLOWDOWN_MAX: f64 = 0.25;
 
 /// An inferred lock (mutex or semaphore) that requests wait for inside their spans.

@@ -20,8 +20,8 @@ const CHANGE_MIN: f64 = 0.004;
 /// Relative changes in CPU time are divided by this value, so that they weigh less in deciding whether the fit has
 /// converged.
 const CHANGE_DISCOUNT: f64 = 2.0;
-/// The default allowance, in seconds, for CPU time that a call uses outside its spans. A larger allowance needs a
-/// measured gap between the client and server spans.
+/// The CPU time, in seconds, that a call is allowed to use outside its spans by default. A larger value is allowed only
+/// if a larger gap was measured between the client and server spans.
 const CALL_OVERHEAD_S: f64 = 1e-3;
 
 /// Sets the CPU time of each endpoint, given their rates. Returns the largest relative change.
@@ -69,8 +69,8 @@ pub(super) fn allocate(model: &mut Model, rates: &[f64], is_loaded: bool) -> f64
     change
 }
 
-/// The mean time that a request spends in the service itself, including while holding connections, which may be
-/// attributed to the CPU.
+/// The mean time that a request spends in the service itself, including while it holds connections. CPU time can be
+/// attributed to all of this time.
 fn own_time(model: &Model, endpoint: usize) -> f64 {
     let is_event_loop = model.services[model.endpoints[endpoint].service].is_event_loop;
     let time =

@@ -52,8 +52,8 @@ pub(crate) struct Simulated {
     /// The latency of successful attempts. `after_queue` excludes the wait for a worker.
     pub(crate) latency: Histogram,
     pub(crate) after_queue: Histogram,
-    /// For calls that succeeded at the first attempt: the wait for a worker, and (`own`) the time in the service
-    /// outside downstream calls.
+    /// The wait for a worker. This and `own`, the time in the service outside downstream calls, cover only calls that
+    /// succeeded at the first attempt.
     pub(crate) queued: Moments,
     pub(crate) own: Moments,
     /// The number of downstream calls to each endpoint, counted for the calls that succeeded at the first attempt.
@@ -102,7 +102,7 @@ struct OpenCall {
     attempts: u32,
     sent: u64,
     queued: u64,
-    /// For a proxy, the wait for a worker of the service behind it.
+    /// If this call is to a proxy, the time that the forwarded call waited for a worker in the backend.
     queued_behind: Option<u64>,
     children: u32,
     waiting_since: u64,

@@ -44,11 +44,12 @@ const QUEUE_OUTSIDE_MIN: f64 = 0.5;
 /// The variance of a traced service time is adjusted only if the simulation adds waiting that the traces do not
 /// explain, and that waiting exceeds this fraction of the mean service time.
 const SPREAD_WAIT_MIN: f64 = 0.03;
-/// Decides when to use the median gap between client and server spans instead of the mean: when the simulated queueing
-/// time exceeds this fraction of `mean - queueing - median`.
+/// The median gap between client and server spans is used instead of the mean gap if queueing explains enough of their
+/// difference. The condition is `queueing > SKEW_EXPLAINED_MIN * (mean - queueing - median)`, where `queueing` is the
+/// simulated queueing time.
 const SKEW_EXPLAINED_MIN: f64 = 0.5;
-/// At most this fraction of a dependency's measured time is treated as time that its caller spent waiting for its own
-/// event loop.
+/// A client span can include the caller's wait for its own event loop. At most this fraction of a dependency's measured
+/// time is attributed to that wait.
 const CALLER_WAIT_MAX: f64 = 0.8;
 /// A distribution's width is left unchanged if the simulated and measured variances match within this fraction, plus
 /// sampling error.
@@ -238,7 +239,8 @@ fn fit_traced(model: &mut Model, before: &Model, index: usize, run: &Simulated, 
 /// itself.
 fn transit(transit: Transit, queued: f64) -> f64 {
     let rest = transit.measured.unwrap_or(0.0) - queued;
-    // If queueing explains much of the gap between the mean and the median, treat the rest as noise and use the median.
+    // If queueing explains much of the difference between the mean and the median, treat the rest as noise and use the
+    // median.
     if transit.typical > 0.0 && queued > SKEW_EXPLAINED_MIN * (rest - transit.typical) {
         rest.min(transit.typical)
     } else {

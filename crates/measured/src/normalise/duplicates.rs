@@ -9,8 +9,8 @@ use super::{Call, resolution};
 /// fraction of that span.
 const DUPLICATE_COVERAGE: f64 = 0.9;
 
-/// Removes the sibling spans that a second instrumentation writes for a call, as SQLAlchemy's and psycopg2's do, and
-/// returns their number.
+/// Removes duplicate client spans, and returns how many were removed. Duplicates are sibling spans from two
+/// instrumentation libraries that trace the same call, such as those for SQLAlchemy and psycopg2.
 pub(super) fn merge_duplicates(calls: &mut Vec<Call>, operations: &[Operation]) -> usize {
     let before = calls.len();
     calls.dedup_by(|inner, outer| {

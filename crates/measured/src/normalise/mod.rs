@@ -101,8 +101,8 @@ pub(crate) fn seconds(start: u64, end: u64) -> f64 {
     end.saturating_sub(start) as f64 / 1e9
 }
 
-/// Estimates the timestamp error of a span from its start time, in nanoseconds. A whole millisecond suggests a coarse
-/// clock, as in the Node.js SDK.
+/// Estimates a span's timestamp error, in nanoseconds. A `start` time that is a whole number of milliseconds suggests a
+/// coarse clock, as in the Node.js SDK.
 pub(crate) fn resolution(start: u64) -> u64 {
     if start.is_multiple_of(1_000_000) { COARSE_CLOCK_ERROR_NS } else { FINE_CLOCK_ERROR_NS }
 }

@@ -12,15 +12,15 @@ use super::{Call, Cause, Request, resolution};
 use crate::formatting::{count, counted};
 use crate::model::Model;
 
-/// A call that ends after its parent request still counts as awaited if the excess is at most the call's duration
-/// divided by this value.
+/// A call that ends after its parent request still counts as awaited if it overruns by at most `duration /
+/// OVERHANG_DIVISOR`, where `duration` is the call's duration.
 const OVERHANG_DIVISOR: u64 = 10;
-/// Client spans with no parent request are reported as missing data if there is more than one for every this many calls
-/// that have a parent.
+/// Client spans without a parent request are reported as missing data if their number exceeds `1 / ORPHANS_ONE_IN` of
+/// the calls that have a parent.
 const ORPHANS_ONE_IN: usize = 20;
 
-/// Identifies the call that published a message by its request's index and its start time. A call index would not be
-/// stable while calls are being added and sorted.
+/// Identifies the call that published a message, as (index of its request, start time of the call). A call index would
+/// not be stable while calls are being added and sorted.
 pub(super) type Producer = (u32, u64);
 
 pub(super) struct Builder<'a> {

@@ -110,8 +110,8 @@ impl<'a, 'b> Proxies<'a, 'b> {
         let Endpoint { route, name, description, .. } = model.endpoints[endpoint].clone();
         let name = if route == Route::default() { name } else { routes::name(&route) };
         front.proxies.iter().rev().fold(endpoint, |callee, hop @ (service, index)| {
-            // Reuse the proxy endpoint already created for this route if the proxy load-balances between that
-            // endpoint's backend and this backend.
+            // Reuse the proxy endpoint that was already created for this route, if the proxy load-balances between its
+            // existing backend and `callee`.
             let is_shared = |copy: &&usize| match model.endpoints[**copy].body {
                 Body::Forward(other) => {
                     self.same_step(*hop, [other, callee].map(|target| model.endpoints[target].service))
@@ -148,8 +148,8 @@ impl<'a, 'b> Proxies<'a, 'b> {
         })
     }
 
-    /// Whether a proxy endpoint load-balances across both `callees` in a single step. The alternative is a guessed
-    /// split that sends different URL paths to each.
+    /// Whether a proxy endpoint load-balances across both `callees` in a single step. This is false for a guessed split
+    /// that sends different URL paths to each callee.
     fn same_step(&self, (service, index): Hop, callees: [usize; 2]) -> bool {
         let endpoint = &self.base.endpoints[service][index];
         let [first, second] =

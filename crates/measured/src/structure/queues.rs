@@ -19,8 +19,8 @@ use crate::samples::median;
 const ONE_MESSAGE_TOLERANCE: f64 = 0.1;
 /// When deciding whether each request publishes exactly one message, allow this many standard errors of sampling noise.
 const ONE_MESSAGE_SIGMAS: f64 = 4.0;
-/// The minimum value used for the square root of the sample size. It keeps small samples from getting too wide a
-/// tolerance when the messages per request are rounded to 1.
+/// A lower bound on `sqrt(sample size)` in the tolerance for rounding the messages per request to 1. It keeps the
+/// tolerance from becoming too wide for small samples.
 const SAMPLE_ROOT_MIN: f64 = 10.0;
 /// To detect growing consumer lag, the messages are split by time into this many parts, and the first and last parts
 /// are compared.

@@ -46,7 +46,8 @@ const ROUNDING_SHARE: f64 = 0.04;
 const ROUNDING_S: f64 = 0.001;
 /// An inferred timeout must be at least this fraction of the slowest successful call's duration.
 const TIMEOUT_OF_LONGEST_MIN: f64 = 0.9;
-/// A retry policy is inferred if at least one in this many failed calls is retried.
+/// A retry policy is inferred if there is at least one retried call per `RETRIED_ONE_IN` failed calls that were not
+/// retried.
 const RETRIED_ONE_IN: usize = 4;
 /// The inferred attempt limit is raised if it predicts more exhausted retries than were observed, by this many standard
 /// deviations.
@@ -61,8 +62,8 @@ const SECOND_RETRIES_MIN: usize = 3;
 const DEFAULT_BACKOFF_FACTOR: f64 = 2.0;
 /// A retry in less than this many seconds counts as immediate.
 const BACKOFF_MIN_S: f64 = 0.002;
-/// Repeated calls are a loop, not retries, if counting them as retries leaves their requests more than this many calls
-/// below other requests.
+/// Distinguishes loops from retries. Each apparent retry is counted as part of the call that it repeats. If requests
+/// with such retries then average more than this many calls fewer than other requests, the repeats are a loop.
 const LOOP_CALL_DEFICIT: f64 = 0.5;
 
 /// A call with all its attempts.
@@ -108,8 +109,8 @@ pub(super) fn logical_calls<'a>(request: &'a Request, traced: &Traced<'_>, targe
 struct History {
     calls: usize,
     successes: Vec<f64>,
-    /// The durations of the attempts marked as timeouts, and (`errors`) of other attempts that failed without a
-    /// response.
+    /// The durations of the attempts that are marked as timeouts. `errors` holds those of other attempts that failed
+    /// without a response.
     timeouts: Vec<f64>,
     errors: Vec<f64>,
     failed_attempts: usize,
@@ -249,8 +250,8 @@ pub(super) fn infer(traced: &mut Traced<'_>, targets: &Targets, model: &mut Mode
     extend_timed_out(traced, model);
 }
 
-/// Finds calls that are made in a loop, which can look like retries after a failure. Unlike retries, they do not add to
-/// the request's number of calls.
+/// Finds calls that are made in a loop, which can look like retries after a failure. A retry adds to a request's number
+/// of calls, whereas a loop makes the same number whether or not one fails.
 fn loops(traced: &Traced<'_>, targets: &Targets) -> BTreeSet<(usize, usize)> {
     // For each pair of caller and callee endpoints, the call count of each request: [without an apparent retry, with
     // one].

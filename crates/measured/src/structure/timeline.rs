@@ -30,8 +30,8 @@ pub(crate) struct Timeline {
     /// The (database index, start time, end time) of each connection that the request held.
     pub(crate) holds: Vec<(usize, u64, u64)>,
     pub(crate) has_parallel_queries: bool,
-    /// A database that the request queries before and after another call, if no span shows whether it keeps the
-    /// connection.
+    /// A database that the request queries both before and after another call. Set only if no span shows whether the
+    /// request keeps its connection during that call.
     pub(crate) interrupted: Option<usize>,
     /// Whether one of the request's awaited calls failed after all its retries.
     pub(crate) has_failed_call: bool,
@@ -219,8 +219,8 @@ fn stages(request: &Request, calls: &[LogicalCall<'_>], traced: &Traced<'_>) -> 
     stages
 }
 
-/// Looks ahead in a request's use of one database, up to its next connection checkout. Holds the stage indices of the
-/// next connection release, the next transaction begin and end, and the last use.
+/// The upcoming events in a request's use of one database, up to its next connection checkout. The fields are the stage
+/// indices of the next connection release, the next transaction begin and end, and the last use.
 #[derive(Clone, Copy, Default)]
 struct Later {
     release: Option<usize>,
@@ -229,8 +229,8 @@ struct Later {
     last: Option<usize>,
 }
 
-/// For each stage of calls, returns the index of the last stage for which a connection acquired there stays held.
-/// `None` if the stage uses no database.
+/// Finds how long connections are held. For each stage, returns the index of the last stage that still holds a
+/// connection acquired in it, or `None` if the stage uses no database.
 fn last_held(stages: &[Stage]) -> Vec<Option<usize>> {
     let mut lasts = vec![None; stages.len()];
     let mut by_database = BTreeMap::<usize, Later>::new();

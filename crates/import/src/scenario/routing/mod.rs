@@ -73,7 +73,8 @@ impl System {
         pods.into_iter().map(|(share, name)| (100.0 * share, name)).collect()
     }
 
-    /// The tightest limits on calls from `caller` to `host`. Without a caller, uses the inbound traffic at `host`.
+    /// The tightest limits on calls from `caller` to `host`. If `caller` is `None`, the limits are those on the traffic
+    /// that enters the system at `host`.
     pub(super) fn call_limits(&self, caller: Option<&Workload>, host: &str) -> LoadLimits {
         let routes = match caller {
             Some(caller) => self.resolve(Caller::Pod(caller), host),
@@ -100,8 +101,8 @@ impl System {
         }
     }
 
-    /// Chooses the assumed caller of a Service that no imported workload calls: an outside client if the Service is
-    /// exposed, and otherwise unknown.
+    /// Chooses the assumed caller of a Service that no imported workload calls. This is `Caller::Outside` for a
+    /// LoadBalancer or NodePort Service, and otherwise `Caller::Unknown`.
     pub(super) fn unseen_caller(&self, front: &str) -> Caller<'_> {
         let is_open =
             self.service(front).is_some_and(|service| matches!(service.kind.as_str(), "LoadBalancer" | "NodePort"));

@@ -106,7 +106,7 @@ fn retry(policy: &RetryPolicy, cluster: &Cluster) -> Vec<Entry> {
     if retries.value == 0 || seen.is_empty() { super::citations_only(vec![retry]) } else { vec![retry] }
 }
 
-/// Envoy's limit on concurrent retries. A budget replaces `maxRetries`.
+/// Builds the policy for Envoy's limit on concurrent retries. A retry budget takes precedence over `maxRetries`.
 fn budget(cluster: &Cluster) -> Vec<Entry> {
     let max_retries = cluster.policy.pool.as_ref().and_then(|pool| pool.retries.as_ref());
     let settings = match (&cluster.policy.retry_budget, max_retries) {

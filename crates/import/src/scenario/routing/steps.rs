@@ -127,8 +127,8 @@ impl<'a> Plan<'a> {
         all.into_iter().filter_map(upstream).collect()
     }
 
-    /// Builds the `connection` and `policies` fields with which a traffic source can model the proxy by itself. Returns
-    /// `None` unless all routes are plain calls with the same settings.
+    /// Builds a traffic source's `connection` and `policies` fields so that they model the proxy, which then needs no
+    /// service of its own. Returns `None` unless all routes are plain calls with the same settings.
     pub(super) fn workload_fields(&self) -> Option<Vec<Entry>> {
         let mut all = Vec::new();
         let mut first = None;
@@ -160,8 +160,8 @@ impl<'a> Plan<'a> {
         Some(all)
     }
 
-    /// Returns where each weight that splits a workload's requests among its targets comes from, such as an input file
-    /// or a guess.
+    /// Returns the origins of the weights that split a workload's requests among its targets. An origin is, for
+    /// example, an input file or a guess.
     pub(super) fn target_origins(&self) -> Vec<Origin> {
         let weights = self.routes().flat_map(|route| &route.legs).map(|leg| leg.share.origin.clone());
         let is_guess = self.groups.len() > 1 && self.reached().len() > 1;
@@ -264,8 +264,8 @@ fn respond(status: &Sourced<u16>, reason: &str) -> Entry {
     branch(vec![arm(field("weight", plain(100)), vec![failure(status, reason)])])
 }
 
-/// Builds a step that fails the request with `status`. For a success or redirect status, only records the setting's
-/// source.
+/// Builds a step that fails the request with `status`. A success or redirect status produces no step, and only its
+/// origin is recorded.
 fn failure(status: &Sourced<u16>, reason: &str) -> Entry {
     let step = match status.value {
         ..400 => return cite(&status.origin),

@@ -21,7 +21,7 @@ const TIMEOUT_SECONDS: f64 = 30.0;
 const POOL_SIZE_MAX: u32 = COUNT_MAX / 10;
 /// The assumed time limit for getting a pooled connection.
 const POOL_TIMEOUT_SECONDS: f64 = 30.0;
-/// The shortest pool timeout that is taken from a runtime's settings.
+/// A pool timeout from a runtime's settings is raised to at least this value.
 const POOL_TIMEOUT_SECONDS_MIN: f64 = 0.25;
 
 impl Stores<'_> {
@@ -80,7 +80,8 @@ impl Stores<'_> {
         element(fields("Branch", vec![element(arms)])).guessed("one query per request, and one write in ten queries")
     }
 
-    /// The pool through which a caller queries a database. The pools of a replica's processes are added up.
+    /// Builds the connection pool through which a caller queries a database. If a replica has several processes, their
+    /// pools are combined into one.
     pub(super) fn pool(&self, link: &Link<'_>) -> Option<Entry> {
         let name = link.component.as_ref().filter(|_| link.access == Access::Query)?;
         let application = &self.system.workload(&link.usage.caller)?.application;
@@ -127,8 +128,8 @@ impl Stores<'_> {
         Some(entry(name, fields("Pool", all)))
     }
 
-    /// Builds a call to a store, with a guessed timeout if none is set. Otherwise, a call to a lost node would hold its
-    /// worker until TCP gives up after 15 minutes.
+    /// Builds a call to a store, with a guessed timeout if none is set. Without a timeout, a call to a lost node would
+    /// hold its worker until TCP gives up after 15 minutes.
     fn call(&self, caller: &Workload, link: &Link<'_>, endpoint: &str) -> Entry {
         let seconds = match self.plans[link.usage.store.as_str()].application.role.value {
             Role::Cache => CACHE_TIMEOUT_SECONDS,

@@ -21,7 +21,7 @@ use crate::system::{Application, Arrival, Engine, EntryPoint, Role, Store, Store
 /// The maximum number of components created for stores. It is below the scenario's limit, to leave room for proxy
 /// caches.
 const COMPONENTS_MAX: usize = 9_500;
-/// Parts of the names of variables that hold the address of a task queue.
+/// An environment variable whose name contains one of these strings holds the address of a task queue.
 const QUEUE_VARIABLES: [&str; 6] = ["BROKER", "QUEUE", "SIDEKIQ", "BULL", "RQ_", "RESQUE"];
 
 /// All stores of a system, and their uses.
@@ -93,8 +93,8 @@ impl<'a> Stores<'a> {
         let mut stores =
             Stores { system, plans: BTreeMap::new(), links: BTreeMap::new(), component_names: BTreeSet::new() };
         for workload in &system.workloads {
-            // Treat an autoscaled store as having one replica, because a scale-in could otherwise leave a shard with
-            // none.
+            // Treat an autoscaled store as having one replica. If its data were spread over more, a scale-in could
+            // leave a shard without a replica.
             let replicas = if system.autoscaler(workload).is_some() { 1 } else { system.replicas(workload) };
             stores.add_store(&workload.name, &workload.application, replicas);
         }
@@ -167,8 +167,8 @@ impl<'a> Stores<'a> {
         }
     }
 
-    /// Lists the stores from which a worker consumes messages: its brokers and, if it has none or KEDA scales it on
-    /// Redis, the Redis that looks most like a queue.
+    /// Lists the stores from which a background worker consumes messages. All of its brokers are included. If it has no
+    /// broker, or KEDA scales it on Redis, the Redis store that looks most like a queue is included too.
     fn sources(&self, caller: &str, uses: &[&'a StoreUse]) -> Vec<&'a str> {
         if !self.system.workload(caller).is_some_and(|workload| workload.role() == Role::Worker) {
             return Vec::new();
@@ -190,7 +190,8 @@ impl<'a> Stores<'a> {
         sources
     }
 
-    /// Infers consumers: servers that cannot receive requests, but share a broker with a server that does.
+    /// Infers which servers are message consumers. A server counts as one if it cannot receive requests, and shares a
+    /// broker with a server that does receive them.
     fn unnamed_consumers(&self, by_caller: &BTreeMap<&str, Vec<&'a StoreUse>>) -> Vec<&'a StoreUse> {
         let system = self.system;
         // Compose gives every service a host name, so only its ports can show that it listens.
@@ -214,7 +215,8 @@ impl<'a> Stores<'a> {
         consumers.into_iter().filter(|usage| published.contains(&usage.store)).collect()
     }
 
-    /// Gives each consumer a queue, unless its calls lead back to a publisher: a scenario cannot have a cycle.
+    /// Gives each consumer a queue. A consumer gets none if its calls lead back to a publisher, because a scenario
+    /// cannot have a cycle.
     fn connect_consumers(&mut self) {
         let system = self.system;
         let mut edges: BTreeMap<String, Vec<String>> = BTreeMap::new();
@@ -315,7 +317,7 @@ impl<'a> Stores<'a> {
         self.links.values().flatten().filter_map(Link::queue)
     }
 
-    /// The stores that no workload uses, and no proxy passes connections to.
+    /// The stores that are not used by any workload, either directly or through a proxy.
     pub(super) fn unused(&self) -> Vec<UnusedStore<'a>> {
         let describe = |plan: &Plan<'a>| {
             let operations: &[(&str, u32)] = match plan.application.role.value {

@@ -22,7 +22,8 @@ pub(in crate::scenario) struct MeasuredQueue {
 }
 
 impl Stores<'_> {
-    /// The queue of a workload that a backlog metric measures. `trigger` is the metric's type in KEDA.
+    /// Finds which of a workload's queues an autoscaler's backlog metric measures. `trigger` is the type of the KEDA
+    /// trigger.
     pub(in crate::scenario) fn measured_queue(&self, workload: &str, trigger: Option<&str>) -> Option<MeasuredQueue> {
         let wanted = trigger.and_then(engine);
         let fits = |link: &&Link<'_>| match wanted {

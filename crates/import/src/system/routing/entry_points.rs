@@ -7,7 +7,8 @@ use super::{Caller, Cluster, Leg, ResolvedRoute, Service};
 use crate::origin::Sourced;
 use crate::system::System;
 
-/// The entry points of gateways. Rules that share a workload belong to the same entry point.
+/// The routes of gateways, grouped into entry points. Rules that lead to the same workload belong to the same entry
+/// point.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Entrances {
     routes: Vec<Vec<ResolvedRoute>>,
@@ -51,7 +52,7 @@ impl System {
         self.entrances().fronts.get(workload).into_iter().flatten().filter_map(|at| self.services.get(*at))
     }
 
-    /// For each workload and external host, the upstream settings with which each gateway and caller reaches it.
+    /// Maps each workload and external host to the upstream settings that gateways and callers use to reach it.
     pub(crate) fn clusters(&self) -> &BTreeMap<String, Vec<Cluster>> {
         self.network.clusters.get_or_init(|| {
             let mut clusters: BTreeMap<String, Vec<Cluster>> = BTreeMap::new();

@@ -56,7 +56,7 @@ pub(crate) enum Membership {
 /// How a Service is reached.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Access {
-    /// The DNS name, without namespace and domain for a Service of the cluster.
+    /// The DNS name. For a Service inside the cluster, the namespace and domain are omitted.
     pub(crate) host: String,
     pub(crate) namespace: String,
     /// The name and the protocol of each of the Service's ports.
@@ -82,7 +82,7 @@ pub(crate) enum Protocol {
 }
 
 impl Protocol {
-    /// The protocol that an `appProtocol`, or the name of a port in Istio's form `protocol[-suffix]`, stands for.
+    /// Parses the protocol from an `appProtocol`, or from a port name in Istio's form `protocol[-suffix]`.
     pub(crate) fn named(name: &str) -> Option<Protocol> {
         let name = name.rsplit('/').next().unwrap_or_default().to_ascii_lowercase();
         Some(match name.split('-').next()? {

@@ -133,7 +133,8 @@ impl TrafficPolicy {
 }
 
 impl MeshConfig {
-    /// The policy that `rules` give for a subset and a port, as pilot's `MergeSubsetTrafficPolicy` merges it.
+    /// Merges `rules` into the traffic policy for a subset and a port. Follows `MergeSubsetTrafficPolicy` in Istio's
+    /// pilot.
     pub(crate) fn policy(&self, rules: &[&DestinationRule], subset: Option<&str>, port: Option<&str>) -> TrafficPolicy {
         let of_port = |policies: &PortPolicies| port.and_then(|port| policies.ports.get(port)).cloned();
         let top = rules.iter().find_map(|rule| rule.policy.as_ref());

@@ -49,7 +49,8 @@ pub(crate) enum LegTarget {
     Failure(Sourced<u16>, String),
 }
 
-/// The pods that a proxy balances over and limits together: those of one Service, subset and port.
+/// An upstream cluster, as in Envoy: the pods of one Service, subset and port. A proxy balances over these pods and
+/// applies its limits to them as a group.
 #[derive(Clone, Debug)]
 pub(crate) struct Cluster {
     pub(crate) host: String,
@@ -160,8 +161,8 @@ impl System {
             let rules = reachable(table.rules.iter().filter(|rule| rule.is_opaque == is_opaque), caller, port);
             routes.extend(rules.into_iter().map(|rule| self.route(&table.source, &router, rule, caller, port)));
         }
-        // Drop routes that the proxy serves itself or whose Service was not imported, assuming that they get no
-        // traffic, unless no other route remains.
+        // Drop a route if the proxy serves it itself or its Service was not imported, because such a route is assumed
+        // to get no traffic. Keep these routes if there are no others.
         let has_backend = |route: &ResolvedRoute| self.is_served(&route.rule);
         if routes.iter().any(has_backend) {
             routes.retain(has_backend);

@@ -1,4 +1,4 @@
-//! Concurrency, cores and start-up time.
+//! Tests how the importer infers a workload's concurrency, cores and start-up time.
 
 use super::{compose, compose_text, crash, deployment, failed, shown};
 use crate::support::{Imported, import, import_with};

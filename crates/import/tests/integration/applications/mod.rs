@@ -45,7 +45,8 @@ spec: {{selector: {{app: {name}}}, ports: [{{port: 80}}]}}
     )
 }
 
-/// A fault at 60 s on the first pod of a service. `what` can be followed by more fields.
+/// Builds an override that injects the fault `what` into the first pod of a service at 60 s. `what` can end with extra
+/// fault fields.
 fn fault(what: &str, service: &str) -> String {
     format!("faults=[(what: {what}, target: (service: {service:?}, pod: 0), when: At(\"60s\"))]")
 }

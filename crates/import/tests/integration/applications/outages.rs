@@ -38,7 +38,8 @@ fn outline(incident: &DegradedPeriod) -> String {
     format!("{} from {:?} to {:?}: {}", incident.kind, incident.from_s, incident.to_s, chain.join(" < "))
 }
 
-/// The incidents that do not start with the fault, do not end by `end_s`, or are not blamed on the fault and the store.
+/// Describes each wrongly reported incident. A correct one starts with the fault, ends by `end_s`, and has the store as
+/// its root cause and the fault as its trigger. Adds "no harm" if no incident affects the clients.
 fn flaws(results: &Results, end_s: f64) -> Vec<String> {
     let is_right = |incident: &&DegradedPeriod| {
         incident.from_s.is_some_and(|from| from >= 59.0)

@@ -1,4 +1,4 @@
-//! Databases, caches and brokers.
+//! Tests the import of databases, caches and brokers.
 
 use super::{components, compose, crash, deployment, failed, metric, shown, total};
 use crate::support::{Imported, import};

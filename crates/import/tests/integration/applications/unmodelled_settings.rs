@@ -1,4 +1,4 @@
-//! Variables and options that are not modelled, and secrets.
+//! Tests how the importer handles secrets, and variables and options that it does not model.
 
 use super::{compose, compose_text, deployment, shown};
 use crate::support::{Imported, import, import_with};

@@ -1,4 +1,4 @@
-//! Which values are addresses of dependencies, and what they resolve to.
+//! Tests which values the importer recognises as addresses of dependencies, and what it resolves them to.
 
 use super::*;
 

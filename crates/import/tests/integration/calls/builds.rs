@@ -1,4 +1,4 @@
-//! Dockerfiles and source code in the repository of the manifests.
+//! Tests what the importer infers from Dockerfiles and source code in the same repository as the manifests.
 
 use super::*;
 use crate::support::files;

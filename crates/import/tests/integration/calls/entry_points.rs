@@ -1,4 +1,4 @@
-//! Which services get traffic.
+//! Tests which services get traffic in an imported scenario.
 
 use super::*;
 

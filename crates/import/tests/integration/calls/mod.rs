@@ -26,7 +26,8 @@ fn object(version: &str, kind: &str, name: &str, rest: &str) -> String {
     format!("---\n{{apiVersion: {version}, kind: {kind}, metadata: {{name: {name}}}, {rest}}}\n")
 }
 
-/// A Deployment with further fields of its container and its pod, and its Service of type `kind`.
+/// Builds the YAML of a Deployment and its Service of type `kind`. `container` and `pod` hold extra fields for the
+/// container and the pod spec.
 fn workload(name: &str, kind: &str, container: &str, pod: &str) -> String {
     let image = if container.contains("image:") { String::new() } else { format!("image: example/{name},") };
     let template = format!(
@@ -91,7 +92,7 @@ fn fails_without(imported: &Imported, service: &str) -> bool {
     imported.run(&["duration=10s", &fault]).checks.iter().any(|check| check.verdict == Verdict::Fail)
 }
 
-/// Whether the comments contain `words`, wherever their lines break.
+/// Whether the scenario's comments contain `words`, ignoring line breaks.
 fn has_comment(imported: &Imported, words: &str) -> bool {
     imported.text.split_whitespace().filter(|word| *word != "//").collect::<Vec<_>>().join(" ").contains(words)
 }

@@ -1,4 +1,4 @@
-//! Calls inferred from weak evidence: shared address lists, mounted files, start-up order and names.
+//! Tests that calls are inferred from weak evidence: shared address lists, mounted files, start-up order and names.
 
 use super::*;
 

@@ -1,4 +1,4 @@
-//! Kubernetes workloads, placement, autoscalers and releases.
+//! Tests the import of Kubernetes workloads, placement, autoscalers and releases.
 
 mod mistakes;
 mod objects;
@@ -34,7 +34,8 @@ fn template(name: &str, pod: &str, container: &str) -> String {
     )
 }
 
-/// A Deployment with further fields of its `spec`, of the pod and of its container.
+/// Builds the YAML of a Deployment. `spec`, `pod` and `container` hold extra fields for its spec, its pod spec and its
+/// container.
 fn deployment(name: &str, spec: &str, pod: &str, container: &str) -> String {
     object("apps/v1", "Deployment", name, &format!("spec: {{ {}, {spec} }}", template(name, pod, container)))
 }

@@ -1,4 +1,4 @@
-//! Which objects become services, and how the others are reported.
+//! Tests which Kubernetes objects become services, and how the others are reported.
 
 use super::*;
 use crate::support::files;

@@ -1,4 +1,4 @@
-//! Scheduling constraints, and the nodes and zones that they need.
+//! Tests the import of scheduling constraints, and of the nodes and zones that they need.
 
 use super::*;
 

@@ -1,4 +1,4 @@
-//! The containers, probes and hooks of pods, and their disruption budgets.
+//! Tests the import of pods' containers, probes, hooks and disruption budgets.
 
 use super::*;
 
@@ -20,7 +20,7 @@ fn application_limits_apply_even_if_a_sidecar_has_no_limits() {
     let load = [r#"services.api.endpoints.request=[Work("20ms")]"#, "workloads.customers.rate=40/s", "duration=1min"];
     let results = imported.run(&load);
     assert_eq!(results.checks[0].verdict, sim_core::results::Verdict::Fail);
-    // The sidecar has no request, so the HPA cannot compute the utilisation.
+    // The sidecar has no resource request, so the HPA cannot compute the utilisation.
     assert_eq!(metric(&results, "service", "api", "replicas.desired.max"), 2.0);
 }
 

@@ -1,4 +1,4 @@
-//! Argo Rollouts, Flagger and OpenShift.
+//! Tests the import of release strategies from Argo Rollouts, Flagger and OpenShift.
 
 use super::*;
 

@@ -1,4 +1,4 @@
-//! HorizontalPodAutoscalers, KEDA and Knative.
+//! Tests the import of autoscalers: HorizontalPodAutoscalers, KEDA and Knative.
 
 use super::*;
 

@@ -1,4 +1,4 @@
-//! Includes, templates, and the workload that runs each configuration.
+//! Tests how the importer loads nginx includes and templates, and finds the workload that runs each configuration.
 
 use super::{APP, COMPOSE, assert_has, compact, errors, reported, slow};
 use crate::support::{files, import, import_with};

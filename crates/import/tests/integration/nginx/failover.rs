@@ -1,4 +1,4 @@
-//! Upstreams: balancing, passive health checks, and `proxy_next_upstream`.
+//! Tests the import of nginx upstreams: balancing, passive health checks and `proxy_next_upstream`.
 
 use sim_core::results::Results;
 
@@ -88,7 +88,7 @@ fn statuses_in_proxy_next_upstream_count_towards_max_fails() {
         let imported = location("", &format!("proxy_next_upstream {conditions};"));
         errors(&imported, &["services.app.error_rate=5%", "duration=2min"])
     };
-    // With `http_500` listed, 5% errors keep both servers ejected most of the time. Real nginx fails 81% of the
+    // With `http_500` listed, a 5% error rate keeps both servers ejected most of the time. Real nginx fails 81% of the
     // requests.
     assert_near(rates("error timeout http_500"), 75.0, 12.0);
     assert_near(rates("error timeout http_503"), 5.0, 2.0);

@@ -64,7 +64,7 @@ fn requests_wait_for_a_server_at_its_maxconn_until_the_queue_times_out() {
     let alpha = slow("alpha", "1s");
     let beta = slow("beta", "1s");
     let overrides: Vec<&str> = alpha.iter().chain(&beta).map(String::as_str).collect();
-    // Four connections serve 4 of 10 req/s.
+    // Each request takes 1 s, so four connections can serve only 4 of the 10 req/s.
     assert_near(errors(&backend("default-server maxconn 2", "check"), &overrides), 60.0, 5.0);
     assert_has(&backend("timeout queue 2s", "maxconn 2"), r#"proxy: (maxconn: 2, queue_timeout: "2s")"#);
 }

@@ -1,4 +1,4 @@
-//! Limits on requests and connections, and caches.
+//! Tests the import of nginx's request limits, connection limits and caches.
 
 use super::{APP, COMPOSE, assert_has, assert_near, compact, error_rate, errors, http, location, reported, run, slow};
 use crate::support::import;

@@ -1,4 +1,4 @@
-//! Locations: inheritance, internal redirects, and addresses with variables.
+//! Tests the import of nginx locations: inheritance, internal redirects, and addresses with variables.
 
 use super::{COMPOSE, assert_has, compact, composed, down, errors, reported};
 use crate::support::{import, import_with};

@@ -1,6 +1,7 @@
-//! Configuration files of nginx.
+//! Tests the import of nginx configuration files.
 //!
-//! Expected statuses and error rates are those of nginx 1.22.1 and 1.31.1 with the same directives on loopback.
+//! The expected statuses and error rates are those of nginx 1.22.1 and 1.31.1, run on loopback with the same
+//! directives.
 
 mod balance_and_fallback;
 mod config_loading;
@@ -29,7 +30,8 @@ fn http(content: &str) -> Imported {
     import(&[("nginx.conf", &format!("events {{}}\nhttp {{\n{content}\n}}\n"))])
 }
 
-/// Imports [`APP`] behind one location, with further directives in `http` and in the location.
+/// Imports [`APP`] behind one location. `outer` holds extra directives for the `http` block, and `inner` for the
+/// location.
 fn location(outer: &str, inner: &str) -> Imported {
     http(&format!("{APP} {outer}\nserver {{ location / {{ proxy_pass http://app; {inner} }} {PAGE} }}"))
 }
@@ -92,7 +94,7 @@ fn assert_near(found: f64, expected: f64, tolerance: f64) {
     assert!((found - expected).abs() <= tolerance, "expected {expected} ± {tolerance}, found {found}");
 }
 
-/// The line and the field of each omission of nginx that affects traffic.
+/// The line and name of each nginx directive or parameter that affects traffic but is reported as not modelled.
 fn reported(imported: &Imported) -> Vec<(u32, &str)> {
     let omissions =
         imported.draft.omissions().iter().filter(|omission| omission.kind == "nginx" && omission.affects_traffic);

@@ -1,4 +1,4 @@
-//! DestinationRules: connection limits, outlier detection, locality and balancers.
+//! Tests the import of Istio DestinationRules: connection limits, outlier detection, locality and balancers.
 
 use models::balance::Locality;
 
@@ -6,7 +6,7 @@ use super::*;
 
 const NO_LOCALITY: &str = "loadBalancer: { localityLbSetting: { enabled: false } }";
 
-/// The percentage of failures among `rate` requests of 200 ms each.
+/// The percentage of requests that fail when they arrive at `rate` and each takes 200 ms.
 fn overflow(rules: &str, rate: &str) -> f64 {
     let imported = manifests(&[&web(), &app("api", 3), rules]);
     assert_complete(&imported);
@@ -20,7 +20,7 @@ fn requests_queue_for_a_connection_if_no_pending_limit_is_set() {
 
 #[test]
 fn max_connections_and_http2_max_requests_both_limit_http1_traffic() {
-    // Two connections carry 10 of 50 requests per second.
+    // Each request takes 200 ms, so two connections can serve only 10 of the 50 req/s.
     let pool =
         "connectionPool: { tcp: { maxConnections: 2 }, http: { http2MaxRequests: 1000, http1MaxPendingRequests: 1 } }";
     assert_about(overflow(&destination_rule(pool), "50/s"), 80.0);

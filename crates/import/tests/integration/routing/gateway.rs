@@ -1,4 +1,4 @@
-//! The Gateway API, and Envoy Gateway's policy.
+//! Tests the import of Gateway API objects and Envoy Gateway's policy.
 
 use super::*;
 

@@ -1,8 +1,9 @@
-//! Ingress with ingress-nginx and ALB, and the route objects of other controllers.
+//! Tests the import of Ingress objects for ingress-nginx and ALB, and of other controllers' route objects.
 
 use super::*;
 
-/// An Ingress of `class` for the path `/`, whose `annotations` get the prefix of that class.
+/// Builds the YAML of an Ingress of `class` for the path `/`. Each annotation is prefixed with
+/// `<class>.ingress.kubernetes.io/`.
 fn ingress(name: &str, class: &str, annotations: &[&str], backend: &str) -> String {
     let annotations: Vec<String> =
         annotations.iter().map(|annotation| format!("{class}.ingress.kubernetes.io/{annotation}")).collect();

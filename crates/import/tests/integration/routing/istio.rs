@@ -1,4 +1,4 @@
-//! Mesh membership, VirtualServices, ServiceEntries and MeshConfig.
+//! Tests the import of Istio's mesh membership, VirtualServices, ServiceEntries and MeshConfig.
 
 use super::*;
 

@@ -1,4 +1,4 @@
-//! Routing in imported manifests: Istio, the Gateway API and Ingress, checked by running the scenarios.
+//! Tests the import of Istio, Gateway API and Ingress routing, by running the imported scenarios.
 
 mod destinations;
 mod gateway;
@@ -14,7 +14,7 @@ const SIDECAR: &str = "sidecar.istio.io/inject: 'true'";
 /// Overrides that let `api` serve any number of requests in 200 ms each.
 const SLOW_API: [&str; 2] = ["services.api.workers=None", r#"services.api.endpoints.request=[Sleep("200ms")]"#];
 
-/// A Deployment whose pods have `labels`, and the `more` fields in their container.
+/// A Deployment whose pods have `labels`. `more` holds extra container fields.
 fn deployment(name: &str, replicas: u32, labels: &str, more: &str) -> String {
     format!(
         "---\n{{ apiVersion: apps/v1, kind: Deployment, metadata: {{ name: {name} }}, spec: {{ replicas: {replicas},
@@ -53,7 +53,7 @@ fn istio(kind: &str, spec: &str) -> String {
     object("networking.istio.io/v1", kind, "api", spec)
 }
 
-/// A VirtualService of `api` with one route to it, which has the `more` fields.
+/// A VirtualService with one route to `api`. `more` holds extra fields for the route.
 fn route(more: &str) -> String {
     istio("VirtualService", &format!("hosts: [api], http: [{{ route: [{{ destination: {{ host: api }} }}], {more} }}]"))
 }
@@ -88,14 +88,15 @@ fn share(results: &Results, service: &str) -> f64 {
     100.0 * count(results, "service", service, "attempts") / count(results, "workload", "customers", "requests")
 }
 
-/// Asserts that a percentage of about 1,000 requests is within three standard errors of `expected`.
+/// Asserts that the percentage `found` is within three standard errors of `expected`, for a sample of about 1,000
+/// requests.
 #[track_caller]
 fn assert_about(found: f64, expected: f64) {
     let error = 100.0 * (expected / 100.0 * (1.0 - expected / 100.0) / 900.0).sqrt();
     assert!((found - expected).abs() <= 3.0 * error + 0.5, "expected about {expected}%, found {found}%");
 }
 
-/// Asserts that the scenario contains `part`, whatever its line breaks and comments.
+/// Asserts that the scenario contains `part`, ignoring line breaks and comments.
 #[track_caller]
 fn assert_has(imported: &Imported, part: &str) {
     assert!(compact(&imported.text).contains(&compact(part)), "no {part} in\n{}", imported.text);

@@ -140,8 +140,8 @@ impl Scenario {
         if let Some(outliers) = service.outliers.as_ref().filter(|outliers| outliers.in_a_row == 0) {
             let about = format!("eject replicas of {name} after {EJECT_AFTER} consecutive 5xx errors");
             let mut changes = vec![change("outliers.in_a_row", &EJECT_AFTER.to_string(), about)];
-            // Remove a gateway error threshold that is not below the new 5xx threshold. Gateway errors are 5xx errors
-            // too, so such a threshold would be invalid.
+            // Gateway errors are 5xx errors too, so their threshold is valid only if it is below the new 5xx threshold.
+            // Otherwise remove it.
             if outliers.gateway_errors >= Some(EJECT_AFTER) {
                 changes.push(change(
                     "outliers.gateway_errors",

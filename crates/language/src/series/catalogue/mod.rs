@@ -5,7 +5,8 @@ mod requests;
 
 use super::Part;
 
-/// The exporter of a metric. All request metrics of one exporter build their labels from the same scraped fields.
+/// The exporter of a metric. All request metrics of one exporter build their labels from the same sample fields, such
+/// as the pod and the status code.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Source {

@@ -71,8 +71,8 @@ pub(in crate::structure) fn place(
     counted
 }
 
-/// Drops erratic counters, which keep falling because several processes share one scrape target, for services that have
-/// traces to use instead.
+/// Drops the erratic counters of services that have traces to use instead. A counter is erratic if it keeps falling,
+/// which happens when several processes share one scrape target.
 fn remove_erratic(counted: &mut Vec<Counted>, traced: &Traced<'_>, model: &mut Model) {
     let erratic: BTreeSet<usize> =
         counted.iter().filter(|counts| counts.stats.is_erratic).map(|counts| counts.service).collect();

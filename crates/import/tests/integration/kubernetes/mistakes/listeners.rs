@@ -1,4 +1,4 @@
-//! Servers that do not listen where their Service sends connections.
+//! Tests that the importer reports servers that do not listen where their Service sends connections.
 
 use super::*;
 

@@ -1,4 +1,5 @@
-//! Mistakes that cause an outage in a cluster. Each test changes one thing in manifests that are correct.
+//! Tests that the importer reports mistakes that would cause an outage in a cluster. Each test changes one thing in
+//! correct manifests.
 
 mod listeners;
 mod objects;
@@ -114,7 +115,7 @@ fn in_repository(text: &str, others: &[(&str, &str)]) -> Vec<Omission> {
     system.draft("imported", &["files"]).omissions().to_vec()
 }
 
-/// Whether each of `omissions` with this `reason` affects traffic.
+/// Returns the `affects_traffic` flag of each omission whose message contains `reason`.
 fn weights(omissions: &[Omission], reason: &str) -> Vec<bool> {
     omissions
         .iter()

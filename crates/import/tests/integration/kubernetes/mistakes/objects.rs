@@ -1,4 +1,4 @@
-//! Objects that the API server rejects, and pods that never start.
+//! Tests that the importer reports objects that the API server would reject, and pods that would never start.
 
 use super::*;
 

@@ -1,4 +1,4 @@
-//! Workloads whose pods are never started, or are killed while they start.
+//! Tests that the importer reports workloads whose pods would never start, or would be killed while starting.
 
 use super::*;
 

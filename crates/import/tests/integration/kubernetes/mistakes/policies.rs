@@ -1,4 +1,4 @@
-//! NetworkPolicies and Istio's policies that block a call or an entry point.
+//! Tests that the importer reports NetworkPolicies and Istio policies that block a call or an entry point.
 
 use super::*;
 
