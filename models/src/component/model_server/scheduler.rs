@@ -181,8 +181,8 @@ impl Scheduler {
         self.blocks.clear_cache();
     }
 
-    /// Queues a request. Returns false if it queues behind an earlier request. In that case, the schedule cannot change
-    /// until a running request ends.
+    /// Queues a request. Returns false if the policy is first come, first served and an earlier request is still
+    /// waiting. In that case, the new request cannot affect the schedule until another request ends.
     pub fn add(&mut self, request: Request) -> bool {
         let sequence = Sequence {
             request,
