@@ -11,8 +11,8 @@ use crate::formatting::{listed, percent, significant, time};
 use crate::load_profile::rate_text;
 use crate::model::{Body, Cpu, Model, Unknown, Workload};
 
-/// Guessed calls contradict the recording if they take so long that less than this fraction of the caller's measured
-/// latency remains for its own work.
+/// Guessed calls are reported as contradicting the recording if they leave less than this fraction of the caller's
+/// measured latency for the caller's own work.
 const OWN_SHARE_MIN: f64 = 0.01;
 /// Guessed downstream calls are reported as contradicting the recording only if the caller's measured latency exceeds
 /// this many seconds.

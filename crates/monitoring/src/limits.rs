@@ -93,7 +93,8 @@ pub(crate) struct Usage {
     /// The number of samples read in the current evaluation.
     samples: u64,
     earlier_samples: u64,
-    /// How much the series store has grown because of this rule, in the units of [`Store::size`].
+    /// How much this rule has added to the series store, as (series and label sets, bytes of strings). See
+    /// [`Store::size`].
     created: (usize, usize),
     /// The size of the store when it was last counted.
     size: (usize, usize),

@@ -163,7 +163,8 @@ impl Settings for Buffer {
     }
 }
 
-/// Fixed-point units per byte. At a rate of one byte per second, one unit drains per nanosecond.
+/// The number of fixed-point units in one byte of buffered logs. It is chosen so that a rate in bytes per second equals
+/// the number of units drained per nanosecond.
 const BYTE: u128 = 1_000_000_000;
 
 #[derive(Clone, Copy, Debug)]

@@ -96,7 +96,8 @@ pub fn workbook(period: SimDuration) -> [BurnAlert; 2] {
 
 /// Pyrra's alerts, whose windows grow with the period. No window is shorter than a minute.
 pub fn pyrra(period: SimDuration) -> [BurnAlert; 4] {
-    // The severity, `for`, short window, long window and factor. Times are in minutes, for a period of four weeks.
+    // Each alert is (severity, `for`, short window, long window, burn rate). Times are in minutes, for an SLO period of
+    // four weeks.
     let alerts = [
         ("critical", 2, 5, 60, 14.0),
         ("critical", 15, 30, 6 * 60, 7.0),
@@ -128,8 +129,8 @@ impl Objective {
     /// alerts.
     pub fn rules(&self, alerts: &[BurnAlert]) -> String {
         let Objective { name, indicator, total, .. } = self;
-        // Keep the subtraction in PromQL, as hand-written rules do, so that rounding does not push a ratio at the
-        // threshold above it.
+        // Write the error budget as `1 - target` for PromQL to compute, as hand-written rules do. A precomputed value
+        // could round differently, so that an error ratio exactly at the threshold would exceed it.
         let budget = format!("(1 - {})", self.ratio.fraction());
         let burns = alerts.iter().flat_map(|alert| &alert.any_of);
         let windows: BTreeSet<SimDuration> = burns.flat_map(|burn| burn.short.into_iter().chain([burn.long])).collect();

@@ -131,8 +131,8 @@ impl Watch {
         self.store.retention = Some(retention);
     }
 
-    /// Stops [`Watch::evaluate`] from returning alerts that also fired at about the same time in another run, whose
-    /// alerts are `alerts`. Such alerts still fire and send notifications.
+    /// Sets the `alerts` of another run to compare against. [`Watch::evaluate`] then omits any alert that also fired at
+    /// about the same time in that run. Such an alert still fires and sends notifications.
     pub fn disregard(&mut self, alerts: Vec<Alert>) {
         self.disregarded = Firings::of(&alerts);
     }

@@ -27,8 +27,8 @@ const IDLE: f64 = 30.0;
 /// At most this many services or components from the incident's causal chain are tested as bottlenecks.
 const CAUSES_MAX: usize = 2;
 
-/// Finds the service or component that causes the load `limit`. Those named in `relieved` have already been given extra
-/// capacity. `rate` is the scenario's current request rate.
+/// Finds the service or component that limits the load to `limit`. The services and components in `relieved` have
+/// already been given extra capacity. `rate` is the scenario's current request rate.
 pub(crate) fn find(
     (system, knobs): (&System<'_>, &Knobs),
     limit: &Limit,

@@ -245,8 +245,8 @@ impl<'a> CapacityAnalysis<'a> {
         }
         capacity.bottleneck = Some(first.name.clone());
         capacity.bottlenecks.push(first);
-        // Search for the next bottleneck on a clone of the system, so that this does not change which pod, node or zone
-        // losses were selected for the first bottleneck.
+        // Search for the next bottleneck on a clone of the system. A search can add to the system's list of pod, node
+        // or zone losses to simulate, and the original list must stay as it was for the first bottleneck.
         let system = self.system.clone();
         let search = Search { system: &system, grid: &self.grid, set: &self.knobs.relieve(&relieved) };
         if self.knobs.has(&relieved[0])

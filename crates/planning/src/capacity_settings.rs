@@ -58,7 +58,7 @@ pub enum Survive {
 #[derive(Clone, Copy, Debug, PartialEq)]
 #[non_exhaustive]
 pub enum Target {
-    /// A multiple of today's load: `3x`.
+    /// A multiple of the scenario's current load, such as `3x`.
     Times(f64),
     /// A peak rate: `500/s`.
     Rate(Rate),

@@ -10,11 +10,11 @@ use crate::load::rounded;
 use crate::runner::Halt;
 use crate::system_under_test::{INITIAL_REPLICATIONS, Point, PointOutcome, REPLICATION_GROWTH, System};
 
-/// The lowest and the highest multiple of today's load that are tried.
+/// The lowest and highest loads that are tried, as multiples of the scenario's current load.
 const FACTORS: RangeInclusive<f64> = 1.0 / 1_024.0..=65_536.0;
 /// The search never lowers the load so far that a run has fewer than this many requests.
 const REQUESTS_MIN: f64 = 50.0;
-/// The load is not raised beyond this many requests per run, or `FACTOR_MIN` times today's load if that is higher.
+/// The load is not raised beyond this many requests per run, or `FACTOR_MIN` times the current load if that is higher.
 const REQUESTS_MAX: f64 = 4e6;
 const FACTOR_MIN: f64 = 16.0;
 /// The search for each end of the load limit's confidence interval goes at most this many load steps from the limit.
@@ -24,7 +24,7 @@ const LOWEST_FACTOR_MAX: f64 = 0.5;
 /// One step of the search changes the load by at most this factor.
 const STRIDE_MAX: f64 = 2.0;
 
-/// A geometric grid of load factors. Index 0 is today's load.
+/// A geometric grid of load multipliers. Index 0 is the scenario's current load.
 #[derive(Clone)]
 pub(crate) struct Grid {
     log_ratio: f64,
@@ -32,8 +32,9 @@ pub(crate) struct Grid {
 }
 
 impl Grid {
-    /// Creates a grid of load factors in which three steps span twice the relative `precision`. `requests`, the request
-    /// count of a run at the current load, sets its range.
+    /// Creates a grid of load multipliers whose neighbours differ by two thirds of `precision`, such as 2% for a
+    /// precision of 3%. `requests` is the number of requests in a run at the current load, and determines the grid's
+    /// range.
     pub(crate) fn new(precision: f64, requests: f64) -> Grid {
         let mut grid = Grid { log_ratio: libm::log1p(precision * 2.0 / 3.0), range: 0..=0 };
         let lowest = (REQUESTS_MIN / requests).clamp(*FACTORS.start(), LOWEST_FACTOR_MAX);
@@ -132,7 +133,8 @@ impl Search<'_> {
         Point::new(self.grid.factor(index), self.set)
     }
 
-    /// Finds the limit with a fixed number of replications, starting from a multiple of today's load.
+    /// Finds the highest passing load with a fixed number of replications. The search starts at `from` times the
+    /// current load.
     pub(crate) fn roughly(&self, from: f64, stride: i32, replications: u32) -> Result<Found, Halt> {
         let test = |index| self.system.test(&self.point(index), replications);
         let mut start = self.grid.index(from);
@@ -169,8 +171,8 @@ impl Search<'_> {
             let is_certain = last.trial.is_certain();
             from = last.factor;
             if let Found::Limit(limit) = found {
-                // Choose how far to search for the confidence interval's ends. With only the initial replications, use
-                // -1 to skip the search, because two replications can agree by chance.
+                // Choose how many grid steps to search for each end of the confidence interval. With only the initial
+                // two replications, which can agree by chance, -1 skips the search.
                 let steps = if replications >= most {
                     INTERVAL_STEPS_MAX
                 } else if replications > INITIAL_REPLICATIONS {

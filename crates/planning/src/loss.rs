@@ -16,7 +16,7 @@ pub(crate) const MEASURED_MAX: SimDuration = SimDuration::from_secs(180);
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Loss {
     Nothing,
-    /// A replica of a service, or of one of its groups.
+    /// One replica of the named service. If the service has replica groups, the index says which group loses it.
     Pod(String, Option<usize>),
     /// The node of a replica of a service.
     Node(String),
@@ -82,8 +82,8 @@ impl Loss {
     }
 }
 
-/// Whether a scenario has no timed events or checks, so that it can be lengthened by [`SETTLING`] without changing its
-/// meaning.
+/// Whether a scenario has no faults, actions, releases or checks on a time window. Only then can it be lengthened by
+/// [`SETTLING`] without changing its meaning.
 pub(crate) fn can_settle(scenario: &Scenario) -> bool {
     scenario.faults.is_empty()
         && scenario.actions.is_empty()

@@ -75,7 +75,7 @@ pub(crate) fn find(
             Located::UpTo(index) => (grid.factor(index), Some(index + 1)),
             Located::None => (0.0, Some(*below.range.start())),
         };
-    // Skip causes at a workload, because they only describe the injected overload.
+    // Skip causes that are attributed to a workload, because they only describe the injected overload.
     let sustaining =
         |trial: Rc<Trial>| trial.causes.iter().find(|(at, _)| !scenario.workloads.contains_key(at)).cloned();
     let cause = failing.map(test).transpose()?.and_then(sustaining).map(|(_, claim)| claim);

@@ -13,7 +13,8 @@ pub struct Capacity {
     pub scenario: String,
     /// Whether a maximum load was found, or the checks pass or fail at every load.
     pub status: Status,
-    /// The highest rate at which the checks pass. It is 0 if they fail at any load, and absent if no limit was found.
+    /// The highest rate at which the checks pass. It is 0 if they fail even at the lowest load, and absent if no limit
+    /// was found.
     pub max_rate: Option<f64>,
     /// The highest request rate at which the checks pass with statistical significance, if one was found.
     pub max_rate_low: Option<f64>,
@@ -171,8 +172,8 @@ pub struct Change {
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct Cost {
-    /// The unit of cost. It is the first that the scenario supports of "$/h", "nodes", "cores" (requested by pods) and
-    /// "replicas".
+    /// The unit of cost: "$/h", "nodes", "cores" (requested by pods) or "replicas". The first of these that the
+    /// scenario supports is used.
     pub unit: &'static str,
     /// The cost of the unchanged scenario at its current load.
     pub today: f64,

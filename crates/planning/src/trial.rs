@@ -18,15 +18,16 @@ const KEPT: [(&str, &[&str]); 4] = [
     ("service", &["rate", "attempts", "utilisation", "cpu", "replicas.mean"]),
     ("cluster", &["nodes", "node_hours", "cost", "pods.pending"]),
 ];
-/// The utilisation, in percent, at which a service counts as saturated. A run is checked for a growing backlog if a
-/// service is saturated, or if its last quarter has over `GROWTH` times as many requests in flight as its second
-/// quarter.
+/// The utilisation, in percent, at which a service counts as saturated.
+///
+/// A run is checked for a growing backlog if a service is saturated. It is also checked if the number of requests in
+/// flight grows by more than the factor `GROWTH` from the second quarter of the run to the last.
 const SATURATED: f64 = 90.0;
 const GROWTH: f64 = 1.5;
 /// The number of intervals into which a run is split. The busiest interval gives the peak CPU use.
 const PARTS: usize = 10;
-/// Sets the noise level for detecting a backlog. Up to sqrt(total requests) / this value of extra in-flight requests at
-/// the end of a run are treated as random variation.
+/// Sets the noise level for detecting a backlog, which is `sqrt(total requests) / BACKLOG_NOISE_DIVISOR`. A run may end
+/// with that many extra requests in flight by chance.
 const BACKLOG_NOISE_DIVISOR: f64 = 2.0;
 /// A growing backlog is statistically significant if the excess in-flight requests exceed this multiple of the noise
 /// level.
@@ -115,7 +116,8 @@ impl Trial {
     /// check.
     fn growing_backlog(&self) -> Option<CheckValue> {
         let of_run = |name| self.metric("run", "", name);
-        // By Little's law, a steady system ends with about this many requests in flight.
+        // By Little's law, a steady system has about rate × mean latency requests in flight. Any unfinished requests
+        // beyond that number are the backlog.
         let excess = of_run("unfinished")? - of_run("rate")? * of_run("latency.mean")? / 1e3;
         let noise = of_run("requests")?.sqrt() / BACKLOG_NOISE_DIVISOR;
         (excess > noise).then(|| CheckValue {

@@ -33,7 +33,8 @@ struct Backend {
     cpu: f64,
     memory: f64,
     region: RegionId,
-    /// The duration of this backend's last call in seconds, and (`failures`) its number of consecutive failed calls.
+    /// `latency` is the duration of this backend's last call, in seconds. `failures` is its number of consecutive
+    /// failed calls.
     latency: f64,
     failures: u32,
 }

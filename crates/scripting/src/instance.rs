@@ -16,8 +16,8 @@ use crate::program::{Checked, lower_first};
 pub(crate) const COMMON: [&str; 2] = [STATE, FIRST];
 pub(crate) const STATE: &str = "state";
 pub(crate) const FIRST: &str = "first";
-/// The number of evaluations between checks of the total size of `state`. The first evaluations are all checked. Rhai
-/// itself limits only single values.
+/// The total size of the script's `state` is checked once in this many evaluations, and after each of the first ones.
+/// The check is needed because Rhai itself limits only single values.
 const MEASURED_EVERY: u64 = 32;
 
 #[derive(Clone)]

@@ -41,9 +41,9 @@ pub(crate) struct ScriptAnalysis {
     /// Every field name and string literal in the script. A method call with one of these names may be valid, because a
     /// map field can hold a function.
     names: BTreeSet<String>,
-    /// The strings with which `outcome` is compared.
+    /// The strings with which the script compares its `outcome` variable.
     outcomes: Vec<(String, Position)>,
-    /// The hashes of the cases of each `switch outcome`.
+    /// The case labels of each `switch` on the `outcome` variable. Rhai stores them only as hashes.
     cases: Vec<(u64, Position)>,
     has_strings: bool,
     compares_booleans: bool,

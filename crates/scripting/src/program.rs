@@ -84,7 +84,8 @@ pub(crate) struct Checked {
 ///
 /// # Errors
 ///
-/// A syntax error or an unknown variable or function with its line, or a parameter or signal that the script does not use.
+/// If the script has a syntax error or uses an unknown variable or function. The message then gives the line. It is
+/// also an error to declare a parameter or signal that the script does not use.
 pub fn compile(script: &Script<'_>, text: Text) -> Result<Arc<dyn Program>, String> {
     if text.code.len() > BYTES_MAX {
         return Err(format!("{}: a script must have at most {BYTES_MAX} bytes", text.name));
@@ -109,8 +110,8 @@ pub fn compile(script: &Script<'_>, text: Text) -> Result<Arc<dyn Program>, Stri
     let describe = |error: LintError| text.describe(error.position, &error.message);
     let analysis = ScriptAnalysis::from_ast(&ast);
     analysis.check_functions(&text, &ast, script.role).map_err(describe)?;
-    // Find the variables that the script reads by compiling it without each in turn: an undeclared variable is a
-    // compile error.
+    // Find the variables that the script reads. Compile it once per variable, leaving that variable undeclared:
+    // compilation fails if the script uses it.
     let used: Vec<String> =
         all.iter().filter(|name| parse_without(name).is_err()).map(|name| name.to_string()).collect();
     if let Some(name) = own.iter().find(|name| !used.iter().any(|variable| variable == *name)) {

@@ -110,8 +110,8 @@ impl<W: EffectObserver> Observer<World> for EffectForwarder<'_, W> {
     }
 
     fn fact(&mut self, now: Time, fact: &Fact) {
-        // Forward pending side effects before a response, so that they appear between the start of their task and its
-        // response even at the same timestamp.
+        // Forward pending side effects before a response. They then appear in the trace before the response to the
+        // request that caused them, even if both have the same timestamp.
         if let Fact::Returned { .. } = fact {
             self.forward_effects();
         }

@@ -1,9 +1,11 @@
 //! Coverage for the search: the abstract states that a run reaches. They are coarse, so most runs reach no new one.
 //!
-//! States describe Raft roles and term gaps, circuit breakers, ready replicas and queue lengths. Components contribute
-//! their readings: a level by order of magnitude, a ratio (such as a hit ratio) by quarter, and a harmful event by
-//! whether it occurred. Coverage records each change between two samples, alone and paired with other changes in that
-//! step.
+//! States describe Raft roles and term gaps, circuit breakers, ready replicas and queue lengths. They also describe the
+//! metrics of components: a level by its order of magnitude, a ratio (such as a hit ratio) in steps of 25%, and a
+//! harmful event by whether it occurred.
+//!
+//! Coverage records each change of state between two samples. It also records pairs of changes that occur in the same
+//! sampling interval.
 
 use std::collections::BTreeMap;
 
@@ -43,7 +45,8 @@ enum Aspect {
     Reading,
 }
 
-/// The key of a state: its aspect, the ID of its owner (such as a service), and an index if the owner has several.
+/// Identifies one tracked property, as (aspect, ID of the service or other owner, index among the owner's properties of
+/// that aspect).
 type Part = (Aspect, u16, u8);
 
 /// Records the abstract states that one replication reaches.
@@ -51,11 +54,12 @@ type Part = (Aspect, u16, u8);
 pub(crate) struct States {
     /// The metrics that each component reports.
     readings: Vec<Vec<&'static Reading>>,
-    /// `persistent` states hold until they are overwritten. `transient` states hold for the current step only.
+    /// `persistent` states hold until they are overwritten. `transient` states hold for the current sampling interval
+    /// only.
     persistent: BTreeMap<Part, u64>,
     transient: BTreeMap<Part, u64>,
-    /// For the current step: the numerator and denominator of each ratio, and each Raft group's lowest and highest
-    /// term.
+    /// `shares` has the numerator and denominator of each ratio in the current sampling interval. `terms` has each Raft
+    /// group's lowest and highest term in that interval.
     shares: BTreeMap<Part, (u64, u64)>,
     terms: BTreeMap<u16, (u64, u64)>,
     before: BTreeMap<Part, u64>,

@@ -32,9 +32,9 @@ const ROUND: (u64, u64) = (2, 16);
 const OBVIOUS_MAX: usize = 32;
 /// The search gives up if this many proposed schedules include none that is new.
 const PROPOSALS_MAX: usize = 2_000;
-/// The scale factor that turns a near miss of a goal into a coverage state for guided search. The fraction of the error
-/// budget that a run used is squared and multiplied by this, so each doubling of that fraction from 1/32 upwards counts
-/// as new coverage.
+/// Lets guided search treat a closer miss of a goal as new coverage. The fraction of the goal's error budget that a run
+/// used is squared and multiplied by this value. Each doubling of that fraction, from 1/32 upwards, then gives a new
+/// coverage state.
 const NEARNESS_SCALE: f64 = 1_024.0;
 
 /// When a search ends, and where it reports progress.
@@ -93,9 +93,10 @@ pub fn hunt(subject: &mut Subject, known: &[Vec<ScheduledFault>], limits: &Limit
     explore(subject, known, limits, Strategy::default()).map(|(outcome, _)| outcome)
 }
 
-/// Searches on rayon's current threads, starting with the `known` schedules of earlier findings.
+/// Searches for a fault schedule that violates a goal, using the current rayon thread pool. The `known` schedules of
+/// earlier findings are tried first.
 ///
-/// Goals of `subject` that are violated without faults are eased or removed.
+/// Goals of `subject` that are violated without faults are relaxed or removed.
 ///
 /// # Errors
 ///

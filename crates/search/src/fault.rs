@@ -103,7 +103,7 @@ pub(crate) enum Extent {
     Percent(u32),
     Members(u32),
     All,
-    /// The servers of a remote component.
+    /// The servers that host a remote component, such as a broker or a shared cache.
     Servers,
 }
 

@@ -42,8 +42,8 @@ impl<'a> Validator<'a> {
         faults.into_iter().zip(sample_of).filter(|(_, sample)| valid[*sample]).map(|(fault, _)| fault).collect()
     }
 
-    /// Returns a key that is equal for faults that validate identically: how many pods are affected, and whether the
-    /// service models memory. `None` unless the fault selects pods by service alone.
+    /// Returns a key that groups faults which are either all valid or all invalid. The key is (how many pods are
+    /// affected, whether the service models memory). `None` unless the fault selects pods by service alone.
     fn class(&self, fault: &ScheduledFault) -> Option<(Extent, bool)> {
         let service = self.given.scenario.services.get(fault.part.as_ref()?)?;
         let is_plain =

@@ -23,7 +23,8 @@ const RECOVERS: [&str; 2] = ["recovers within", "good again within"];
 const NO_PERMANENT_HARM: &str = "no permanent harm";
 /// The percentage of good requests at which a system has recovered.
 const RECOVERED_PERCENT: &str = "99%";
-/// The safety goals: the forbidden side effect, its accepted spellings (the first is displayed), and what it requires.
+/// The safety goals, as (forbidden side effect, accepted names of the goal, components that the scenario needs for it).
+/// Output uses the first name.
 const NAMED: [(SideEffect, [&str; 2], &str); 3] = [
     (SideEffect::DoneAgain, ["no duplicate operations", "nobody charged twice"], "a Ledger"),
     (SideEffect::Lost, ["no lost writes", "no acknowledged write lost"], "a Database, a Store or a writable Cache"),
@@ -56,7 +57,7 @@ pub(crate) enum GoalError {
     Comparison { goal: String },
 }
 
-/// Where a goal comes from.
+/// What a goal requires.
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum Kind {
     /// A limit on a metric, or an SLO.
@@ -67,7 +68,7 @@ enum Kind {
     Recovers(SimDuration),
     /// The consistency guarantees of stores.
     Consistency,
-    /// No permanent harm of one kind, or recovery from another kind.
+    /// A goal for one kind of harm: it must not occur if it is permanent, and otherwise it must end in time.
     Harm(HarmGoal),
 }
 
@@ -218,8 +219,8 @@ impl Goal {
         metrics.map(|metric| Goal { kind: Kind::Never(effect), expect: Some(none(metric)) }).collect()
     }
 
-    /// Builds an SLO goal for each workload that applies once the recovery time `within` has passed. `threshold` is the
-    /// latency limit if the scenario sets none.
+    /// Builds a recovery goal for each workload: an SLO that must hold from `within` after the last fault. `threshold`
+    /// is the latency limit to use if the scenario sets none.
     fn succeeds_again(scenario: &Scenario, within: SimDuration, threshold: Option<SimDuration>) -> Vec<Goal> {
         let objective = |workload: &String| Expect {
             slo: Some(workload.clone()),
@@ -242,7 +243,7 @@ impl Goal {
         }
     }
 
-    /// The time after the last fault from which the goal applies, if it is about recovery.
+    /// For a recovery goal, the time allowed for recovery after the last fault.
     pub(crate) fn recovery_time(&self) -> Option<SimDuration> {
         match (self.kind, self.expect.as_ref().map(|expect| expect.during)) {
             (Kind::Harm(goal), _) => goal.within,

@@ -60,7 +60,7 @@ pub(crate) struct Timing {
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) struct HarmGoal {
     pub(crate) harm: Harm,
-    /// The time to recover after the last fault. `None` for permanent harm.
+    /// The time allowed for recovery after the last fault. `None` for permanent harm.
     pub(crate) within: Option<SimDuration>,
     /// When the last incident of this kind of harm ends in a run without faults. Faults are not blamed for anything
     /// that is over by then.
@@ -82,8 +82,8 @@ impl HarmGoal {
         HarmGoal { harm, within, baseline_end: SimDuration::ZERO }
     }
 
-    /// Extends the recovery deadline to the end of the fault-free run's last incident of this kind, so that faults are
-    /// not blamed for it. The fault-free run must meet the goal.
+    /// Avoids blaming faults for incidents that also occur without them. The recovery deadline is extended to the end
+    /// of the last incident of this kind in `baseline`, a fault-free run that must meet the goal.
     pub(crate) fn excuse(&mut self, baseline: &[Incident]) {
         let ends = baseline.iter().filter(|incident| incident.harm == self.harm).filter_map(|incident| incident.to_s);
         self.baseline_end = self.baseline_end.max(SimDuration::from_millis((1e3 * ends.fold(0.0, f64::max)) as u64));

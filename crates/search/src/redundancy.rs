@@ -27,9 +27,9 @@ pub(crate) struct Redundancy {
     pub(crate) allows_unconfined: bool,
     /// `single_points` as a set, for look-ups.
     is_single: BTreeSet<String>,
-    /// Services that are single points of failure are grouped by replica count, regions and use of a disruption budget.
-    /// This lists one service per group, because an untargeted fault, such as a zone loss, affects a group's services
-    /// equally.
+    /// One service from each group of similar single points of failure. Services are similar if they have the same
+    /// replica count, regions and use of a disruption budget. A fault such as a zone loss affects them equally, so
+    /// checking one is enough.
     representatives: Vec<String>,
 }
 
@@ -107,8 +107,8 @@ fn serving(scenario: &Scenario, service: &str) -> u32 {
     scenario.services[service].replica_count() / u32::from(scenario.shards_of(service))
 }
 
-/// The services and the remote components that some client requests always use, because no call on the way to them has
-/// a fallback.
+/// Returns the services and remote components that some client requests cannot succeed without, because no call on the
+/// way to them has a fallback.
 pub(crate) fn dependencies(scenario: &Scenario) -> (Vec<String>, Vec<String>) {
     let mut known = BTreeMap::new();
     let targets = scenario.workloads.values().flat_map(|workload| workload.targets());

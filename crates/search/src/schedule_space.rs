@@ -15,7 +15,7 @@ use crate::goal::Goal;
 use crate::redundancy::{Redundancy, dependencies};
 use crate::scope::Untested;
 
-/// Round fault strengths and durations, which are preferred when a failing schedule is minimised.
+/// The round numbers that shrinking prefers for a fault's strength (`ROUND`) and duration (`ROUND_SECONDS`).
 const ROUND: [u64; 14] = [1, 2, 3, 5, 10, 20, 30, 50, 100, 200, 500, 1_000, 2_000, 5_000];
 const ROUND_SECONDS: [u64; 9] = [1, 5, 10, 20, 30, 60, 120, 300, 600];
 /// At most this many pods of a stateful service are targeted individually by ordinal. They are not interchangeable,
@@ -36,7 +36,7 @@ const FOLLOW_UP_DIVISOR: usize = 4;
 const STRONGEST_PROBABILITY: f64 = 0.4;
 /// The probability that a fault is given the maximum duration.
 const LONGEST_PROBABILITY: f64 = 0.3;
-/// Shrinking rounds the start of a fault down to multiples of these seconds.
+/// Shrinking tries rounding a fault's start time down to a multiple of each of these values, in seconds.
 const START_GRAINS_S: [u64; 3] = [600, 60, 10];
 /// A new schedule uses at most this many kinds of fault.
 const KINDS_MAX: usize = 4;

@@ -50,11 +50,12 @@ impl Untested {
 pub struct Scope {
     /// The incidents that occur without faults, in the first baseline run that has any.
     pub baseline_incidents: Vec<Incident>,
-    /// The number of faults that hit something in completed runs, by kind.
+    /// The number of faults that had an effect in completed runs, by kind.
     pub injected: BTreeMap<String, u64>,
-    /// The number of faults that hit nothing, by kind: they found no victim, or their run equalled the baseline.
+    /// The number of faults that had no effect, by kind. Such a fault found no target, or its run was identical to the
+    /// run without faults.
     pub hit_nothing: BTreeMap<String, u64>,
-    /// The number of schedules in which every fault hit nothing.
+    /// The number of schedules in which no fault had an effect.
     pub without_effect: u64,
     /// The schedules whose runs exceeded the simulation size limit.
     pub oversized: Vec<Vec<ScheduledFault>>,
@@ -62,9 +63,10 @@ pub struct Scope {
     pub other_harm: BTreeMap<Harm, u64>,
     /// The kinds of fault that were not tested, by reason.
     pub untested: BTreeMap<Untested, Vec<String>>,
-    /// The services that were not the target of any fault that hit something.
+    /// The services that no fault targeted, or that were targeted only by faults without an effect.
     pub untargeted: Vec<String>,
-    /// The brokers, shared caches and shared locks that were not the target of any fault that hit something.
+    /// The brokers, shared caches and shared locks that no fault targeted, or that were targeted only by faults without
+    /// an effect.
     pub untargeted_components: Vec<String>,
     /// The kinds of fault that were allowed to take down a single point of failure.
     pub unconfined: Vec<String>,

@@ -33,8 +33,8 @@ const OBSERVED_DIVISOR: u64 = 4;
 const SHORT_RUN_S: u64 = 120;
 /// The duration of a short run is a multiple of this many seconds.
 const SHORT_GRAIN_S: u64 = 10;
-/// When shortening a run, shrinking tries the minimum duration plus these numbers of rounding units (minutes, or
-/// `SHORT_GRAIN_S` for short runs).
+/// Shrinking tries run durations that exceed the minimum by these numbers of minutes, rounded up. For a short run, the
+/// unit is `SHORT_GRAIN_S` instead of a minute.
 const EXTRA_GRAINS: [u64; 3] = [1, 3, 9];
 /// Minimising a failing case never reduces a shard or consensus group below this many members.
 const MEMBERS_MIN: u32 = 3;
@@ -108,8 +108,8 @@ fn goals(asked: &[String], template: &Template, scenario: &Scenario) -> Result<V
     Ok(goals.into_iter().chain(success_goals).chain(Goal::store_guarantees(scenario)).collect())
 }
 
-/// Returns the scenario's SLOs that are not search goals, with their targets lowered to 1%. They still define latency
-/// thresholds, but do not keep a saved finding failing once its goal is met.
+/// Returns the scenario's SLOs that are not search goals, with their targets lowered to 1%. They are kept because they
+/// define latency thresholds. The low target lets a saved finding pass once the violated goal is met.
 fn limits(scenario: &Scenario, goals: &[Goal]) -> Vec<Expect> {
     let is_goal = |own: &Expect| goals.iter().flat_map(|goal| &goal.expect).any(|expect| expect.slo == own.slo);
     let others = scenario.expect.iter().filter(|own| own.within.is_some() && !is_goal(own));

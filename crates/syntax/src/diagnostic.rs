@@ -175,7 +175,7 @@ impl Problem {
     }
 }
 
-/// The diagnostics from one pass. The list can be empty only if the pass looked just for warnings.
+/// The diagnostics from one validation pass. The list can be empty only if that pass checked for warnings alone.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(transparent)]
 pub struct Diagnostics(pub Vec<Diagnostic>);

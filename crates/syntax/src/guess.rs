@@ -77,8 +77,8 @@ fn can_leave_string_open(line: &str) -> bool {
             (b'"', _) => is_open = !is_open,
             (b'\\', _) if is_open => _ = bytes.next(),
             (b'/', Some(b'/')) if !is_open => break,
-            // Assume that a string may stay open after a raw string, character or block comment, whose quoting rules
-            // differ.
+            // Raw strings, character literals and block comments have other quoting rules. If one starts here, assume
+            // that a string may stay open.
             (b'r', Some(b'"' | b'#')) | (b'\'', _) | (b'/', Some(b'*')) if !is_open => return true,
             _ => {}
         }

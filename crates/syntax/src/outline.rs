@@ -80,7 +80,7 @@ pub enum Body {
 pub struct Entry {
     /// The bytes of the key, including any quotes.
     pub key: Range<usize>,
-    /// The key as paths write it: without quotes.
+    /// The key without quotes, as it appears in a path.
     pub name: String,
     /// The value after the colon.
     pub value: Node,
@@ -126,7 +126,8 @@ impl<'a> Outline<'a> {
         }
     }
 
-    /// The offset of the root value's opening bracket, and its fields, entries or elements. `None` without brackets.
+    /// Returns the offset of the root value's opening bracket, and its fields, entries or elements. `None` if the root
+    /// value has no brackets.
     pub fn members(&self) -> Option<(usize, Vec<Member>)> {
         let Kind::Group(group) = &self.root.kind else { return None };
         let named = |entry: &Entry| Member {
@@ -156,7 +157,7 @@ impl<'a> Outline<'a> {
         }
     }
 
-    /// Follows `path` as far as it leads: the value reached, and the segments that remain.
+    /// Follows `path` as far as it exists. Returns the last value reached and the remaining segments.
     #[doc(hidden)]
     pub fn follow<'p>(&self, path: &'p [Segment]) -> (Hit<'_>, &'p [Segment]) {
         let mut hit = Hit { node: &self.root, key: None };

@@ -53,7 +53,7 @@ struct Scanner<'a> {
     at: usize,
     /// The byte offsets of the brackets that are currently open.
     open: Vec<usize>,
-    /// The number of brackets around the whole text.
+    /// The bracket nesting depth at which `text` will be placed in the enclosing document.
     depth: usize,
 }
 
@@ -62,7 +62,8 @@ impl<'a> Scanner<'a> {
         Scanner { text, at: 0, open: Vec::new(), depth }
     }
 
-    /// The byte that is `ahead` bytes further on, or 0 beyond the end. Much faster than searching the string.
+    /// The byte at `ahead` bytes past the current position, or 0 beyond the end. Reading a byte is much faster than a
+    /// string search.
     fn byte(&self, ahead: usize) -> u8 {
         let bytes = self.text.as_bytes();
         if self.at + ahead < bytes.len() { bytes[self.at + ahead] } else { 0 }

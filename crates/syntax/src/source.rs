@@ -72,7 +72,8 @@ impl Source {
         Source::read_or_built_in(path, outages::OUTAGES)
     }
 
-    /// Reads the file at `path`, or the entry of that name in `built_in`. A local `NAME` or `NAME.ron` wins over it.
+    /// Reads the file at `path`, or the entry of that name in `built_in`. A local file called `NAME` or `NAME.ron`
+    /// takes precedence over the built-in entry `NAME`.
     ///
     /// # Errors
     ///

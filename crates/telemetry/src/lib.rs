@@ -33,7 +33,8 @@ pub struct Telemetry {
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct ReadOptions {
-    /// The unit of a log's duration in seconds, such as 0.001, if its format or field name does not fix it.
+    /// The unit of the logged durations, in seconds (0.001 for milliseconds). It is used if neither the log format nor
+    /// the field name implies a unit.
     pub duration_unit: Option<f64>,
     /// The nginx `log_format` or Apache `LogFormat` of text logs.
     pub log_format: Option<String>,
@@ -57,7 +58,7 @@ pub struct FileReport {
     pub first_broken: u64,
 }
 
-/// Returns the scenario's service that a name in the telemetry stands for.
+/// A callback that maps a name in the telemetry to the matching service of the scenario, if there is one.
 pub type Resolver<'a> = &'a dyn Fn(&str) -> Option<String>;
 
 impl Telemetry {

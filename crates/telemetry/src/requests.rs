@@ -16,8 +16,8 @@ pub struct RequestStats {
     pub arrivals: Vec<Interval>,
     /// The number of requests; 0 if it is unknown.
     pub total: f64,
-    /// The number that failed; `None` if the source does not show failures. Client errors (4xx but 429 and 499) are not
-    /// failures.
+    /// The number of failed requests, or `None` if the source does not show failures. Statuses in the 4xx range do not
+    /// count as failures, except for 429 and 499.
     pub failed: Option<f64>,
     /// The most frequent HTTP status of the failed requests.
     pub failure_status: Option<u16>,
@@ -25,7 +25,8 @@ pub struct RequestStats {
     pub latency: Option<Latency>,
     /// The latency of the failed requests, if the source has it.
     pub failure_latency: Option<Latency>,
-    /// Whether these are all the requests that a proxy received. The services behind it may count them too.
+    /// Whether these statistics count the requests that a proxy received, over all its backends. The services behind
+    /// the proxy may count the same requests too.
     pub is_frontend: bool,
     /// Whether the request counter often decreases without a restart, as when several processes answer one scrape
     /// target.

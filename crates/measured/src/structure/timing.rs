@@ -1,5 +1,5 @@
-//! Measures each traced endpoint: its call sequence, its time outside calls, its failures, and the gap between its
-//! callers' client spans and its server spans.
+//! Measures each traced endpoint: its call sequence, its time outside calls, its failures, and how much longer a call
+//! takes as seen by the caller (client span) than by the endpoint (server span).
 
 use std::collections::BTreeMap;
 

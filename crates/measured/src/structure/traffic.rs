@@ -20,8 +20,8 @@ use crate::model::{Body, Model, Observed, Workload};
 use crate::normalise::Request;
 use crate::samples::merged;
 
-/// Thresholds on the index of dispersion (variance over mean) of the counts. Arrivals are evenly spaced below `EVEN`,
-/// and bursty above `BURSTY`.
+/// Thresholds on the variance-to-mean ratio of the request counts per interval. Arrivals count as evenly spaced below
+/// `EVEN`, and as bursty above `BURSTY`.
 const EVEN: f64 = 0.25;
 const BURSTY: f64 = 4.0;
 /// Arrivals count as random (Poisson-like) if the variance-to-mean ratio of their counts is at least this value.
@@ -35,13 +35,13 @@ struct Traffic<'a> {
     /// For each traced route: the endpoint that clients call (possibly a proxy), the endpoint that handles the
     /// requests, and those root requests.
     traced: Vec<(usize, usize, Vec<&'a Request>)>,
-    /// For each count from logs or metrics: the endpoint that clients call, if known, the count, and the fraction that
-    /// comes from external clients.
+    /// The request counts from logs or metrics, as (endpoint that clients call if it is known, count, fraction of the
+    /// count that comes from external clients).
     counted: Vec<(Option<usize>, &'a Counted, f64)>,
 }
 
-/// Infers the workloads and adds them to `model`. Returns the factor by which rates rise when the recording's gaps are
-/// excluded.
+/// Infers the workloads and adds them to `model`. Returns the factor that corrects measured request rates for gaps in
+/// the recording.
 pub(super) fn infer(
     (traced, counted): (&Traced<'_>, &[Counted]),
     publishers: &[(usize, usize)],
@@ -107,8 +107,8 @@ pub(super) fn infer(
     coverage.factor
 }
 
-/// Returns the name of the workload that sends external requests to `service`, and the endpoint that it calls. `None`
-/// if the base scenario shows that they come from an untraced service instead.
+/// Decides where external requests to `service` enter the system. Returns the workload's name and the endpoint that it
+/// calls, or `None` if the base scenario shows that the requests come from an untraced service instead.
 fn enter(
     service: usize,
     endpoint: Option<usize>,
@@ -216,8 +216,11 @@ fn workload(
     Workload { name, mix, profile, is_even, is_random, source, observed }
 }
 
-/// Returns each endpoint's fraction of the client traffic, the rate of traced routes that the counts omit, and the
-/// combined measurements. `per_trace` is the rate that one trace represents, and `factor` corrects the counts for gaps.
+/// Computes a workload's mix of endpoints. Returns each endpoint's fraction of the traffic, the rate of the routes that
+/// appear in traces but not in logs or metrics, and the combined measurements.
+///
+/// `per_trace` is the request rate that one trace represents. `factor` corrects the counts from logs and metrics for
+/// gaps in the recording.
 fn mix(traffic: &Traffic<'_>, per_trace: f64, factor: f64, model: &Model) -> (Vec<(usize, f64)>, f64, Observed) {
     // Each entry is (endpoint that clients call, endpoint that handles the request, weight).
     let mut parts: Vec<(usize, usize, f64)> = Vec::new();

@@ -27,7 +27,8 @@ const UNCOMPARED_MAX: f64 = 0.5;
 /// A measured percentile is precise enough to confirm a match only if its upper bound is within this factor of its
 /// lower bound.
 const RANGE_RATIO_MAX: f64 = 3.0;
-/// Extra width allowed in a measured percentile's uncertainty range, as a multiple of [`LATENCY_FLOOR`].
+/// A measured percentile still counts as precise if its upper bound exceeds the `RANGE_RATIO_MAX` limit by less than
+/// this multiple of [`LATENCY_FLOOR`].
 const RANGE_FLOORS: f64 = 2.0;
 /// A service's request rate from traces is compared with the simulation only if it has at least this many requests.
 const TRACED_REQUESTS_MIN: f64 = 50.0;

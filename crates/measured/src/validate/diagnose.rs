@@ -55,8 +55,8 @@ fn excess_load(service: &str, rows: &[(Row, &Endpoint)], scale: f64) -> Option<S
     is_higher.then(|| format!("{} instead of {}", rate_text(simulated), rate_text(real)))
 }
 
-/// The service with the most queueing, and its mean wait, if the wait exceeds [`WAIT_SHARE_MIN`]. That is unlikely
-/// under normal load.
+/// Returns the service with the most queueing and its mean wait. A wait counts only if it exceeds [`WAIT_SHARE_MIN`] of
+/// the latency, which is unlikely under normal load.
 fn queueing<'a>(
     model: &'a Model,
     simulation: &Simulation,
@@ -69,7 +69,8 @@ fn queueing<'a>(
             Body::Fixed => 0.0,
             _ => run.own.mean() - model.planned_time(index) - model.held_time(index),
         };
-        // Require significance, because a few samples from a long tail also raise the mean.
+        // Count the extra time inside the service as waiting only if it is statistically significant, because a few
+        // samples from a long tail also raise the mean.
         let is_real = inside > WAIT_SIGMAS * (run.own.variance() / run.own.count).sqrt();
         let wait = run.queued.mean() + if is_real { inside } else { 0.0 };
         (wait > WAIT_SHARE_MIN * run.latency.mean() / 1e9 && wait > LATENCY_FLOOR).then_some((

@@ -143,8 +143,8 @@ impl<'b> Writer<'_, 'b> {
         items
     }
 
-    /// Copies a step of the base scenario. With `callee`, its calls are redirected to the endpoints that have the same
-    /// route as `callee`.
+    /// Copies a step of the base scenario. If `callee` is given, each call in the step is redirected to the endpoint of
+    /// the called service that has the same route as `callee`.
     pub(super) fn copy(&self, endpoint: &BaseEndpoint<'_>, path: &str, callee: Option<usize>) -> Option<Item> {
         let mut replacements = Vec::new();
         let is_unsafe = callee.is_some_and(|callee| {
@@ -163,8 +163,8 @@ impl<'b> Writer<'_, 'b> {
             let own = self.of_base(site.service, site.endpoint);
             let target = callee.and_then(|callee| self.counterpart(callee, site.service)).unwrap_or(own);
             let reference = self.refer(target);
-            // Rewrite a call that names only the service if calibration added endpoints to that service, since it would
-            // be ambiguous.
+            // If calibration added endpoints to a service, a call that names only the service has become ambiguous.
+            // Rewrite such a call to name the endpoint.
             let is_same = target == own
                 && (site.call.to.contains('/')
                     || self.by_service[site.service].len() == self.base.endpoints[site.service].len());
@@ -192,8 +192,8 @@ impl<'b> Writer<'_, 'b> {
 /// Adds the retry policy inferred from traces, unless a configured policy already accounts for the observed retries.
 fn add_retry(policies: &mut Vec<(Option<&CallPolicy>, Item)>, retry: &Retry) {
     let configured = policies.iter().enumerate().find_map(|(index, (policy, item))| match policy {
-        // Match observed retries with a policy of the same layer. A policy with `retry_on` is taken to be a proxy's,
-        // and a policy without it a client's.
+        // Find a configured policy that could have caused the observed retries: a proxy's policy if a proxy retried,
+        // and otherwise a client's. A policy is taken to be a proxy's if it sets `retry_on`.
         Some(CallPolicy::Retry(own)) if own.retry_on.is_empty() != retry.is_in_proxy => {
             Some((index, own.attempts, item))
         }

@@ -71,7 +71,8 @@ impl Writer<'_, '_> {
         self.model.queues.iter().filter(is_new).map(check).collect()
     }
 
-    /// Writes a cache. With uniform keys, the hit ratio is the fraction of the keys that fit in it.
+    /// Writes a cache that is sized to give the measured hit ratio. With uniformly distributed keys, the hit ratio
+    /// equals the fraction of the keys that fit in the cache.
     fn cache(&self, cache: &Cache) -> Item {
         let entries = ((cache.hit_ratio * cache.keys as f64).round() as u64).max(1);
         let mark =

@@ -14,8 +14,8 @@ struct Edit {
     mark: Option<Option<String>>,
 }
 
-/// An index of the names that a scenario's text mentions. It maps each quoted string, and each prefix of it before a
-/// dot, to its byte offsets. Newly added text has the offset `usize::MAX`.
+/// An index of where each name appears in a scenario's text. It maps each quoted string to its byte offsets. A string
+/// such as `"a.b"` is also indexed under its prefix `a`. Newly added text has the offset `usize::MAX`.
 #[derive(Default)]
 pub(super) struct Mentions(BTreeMap<String, Vec<usize>>);
 

@@ -11,8 +11,8 @@ use crate::model::{Body, Cpu, Mark};
 
 /// A `Work` or `Sleep` step shorter than this many seconds is omitted.
 const NEGLIGIBLE: f64 = 1e-5;
-/// The CPU seconds that an event loop takes to resume a request after a call, and the utilisation above which this is
-/// modelled.
+/// `RESUME` is the CPU time, in seconds, that an event loop takes to resume a request after a call. It is modelled only
+/// if the service's CPU utilisation exceeds `RESUME_UTILISATION`.
 const RESUME: f64 = 1e-4;
 const RESUME_UTILISATION: f64 = 0.03;
 /// Resuming a request on an event loop after its calls takes at most this fraction of the request's CPU time.

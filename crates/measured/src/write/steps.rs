@@ -192,8 +192,8 @@ impl<'b> Writer<'_, 'b> {
         items.extend(turn().filter(|_| flow.time_position > 0));
         for position in 0..=flow.nodes.len() {
             if position == flow.time_position {
-                // If a call precedes the endpoint's main work, drop the short event-loop step that resumes the request
-                // after that call, because the main work replaces it.
+                // If the endpoint's main work directly follows a call, it also covers resuming the request on the event
+                // loop. Drop the separate step that was written for that.
                 let follows_call =
                     position > 0 && matches!(flow.nodes[position - 1], Node::Call(_) | Node::Parallel(_));
                 items.truncate(items.len() - usize::from(resume > 0.0 && follows_call));

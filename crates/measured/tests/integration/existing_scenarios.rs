@@ -1,4 +1,5 @@
-//! Which parts of an existing scenario calibration keeps, and the warnings that a run then gives about its load.
+//! Tests which parts of an existing scenario are kept by calibration, and which warnings about its load a later run
+//! gives.
 
 use language::text::Source;
 use language::validate::calibration_caveats;

@@ -1,4 +1,4 @@
-//! Calibration reports behaviour that the scenario cannot represent, and omits redundant parts.
+//! Tests that calibration reports behaviour that a scenario cannot represent, and leaves out redundant parts.
 
 use crate::support::fixtures::telemetry::{CLIENT, combined, database, histogram, log, reply, span, traces};
 use crate::support::{EMPTY, calibrate, node_services};

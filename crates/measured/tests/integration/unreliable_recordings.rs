@@ -1,4 +1,5 @@
-//! Recordings that cannot validate a scenario, and recordings that look unreliable but are usable.
+//! Tests that calibration detects recordings that are too unreliable to validate a scenario, and accepts those that
+//! only look unreliable.
 
 use measured::Verdict;
 

@@ -254,8 +254,9 @@ impl Activity {
         if !covers(self.from) && !covers(self.until) {
             return self;
         }
-        // Keep the previous end time if it is later, and either it has passed, or it was explicit and the new post does
-        // not resolve the alert.
+        // Keep the previous end time only if it is later than the new one. In addition, it must either have passed
+        // already, or have been posted explicitly (not derived from `resolve_timeout`) while the new post is still
+        // firing.
         let keeps_end =
             before.until > self.until && (before.has_ended(now) || !self.has_ended(now) && !before.times_out);
         Activity { from: self.from.min(before.from), until: if keeps_end { before.until } else { self.until }, ..self }

@@ -48,8 +48,8 @@ impl Anomalies {
 
     /// Evaluates the query and scores its samples. Returns whether a new alert fired. A failed evaluation is skipped.
     pub fn evaluate(&mut self, now: Time, store: &mut Store, settings: &Settings) -> bool {
-        // Resolve alerts whose cooldown has elapsed. Alerts end in the order in which they began, so stop at the first
-        // that has already ended.
+        // Resolve the alerts whose cooldown has elapsed. Alerts end in the order in which they began, so go from newest
+        // to oldest and stop at the first that has already ended.
         for alert in self.alerts.iter_mut().rev().take_while(|alert| alert.ended.is_none()) {
             if alert.firing_since.is_some_and(|since| since + self.silence <= now) {
                 alert.ended = Some(now);

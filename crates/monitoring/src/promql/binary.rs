@@ -240,7 +240,8 @@ impl Join {
             let Some(other) = self.lookup.get(signature).map(|at| one_side[at]) else { continue };
             let own = if is_bool || !operator.is_comparison() { item.identity.unnamed() } else { item.identity };
             let identity = self.result(own, other.identity, has_many, symbols);
-            // Several elements may share a match only with a group modifier, and their result labels must differ.
+            // Several elements may match the same element on the other side only with `group_left` or `group_right`,
+            // and their result labels must then differ.
             if !self.matched.insert((signature, if has_many { identity } else { Identity::NONE }), 0) {
                 return Err(EvaluationError::MultipleMatches);
             }

@@ -118,7 +118,8 @@ impl Coverage {
 }
 
 impl Query {
-    /// Checks whether the simulation supplies data for the query's results that satisfy the label matchers in `wanted`.
+    /// Checks whether the simulation supplies the data that this query needs. Only results that satisfy the label
+    /// matchers in `wanted` are considered.
     pub(crate) fn coverage(&self, wanted: &[Matcher], lookup: Lookup<'_>) -> Coverage {
         match &self.unsupported {
             Some(error) => Coverage::missing(error.message.clone()),
@@ -234,7 +235,8 @@ fn binary(
 /// Reports missing data if a join can never match, because one side always has an `on` label and the other never does.
 fn unmatched(sides: &[Expression; 2], matching: &Matching, lookup: Lookup<'_>) -> Option<Coverage> {
     let Grouping::By(labels) = &matching.labels else { return None };
-    // Nested joins are left out, to keep the analysis linear in the size of the expression.
+    // Skip the check if both sides contain joins of their own, to keep the analysis linear in the size of the
+    // expression.
     if sides.iter().all(Expression::has_join) {
         return None;
     }

@@ -27,7 +27,7 @@ pub(super) enum Obstacle {
 /// input.
 pub(super) type Finding = Option<Result<(), Obstacle>>;
 
-/// The problems seen so far while evaluating one query that prevent or cap its results.
+/// The problems found so far that keep one query from returning results, or that cap the values it returns.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Obstacles {
     /// The status of each subexpression, keyed by its index in [`Expression::each`]. One that has produced a result is
@@ -40,7 +40,7 @@ pub(crate) struct Obstacles {
 }
 
 impl Obstacles {
-    /// Explains why a subexpression has never produced a result despite having input, if there is one.
+    /// If a subexpression has had input but has never produced a result, returns the reason.
     pub(crate) fn blocked(&self) -> Option<String> {
         let lacks_buckets = || "the input of histogram_quantile has no label le".to_owned();
         self.parts
@@ -74,7 +74,8 @@ impl Obstacles {
 
 /// Checks whether the two sides of a join can ever match, given the `vectors` that they evaluated to.
 ///
-/// Filtered sides may currently select different pods, so for them it is enough that the label names are the same.
+/// A side that filters its series, such as `up == 0`, may select other series later. In that case it is enough that
+/// both sides have the same label names, even if the values differ now.
 pub(super) fn join(sides: &[Expression; 2], vectors: [&[Item]; 2], join: &mut Join, symbols: &mut Symbols) -> Finding {
     if vectors.iter().any(|side| side.is_empty()) {
         return None;

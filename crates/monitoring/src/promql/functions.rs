@@ -223,7 +223,7 @@ pub(super) struct Extrapolation {
     sampled: f64,
     to_start: f64,
     to_end: f64,
-    /// The length of the window for a rate, and otherwise 1.
+    /// The number by which the increase is divided: the window's length for `rate`, and otherwise 1.
     divisor: f64,
 }
 

@@ -15,7 +15,7 @@ pub struct Selector {
     pub(super) offset: i64,
     /// Whether `@ start()` or `@ end()` pins this selector to the rule's evaluation time.
     pub(super) is_pinned: bool,
-    /// Identifies the matchers in the store's cache of selections.
+    /// The matchers as text. It is the key under which the store caches the matching series.
     pub(super) key: String,
 }
 

@@ -77,7 +77,8 @@ fn range_functions_handle_counter_resets_and_extrapolation() {
         ("alone", &[], "_ _ _ _ _ 7"),
     ]);
     let expectations = [
-        // The window excludes the sample from five minutes ago, so four intervals are extrapolated to five.
+        // The window excludes the sample from five minutes ago. The remaining samples span four minutes, and the
+        // increase is extrapolated to five.
         ("rate(even[5m])", "{} 1"),
         ("increase(reset[5m])", "{} 250"),
         ("increase(young[5m])", "{} 126"),

@@ -21,8 +21,8 @@ pub(crate) struct Timing {
     pub(crate) has_offset: bool,
     /// The earliest evaluation time at which the expression reads nothing from before the start of the run.
     pub(crate) complete_from: i64,
-    /// The number of timestamps that the expression adds, minus the number that it subtracts. It is zero for a duration
-    /// such as `time() - timestamp(up)`, and non-zero for an absolute time.
+    /// Shows whether the expression's value is an absolute time: the number of timestamps that it adds, minus the
+    /// number that it subtracts. For example, this is 1 for `time()`, and 0 for the duration `time() - timestamp(up)`.
     pub(crate) timestamps: i32,
     /// The name of the function, such as `hour`, that makes the expression depend on the date or the time of day.
     pub(crate) clock: Option<&'static str>,

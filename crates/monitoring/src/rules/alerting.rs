@@ -19,8 +19,8 @@ pub(super) struct Alerting {
     annotations: Vec<(String, Template)>,
     /// The pending and firing alerts, sorted by their labels.
     active: Vec<Active>,
-    /// Caches the alert's expanded labels for each result series, with the sample value (as bits) for which they were
-    /// expanded.
+    /// Caches the alert labels of each result series after template expansion. Each entry is (bits of the sample value
+    /// used in the expansion, labels).
     labelled: Memo<Identity, Option<(u64, Identity)>>,
     /// Maps an alert's label set to its index in the current evaluation's list of [`Triggered`] alerts.
     triggered: Positions<Identity>,

@@ -14,8 +14,8 @@ use crate::promql::coverage::{Coverage, Data};
 use crate::promql::timing::Timing;
 use crate::promql::{Query, Selector};
 
-/// The maximum depth to which recording rules are followed, and (below) the maximum number of cached selectors. A rule
-/// that exceeds either limit is reported as only partly evaluable.
+/// `DEPTH_MAX` limits how many levels of recording rules are followed, and `SELECTORS_MAX` limits the number of cached
+/// selectors. A rule that exceeds either limit is reported as only partly evaluable.
 pub(super) const DEPTH_MAX: usize = 16;
 const SELECTORS_MAX: usize = 200_000;
 

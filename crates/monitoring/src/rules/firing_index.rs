@@ -11,7 +11,7 @@ use super::{Alert, COINCIDENCE};
 /// When the alerts of a run fired.
 #[derive(Clone, Debug, Default)]
 pub struct Firings {
-    /// For each [`key`], the firings sorted by start time, each with the running maximum of the end times.
+    /// For each [`key`], the firings in order of start time, as (start, latest end of this or any earlier firing).
     periods: BTreeMap<Vec<u8>, Vec<(Time, Time)>>,
 }
 

@@ -22,8 +22,8 @@ pub struct History {
     pub lookback: SimDuration,
     /// The time of the rule's first evaluation that needs no data from before the start of the run.
     pub complete_from: Time,
-    /// Whether the rule combines different time windows, so that a later evaluation cannot make up for one that lacked
-    /// history.
+    /// Whether the rule combines different time windows, for example by using `offset`. Such a rule can miss an
+    /// incident that occurs before it has enough history, even if it is evaluated again later.
     pub compares_periods: bool,
 }
 
@@ -63,7 +63,8 @@ impl<'a> Timings<'a> {
         Timings { writers, first_scrape: millis(first_scrape), known: BTreeMap::new(), depth: 0 }
     }
 
-    /// Computes the history needed by a query that is evaluated every `interval`, `query_offset` in the past.
+    /// Computes the history needed by a query that is evaluated every `interval`. Each evaluation reads the data as it
+    /// was `query_offset` earlier.
     pub(crate) fn query(&mut self, query: &Query, interval: SimDuration, query_offset: SimDuration) -> Timing {
         let timing = query.timing(&mut |selector| self.selector(selector));
         if timing.lookback.is_none() {

@@ -347,7 +347,8 @@ impl Rule {
         match self.coverage.data {
             Data::Constant => true,
             Data::Simulated => has_samples,
-            // Other rules may read a recorded fallback value, but an alert on a fallback would be meaningless.
+            // The query yields only a fallback such as `or vector(0)`. Evaluate it if it is a recording rule, because
+            // other rules may read the value. An alert on a fallback would be meaningless.
             Data::Default => matches!(self.kind, Kind::Recording),
             Data::Missing | Data::Absence => false,
         }
@@ -442,7 +443,8 @@ groups:
 
     #[test]
     fn rules_parsed_from_a_file_and_its_stripped_copy_have_equal_debug_output() {
-        // Include an unsupported function, because its stored offset in the query could differ in the stripped copy.
+        // Include an unsupported function. The parsed query stores that function's byte offset, which could differ in
+        // the stripped copy.
         let unsupported =
             "  - alert: Wave\n    expr: >\n      1 +\n        sin(up)\n    labels: {tier: 1.0, page: no}\n";
         let file = format!("# A comment\n{FILE}{unsupported}---\nkind: Service\n---{FILE}");

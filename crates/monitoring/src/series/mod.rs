@@ -69,7 +69,7 @@ pub(crate) struct Retention {
 #[derive(Clone, Debug, Default)]
 pub struct Store {
     pub(crate) symbols: Symbols,
-    /// The labels of each series, by its number.
+    /// The labels of each series, indexed by series ID.
     identities: Vec<Identity>,
     /// Maps each series to the index of its table. Entries are in order of series ID.
     series: IndexMap<Identity, usize, Mixed>,

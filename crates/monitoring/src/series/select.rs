@@ -51,8 +51,8 @@ pub(crate) struct Found<'a> {
 }
 
 impl Store {
-    /// Returns the handle of the cached matching series for the selector identified by `key`, creating an empty entry
-    /// if needed.
+    /// Returns a handle to the cached list of series that match a selector, creating an empty list if there is none.
+    /// `key` identifies the selector.
     pub(crate) fn selection(&mut self, key: &str) -> SelectionId {
         let entry = self.selections.by_key.entry(key.to_owned());
         let id = SelectionId(entry.index());

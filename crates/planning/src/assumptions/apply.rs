@@ -7,8 +7,8 @@ use language::text::key;
 use super::{Assumed, Assumptions, TRAFFIC, call_policies, match_workloads, rename_workloads};
 use crate::ron_tree::Item;
 
-/// The fields, besides [`TRAFFIC`], for which the assumptions file overrides even a value from the imported
-/// configuration.
+/// The fields whose values in the assumptions file always apply, even if the imported configuration sets them. The same
+/// holds for [`TRAFFIC`].
 const ALWAYS: [&str; 5] = ["to", "mix", "duration", "warm_up", "calibration"];
 /// Pairs of mutually exclusive fields. Setting the first removes the second.
 const EXCLUSIVE: [(&str, &str); 4] = [("to", "mix"), ("mix", "to"), ("users", "rate"), ("clients", "rate")];
@@ -83,8 +83,8 @@ impl Merge<'_> {
         }
     }
 
-    /// Removes the services and components that the assumptions added but nothing uses, and the guessed entries that
-    /// the assumptions replace.
+    /// Removes the services and components that the assumptions added if nothing uses them. Also removes a service's
+    /// guessed `request` endpoint if the assumptions define other endpoints and nothing calls it any more.
     fn remove_unused(&mut self, scenario: &mut Item, before: &Item, assumed: &Item) {
         for section in ["services", "components", "services"] {
             let used = references(scenario);

@@ -14,9 +14,8 @@ use super::scope::Scope;
 use super::versions::{Versions, new_flaws};
 use crate::runner::{Halt, TrialRunner};
 
-/// A change is held responsible for a regression or improvement if it explains at least this fraction of it. The first
-/// value applies when the change is reverted from the new version, and the second when it is applied alone to the old
-/// version.
+/// The fraction of a regression or improvement that a change must explain to be held responsible, as (when the change
+/// is reverted from the new version, when it is applied alone to the old version).
 const SHARES: (f64, f64) = (0.25, 0.5);
 const LEVEL: f64 = 0.9;
 /// The maximum number of seeds used to test whether a change is responsible for a difference.
@@ -50,8 +49,8 @@ impl<'a> IntermediateVersions<'a> {
         self.known.borrow_mut().entry(indices.to_vec()).or_insert_with(|| self.build(indices).map(Rc::new)).clone()
     }
 
-    /// Returns the changes among `indices` that affect the simulated system or its configuration mistakes. It bisects,
-    /// because most changes in a large set affect only labels and versions.
+    /// Returns the changes among `indices` that affect the simulated system, or that add or remove a configuration
+    /// mistake. They are found by bisection, because most changes in a large set affect only labels and versions.
     pub(super) fn modelled(&self, runner: &TrialRunner<'_>, indices: &[usize]) -> Result<Vec<usize>, Halt> {
         runner.check_stop()?;
         let is_like_head = |candidate: Candidate| {

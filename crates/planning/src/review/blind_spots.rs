@@ -49,8 +49,8 @@ fn is_cosmetic(change: &Change, renames: &[Rename]) -> bool {
     let field = change.field.as_str();
     let variable = field.split_once(".env[").or(field.split_once(".environment.")).map(|(_, rest)| rest);
     let variable = variable.and_then(|rest| rest.split(']').next());
-    // Changed references can count as part of a rename, because the importer reports any selector or target that no
-    // longer matches.
+    // A changed selector, autoscaler target or container name may be part of a rename. Treating it as one is safe,
+    // because the importer reports any selector or target that no longer matches.
     let is_reference = ["spec.selector", "spec.scaleTargetRef.name"].iter().any(|path| field.starts_with(path))
         || field.ends_with("].name") && field.contains(".containers[") && field.matches('[').count() == 1;
     let is_renaming =

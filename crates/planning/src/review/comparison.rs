@@ -1,5 +1,5 @@
-//! Runs the same fault tests (drills) on the old and new versions of a system, with the same seeds. It adds seeds until
-//! each harm metric clearly differs or clearly does not.
+//! Runs the same fault drills on the old and new versions of a system, with the same seeds. It adds seeds until each
+//! harm metric clearly differs or clearly does not.
 
 use std::rc::Rc;
 
@@ -61,7 +61,7 @@ impl Difference {
 pub(super) struct DrillComparison<'a> {
     pub(super) runner: &'a TrialRunner<'a>,
     pub(super) seed: u64,
-    /// The maximum number of seeds per fault test.
+    /// The maximum number of seeds per fault drill.
     pub(super) cap: u32,
     pub(super) is_imported: bool,
     /// The workloads that both versions have.

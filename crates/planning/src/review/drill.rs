@@ -13,8 +13,8 @@ use super::scope::{Part, Scope};
 use super::surge::Surge;
 use crate::ron_tree::Item;
 
-/// The time at which a review's failure experiment injects its fault. If the service starts above its autoscaler's
-/// minimum, the later time `SETTLED` is used, so that it can scale down first.
+/// The time at which a fault drill injects its fault. If the service starts above its autoscaler's minimum, the later
+/// time `SETTLED` is used, so that the service can scale down first.
 const START: SimDuration = SimDuration::from_secs(20);
 const SETTLED: SimDuration = SimDuration::from_secs(420);
 /// How long a fault injected into a dependency lasts.
@@ -39,7 +39,7 @@ pub(super) enum Kind {
     PodErrors,
     Stall,
     Drain,
-    /// A node drain under raised load. The load is derived from that of the service's traffic surge experiment.
+    /// A node drain under raised load. The load is derived from the service's traffic surge drill.
     BusyDrain(Surge),
     Zone,
     Rollout,
@@ -58,11 +58,11 @@ pub(super) enum Kind {
 pub(super) struct Drill {
     pub(super) kind: Kind,
     pub(super) subject: Option<Part>,
-    /// Whether this failure experiment targets a service that is unchanged itself, but calls a changed service.
+    /// Whether this drill targets a service that is unchanged itself, but calls a changed service.
     pub(super) is_of_caller: bool,
     start: SimDuration,
     delay: SimDuration,
-    /// The region and the number of each zone.
+    /// The zones that a zone loss drill takes down, as (region, zone index).
     zones: Vec<(String, u16)>,
 }
 
@@ -71,8 +71,8 @@ impl Drill {
         Drill { kind, subject: None, is_of_caller: false, start: START, delay: SimDuration::ZERO, zones: Vec::new() }
     }
 
-    /// Lists the failure experiments for the services in `scope`, most informative first. `surges` has the traffic
-    /// surge to test on each service.
+    /// Lists the fault drills for the services in `scope`, most informative first. `surges` has the traffic surge to
+    /// test on each service.
     pub(super) fn all(scope: &Scope, sides: [&Scenario; 2], has_cluster: bool, surges: &[Surge]) -> Vec<Drill> {
         let [base, head] = sides;
         let zones =
@@ -95,8 +95,8 @@ impl Drill {
         };
         let of_service = |name: &String, is_of_caller: bool| {
             let mut kinds = vec![Kind::PodKill, Kind::Rollout, Kind::NeverStarts];
-            // Without a cluster, kill all replicas instead of draining. This reveals a process that is never restarted,
-            // which failover would hide if only one were killed.
+            // Without a cluster there are no nodes to drain, so kill all replicas instead. This reveals whether killed
+            // processes are restarted. If only one were killed, failover would hide a missing restart.
             kinds.push(if has_cluster { Kind::Drain } else { Kind::AllKilled });
             kinds.extend((has_cluster && zones.len() > 1).then_some(Kind::Zone));
             kinds.extend(
@@ -188,8 +188,8 @@ impl Drill {
         matches!(self.kind, Kind::NeverStarts | Kind::Crashes | Kind::Fails)
     }
 
-    /// Returns the scenario overrides for each variant of this failure experiment, such as each lost zone. If the
-    /// scenario lacks the targeted service or component, it runs without the fault.
+    /// Returns the scenario overrides for each variant of this drill, such as each lost zone. If the scenario lacks the
+    /// targeted service or component, the drill runs without the fault.
     pub(super) fn overrides(&self, loaded: &Loaded, is_imported: bool) -> Vec<Vec<String>> {
         let scenario = &loaded.scenario;
         if self.kind == Kind::AsWritten {
@@ -214,8 +214,8 @@ impl Drill {
         (0..parts).map(|part| common.iter().cloned().chain(events(part)).collect()).collect()
     }
 
-    /// How long this failure experiment is observed, in seconds. Drains and rollouts need over two minutes, because
-    /// only then do they count as blocked.
+    /// How long this drill is observed, in seconds. Drains and rollouts need over two minutes, because only then do
+    /// they count as blocked.
     fn seconds(&self) -> u64 {
         match self.kind {
             Kind::NoFault => 460,
@@ -227,7 +227,7 @@ impl Drill {
         }
     }
 
-    /// Builds the scenario override that adds this failure experiment's faults or release.
+    /// Builds the scenario override that adds this drill's faults or release.
     fn events(&self, scenario: &Scenario, subject: &Part, part: usize) -> String {
         let target = subject.selector();
         let when = format!("when: At(\"{}\")", self.start);

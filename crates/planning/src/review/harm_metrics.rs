@@ -18,20 +18,23 @@ const HARMS: [Harm; 7] = [
     Harm::BlockedDrain,
     Harm::BlockedRollout,
 ];
-/// Two versions differ only if one's harm exceeds the other's by at least this fraction. For comparison, adding a third
-/// replica cuts the impact of a crash by a third.
+/// Two versions count as different only if the harm in one exceeds that in the other by at least this fraction. For
+/// scale, adding a third replica reduces the impact of a crash by a third.
 const MARGIN: f64 = 0.25;
 /// The smallest increase in failed or slow requests that counts as a difference: (requests per run, fraction of the
 /// requests to the targeted service).
 const REQUESTS_MIN: (f64, f64) = (0.25, 2e-4);
-/// In a zone outage, failed or slow requests must increase by this fraction of all requests to count as a difference.
-/// The threshold is higher than for other faults because a least-busy balancer loses some calls to each dead pod until
-/// the outage is detected, so more replicas would otherwise look worse.
+/// In a zone outage, failed or slow requests count as a difference only if they increase by this fraction of the
+/// requests to the targeted service.
+///
+/// The threshold is higher than for other faults. Until the outage is detected, a least-busy balancer loses some calls
+/// to each dead pod, so a version with more replicas would otherwise look worse.
 const ZONE_MIN: f64 = 0.03;
 /// The smallest increase in the time that requests hang, in seconds, that counts as a difference.
 const HANGING_MIN: f64 = 5.0;
 const BACKLOG_MIN: f64 = 10.0;
-/// The confidence levels needed to conclude that two versions (differ, do not differ).
+/// The confidence levels for comparing two versions, as (level to conclude that they differ, level to conclude that
+/// they do not).
 const LEVELS: (f64, f64) = (0.99, 0.8);
 /// The smallest increase per run that counts as a difference between versions, for failed checks and for harm other
 /// than a backlog.
@@ -60,7 +63,7 @@ pub(super) enum Judgement {
 }
 
 impl Measure {
-    /// Lists the harm metrics to compare in the fault test `drill`. `trial` is a run of the old version in that test.
+    /// Lists the harm metrics to compare in `drill`. `trial` is a run of the old version in that drill.
     pub(super) fn all(drill: &Drill, trial: &Trial) -> Vec<Measure> {
         let mut all = vec![Measure::Requests];
         all.extend((drill.kind == Kind::LostDependency).then_some(Measure::Hanging));
@@ -107,9 +110,10 @@ impl Measure {
         if self.is_share() { value.min(1.0) } else { value }
     }
 
-    /// The smallest absolute increase in this metric that counts as a difference. In a run of the old version,
-    /// `reached` requests reach the targeted service and `bad` requests miss their SLO. `background` requests miss it
-    /// even without a fault.
+    /// The smallest absolute increase in this metric that counts as a difference.
+    ///
+    /// The arguments are request counts per run of the old version. `reached` counts the requests to the targeted
+    /// service, `bad` those that fail or are too slow, and `background` those that do so even without a fault.
     pub(super) fn floor(&self, drill: &Drill, (reached, bad): (f64, f64), background: f64) -> f64 {
         let share = if drill.kind == Kind::Zone { ZONE_MIN } else { REQUESTS_MIN.1 };
         match self {

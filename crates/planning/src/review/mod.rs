@@ -37,7 +37,7 @@ use self::versions::{Flaw, UNREADABLE, Versions, new_flaws};
 use crate::assumptions::Assumptions;
 use crate::runner::{Error, Halt, Runner, TrialRunner};
 
-/// The default for the maximum number of seeds with which each fault experiment (drill) is run.
+/// The default for the maximum number of seeds with which each fault drill is run.
 const DEFAULT_CAP: u32 = 90;
 
 /// The old and the new version of a system, and the settings of their review.

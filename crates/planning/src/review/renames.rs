@@ -41,7 +41,8 @@ pub(super) fn find(base: &Item, head: &Item, assumptions: Option<&Assumptions>) 
             scenario.all(section).iter().filter(|part| !common.contains(&part.name)).collect::<Vec<_>>()
         });
         let mut open: Vec<&Item> = gone;
-        // Match pairs in which one name contains the other first, to break ties between otherwise similar candidates.
+        // To break ties between similar candidates, the first pass matches only pairs in which one name contains the
+        // other.
         for needs_related_name in [true, false] {
             open.retain(|old| {
                 let fits = |at: &usize| {

@@ -122,7 +122,7 @@ pub enum Effect {
     Worse,
     /// The new version seems worse, but the results vary too much to be sure.
     Undecided,
-    /// The new version is worse here, but the same change brings far larger improvements in other failure experiments.
+    /// The new version is worse here, but the same change brings far larger improvements in other fault drills.
     TradeOff,
     /// The new version is significantly better.
     Better,
@@ -174,8 +174,8 @@ pub struct DecisiveGuess {
     pub guess: &'static str,
     /// True if the guess was doubled, and false if it was halved. A doubled start-up time is at least 30 s.
     pub is_doubled: bool,
-    /// The failure experiment that regresses when the guessed value is varied. Absent if varying it instead removes the
-    /// regression caused by `change`.
+    /// The fault drill that shows a regression when the guessed value is varied. Absent if varying the value instead
+    /// removes the regression caused by `change`.
     pub worse: Option<DrillName>,
     /// The index of the change whose regression disappears with the varied guess, if one change is responsible.
     pub change: Option<usize>,

@@ -38,16 +38,16 @@ const SLOW_STARTUP: SimDuration = SimDuration::from_secs(30);
 /// If more than this fraction of the old version's requests are bad even without a fault, it is too unhealthy to serve
 /// as a baseline.
 pub(super) const BROKEN: f64 = 0.2;
-/// The maximum number of seeds per fault experiment when a guessed input is halved or doubled.
+/// The maximum number of seeds per fault drill when a guessed input is halved or doubled.
 const SEEDS_MAX: u32 = 10;
 /// The number of seeds used to confirm a regression that appears only when a guessed input is halved or doubled. A
 /// confirmed regression makes the review inconclusive.
 const SEEDS_CONFIRMING: u32 = 40;
 
-/// The review's verdict before the sensitivity analysis, with the fault experiments (drills) in which different guessed
-/// inputs could reverse it.
+/// The review's verdict before the sensitivity analysis, with the fault drills in which different guessed inputs could
+/// reverse it.
 pub(super) enum ProvisionalVerdict<'a> {
-    /// No regression was found, but these fault experiments could show a regression with different guessed inputs.
+    /// No regression was found, but these fault drills could show one with different guessed inputs.
     Passed(&'a [Drill]),
     /// For each regression, the change that is responsible and the drills that show it.
     Failed(Vec<(Option<usize>, Vec<Drill>)>),
@@ -100,8 +100,8 @@ pub(super) fn vary(
                 }
             }
         }
-        // List this guessed input as tested only if the versions could be compared with it both halved and doubled. A
-        // value that already breaks the old version says nothing about the change.
+        // Report this kind of guess as varied only if the versions could be compared at both half and double its value.
+        // A value that already breaks the old version says nothing about the change.
         report.varied.extend((compared == 2).then_some(guess));
     }
     Ok(())
@@ -117,11 +117,11 @@ struct Variation<'a> {
 }
 
 impl Variation<'_> {
-    /// Returns the first fault experiment in `drills` in which the new version is worse. If `were_worse`, the
-    /// experiments showed a regression with the original guesses, and an undecided result also counts as worse.
+    /// Returns the first of `drills` in which the new version is worse. `were_worse` means that these drills showed a
+    /// regression with the original guesses. An undecided result then also counts as worse.
     fn first_worse<'a>(&self, drills: &'a [Drill], were_worse: bool) -> Result<Option<&'a Drill>, Halt> {
-        // Identify the experiments whose result this guess cannot change. A guessed traffic surge is sized to reach a
-        // fixed utilisation, so only a different request rate affects it.
+        // Identify the drills whose result this guess cannot change. A guessed traffic surge is sized to reach a fixed
+        // utilisation, so only a different request rate affects it.
         let is_fixed = |drill: &Drill| match &drill.kind {
             Kind::Surge(surge) => surge.is_guessed && !self.is_of_rates,
             kind => matches!(kind, Kind::BusyDrain(_)),

@@ -20,13 +20,13 @@ use crate::ron_tree::Item;
 use crate::runner::{Halt, TrialRunner};
 use crate::trial::Trial;
 
-/// How many seeds each fault test (drill) starts with: the first number if it targets a changed service, and the second
-/// if it targets a caller of one.
+/// The number of seeds with which a fault drill starts, as (if it targets a changed service, if it targets a caller of
+/// one).
 const FIRST_SEEDS: (u32, u32) = (3, 2);
-/// The number of fault tests (drills) that are run in one parallel batch.
+/// The number of fault drills that are run in one parallel batch.
 const BATCH: usize = 8;
-/// A regression is reported as a trade-off if, in other fault tests, the same change saves this multiple of the
-/// requests that it harms.
+/// A regression is reported as a trade-off if the same change prevents this many bad requests in other fault drills for
+/// each one that it causes.
 const TRADE: f64 = 3.0;
 
 pub(super) struct ReviewStages<'a> {
@@ -86,8 +86,8 @@ impl<'a> ReviewStages<'a> {
         self.guesses(&drills, &differences, review)
     }
 
-    /// Looks for regressions hidden by a larger one, by applying each change that has not been blamed to the old
-    /// version on its own.
+    /// Looks for regressions that a larger regression hides. Each change that has not been blamed yet is applied alone
+    /// to the old version and tested.
     fn masked(&self, differences: &mut Vec<Difference>, review: &mut Review) -> Result<(), Halt> {
         let mut drills: Vec<Drill> = Vec::new();
         for difference in differences.iter().filter(|difference| difference.effect == Effect::Worse) {
@@ -115,7 +115,7 @@ impl<'a> ReviewStages<'a> {
         Ok(())
     }
 
-    /// Runs the old and new versions without a fault as a baseline, and returns the fault tests (drills) to run.
+    /// Runs the old and new versions without a fault as a baseline, and returns the fault drills to run.
     fn plan(&mut self, review: &mut Review) -> Result<Vec<Drill>, Halt> {
         let [old, new] = self.scenarios;
         let no_fault = Drill::of_system(Kind::NoFault);
@@ -150,7 +150,7 @@ impl<'a> ReviewStages<'a> {
         let own = (!self.comparison.is_imported).then(|| Drill::of_system(Kind::AsWritten));
         let has_cluster = self.proposal.base.has_cluster() && self.proposal.head.has_cluster();
         let mut drills = Drill::all(&scope, self.scenarios, has_cluster, &surges);
-        // Skip fault tests on a new service that may replace a removed one. The fault would hit nothing in the old
+        // Skip fault drills on a new service that may replace a removed one. The fault would have no target in the old
         // version, so the comparison would be unfair.
         if let Some(gone) = old.services.keys().find(|name| !new.services.contains_key(*name)) {
             for name in new.services.keys().filter(|name| !old.services.contains_key(*name)) {
@@ -196,7 +196,7 @@ impl<'a> ReviewStages<'a> {
         Ok(())
     }
 
-    /// Whether the new version fails so many more requests, even without a fault, that every fault test would show the
+    /// Whether the new version fails so many more requests, even without a fault, that every fault drill would show the
     /// same regression.
     fn is_outage(&self, difference: &Difference) -> bool {
         let runs = self.comparison.run(self.sides[0], &difference.drill, 1).ok();
@@ -220,9 +220,10 @@ impl<'a> ReviewStages<'a> {
                 finding.changes.iter().map(|index| Some(*index)).chain(finding.changes.is_empty().then_some(None));
             changes.for_each(|change| regressions.entry(change).or_default().push(difference.drill.clone()));
         }
-        // Select the fault tests to repeat with other values of the guessed inputs. Skip tests in which the versions
-        // already differ, because every value would show the same trade-off. Also skip the test that releases a failing
-        // version: it races with the probes, so any timing change looks better or worse for some value.
+        // Select the fault drills to repeat with other values of the guessed inputs. Skip drills in which the versions
+        // already differ, because every value would show the same trade-off. Also skip the drill that releases a
+        // failing version. Its result depends on a race with the probes, so any timing change looks better or worse for
+        // some value.
         let is_open = |drill: &&Drill| {
             !drill.is_of_caller
                 && drill.kind != Kind::Fails
@@ -243,8 +244,8 @@ impl<'a> ReviewStages<'a> {
     }
 }
 
-/// Marks a change's regressions as trade-offs if the change saves far more requests in other fault tests. For example,
-/// adding a readiness probe is worthwhile although it delays a restart by a few seconds. Gains in the tests that
+/// Marks a change's regressions as trade-offs if the change saves far more requests in other fault drills. For example,
+/// adding a readiness probe is worthwhile although it delays a restart by a few seconds. Gains in the drills that
 /// release a bad version do not count, because any slower rollout limits that harm.
 fn mark_trade_offs(differences: &[Difference], review: &mut Review) {
     let mut balance: BTreeMap<usize, f64> = BTreeMap::new();

@@ -100,8 +100,8 @@ impl Surge {
         Ok(Some(surge))
     }
 
-    /// Multiplies the surge's utilisation by `ratio`, by scaling the request rate or the service time, whichever is
-    /// guessed.
+    /// Resizes the surge so that the service's utilisation is multiplied by `ratio`. It does so by scaling the request
+    /// rate or the service time, whichever is guessed.
     fn grow(&mut self, ratio: f64, [is_rate_guessed, is_work_guessed]: [bool; 2], stretch_wanted: f64) {
         let total = self.factor * self.stretch * ratio;
         let most = if is_rate_guessed { stretch_wanted.clamp(1.0, STRETCH_MAX) } else { STRETCH_MAX };

@@ -6,7 +6,8 @@ use super::knobs::{Kind, Knob, Knobs};
 use crate::capacity_settings::Question;
 use crate::trial::Trial;
 
-/// The cost of a connection, a partition or an unused replica of an autoscaler, relative to a replica with one core.
+/// The cost assigned to a pool connection, a stream partition or an unused replica in an autoscaler's range. For scale,
+/// a running replica with one core costs 1.
 const SLOT: f64 = 1e-4;
 
 /// The cost of the pods, in cores or replicas, if the capacity settings have these `values`. Autoscaled services use

@@ -30,8 +30,8 @@ pub(crate) struct Knob {
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Kind {
     Replicas,
-    /// An autoscaler's minimum replica count. `starts` has the path and current value of each initial replica count
-    /// that must change with it.
+    /// An autoscaler's minimum replica count. The initial replica counts must change with it, so `starts` lists them as
+    /// (path, current value).
     Minimum {
         starts: Vec<(String, u32)>,
     },

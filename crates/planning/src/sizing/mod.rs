@@ -16,7 +16,8 @@ use crate::runner::Halt;
 use crate::system_under_test::{INITIAL_REPLICATIONS, Point, PointOutcome, System};
 use crate::trial::Trial;
 
-/// The multiples of the load-proportional size that are tried in order to find an overprovisioned starting point.
+/// The multipliers tried in turn to find an overprovisioned starting point. They apply after the capacity settings have
+/// been scaled up in proportion to the target load.
 const GENEROUS: [f64; 6] = [1.0, 2.0, 4.0, 8.0, 16.0, 32.0];
 /// The maximum number of attempts to confirm a sizing result, each on a seed that the search did not use.
 const CONFIRMATIONS_MAX: u64 = 3;

@@ -1,4 +1,5 @@
-//! Confirms a violation: it must occur on two seeds that meet the goal without the faults, and fail a check.
+//! Confirms that a fault schedule violates a goal. On two seeds, the goal must be missed with the faults and met
+//! without them. The violation must also be large enough to fail the goal's check.
 
 use sim_core::stats::Interval;
 
@@ -6,10 +7,10 @@ use super::FaultSearch;
 use crate::goal::Measured;
 use crate::searched_scenario::{Case, Edits};
 
-/// The maximum number of replications that a finding may need to fail its check.
+/// The maximum number of replications that are run to make a violated goal's check fail.
 const REPLICATIONS_MAX: u32 = 4;
-/// The maximum number of other seeds on which to look for a lasting violation. It may depend on a race or on a randomly
-/// chosen target.
+/// The maximum number of other seeds that are tried to reproduce a violation that outlasts the run. Such a violation
+/// may depend on a race or on a randomly chosen target.
 const SEEDS_MAX: u32 = 12;
 /// The confidence level of a check.
 const LEVEL: f64 = 0.95;
@@ -34,7 +35,7 @@ impl FaultSearch<'_> {
         Some(self.runs(jobs)?.map(|run| self.subject.evaluate(case, &run).swap_remove(goal)))
     }
 
-    /// Confirms that `case` violates a goal, with a first result that `is_alike` accepts.
+    /// Confirms that `case` violates a goal. The result on the first seed must also satisfy `is_alike`.
     pub(super) fn confirm(&mut self, case: &Case, goal: usize, is_alike: &dyn Fn(&Measured) -> bool) -> Option<Proof> {
         let edits = self.subject.edits(case);
         let control = self.subject.control(case);

@@ -98,7 +98,8 @@ impl FaultSearch<'_> {
         let is_as_lasting = |measured: &Measured| measured.is_ongoing || !was_ongoing;
         let mildest = self.shrunk((found.clone(), proof), goal, &milder, &is_as_lasting);
         let Proof { with, without, .. } = mildest.1.clone();
-        // A shorter run must not cut off an incident that ends, which would then be reported as unrecovered.
+        // Reject a shorter run if it stops before the incident ends, because the system would then be reported as not
+        // having recovered.
         let ends_alike = |measured: &Measured| measured.is_ongoing == with[0].is_ongoing;
         let shortest = self.shrunk(mildest, goal, &|case| subject.shorter(case), &ends_alike);
         // Accept a smaller system only if its result is similar. A very different result means that something else

@@ -1,5 +1,8 @@
-//! Recognises JSON values. A small object is a record or a document, depending on its keys. A document, an array or a
-//! large object is streamed, so its keys may be in any order.
+//! Recognises the JSON values in a telemetry file. A record is one item, such as a log entry, and a document is an
+//! object that contains records.
+//!
+//! A small object can be either, depending on its keys. Documents, arrays and large objects are streamed, and their
+//! keys may be in any order.
 
 use serde_json::{Map, Value, json};
 

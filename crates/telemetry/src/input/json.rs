@@ -159,7 +159,8 @@ pub(super) fn separator(close: u8) -> Problem {
     Problem::Expected(if close == b'}' { "`,` or `}`" } else { "`,` or `]`" })
 }
 
-/// The number of bytes of a little-endian word before its first quote, backslash or newline.
+/// Treats `word` as eight bytes in little-endian order, and returns how many precede the first quote, backslash or
+/// newline.
 #[inline]
 fn plain_bytes(word: u64) -> usize {
     const ONES: u64 = u64::MAX / 255;

@@ -1,7 +1,7 @@
 //! Splits a file into lines and JSON values, and passes each to the reader of its format.
 //!
-//! A line or record that cannot be parsed is counted and skipped. A syntax error is the file's error only if nothing
-//! else in the file is complete, as in a file that is a single document.
+//! A line or record that cannot be parsed is counted and skipped. A syntax error makes the whole file fail only if no
+//! complete line or value was read, as when the file is a single JSON document.
 
 mod document;
 mod json;

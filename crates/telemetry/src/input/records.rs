@@ -13,7 +13,7 @@ pub(super) struct Records<'a> {
     pub(super) report: FileReport,
     /// A fatal error, after which no more of the file is read.
     pub(super) error: Option<ReadError>,
-    /// A message about unsupported content. It becomes the file's error if the file has no records.
+    /// A message about unsupported content. It is reported as an error if the file has no records.
     pub(super) unsupported: Option<String>,
     /// Whether the file has a valid reply of Prometheus, which may be empty.
     pub(super) has_reply: bool,

@@ -43,9 +43,10 @@ struct Overlap {
     times: (f64, f64),
 }
 
-/// Marks log lines as duplicates if an earlier log stream also contains them. Replicas can write identical lines by
-/// chance, so the common lines must be consecutive, and must include the start of either stream and the end of either
-/// stream.
+/// Marks log lines as duplicates if an earlier log stream also contains them.
+///
+/// Replicas can write identical lines by chance, so the common lines must form one consecutive block. That block must
+/// begin where one of the two streams begins, and end where one of them ends.
 pub(super) fn copies(entries: &[Entry], streams: usize) -> Marks {
     let mut marks = vec![None; entries.len()];
     let mut lengths = vec![0_u32; streams];
@@ -81,8 +82,8 @@ pub(super) fn copies(entries: &[Entry], streams: usize) -> Marks {
         let lengths = pair.map(|stream| lengths[stream as usize]);
         let unshared_ends = a.0.min(b.0) + (lengths[0] - 1 - a.1).min(lengths[1] - 1 - b.1);
         let run = (a.1 - a.0).max(b.1 - b.0) + 1 + unshared_ends;
-        // Require the overlap to span more than one timestamp, or both whole files: rotated files can have identical
-        // lines in the second of the rotation.
+        // Require the overlap to span more than one timestamp, unless it covers both files entirely. Around a log
+        // rotation, different requests in the same second can produce identical lines in both files.
         let is_long = overlap.times.1 > overlap.times.0 || lengths == [overlap.lines; 2];
         is_long && f64::from(overlap.lines) >= 0.95 * f64::from(run)
     });

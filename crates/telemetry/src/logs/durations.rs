@@ -17,7 +17,8 @@ struct Chosen {
 pub(super) struct Decision {
     total: Option<Chosen>,
     upstream: Option<Chosen>,
-    /// The units of the named total and upstream fields, if they have none of their own.
+    /// The inferred units of the total and upstream durations, in seconds. They apply to named fields that do not state
+    /// a unit.
     units: [Option<f64>; 2],
     /// Whether the total duration is in Apache's format. Apache timestamps a line with the start of the request.
     is_apache: bool,
@@ -37,7 +38,8 @@ impl Decision {
         decision
     }
 
-    /// The total and the upstream duration of a line, each with a unit, and whether its time is the request's start.
+    /// Returns a line's total and upstream durations with their units, and whether the line's timestamp marks the start
+    /// of the request.
     pub(super) fn apply(&self, line: &Timing) -> ([Option<Duration>; 2], bool) {
         let pick = |named: Option<Duration>, unit: Option<f64>, chosen: Option<Chosen>| match named {
             Some(named) => Duration::new(named.value, named.origin.field, Some(named.origin.unit.or(unit)?)),

@@ -40,7 +40,8 @@ pub struct Logs {
     own_responses: u64,
     /// The number of requests that failed at a frontend of HAProxy, without a backend.
     unrouted: u64,
-    /// The hashed names of the HAProxy frontends that have passed a request to a server of their own.
+    /// The hashed names of the HAProxy frontends that have served a request themselves, as a `listen` section with its
+    /// own servers does.
     listeners: BTreeSet<u64>,
     /// The number of HTTP connections that were upgraded to another protocol, such as WebSocket.
     upgrades: u64,

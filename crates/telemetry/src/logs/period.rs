@@ -64,8 +64,8 @@ impl Period {
             let end = (entry.time + 1.0).min(self.written.end);
             time = start + (end - start) * (mix(entry.content, 1) >> 11) as f64 / (1_u64 << 53) as f64;
         }
-        // Wrap arrivals from before the period round to its end. They replace the requests that were still running, and
-        // so not yet logged, when the log ended.
+        // If the request arrived before the period began, move its arrival to the end of the period. Such requests
+        // stand in for those that were still running, and so not yet logged, when the log ended.
         let range = self.range();
         let offset = (time - f64::from(entry.lead) / 1e6 - range.start).rem_euclid(range.end - range.start);
         (range.start + offset).min(range.end.next_down())
@@ -82,8 +82,8 @@ fn widest_gap(times: &[f64]) -> Option<(usize, f64)> {
     times.windows(2).enumerate().map(|(at, pair)| (at + 1, pair[1] - pair[0])).max_by(|a, b| a.1.total_cmp(&b.1))
 }
 
-/// Drops outlying timestamps: repeatedly removes the smaller group beside the widest gap, as long as keeping it would
-/// understate the request rate.
+/// Drops outlying timestamps. It splits the timestamps at the widest gap, and removes the smaller group if keeping that
+/// group would understate the request rate. This is repeated until no group is removed.
 fn without_outliers(mut times: &[f64], long: f64) -> &[f64] {
     for _ in 0..200 {
         let Some((at, gap)) = widest_gap(times) else { break };

@@ -155,7 +155,8 @@ impl Logs {
         true
     }
 
-    /// Whether a request ended at an HAProxy frontend that has never passed a request to a server of its own.
+    /// Whether an HAProxy request ended at a frontend without being routed to a backend. A frontend that has been seen
+    /// to have its own servers (a `listen` section) does not count.
     fn is_unrouted(&mut self, record: &Record<'_>) -> bool {
         let Some(has_server) = record.frontend_has_server else { return false };
         let name = store::hash_text(record.backends[0].1);

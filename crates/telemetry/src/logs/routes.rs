@@ -79,8 +79,8 @@ fn descend<'a>(
         groups.push((if prefix.is_empty() { "/" } else { prefix }.to_owned(), ended));
     }
     if children.len() > MAX_VALUES {
-        // Keep a segment as a route of its own if it gets at least one in `one_in` requests, like `/users/me` among
-        // user names.
+        // Keep a segment as a separate route if it gets at least `1 / one_in` of the requests. For example, `/users/me`
+        // is kept while other user names are collapsed.
         let one_in = if is_namespace(prefix) { 1_000 } else { 5 };
         let mut rare = Vec::new();
         children.retain(|_, paths| {

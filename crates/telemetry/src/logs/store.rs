@@ -184,7 +184,7 @@ pub(super) fn hash_text(text: &str) -> u64 {
     mix(hash, rest.iter().fold(0, |word, byte| word << 8 | u64::from(*byte)))
 }
 
-/// A hash that does not depend on the order of keys.
+/// Hashes a JSON value. The order of an object's keys does not affect the result.
 pub(super) fn hash_value(value: &Value) -> u64 {
     match value {
         Value::String(text) => hash_text(text),

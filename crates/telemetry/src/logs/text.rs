@@ -43,8 +43,9 @@ fn is_request(token: &Token<'_>) -> bool {
     token.is_quoted() && (token.text == "- - -" || record::request_line(token.text).is_some())
 }
 
-/// Reads what follows the status in Envoy's format: flags, Istio's details, bytes received and sent, the duration, the
-/// upstream's time, five quoted fields and Istio's cluster. The upstream's time ends at the headers, so it is not used.
+/// Reads the fields after the status in an Envoy log line: flags, Istio's details, bytes received and sent, the
+/// duration, the upstream service time, five quoted fields and Istio's cluster. The upstream service time is not used,
+/// because it ends when the response headers arrive.
 fn envoy<'a>(rest: &[Token<'a>], record: &mut Record<'a>) -> Option<()> {
     rest.first().filter(|flags| !flags.is_integer())?;
     let at = rest.windows(3).position(|three| three.iter().all(Token::is_integer))?;
@@ -130,7 +131,7 @@ fn addition<'a>(token: &Token<'a>, record: &mut Record<'a>) {
     }
 }
 
-/// The microseconds of Apache's `%T/%D`.
+/// Parses a duration in Apache's `%T/%D` format (seconds/microseconds), and returns the microseconds.
 fn seconds_and_micros(text: &str) -> Option<f64> {
     let (seconds, micros) = text.trim_matches('*').split_once('/')?;
     let micros: u64 = micros.parse().ok()?;

@@ -80,7 +80,8 @@ fn continues_list(rest: &[u8]) -> bool {
     matches!(rest, [b'0'..=b'9' | b'-', ..] | [b'[', b'0'..=b'9' | b':' | b'f', ..]) || rest.starts_with(b"unix:")
 }
 
-/// Splits a line into the pod or container that `kubectl logs --prefix` or `docker compose logs` names, and the rest.
+/// Splits off the prefix that `kubectl logs --prefix` or `docker compose logs` adds to a line. Returns the pod or
+/// container name, and the rest of the line.
 pub(super) fn container(line: &str) -> (&str, &str) {
     let line = without_colour(line.trim_ascii().trim_start_matches('\u{feff}'));
     if let Some((name, rest)) = line.strip_prefix("[pod/").and_then(|rest| rest.split_once("] ")) {

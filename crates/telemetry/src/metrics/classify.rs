@@ -79,7 +79,7 @@ fn has(words: &[String], list: &str) -> bool {
     words.iter().any(|word| is_in(list, word))
 }
 
-/// The seconds in a unit of time such as `ms`.
+/// Converts the name of a time unit to seconds, such as 0.001 for `ms`.
 pub(super) fn unit_of(word: &str) -> Option<f64> {
     UNITS.iter().find(|(names, _)| is_in(names, word)).map(|(_, unit)| *unit)
 }

@@ -136,8 +136,8 @@ fn container_service(labels: &Labels, resolve: Resolver<'_>) -> Option<ServiceNa
     service_names::choose(&names, &others, resolve)
 }
 
-/// Reassigns a container that is named like a service but runs in another workload's pod to that workload, if the
-/// service has pods of its own.
+/// Corrects containers that were assigned to a service only because they share its name, such as a `redis` sidecar in a
+/// `web` pod. If the service has pods of its own, each such container is reassigned to the workload that owns its pod.
 fn separate_namesakes(services: &mut Services<'_>, resolve: Resolver<'_>) {
     let owner =
         |member: &Member<'_>| service_names::choose(&service_names::workloads(member.labels.first(POD)?), &[], resolve);
@@ -150,7 +150,8 @@ fn separate_namesakes(services: &mut Services<'_>, resolve: Resolver<'_>) {
     }
 }
 
-/// Removes well-known sidecars, and all other containers of a pod in which one is named like the service.
+/// Removes well-known sidecars from `members`. If a pod has a container named after the service, all its other
+/// containers count as sidecars too.
 fn remove_sidecars(service: &ServiceName, members: &mut Vec<Member<'_>>, resolve: Resolver<'_>) -> BTreeSet<String> {
     let (ServiceName::Known(name) | ServiceName::Unknown(name)) = service;
     let is_main = |container: &str| container == name || resolve(container).as_ref() == Some(name);

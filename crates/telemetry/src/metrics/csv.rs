@@ -200,7 +200,8 @@ fn value(cell: &str, separator: char) -> Option<(f64, Unit)> {
     }
     let (digits, unit) =
         cell.split_at(cell.find(|c: char| !c.is_ascii_digit() && c != '.' && c != ',').unwrap_or(cell.len()));
-    // A comma is a decimal mark if it comes after any point and cannot separate thousands.
+    // Treat the last comma as a decimal mark if no point follows it and it is not a thousands separator, as in
+    // `1.234,5`.
     let is_decimal =
         digits.rsplit_once(',').is_some_and(|(_, end)| !end.contains('.') && (separator == ';' || end.len() != 3));
     let digits = if is_decimal { digits.replace('.', "").replace(',', ".") } else { digits.replace(',', "") };

@@ -31,7 +31,8 @@ struct Point {
 }
 
 impl Point {
-    /// The value moved towards the upper bound if `factor` is above 1, and towards the lower one if it is below.
+    /// Returns the value, shifted towards the upper bound if `factor` is above 1, or towards the lower bound if
+    /// `factor` is below 1.
     fn tilted(&self, factor: f64) -> f64 {
         let offset = self.value - self.lower;
         let width = self.upper - self.lower;
@@ -89,7 +90,8 @@ pub(super) fn from_buckets(buckets: &[Bucket], mean: Option<f64>) -> Option<Late
     Some(latency)
 }
 
-/// The value at `rank` if every measurement were at one `edge` of its bucket.
+/// Returns the latency at position `rank` in sorted order, assuming that every measurement lies on a bound of its
+/// bucket. `edge` selects the lower or the upper bound.
 fn quantile_of(buckets: &[Bucket], rank: f64, edge: fn(&Bucket) -> f64) -> f64 {
     let mut sorted = buckets.to_vec();
     sorted.order_by(|a, b| edge(a).total_cmp(&edge(b)));

@@ -91,8 +91,10 @@ impl<'a> Group<'a> {
     }
 
     /// Marks the counters that started from zero during the period. Client libraries create a series on its first
-    /// event, such as the first 503. A series counts as new if its target was scraped earlier, unless its first value
-    /// is too large to have accumulated in one step.
+    /// event, such as the first 503.
+    ///
+    /// A series counts as new if its target was already being scraped before the series appeared. The exception is a
+    /// first value that is too large to have accumulated in one scrape interval.
     fn mark_new_members(&mut self) {
         let target = |member: &Member<'a>| (member.parts.file, member.labels.all("job instance pod"));
         let first = |member: &Member<'_>| member.parts.count()?.points.first().copied();
@@ -153,8 +155,11 @@ pub(super) fn by_service<'a>(
     services.into_iter().map(group).collect()
 }
 
-/// Removes duplicate series, and returns whether there were any. `identify` returns two keys: what a series measures,
-/// and its source, such as a scrape job. Among duplicates, only the source with the greatest total `weigh` is kept.
+/// Removes duplicate series, and returns whether there were any.
+///
+/// `identify` returns two keys: what a series measures, and its source, such as a scrape job. If several sources
+/// measure the same thing, only one is kept: the source whose series have the greatest total weight, as given by
+/// `weigh`.
 fn keep_heaviest<'a>(
     members: &mut Vec<Member<'a>>,
     identify: &dyn Fn(&'a Labels) -> (Vec<&'a str>, Vec<&'a str>),

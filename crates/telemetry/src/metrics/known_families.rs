@@ -44,7 +44,8 @@ struct Entry {
     role: Role,
     /// The metric's unit in seconds (0.001 for milliseconds), used if its name has no unit suffix.
     unit: f64,
-    /// A label that the series must have, because the names are too general.
+    /// A label that a series must have to match this entry, or empty. It is needed if the metric names alone are too
+    /// generic.
     label: &'static str,
     names: &'static str,
 }

@@ -56,12 +56,13 @@ impl Labels {
         self.0.remove(name)
     }
 
-    /// The label as Prometheus stored it.
+    /// The value of the label `name` as Prometheus stored it.
     pub(super) fn raw(&self, name: &str) -> Option<&str> {
         self.0.get(name).map(String::as_str)
     }
 
-    /// The label as the target exposed it: Prometheus renames one that clashes with its own to `exported_NAME`.
+    /// The value of the label `name` as the target exposed it. If a target's label clashes with one of Prometheus' own,
+    /// Prometheus stores it as `exported_NAME`.
     pub(super) fn get(&self, name: &str) -> Option<&str> {
         self.raw(&format!("exported_{name}")).or_else(|| self.raw(name))
     }

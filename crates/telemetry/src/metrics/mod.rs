@@ -45,7 +45,8 @@ pub struct Metrics {
     file: File,
     /// The number of files that were finished.
     file_count: usize,
-    /// The files in which a query for errors returned no series, each with the possible service name in its file name.
+    /// The files in which a query for errors returned no series. Each maps to the service name that its file name
+    /// suggests.
     without_errors: BTreeMap<String, String>,
     warnings: BTreeSet<String>,
 }
@@ -100,9 +101,10 @@ impl Metrics {
         choices.iter().flat_map(of_service).collect()
     }
 
-    /// The CPU usage of each service in `window`, or in all samples without one.
+    /// The CPU usage of each service in `window`, or over all samples if `window` is `None`.
     ///
-    /// Series without a service label belong to the only service with requests. Otherwise their name is empty.
+    /// If no CPU series has a service label and only one service has requests, the usage is attributed to that service.
+    /// Otherwise, series without a service label are reported under an empty name.
     pub fn cpu(&self, window: Option<&Range<f64>>, resolve: Resolver<'_>) -> Vec<CpuUsage> {
         let mut chosen = cpu::choices(&self.store, Role::Cpu, resolve, &mut BTreeSet::new());
         let unnamed = ServiceName::Unknown(String::new());
@@ -198,8 +200,8 @@ impl Metrics {
             None if file.is_open_metrics => "OpenMetrics",
             None => "Prometheus text",
         };
-        // Tell seconds from milliseconds by which gives a date between 1973 and 5138. Use the format's own unit only
-        // for smaller values.
+        // Read a timestamp as seconds or milliseconds, whichever gives a date between 1973 and 5138. If it is too small
+        // for either, use the unit that the format specifies.
         let in_milliseconds = is_text && !file.is_open_metrics;
         let seconds = |time: f64| if time >= 1e11 || in_milliseconds && time < 1e8 { time / 1e3 } else { time };
         self.store.merge(file.store, self.file_count, &seconds);

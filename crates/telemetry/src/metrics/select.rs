@@ -106,7 +106,7 @@ fn is_plausible(latency: &Group<'_>, counted: &Group<'_>) -> bool {
     (0.4..=1.5).contains(&ratio)
 }
 
-/// The index of the group with the least key.
+/// Returns the index of the group for which `key` gives the lowest value. Groups for which it gives `None` are skipped.
 fn best(groups: &[Group<'_>], key: &dyn Fn(&Group<'_>) -> Option<Vec<usize>>) -> Option<usize> {
     groups.iter().enumerate().filter_map(|(index, group)| Some((key(group)?, index))).min().map(|(_, index)| index)
 }

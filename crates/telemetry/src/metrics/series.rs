@@ -17,7 +17,7 @@ const MAX_CELLS: f64 = 20_000.0;
 pub(super) enum Form {
     /// Each sample is the cumulative total since the process started.
     Counter,
-    /// The amount per second before the sample.
+    /// Each sample is a rate per second over the time just before it.
     Rate,
 }
 
@@ -28,8 +28,8 @@ pub(super) struct Series {
     pub(super) points: Vec<(f64, f64)>,
     /// Whether the series came from an instant query.
     pub(super) is_instant: bool,
-    /// `is_interleaved`: several files have samples of the same period. `has_erratic_file`: within one file, the values
-    /// often drop in a way that counter resets do not explain.
+    /// `is_interleaved` is true if several files have samples of the same period. `has_erratic_file` is true if, within
+    /// one file, the values often drop in a way that counter resets do not explain.
     pub(super) is_interleaved: bool,
     pub(super) has_erratic_file: bool,
 }
@@ -167,7 +167,7 @@ fn join(ranges: Vec<Range<f64>>) -> Vec<Range<f64>> {
 /// The intervals in which any of a set of series was sampled.
 #[derive(Clone, Debug)]
 pub(super) struct Timeline {
-    /// The intervals in order of time. A single scrape of counters has one, of length 0.
+    /// The intervals in time order. If counters were scraped only once, there is a single interval of length 0.
     pub(super) cells: Vec<Range<f64>>,
     /// Whether no series has more than one sample.
     pub(super) is_snapshot: bool,

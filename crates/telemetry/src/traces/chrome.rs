@@ -13,11 +13,12 @@ use super::store::MAX_TRACE_SPANS;
 use super::{Kind, Operation, Process, Relation, Span, Status, Tally, Traces, ids};
 use crate::input::{Fault, Node, Stream};
 
-/// The server spans of the calls of one request. A call comes after its caller in the file.
+/// The server spans read so far for one request, kept so that later calls can find their parent span. In the file, a
+/// call always comes after its caller.
 #[derive(Default)]
 struct Request {
     trace: u64,
-    /// The ID and process of each server span, by the ID of its call and its start.
+    /// Maps (call ID, span start) to the server span's (ID, process).
     servers: BTreeMap<(u64, u64), (u64, u32)>,
 }
 

@@ -57,10 +57,10 @@ fn plausible_period(spans: &[Span]) -> (u64, u64) {
     (first.saturating_sub(margin), last.saturating_add(margin))
 }
 
-/// Gives each span of a trace its own ID. The trace is sorted by ID, then with server spans last, then by start.
+/// Gives each span of a trace a unique ID. `trace` must be sorted by ID, then with server spans last, then by start.
 ///
-/// With B3 propagation, a server span has the ID of its client span. It becomes the child of that span, and the parent
-/// of its children.
+/// With B3 propagation, a server span has the same ID as its client span. The server span gets a new ID, becomes a
+/// child of the client span, and takes over that span's children.
 fn separate_shared_ids(trace: &mut [Span]) {
     // For each server span that shared its client span's ID: the original ID, the start, the new ID and the process.
     let mut servers: Vec<(u64, u64, u64, u32)> = Vec::new();

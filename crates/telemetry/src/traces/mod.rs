@@ -42,9 +42,9 @@ pub struct Traces {
     sampling: sampling::Evidence,
     /// The spans that lack a start or an end.
     unfinished: Dropped,
-    /// The number of OTLP requests with metrics or logs.
+    /// The number of OTLP export requests that contain metrics or logs instead of spans.
     other_signals: u64,
-    /// The number of attempts in gameday's own traces whose end is unknown.
+    /// The number of call attempts whose end time is unknown, in traces that gameday itself exported.
     retried_attempts: u64,
     /// The sorted and deduplicated spans. Computed on first use, so that they are not sorted again after each file.
     view: OnceLock<View>,
@@ -119,7 +119,8 @@ impl Traces {
         self.view().kept_share
     }
 
-    /// The head sampling ratio, if the spans state it or their trace IDs show it. It excludes [`Traces::kept_share`].
+    /// The head sampling ratio, if the spans state it or their trace IDs show it. It does not include the traces
+    /// dropped here to bound memory: see [`Traces::kept_share`].
     pub fn sampling(&self) -> Option<SamplingRatio> {
         self.sampling.ratio()
     }

@@ -40,8 +40,8 @@ pub(super) fn address(attributes: &Attributes<'_>) -> (String, Option<u16>) {
         let Some(text) = attributes.find(key).map(|value| value.text()) else { continue };
         let (host, port) = match key {
             "upstream_cluster" => cluster(&text),
-            // Skip peer addresses on Envoy's spans, because they hold the caller's address on all but Envoy's upstream
-            // spans.
+            // Ignore the peer address on Envoy's spans. It is the caller's address, except on the spans for Envoy's own
+            // upstream requests.
             "peer.address" | "network.peer.address" if attributes.has(&["upstream_cluster"]) => continue,
             _ => host_and_port(&text),
         };

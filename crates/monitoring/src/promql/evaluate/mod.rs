@@ -54,7 +54,7 @@ pub(super) fn evaluate(
 struct Evaluator<'a> {
     store: &'a mut Store,
     settings: &'a Settings,
-    /// The time of the whole evaluation. The steps of a subquery are evaluated at earlier times.
+    /// The time at which the whole query is evaluated. The steps of a subquery are evaluated at earlier times.
     instant: i64,
     obstacles: &'a mut Obstacles,
     usage: &'a mut Usage,
