@@ -258,7 +258,8 @@ fn export(export: Export) -> Result<Export, &'static str> {
 }
 
 impl RunArgs {
-    /// Every option that changes the scenario, as a `--set` value. Dedicated options come last, so that they win.
+    /// Converts every option that changes the scenario to a `--set` value. Dedicated options, such as `--seed`, come
+    /// last so that they take precedence.
     pub(crate) fn all_overrides(&self) -> Vec<String> {
         let own = [
             self.seed.map(|seed| format!("seed={seed}")),

@@ -52,7 +52,8 @@ impl Console {
         self.verbose
     }
 
-    /// Calls `text` with the width and colour setting of standard output. COLUMNS overrides the terminal's width.
+    /// Formats output for standard output, by calling `text` with the available width and whether to use colour. The
+    /// `COLUMNS` environment variable overrides the terminal's width.
     pub(crate) fn fit(&self, text: impl FnOnce(usize, bool) -> String) -> String {
         let configured =
             env::var("COLUMNS").ok().and_then(|columns| columns.parse().ok()).filter(|columns| *columns > 0);
@@ -117,8 +118,8 @@ impl Console {
             }
             found.extend(caveats(scenario, inputs).into_iter().filter(|caveat| seen.insert(caveat.path.clone())));
         }
-        // Put the warnings of the scenario with the highest load first, so that deduplication keeps the largest
-        // extrapolation from the calibrated load.
+        // Only the first warning for each setting is kept. Put the scenario with the highest load first, so that the
+        // user sees the warning about the largest extrapolation beyond the calibrated load.
         let mut paths = BTreeSet::new();
         let found: Vec<_> =
             busiest.1.into_iter().chain(found).filter(|caveat| paths.insert(caveat.path.clone())).collect();

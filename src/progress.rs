@@ -111,7 +111,7 @@ struct StudyState {
     ran: f64,
     events: u64,
     begun: Instant,
-    /// The time limit in seconds, which applies however many runs are planned.
+    /// The wall-clock time limit in seconds. It applies regardless of the number of planned runs.
     budget: Option<f64>,
     display: Display,
 }
@@ -274,8 +274,8 @@ fn millions(events: u64) -> String {
     if events < 1_000_000 { events.to_string() } else { format!("{:.1} million", events as f64 / 1e6) }
 }
 
-/// Rate-limits plain-text progress lines. A line is printed at each 10% of progress, but at most every two seconds and
-/// at least every 30 seconds.
+/// Rate-limits plain-text progress lines. A line is printed after each 10% of progress, or after 30 seconds without
+/// one. Lines are always at least two seconds apart.
 #[derive(Debug, Default)]
 struct Pace {
     last: Duration,

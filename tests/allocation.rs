@@ -132,8 +132,8 @@ fn no_balancer_allocates_for_a_request() {
 fn memory_grows_only_with_time_series_rows() {
     let mut sim = after_spike(&shop("PowerOfChoices(choices: 2)", "Fifo", "100ms"));
     let (_, info) = run_for(&mut sim, SimDuration::from_secs(100));
-    // Each sample adds a row for two workloads, two regions, two services and the run, and for three gauges of two
-    // services. A row is less than 100 bytes, and a vector's capacity may have doubled.
+    // Each sample adds 7 rows of request metrics (two workloads, two regions, two services and the run) and 6 rows of
+    // gauges (three for each service). A row takes less than 100 bytes, and a vector's capacity may have doubled.
     let rows = (100 * 10) * (7 + 6);
     assert!(info.bytes_current > 0 && info.bytes_current < 2 * 100 * rows, "{info:?}");
 }

@@ -11,13 +11,13 @@ const COLUMNS: [&str; 7] = ["alert", "group", "severity", "outcome", "fired_s", 
 pub enum AlertOutcome {
     /// The alert fired.
     Fired,
-    /// The alert fired only at times at which it also fires without the faults, so it detected nothing.
+    /// The alert detected nothing: whenever it fired, it also fired in a run without the faults.
     FiredWithoutFault,
     /// The rule was evaluated and did not fire.
     Silent,
     /// The rule needs series or functions that are not simulated, or its evaluation failed.
     NotEvaluable,
-    /// The rule tests for the absence of something that is not simulated.
+    /// The rule alerts on the absence of a series that is not simulated.
     NotApplicable,
 }
 
@@ -55,9 +55,11 @@ pub struct AlertRule {
     pub severity: String,
     /// Whether the rule fired, stayed silent or could not be evaluated.
     pub outcome: AlertOutcome,
-    /// The time of the first firing that decided the outcome, in simulated seconds.
+    /// The time at which the alert first fired, in simulated seconds. A firing that also occurs without the faults is
+    /// used only if there is no other.
     pub fired_s: Option<f64>,
-    /// Whether only a part of the rule could be evaluated, so that the real alert could fire where this one did not.
+    /// Whether only part of the rule could be evaluated. If so, the real alert might fire even if the simulated one did
+    /// not.
     pub partial: bool,
     /// An explanation of the outcome. It may be empty.
     pub reason: String,

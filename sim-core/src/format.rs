@@ -1,6 +1,6 @@
-//! The version of everything that gameday stores: scenarios, studies, results, sweeps, searches and snapshots.
+//! The format version of everything that gameday stores: scenarios, studies, results, sweeps, searches and snapshots.
 //!
-//! Formats 1 and 2 have no marker and are recognised by their shape.
+//! Files in formats 1 and 2 do not state their version, and are recognised by their structure.
 
 use std::fmt;
 

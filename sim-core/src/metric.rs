@@ -23,7 +23,7 @@ pub const RATE: &str = "rate";
 /// The percentage of requests that succeeded. An unfinished request counts as failed once it has waited longer than the
 /// slowest success.
 pub const OK_SHARE: &str = "ok_share";
-/// The percentage of requests that failed or hang.
+/// The percentage of requests that failed or are hanging, which is 100 minus `ok_share`.
 pub const ERROR_RATE: &str = "error_rate";
 /// An alias of [`OK_SHARE`].
 pub const AVAILABILITY: &str = "availability";
@@ -50,7 +50,7 @@ pub const LATENCY_ALL_P50: &str = "latency_all.p50";
 /// p99 latency, with failed and overdue requests counted as one hour (or the slowest success, if longer).
 pub const LATENCY_ALL_P99: &str = "latency_all.p99";
 
-// Services.
+// Service metrics.
 
 /// CPU in use, as a percentage of the cores of the running replicas.
 pub const CPU: &str = "cpu";
@@ -77,7 +77,7 @@ pub const SCALED_OUT: &str = "scaled.out";
 /// Scale-in events.
 pub const SCALED_IN: &str = "scaled.in";
 
-// The cluster.
+// Cluster metrics.
 
 /// Mean number of nodes.
 pub const NODES: &str = "nodes";
@@ -114,7 +114,7 @@ pub const LEADERLESS: &str = "leaderless";
 /// The longest time without a leader.
 pub const LEADERLESS_MAX: &str = "leaderless.max";
 
-// Components.
+// Component metrics.
 
 /// Acknowledged writes that were lost.
 pub const LOST: &str = "lost";
@@ -122,9 +122,9 @@ pub const LOST: &str = "lost";
 pub const DESTROYED: &str = "destroyed";
 /// Database or store reads that missed an acknowledged write. For a cache, stale responses.
 pub const STALE: &str = "stale";
-/// Operations that a ledger applied.
+/// Operations, such as charges, that a `Ledger` component applied.
 pub const DONE: &str = "done";
-/// Operations that a ledger applied more than once.
+/// Operations, such as charges, that a `Ledger` component applied more than once.
 pub const DONE_AGAIN: &str = "done_again";
 /// Stream records that were committed without being processed successfully.
 pub const SKIPPED: &str = "skipped";
@@ -135,14 +135,14 @@ pub const DEAD_LETTERS: &str = "dead_letters";
 /// Messages that a full queue dropped.
 pub const DROPPED: &str = "dropped";
 
-// Incidents. The size of each kind of harm is named by `Harm::metric`.
+// Incident metrics. `Harm::metric` names the metrics that measure the amount of each kind of harm.
 
 /// Incidents of any kind of harm.
 pub const INCIDENTS: &str = "incidents";
 /// Incidents that lasted until the end of the run.
 pub const INCIDENTS_UNRECOVERED: &str = "incidents.unrecovered";
 
-// Releases and pipelines.
+// Release and pipeline metrics.
 
 /// Requests that a release harmed.
 pub const HARMED: &str = "harmed";
@@ -163,7 +163,7 @@ pub const LEAD_TIME: &str = "lead_time";
 /// The percentage of deployments that failed.
 pub const CHANGE_FAILURE_RATE: &str = "change_failure_rate";
 
-// Faults and steady-state checks.
+// Metrics of faults and steady-state checks.
 
 /// The number of times that a fault was injected.
 pub const STRIKES: &str = "strikes";
@@ -184,11 +184,11 @@ pub const BREAKS: &str = "breaks";
 /// Time during which a steady-state check was violated.
 pub const BROKEN: &str = "broken";
 
-// Monitoring.
+// Monitoring metrics.
 
 /// Times that an alert fired without an incident.
 pub const RANG_FOR_NOTHING: &str = "rang_for_nothing";
-/// Times that an alert fired although it also fires without the faults.
+/// Times that an alert fired for a reason other than the faults: it also fires in a run without them.
 pub const FIRED_WITHOUT_FAULT: &str = "fired_without_fault";
 /// The percentage of failed requests that have a trace.
 pub const TRACED_OF_FAILED: &str = "traced_of_failed";

@@ -72,7 +72,8 @@ pub struct MetricValue {
     pub low: Option<f64>,
     /// The upper bound of the 95% confidence interval, if there is one.
     pub high: Option<f64>,
-    /// The value in each batch of a single replication, for a batch-means interval. Empty if that does not apply.
+    /// The metric's value in each batch (time slice) of a single replication, from which a batch-means confidence
+    /// interval is computed. Empty if that method does not apply.
     pub sections: Vec<f64>,
 }
 

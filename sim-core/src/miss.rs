@@ -22,8 +22,8 @@ impl Miss {
     /// All the reasons why a fault or an action can have no effect.
     pub const ALL: &[Miss] = &[Miss::NeverFired, Miss::NoTarget, Miss::WarmUp, Miss::Unused, Miss::NotApplied];
 
-    /// The name of the metric that is 1 in a replication where a fault or an action had no effect for this reason, and
-    /// 0 otherwise.
+    /// The name of the metric that records this reason. Its value is 1 in a replication where the fault or action had
+    /// no effect for this reason, and 0 otherwise.
     pub const fn metric(self) -> &'static str {
         match self {
             Miss::NeverFired => "missed.never_fired",

@@ -1,4 +1,5 @@
-//! Stable sorting that is compiled once, for code off the request path.
+//! A stable sort that is compiled only once, to keep the binary small. Use it in code that does not run for every
+//! request.
 //!
 //! Each call of `sort_by` compiles its own copy of the standard library's sort, about 8 KB of machine code.
 

@@ -73,8 +73,8 @@ struct Slot<E> {
     event: E,
 }
 
-/// Counters that measure the event rate, for sizing the calendar. A calendar of N buckets is checked after N pops or 2N
-/// scan steps, so rebuilding it takes amortised constant time.
+/// Counters that measure the event rate, for sizing the calendar. A calendar of N buckets is re-examined after N events
+/// have been popped or 2N buckets and events have been scanned, so rebuilding it takes amortised constant time.
 #[derive(Clone, Debug)]
 struct Tuning {
     since: u64,

@@ -47,8 +47,8 @@ pub struct Results {
     pub limit_s: f64,
     /// The number of replications that had an incident.
     pub troubled: u32,
-    /// The incidents of the first replication that had any, worst first. A replication with permanent harm, such as
-    /// lost writes, is preferred.
+    /// The incidents of one replication, worst first. Among the replications that had incidents, it is the first one
+    /// with the most kinds of permanent harm, such as lost writes.
     pub troubles: Vec<DegradedPeriod>,
     /// The resilience scorecard, with one entry per principle. Empty unless it was requested.
     pub scorecard: Vec<Score>,
@@ -119,8 +119,8 @@ impl Mark {
 /// [unit](crate::harm::Harm::unit), such as messages.
 #[derive(Clone, Debug, PartialEq)]
 pub struct DegradedPeriod {
-    /// For failed or slow requests, the kind of the affected subject: "workload", "region", or "run" for several
-    /// workloads together. For other harm, its [identifier](crate::harm::Harm::id).
+    /// The kind of incident. For failed or slow requests, it says what was affected: "workload", "region", or "run" for
+    /// several workloads together. For other harm, it is the harm's [identifier](crate::harm::Harm::id).
     pub kind: String,
     /// The name of the affected workload, region, component, service or release.
     pub subject: String,
@@ -145,7 +145,8 @@ pub struct DegradedPeriod {
     pub trigger: Option<String>,
     /// The root cause analysis.
     pub why: Why,
-    /// For an incident that did not end, descriptions of the operator actions that were still in effect.
+    /// If the incident did not end, descriptions of the operator actions that were still in effect at the end of the
+    /// run.
     pub in_force: Vec<String>,
     /// Whether monitoring detected the incident.
     pub notice: Notice,
@@ -196,8 +197,8 @@ pub struct Counters {
     pub ended: Vec<(String, Vec<u64>)>,
     /// The latency bucket boundaries in seconds, in ascending order.
     pub bounds_s: Vec<f64>,
-    /// For each latency boundary in `bounds_s`, the number of successful requests at or below that latency at each
-    /// sample.
+    /// Cumulative latency buckets: `within[b][s]` is the number of requests that had succeeded within `bounds_s[b]`
+    /// seconds by sample `s`.
     pub within: Vec<Vec<u64>>,
     /// The total latency of successful requests at each sample, in seconds.
     pub sum_s: Vec<f64>,

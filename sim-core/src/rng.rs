@@ -102,7 +102,8 @@ impl RequestRng {
         self.0
     }
 
-    /// Derives an independent generator for the part of the request's work numbered `part`, without advancing this one.
+    /// Derives an independent generator for one part of the request's work, identified by the number `part`. This
+    /// generator does not advance.
     #[inline]
     pub const fn branch(self, part: u64) -> RequestRng {
         RequestRng(mix(self.0 ^ mix(part.wrapping_add(GOLDEN))))
@@ -164,7 +165,7 @@ mod tests {
 
     #[test]
     fn splitmix_yields_its_published_sequence() {
-        // The reference vector of seed 1234567.
+        // Compare with SplitMix64's published output for the seed 1234567.
         let mut rng = RequestRng::new(1_234_567);
         let got: Vec<u64> = (0..5).map(|_| rng.next_u64()).collect();
         let published = [

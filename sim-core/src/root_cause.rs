@@ -74,7 +74,7 @@ pub enum Evidence {
     Share {
         /// The fraction, from 0 to 1.
         share: f64,
-        /// The text that follows the percentage when it is displayed. It names the total and what the fraction means.
+        /// The text that is displayed after the percentage. It says what was counted, and out of which total.
         of: String,
     },
     /// Any other observation, as text.
@@ -87,7 +87,7 @@ pub enum Evidence {
 pub struct Metastable {
     /// The time from which the incident continued without any external cause, in simulated seconds.
     pub from_s: f64,
-    /// The rate of first attempts (excluding retries) after `from_s`, per second. Set only if it is below the
-    /// bottleneck's throughput, which confirms the diagnosis.
+    /// The rate of first attempts (excluding retries) after `from_s`, per second. It is set only if it is below the
+    /// bottleneck's throughput, because that confirms that the failure is metastable.
     pub first_attempts: Option<f64>,
 }

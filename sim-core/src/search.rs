@@ -50,7 +50,7 @@ impl Coverage {
 struct State {
     /// The number of runs that reached this state.
     runs: u32,
-    /// The corpus index of the case that reached this state earliest in simulated time, and that time.
+    /// The case that reached this state earliest in simulated time, as (index in the corpus, time).
     soonest: (usize, Time),
 }
 

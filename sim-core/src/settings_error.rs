@@ -103,9 +103,10 @@ impl From<SettingsError> for String {
     }
 }
 
-/// Defines `check`, which calls `validate` with the same arguments and returns its error as text.
+/// Defines a `check` method, which calls `validate` with the same arguments and returns its error as text.
 ///
-/// In a trait implementation, use it only next to an override of `validate`: the default `validate` calls `check`.
+/// A trait implementation that uses this macro must also override `validate`, because the default `validate` calls
+/// `check` and the two would recurse forever.
 #[doc(hidden)]
 #[macro_export]
 macro_rules! forward_check {

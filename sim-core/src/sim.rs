@@ -184,8 +184,8 @@ impl<W: World, O: Observer<W>> Sim<W, O> {
         while self.run_some(end, usize::MAX) {}
     }
 
-    /// Runs the events that are due by `end`, like [`Sim::run_until`], but pauses once the number of events run plus
-    /// facts emitted reaches `work`. Returns true if there may be more to do.
+    /// Runs the events that are due by `end`, like [`Sim::run_until`], but pauses after `work` units of work. Each
+    /// event run and each fact emitted is one unit. Returns true if there may be more to do.
     pub fn run_some(&mut self, end: Time, work: usize) -> bool {
         let mut done = 0;
         while done < work {
@@ -202,8 +202,8 @@ impl<W: World, O: Observer<W>> Sim<W, O> {
         true
     }
 
-    /// Runs events while `go_on`, which is called before each one, returns true. Returns false if the events ran out or
-    /// the world halted first.
+    /// Runs events for as long as `go_on` returns true. It is called before each event. Returns false if the events ran
+    /// out or the world halted first.
     pub fn run_while(&mut self, mut go_on: impl FnMut(&Self) -> bool) -> bool {
         while go_on(self) {
             if self.step().is_none() {

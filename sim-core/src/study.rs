@@ -33,8 +33,8 @@ pub struct StudyResults {
     pub comparisons: Vec<Comparison>,
     /// The best configuration in each group of competing configurations. Empty if the study has no goal.
     pub winners: Vec<Winner>,
-    /// The text of the study's constraints, if there is no winner because no configuration satisfies them all.
-    /// Otherwise empty.
+    /// If no configuration satisfies all of the study's constraints, so that there is no winner, this holds the text of
+    /// those constraints. Otherwise it is empty.
     #[serde(default)]
     pub unmet: Vec<String>,
     /// The indices of the points on the Pareto frontier of `frontier_metrics`. Empty unless it was requested.
@@ -115,7 +115,8 @@ pub struct Comparison {
     pub relative: Option<(f64, f64, f64)>,
     /// The p-value, with Holm's correction for all comparisons in the same family.
     pub p: Option<f64>,
-    /// The variance reduction from pairing: independent seeds would need this many times more replications.
+    /// The variance reduction from pairing: the factor by which the replications would have to increase if the seeds
+    /// were independent.
     pub gain: Option<f64>,
     /// The conclusion of the comparison.
     pub verdict: Verdict,

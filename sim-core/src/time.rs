@@ -106,7 +106,7 @@ impl SimDuration {
         self.0 as f64 / 1e9
     }
 
-    /// This span times `factor`, rounded to the nearest nanosecond; saturates like
+    /// This duration multiplied by `factor`, rounded to the nearest nanosecond. It saturates like
     /// [`SimDuration::from_nanos_f64`].
     pub fn scale(self, factor: f64) -> SimDuration {
         SimDuration::from_nanos_f64(self.0 as f64 * factor)
@@ -139,7 +139,7 @@ impl AddAssign for SimDuration {
     }
 }
 
-/// Panics if `other` is longer: a negative span is a broken invariant.
+/// Panics if `other` is longer, because a negative duration means that an invariant is broken.
 impl Sub for SimDuration {
     type Output = SimDuration;
     fn sub(self, other: SimDuration) -> SimDuration {
@@ -220,7 +220,8 @@ impl fmt::Display for SimDuration {
         let mut rest = self.0;
         let mut out = String::new();
         for &(name, scale) in UNITS {
-            // Below a second the smallest unit that divides is used alone: 1500us, not 1ms500us.
+            // Write the part below one second in a single unit, the largest that divides it exactly: 1500us, not
+            // 1ms500us.
             let below_second = scale < 1_000_000_000;
             if rest >= scale && (!below_second || rest.is_multiple_of(scale)) {
                 out.push_str(&format!("{}{name}", rest / scale));

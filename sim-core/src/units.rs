@@ -12,14 +12,15 @@ pub(crate) fn parse_error(found: &str, expected: &str) -> String {
     format!("found {found:?}, expected {expected}")
 }
 
-/// Splits a quantity's parse error into the quoted input and the expected form. The text must be parsed, because serde
-/// passes such errors on only as strings.
+/// Splits a quantity's parse error into the quoted input and the expected form. It works on the message text, because
+/// serde passes such errors on only as strings.
 #[doc(hidden)]
 pub fn split_unfit(message: &str) -> Option<(&str, &str)> {
     message.strip_prefix("found ")?.split_once(", expected ")
 }
 
-/// Splits `"1.5ms…"` into number, unit and the rest; `None` if either is missing.
+/// Splits a text such as `"1.5ms…"` into its number, its unit and the rest. `None` if the number or the unit is
+/// missing.
 pub(crate) fn split_quantity(text: &str) -> Option<(&str, &str, &str)> {
     let number_len = text.find(|c: char| !c.is_ascii_digit() && c != '.')?;
     let (number, rest) = text.split_at(number_len);

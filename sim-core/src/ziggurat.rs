@@ -68,7 +68,8 @@ const fn const_ln(y: f64) -> f64 {
         mantissa *= 2.0;
         halvings += 1.0;
     }
-    // ln m = 2 artanh((m - 1) / (m + 1)); |z| <= 1/7, so 12 terms leave less than 2^-64.
+    // Use the series for ln(mantissa) = 2 artanh(z). Because |z| is at most 1/7, the error after 12 terms is below
+    // 2^-64.
     let z = (mantissa - 1.0) / (mantissa + 1.0);
     let mut series = 0.0;
     let mut k = 12;

@@ -1,4 +1,4 @@
-//! The Zipf distribution: the probability of rank k is proportional to k^-exponent.
+//! The Zipf distribution: the probability of rank k is proportional to k^-s, where s is the exponent.
 //!
 //! Sampling is exact and needs no table, for any number of keys. A point under the continuous curve x^-s is drawn by
 //! inverting its integral, and rounded to the nearest rank. It is accepted if it also lies under the histogram of k^-s,
@@ -15,7 +15,8 @@ use crate::rng::Draw;
 pub struct Zipf {
     keys: f64,
     exponent: f64,
-    /// The range of the integral of x^-s from which a uniform value is drawn and then inverted.
+    /// The bounds of the integral of x^-exponent. A sample is a uniform value between them, which is then inverted to
+    /// give a rank.
     integral_low: f64,
     integral_high: f64,
     /// A sampled point at most this far below its rounded rank is accepted without the full rejection test.
@@ -32,7 +33,8 @@ impl Zipf {
         assert!(keys > 0 && keys <= 1 << 53, "the number of keys must be between 1 and 2^53: {keys}");
         assert!(exponent >= 0.0 && exponent.is_finite(), "the exponent must be finite and not negative: {exponent}");
         let mut zipf = Zipf { keys: keys as f64, exponent, integral_low: 0.0, integral_high: 0.0, margin: 0.0 };
-        // Rank 1 has weight 1, so start the range exactly 1 below the integral at its upper edge, 1.5.
+        // Rank 1 covers the points up to 1.5 and has a weight of 1, so the range starts exactly 1 below the integral at
+        // 1.5.
         zipf.integral_low = zipf.integral(1.5) - 1.0;
         zipf.integral_high = zipf.integral(zipf.keys + 0.5);
         zipf.margin = 2.0 - zipf.inverse(zipf.integral(2.5) - zipf.weight(2.0));
@@ -56,7 +58,8 @@ impl Zipf {
         libm::exp(-self.exponent * libm::log(x))
     }
 
-    /// The integral of x^-s from 1: (x^(1-s) - 1) / (1 - s), or ln x.
+    /// The integral of the weight function from 1 to `x`. With exponent s, it is (x^(1-s) - 1) / (1 - s), or ln x if s
+    /// is 1.
     fn integral(&self, x: f64) -> f64 {
         let rise = 1.0 - self.exponent;
         let log = libm::log(x);

@@ -104,7 +104,7 @@ struct Pace<'a> {
     threads: usize,
     /// The start time of the first run, which diagnoses the unchanged scenario.
     begun: Duration,
-    /// The end of the first run.
+    /// The end time of the first run.
     first: OnceLock<Duration>,
 }
 

@@ -57,8 +57,7 @@ pub(crate) fn capacity(args: &CapacityArgs, console: &Console) -> anyhow::Result
     data["caveats"] = json!(caveats);
     let data = format!("{data:#}\n");
     let place = cells.folder.place().to_owned();
-    // If the search stopped early, write its results only if the folder has no complete results that they would
-    // replace.
+    // If the search stopped early, write its partial results only if they would not replace complete ones.
     let is_kept = !capacity.stopped_early || !cells.folder.has_complete_results();
     let written = is_kept.then(|| files::write(cells, (&question, &capacity), &summary, &data, args)).transpose();
     match args.format {

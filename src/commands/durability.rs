@@ -16,7 +16,7 @@ use crate::exit::Exit;
 
 /// The allowance for rounding errors when counting nines.
 const ROUNDING: f64 = 1e-9;
-/// The reported durability is capped at this many nines above the `--nines` target.
+/// The reported durability may exceed the `--nines` target by at most this many nines.
 const NINES_BEYOND_TARGET: u32 = 3;
 /// The shortest unavailability that is reported, in seconds per year.
 const DOWN_MIN: f64 = 1.0;

@@ -121,8 +121,8 @@ fn unknown(name: &str, known: &[String]) -> anyhow::Error {
     }
 }
 
-/// Formats the heading of a group of search results. An enum always has a heading, and other groups only if several are
-/// shown.
+/// Formats the heading of a group of search results. A group with a description, such as an enum, always has a heading.
+/// Other groups have one only if several are shown.
 fn heading(Group { title, about, .. }: &Group, has_others: bool, width: usize) -> Option<String> {
     let about = if about.is_empty() { String::new() } else { wrapped(about, width, 0) };
     (has_others || !about.is_empty()).then(|| format!("== {title} ==\n{about}"))

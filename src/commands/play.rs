@@ -88,7 +88,7 @@ fn load(session: &Session, file: &Path) -> Result<Loaded, Diagnostics> {
     )
 }
 
-/// Evaluates the session's current scenario as `run --task` does.
+/// Checks whether the session's current scenario fixes its outage, as `gameday run --task` does.
 fn judge(session: &Session, file: &Path) -> Result<String, Diagnostics> {
     let attempt = Attempt::new(load(session, file)?, &file.to_string_lossy())?;
     let mut is_fixed = true;

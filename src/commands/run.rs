@@ -180,7 +180,7 @@ fn confirm(
     Ok(is_complete)
 }
 
-/// Reports local files that take the place of built-in ones.
+/// Tells the user when a local file is used instead of a built-in scenario or data file of the same name.
 fn note_local_files(name: &str, loaded: &Loaded, console: &Console) {
     if built_in::provides(name) {
         let local =

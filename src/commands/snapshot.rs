@@ -23,7 +23,7 @@ pub(crate) fn snapshot(args: &SnapshotArgs, console: &Console) -> anyhow::Result
         match check_file(file, args, console, stop)? {
             Exit::Pass => {}
             Exit::Interrupted => return Ok(Exit::Interrupted),
-            // An invalid scenario takes precedence over a difference in the exit code.
+            // When choosing the exit code, an invalid scenario takes precedence over a snapshot mismatch.
             worse if exit != Exit::Invalid => exit = worse,
             _ => {}
         }

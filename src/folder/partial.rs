@@ -9,7 +9,8 @@ use std::fs::{self, File, TryLockError};
 use std::io::{self, ErrorKind, Write};
 use std::path::{Path, PathBuf};
 
-/// The entries of a partial folder: the new results, the old ones while they are being replaced, and the lock file.
+/// The names of the entries in a temporary folder: the new results, the old results while they are being replaced, and
+/// the lock file.
 const NEW: &str = "new";
 const OLD: &str = "old";
 const LOCK: &str = "lock";
@@ -44,7 +45,8 @@ impl Partial {
             }
             match lock(&folder) {
                 Ok(Some(lock)) => return Ok(Partial { place: place.to_owned(), folder, _lock: lock }),
-                // Another process removed the folder as abandoned before it was locked, so try the next number.
+                // Before this process could lock the folder, another process removed it as abandoned. Try the next
+                // number.
                 Ok(None) => {}
                 Err(error) => {
                     let _ = fs::remove_dir_all(&folder);
@@ -54,7 +56,7 @@ impl Partial {
         }
     }
 
-    /// The folder in which results are written. After [`Partial::put`], it holds the results that they replaced.
+    /// The folder in which the new results are written. After [`Partial::put`], it holds the old results instead.
     pub(super) fn results(&self) -> PathBuf {
         self.folder.join(NEW)
     }

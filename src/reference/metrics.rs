@@ -21,8 +21,8 @@ pub(crate) struct Metric {
 }
 
 impl Metric {
-    /// Whether `name` matches one of this metric's names, or a prefix of one that ends at a dot. A leading `latency.`
-    /// may be omitted.
+    /// Whether `name` is one of this metric's names, or its first few dot-separated parts, as `latency` is of
+    /// `latency.p99`. A leading `latency.` may be omitted.
     pub(crate) fn is_named(&self, name: &str) -> bool {
         let begins_with_name = |pattern: &str| {
             let mut parts = pattern.split('.');

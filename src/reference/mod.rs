@@ -20,7 +20,7 @@ use self::markdown::{code, escape, table};
 const BEGIN: &str = "<!-- BEGIN GENERATED: do not edit; run `gameday reference docs/reference` -->";
 const END: &str = "<!-- END GENERATED -->";
 
-/// The file name and the title of each page that describes the types of a topic.
+/// The file name and title of each reference page that describes scenario types. There is one page per topic.
 const TOPICS: [(&str, &str); 13] = [
     ("scenario", "Scenario file"),
     ("services", "Services"),

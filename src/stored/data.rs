@@ -38,12 +38,13 @@ pub(crate) fn read(path: &str, loaded: &Loaded) -> anyhow::Result<Vec<DataFile>>
     Ok(files)
 }
 
-/// Reduces a configuration file to what the simulation reads. Results folders are shared, and the rest of such a file
-/// can contain credentials: in a receiver, a comment, or a Secret beside the rules.
+/// Strips a configuration file down to the parts that the simulation reads. Users share results folders, and the rest
+/// of the file can contain credentials, for example in an Alertmanager receiver, a comment, or a Secret next to the
+/// rules.
 fn without_credentials(name: &str, content: Vec<u8>, loaded: &Loaded) -> anyhow::Result<Vec<u8>> {
     match &loaded.scenario.monitoring {
         Some(monitoring) if monitoring.alertmanager.as_deref() == Some(name) => {
-            // The parser's message could quote a credential.
+            // Report only the line number, because the parser's message could quote a credential.
             let routing = alertmanager::extract(&sim_core::text::decode(content)?)
                 .map_err(|problem| anyhow!("invalid YAML in line {}", problem.line))?;
             Ok(routing.into_bytes())
@@ -55,8 +56,9 @@ fn without_credentials(name: &str, content: Vec<u8>, loaded: &Loaded) -> anyhow:
     }
 }
 
-/// Whether `path` is a whole copy of the configuration file that reduces to `filtered`. Folders of 0.1.1 have such
-/// copies. The original of one of the `files` is not a copy.
+/// Whether `path` is an unfiltered copy of a configuration file, meaning that removing its credentials gives
+/// `filtered`. Results folders written by gameday 0.1.1 contain such copies. Returns false if `path` is the original of
+/// one of `files`.
 pub(crate) fn is_unfiltered_copy(path: &Path, filtered: &[u8], files: &[DataFile]) -> bool {
     let Ok(text) = sim_core::text::read(path) else { return false };
     let mut reductions = alertmanager::extract(&text).into_iter().chain([rules::extract(&text)]);
@@ -106,7 +108,7 @@ impl DataFile {
 fn rename(text: &str, from: &str, to: &str) -> String {
     let spellings = |path: &str| {
         let quoted = format!("{path:?}");
-        // RON's writer also escapes single quotes.
+        // Also match the form with escaped single quotes, which RON's writer produces.
         let escaped = path.escape_debug();
         [quoted.escape_debug().to_string(), format!("\"{escaped}\""), format!("={escaped}\""), quoted]
     };

@@ -39,7 +39,7 @@ pub(crate) struct Session<'a> {
 /// How a study ended.
 pub(crate) enum Ended {
     Results(Box<StudyResults>),
-    /// This many runs remain for other shards.
+    /// The study is incomplete. Holds the number of runs that remain for other shards.
     Missing(usize),
     Stopped,
 }

@@ -47,8 +47,8 @@ impl StudyFolder {
         folder::check(path, Kind::Study)?;
         let simulator = Simulator::current();
         if let Some(stored) = StoredPlan::find(path)? {
-            // Check that processes sharing this folder run the same study. Skip the check if the folder is in the
-            // legacy storage format 1, because it has no running shards that this gameday version could disturb.
+            // Check that processes sharing this folder run the same study. Skip the check for a folder in the old
+            // storage format 1, because no running shard can be using it.
             if shared && stored.simulator != Simulator::format1() {
                 stored.check_same(plan, &simulator, path)?;
             } else if stored.simulator != simulator {
@@ -138,8 +138,8 @@ impl StudyFolder {
             "runs": results.points.iter().map(|point| u64::from(point.replications)).sum::<u64>(),
             "digest": format!("{digest:016x}"),
         }))?;
-        // Remove stale lock files, which other processes released while the new results folder was replacing the old
-        // one.
+        // Remove the stale lock files of runs that other processes released while the results folder was being
+        // replaced.
         remove_stale_claims(&path)?;
         Ok(Ok(path))
     }

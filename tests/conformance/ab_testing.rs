@@ -1,4 +1,5 @@
-//! Compares experiments, voting and model routers with scipy, statsmodels, exact sums and dynamic programming.
+//! Compares A/B test statistics, voting and model routers with results from scipy, statsmodels, exact sums and dynamic
+//! programming.
 //!
 //! Not tested: the number of calls that published routers needed to reach a score, because the cases do not give the
 //! quality of the two models.
@@ -383,7 +384,7 @@ fn routing(input: &Value) -> Result<Value, String> {
     // Random routing sends a fraction of the questions to the strong model, regardless of their difficulty.
     let random =
         |share: f64| escalate(&[Group { share, weak, strong }, Group { share: 1.0 - share, weak, strong }])[1][1];
-    // An oracle sends only the questions that the strong model alone gets right.
+    // An oracle sends a question to the strong model only if the strong model gets it right and the weak one does not.
     let share = only_strong_right as f64 / answers.count() as f64;
     let rest = Group { share: 1.0 - share, weak: weak / (1.0 - share), strong: 0.0 };
     let [strong_calls, accuracy] = escalate(&[Group { share, weak: 0.0, strong: 1.0 }, rest])[1];
@@ -396,8 +397,8 @@ fn routing(input: &Value) -> Result<Value, String> {
     }))
 }
 
-/// Computes the points that `expected` lists on the curve of accuracy against strong-model calls, when questions are
-/// routed by class. Copies the header row from `expected`.
+/// Routes questions by class, and computes the accuracy against the fraction of calls to the strong model, at the
+/// points that `expected` lists. Copies the header row from `expected`.
 fn by_class(input: &Value, expected: &Value) -> Result<Value, String> {
     let classes: std::collections::BTreeMap<String, [u64; 4]> = parameters(&input["classes"])?;
     let mut classes: Vec<[u64; 4]> = classes.into_values().collect();

@@ -185,8 +185,8 @@ pub(crate) fn nginx_swrr_failures(file: &str) -> Vec<Case> {
     )
 }
 
-/// Compares least-connections and round-robin balancing with recordings of real proxies. The least-connections
-/// recordings hold requests open.
+/// Compares least-connections and round-robin balancing with recordings of real proxies. In the least-connections
+/// recordings, requests are held open so that they overlap.
 pub(crate) fn leastconn(file: &str) -> Vec<Case> {
     #[derive(Deserialize)]
     struct Recorded {

@@ -34,7 +34,8 @@ struct Windows {
     long_window_minutes: u64,
 }
 
-/// Checks that the budget percentage gives the expected burn rate, and that the period's generated alerts use it.
+/// Checks that the percentage of the error budget gives the expected burn rate, and that one of the alerts generated
+/// for the SLO period uses that rate.
 fn generated(windows: &Windows, expected: &Value) -> Result<(), String> {
     let period = MINUTE * (windows.slo_period_days * 24 * 60);
     let [short, long] = [windows.short_window_minutes, windows.long_window_minutes].map(|minutes| MINUTE * minutes);

@@ -31,7 +31,8 @@ fn recording(folder: &Path, name: &str) -> Option<Result<String, String>> {
 /// Checks the expected values of a row against a request trace.
 type Holds = fn(&Row, &[(u64, u64)]) -> Result<(), String>;
 
-/// Runs one case per row, on the keys and sizes of the trace that `file_name` selects.
+/// Runs one case per CSV row, by passing `run` the keys and sizes of a request trace. `file_name` selects the row's
+/// trace.
 fn recorded(
     file: &str,
     folder: &Path,
@@ -140,8 +141,9 @@ fn miss_ratio(row: &Row, requests: &[(u64, u64)]) -> Result<(), String> {
     Err(format!("expected {low} to {high}, got {ratio:.5}"))
 }
 
-/// Belady's MIN: evicts the entry whose next use is furthest away. It is optimal but needs to know the future. If its
-/// miss counts match the reference, then nothing in the cache except the eviction policy affects misses.
+/// Belady's MIN eviction policy, which evicts the entry whose next use is furthest away. It is optimal, but needs to
+/// know the future. If its miss counts match the reference, that shows that the rest of the cache model has no effect
+/// on misses.
 #[derive(Clone)]
 struct BeladyMin {
     /// For each request, the index of the next use of its key. A key that is never used again sorts last.
@@ -408,8 +410,9 @@ fn matches_published_recovery(case: &ColdCache) -> Result<(), String> {
     Ok(())
 }
 
-/// The hit ratio in each second. As in Brooker's code, a second ends with the first request more than 1 s after its
-/// start, and the most popular keys are initially first in the eviction order.
+/// Simulates one run, and returns the hit ratio in each second. Two details follow Brooker's code. Each one-second
+/// interval ends with the first request that is more than 1 s after its start. The most popular keys are initially the
+/// first to be evicted.
 fn cold_run(case: &ColdCache, seconds: u32, seed: Seed) -> Vec<f64> {
     let mut store = Store::new(&cache(json!({ "entries": ENTRIES })));
     (1..=ENTRIES).for_each(|key| store.keep(Time::ZERO, key, 1, Time::MAX));

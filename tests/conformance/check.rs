@@ -26,9 +26,9 @@ pub(crate) struct Check {
     pub(crate) expected: Expected,
     /// How wide the confidence interval may be.
     pub(crate) width: Width,
-    /// A control variate: a correlated metric of the same requests, with its known mean. The check estimates the plain
-    /// difference between the two metrics, because a fitted coefficient would overfit the one or two congestion
-    /// episodes in a sample.
+    /// An optional control variate: a correlated metric of the same requests, and its known mean. The check estimates
+    /// the plain difference between the two metrics. It fits no regression coefficient, because that would overfit the
+    /// one or two congestion episodes in a sample.
     pub(crate) paired: Option<(Metric, f64)>,
 }
 
@@ -43,8 +43,8 @@ pub(crate) enum Expected {
     Roughly(f64, f64),
     /// An upper bound.
     AtMost(f64),
-    /// The probability of a rare, clustered event, and its index of dispersion (the variance of the count over its
-    /// mean). The runs may have too few events to estimate the variance.
+    /// A rare event that occurs in clusters, as (probability, index of dispersion). The index is the variance of the
+    /// event count divided by its mean. It is given because the runs may have too few events to estimate the variance.
     Rare(f64, f64),
 }
 
@@ -58,9 +58,11 @@ pub(crate) enum Width {
     /// The target half-width for a rare event. Replications are added to reach it only until [`CALLS_MAX`] calls have
     /// been simulated.
     HalfOfFew(f64),
-    /// The width limit for a quantile check. Holds the metrics for the fractions of requests above 95% and 105% of the
-    /// quantile, and the target half-width relative to the quantile. Replications stop at [`CALLS_MAX`] calls even if
-    /// the target is missed, because a busy queue's slowest 0.1% can come from one episode in millions of requests.
+    /// The width limit for a quantile check. The two metrics are the fractions of requests that take longer than 0.95
+    /// and 1.05 times the quantile. The number is the target half-width, relative to the quantile.
+    ///
+    /// Replications stop at [`CALLS_MAX`] calls even if the target is missed, because a busy queue's slowest 0.1% can
+    /// come from one episode in millions of requests.
     Quantile(Metric, Metric, f64),
 }
 
@@ -72,8 +74,9 @@ impl Check {
         Check { name: name.to_owned(), metric, expected, width, paired: None }
     }
 
-    /// A check that the queueing or response time exceeds `quantile` with probability `share`. Unlike a sample
-    /// quantile, that fraction is unbiased. `half` is the quantile's target half-width, in seconds.
+    /// Builds a check that a fraction `share` of the queueing or response times exceeds `quantile`. That fraction is
+    /// tested because its estimate is unbiased, unlike a sample quantile. `half` is the quantile's target half-width,
+    /// in seconds.
     pub(crate) fn quantile(name: &str, above: fn(f64) -> Metric, share: f64, quantile: f64, half: f64) -> Check {
         let (expected, width) = if quantile > 0.0 {
             let width = Width::Quantile(above(0.95 * quantile), above(1.05 * quantile), half / quantile);
@@ -161,8 +164,8 @@ pub(crate) fn examine(experiment: &Experiment, checks: &[Check]) -> Result<Vec<R
     Ok(first_look.into_iter().zip(second_look).map(|(first, second)| first.or(second)).collect())
 }
 
-/// Adds replications until the half-widths are within their limits. Returns the runs, and the largest mandatory
-/// half-width as a multiple of its limit.
+/// Adds replications until the confidence intervals are narrow enough. Returns the runs, and the largest ratio of a
+/// half-width to its limit among the checks with a mandatory limit (`Width::Half`).
 fn run_long_enough(
     experiment: &Experiment,
     checks: &[Check],

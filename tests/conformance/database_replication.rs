@@ -21,7 +21,8 @@ const COMMIT_TIMEOUT: SimDuration = SimDuration::from_secs(10);
 /// A slowdown factor so large that a replica never applies its log.
 const NEVER: f64 = 1e12;
 
-/// Maps PostgreSQL's `synchronous_commit` levels. The model does not distinguish written from flushed data.
+/// Converts a PostgreSQL `synchronous_commit` level to the model's. The model does not distinguish written from flushed
+/// data.
 fn level(name: &str) -> Result<Commit, String> {
     match name {
         "off" => Ok(Commit::Off),
@@ -32,7 +33,8 @@ fn level(name: &str) -> Result<Commit, String> {
     }
 }
 
-/// A primary with the standbys in `synchronous_standby_names`, or only the standby `s` if that is empty.
+/// Builds a primary whose standbys are listed in `names`, a value of PostgreSQL's `synchronous_standby_names`. If
+/// `names` is empty, there is one standby, named `s`.
 fn primary(names: &str, commit: &str, apply: SimDuration) -> Result<(ShardReplicas, Vec<char>), String> {
     let standbys: Vec<char> =
         names.split('(').next_back().unwrap_or_default().chars().filter(|name| "sr".contains(*name)).collect();
@@ -226,7 +228,8 @@ pub(crate) fn staleness_after_commit(input: &Value, expected: &Value) -> Result<
         let after = MS * after.parse::<u64>().map_err(|_| format!("no time: {after:?}"))?;
         let mut stale = 0;
         for _ in 0..TRIALS {
-            // Add a separate entry for the write's coordinator after the replicas' delays, because it is not a replica.
+            // Draw a network delay for each replica. The write's coordinator is not a replica, so it gets its own entry
+            // at the end.
             let delay = |rng: &mut RequestRng| mean.scale(-libm::log(1.0 - rng.unit()));
             let mut ways: Vec<LinkDelays> = (0..replicas).map(|_| Some((delay(&mut rng), SimDuration::ZERO))).collect();
             ways.push(HERE);
@@ -243,7 +246,8 @@ pub(crate) fn staleness_after_commit(input: &Value, expected: &Value) -> Result<
     Ok(())
 }
 
-/// A delay distribution fitted by Bailis et al.: a mixture of mostly Pareto and some exponential.
+/// A delay distribution fitted by Bailis et al. It is a mixture of a Pareto distribution, which has most of the weight,
+/// and an exponential one.
 #[derive(Deserialize)]
 struct Delay {
     pareto_share: f64,

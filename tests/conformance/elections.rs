@@ -83,7 +83,8 @@ fn settings((shortest, longest): (f64, f64)) -> GroupSettings {
             ..Settings::default()
         },
         delay: uniform(0.1, 0.3),
-        // Including the write, persisting takes 4.9 to 9.1 ms for a voter, and at least 0.5 ms for a candidate.
+        // The time to persist state is the write plus the sync: 4.9 to 9.1 ms for a voter, and at least 0.5 ms for a
+        // candidate.
         write: Distribution::Constant(span(0.5)),
         sync: uniform(4.4, 8.6),
         sync_candidate: Some(Distribution::Exponential { mean: span(4.5) }),

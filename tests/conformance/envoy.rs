@@ -53,7 +53,7 @@ impl Bench {
     }
 }
 
-/// Servers in each region of the recordings.
+/// The number of servers in each region in the Envoy recordings.
 const SERVERS: u32 = 20;
 const REQUESTS: u32 = 40_000;
 

@@ -1,10 +1,12 @@
 //! A steady-state experiment: a system under constant load, with its scenario, replications and their metrics.
 //!
-//! A heavily loaded queue has a relaxation time of 1 / (1 - sqrt(rho))^2 service times, so starting empty would bias
-//! most of a run. The queue is therefore first loaded at full capacity for a quarter of that time. Without drift, its
-//! length spreads like a random walk and reaches the mean square of the steady state by then. The long-run bias from
-//! the initial state depends on that mean square, because the Poisson equation of reflected Brownian motion has the
-//! solution x^2 / 2.
+//! A queue at a high utilisation rho approaches its steady state slowly: its relaxation time is 1 / (1 - sqrt(rho))^2
+//! service times. Starting empty would bias most of a run, so the queue is first loaded at full capacity for a quarter
+//! of that time. At full capacity, the queue length is a random walk without drift, and by the end of that period its
+//! mean square equals that of the steady state.
+//!
+//! Matching the mean square is what matters, because the long-run bias from an initial queue length x depends on
+//! x^2 / 2, which is the solution of the Poisson equation of reflected Brownian motion.
 
 use std::collections::VecDeque;
 use std::ops::Range;
@@ -66,8 +68,9 @@ pub(crate) struct Twin {
 }
 
 impl Twin {
-    /// Returns a control variate whose known mean is `share`: the fraction of the reference system's response times
-    /// above its theoretical 1 - `share` quantile.
+    /// Returns a control variate for a tail probability, with its known mean, `share`. The variate is the fraction of
+    /// the reference system's response times that exceed their theoretical quantile, such as the p99 for a `share` of
+    /// 0.01.
     pub(crate) fn above(&self, share: f64) -> (Metric, f64) {
         (Metric::TwinAbove(-libm::log(share) * self.response), share)
     }

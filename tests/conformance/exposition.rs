@@ -1,5 +1,5 @@
-//! Checks the Prometheus text format against Prometheus' own tests: the writer's output, and the input that the parser
-//! rejects.
+//! Checks the writer and the parser of the Prometheus text format against Prometheus' own tests: what the writer
+//! prints, and which input the parser rejects.
 
 use reports::exposition::{self, check};
 use serde_json::Value;

@@ -1,4 +1,4 @@
-//! Fork-join calls, whose response time is that of the slowest leaf.
+//! Checks fork-join calls, in which a request calls several leaf servers in parallel and waits for the slowest.
 
 use crate::check::{Check, Expected, Width};
 use crate::experiment::{Experiment, Metric};

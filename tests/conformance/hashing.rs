@@ -61,7 +61,7 @@ fn max_and_min(owners: &[BackendId], servers: u32) -> (f64, f64) {
     (relative(counts.iter().max()), relative(counts.iter().min()))
 }
 
-/// The key distribution and movement of one ring, recorded or simulated.
+/// The measurements of one recorded or simulated hash ring: how evenly the keys are spread, and how many move.
 #[derive(Clone, Copy, Deserialize)]
 struct Figures {
     max_over_avg: f64,
@@ -168,8 +168,8 @@ pub(crate) fn consistent_hash(file: &str) -> Vec<Case> {
     )
 }
 
-/// Checks that `recorded` is within four standard deviations plus 0.005 of the ensemble's mean. The margin allows for
-/// floating-point sums in Envoy, which occasionally give a server an extra point.
+/// Checks that `recorded` is within four standard deviations plus 0.005 of the ensemble's mean. The 0.005 allows for
+/// floating-point sums in Envoy, which occasionally give a server an extra point on the ring.
 fn credible(recorded: f64, ensemble: impl ExactSizeIterator<Item = f64> + Clone) -> Result<(), String> {
     let count = ensemble.len() as f64;
     let mean = ensemble.clone().sum::<f64>() / count;

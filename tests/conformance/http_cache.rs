@@ -164,11 +164,12 @@ struct Timeline<'a> {
     rules: Rules,
     store: Store,
     agenda: BTreeSet<(Time, Event)>,
-    /// The number of the origin response that is cached.
+    /// The sequence number of the origin response that is currently cached.
     cached: Option<u64>,
     fetches: u64,
     failed: u64,
-    /// The response to each request, and when it was sent.
+    /// For each request, the sequence number of the origin response that it received, if any, and the time at which it
+    /// was answered.
     answers: BTreeMap<u64, (Option<u64>, Time)>,
 }
 

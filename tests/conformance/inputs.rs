@@ -1,4 +1,5 @@
-//! The input files of cases. Third-party ones are not in the repository, and are read from `../shared/cases`.
+//! Finds the input files of conformance cases. Third-party files are not in the repository, and are read from
+//! `../shared/cases`.
 
 use std::path::{Path, PathBuf};
 

@@ -14,7 +14,7 @@ struct File {
     cases: Vec<Entry>,
 }
 
-/// A file whose cases are read one by one, so that an unreadable case fails alone.
+/// The cases of a file as raw JSON. They are parsed one by one, so that an unreadable case does not fail the others.
 #[derive(Deserialize)]
 struct Untyped {
     cases: Vec<Value>,
@@ -90,7 +90,8 @@ pub(crate) fn parameters_except<T: DeserializeOwned>(value: &Value, except: &[&s
     parameters(&value)
 }
 
-/// Runs each case of a file whose cases have no id. Every key of a case must be read.
+/// Runs each case of a file whose cases have no ID, and names them by `noun` and index. A case fails if it has a key
+/// that `T` ignores.
 pub(crate) fn numbered<T: DeserializeOwned>(
     file: &str,
     noun: &str,
@@ -100,8 +101,8 @@ pub(crate) fn numbered<T: DeserializeOwned>(
     parse(file).map_or_else(Case::unreadable, |Untyped { cases }| cases.iter().enumerate().map(case).collect())
 }
 
-/// Runs each case of a file whose cases have their parameters and results at the top level. Every key of a case must be
-/// read, other than those in `except`.
+/// Runs each case of a file whose cases have their parameters and results at the top level. A case fails if it has a
+/// key that `T` ignores, unless the key is in `except`.
 pub(crate) fn flat<T: DeserializeOwned>(
     file: &str,
     except: &[&str],

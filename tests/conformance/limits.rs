@@ -219,8 +219,9 @@ fn limit_req(text: &str) -> Result<LeakyBucket, String> {
     Ok(settings)
 }
 
-/// Compares which requests nginx accepted or rejected, and how long it delayed them. Its log has millisecond
-/// resolution, so arrivals may shift by 1 ms to match. The replay continues from the recorded outcome.
+/// Compares which requests nginx accepted or rejected, and how long it delayed them. The nginx log has millisecond
+/// resolution, so an arrival may be shifted by 1 ms to make it match. After each request, the replay continues from the
+/// outcome that nginx recorded.
 pub(crate) fn leaky(file: &str) -> Vec<Case> {
     numbered(file, "timeline", |case: &LeakyCase| {
         let mut bucket = limit_req(&case.limit_req)?.build();

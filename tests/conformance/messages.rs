@@ -42,7 +42,7 @@ fn same<T: PartialEq + std::fmt::Debug>(what: &str, found: &T, expected: &T) -> 
     if found == expected { Ok(()) } else { Err(format!("{what}: {found:?} instead of {expected:?}")) }
 }
 
-// Kafka partition assignors.
+// Cases for Kafka's partition assignors.
 
 #[derive(Deserialize)]
 struct Round {
@@ -150,7 +150,7 @@ fn rebalance(
     subscriptions.keys().cloned().zip(assigned.iter().map(|partitions| partitions.iter().map(name).collect())).collect()
 }
 
-// RabbitMQ. Each consumer processes one message at a time, with a fixed processing time.
+// Cases for RabbitMQ. Each consumer processes one message at a time, with a fixed processing time.
 
 #[derive(Deserialize)]
 struct Setting {
@@ -415,7 +415,7 @@ impl Replay {
     }
 }
 
-// SQS.
+// Cases for SQS.
 
 #[derive(Deserialize)]
 struct Visibility {
@@ -471,7 +471,7 @@ fn visibility(input: &Visibility, expected: &Value) -> Result<(), String> {
     same("dead letters", &letters, &expected)
 }
 
-// Streams.
+// Cases for streams.
 
 #[derive(Deserialize)]
 struct Flow {

@@ -1,9 +1,10 @@
-//! Brooker's optimistic concurrency simulation ("Exponential Backoff and Jitter", AWS 2015), using the delays of
-//! gameday's retry policy.
+//! Reproduces Brooker's optimistic concurrency simulation ("Exponential Backoff and Jitter", AWS 2015), using the
+//! delays of gameday's retry policy.
 //!
-//! Each of N clients reads a version and writes with it. Each message takes |N(10 ms, 2 ms)|. A write with an outdated
-//! version fails, and its client backs off and restarts from the read. A run ends when the last client has its
-//! response. Only writes count as calls.
+//! Each client reads a version number and sends a write that carries it. A message's delay is the absolute value of a
+//! normal sample with a mean of 10 ms and a standard deviation of 2 ms. A write with an outdated version fails, and its
+//! client backs off and restarts from the read. A run ends when the last client has its response. Only writes count as
+//! calls.
 
 use models::policy::{Jitter, Retry};
 use sim_core::sim::{Cx, Sim, World};

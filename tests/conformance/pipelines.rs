@@ -99,7 +99,7 @@ fn concurrency(input: &Value, expected: &Value) -> Result<(), String> {
     };
     let over = |runs: &[Timed], busy: Option<usize>| Some((busy?, runs[busy?].0? + durations[busy?]));
     for (run, at) in arrivals.iter().copied().enumerate() {
-        // A run that ends exactly when another arrives ends first.
+        // If a run ends at the same instant as another arrives, process the end first.
         while let Some((before, over)) = over(&runs, busy).filter(|(_, over)| *over <= at) {
             busy = end(&mut runs, &mut group, before, over, "completed");
         }

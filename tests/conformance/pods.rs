@@ -68,8 +68,8 @@ impl Bench {
     fn new(input: &BackoffInput) -> Bench {
         let mut backoff =
             Backoff::new(SimDuration::from_secs_f64(input.initial), SimDuration::from_secs_f64(input.max));
-        // Override the expiry rule for the Kubernetes test that inverts it, in which back-off entries younger than
-        // `max` expire.
+        // One Kubernetes test inverts the expiry rule, so that back-off entries expire while they are younger than
+        // `max`. Override the rule for that test.
         let replaced = |key: &String| ["expir", "custom", "gc"].iter().any(|word| key.to_lowercase().contains(word));
         if input.others.keys().any(replaced) {
             backoff = backoff.expiring(if input.idle < input.max { SimDuration::ZERO } else { SimDuration::MAX });

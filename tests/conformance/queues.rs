@@ -5,10 +5,11 @@ use crate::experiment::{Experiment, Metric, Twin};
 use crate::plan::{Part, limit};
 use crate::table::Row;
 
-/// Above this utilisation, servers count as always busy, and the tests check their idle time as a rare event.
+/// Above this utilisation, servers count as always busy. The tests then treat an idle server as a rare event.
 const ALWAYS_BUSY: f64 = 0.999;
 
-/// The relaxation time (decay to 1/e) in seconds of a queue with `servers` servers and mean service time `work`.
+/// The relaxation time of a queue in seconds: how long a deviation from the steady state takes to decay to 1/e of its
+/// size. The queue has utilisation `rho`, `servers` servers and a mean service time of `work`.
 pub(crate) fn relaxation(rho: f64, servers: f64, work: f64) -> f64 {
     let root = 1.0 - rho.sqrt();
     work / (servers * root * root)
@@ -21,14 +22,15 @@ pub(crate) struct Load {
     pub(crate) rate: f64,
     /// The utilisation.
     pub(crate) rho: f64,
-    /// The relaxation time (decay to 1/e), in seconds.
+    /// The relaxation time in seconds: how long a deviation from the steady state takes to decay to 1/e of its size.
     pub(crate) relaxation_time: f64,
     /// Mean number of busy servers.
     pub(crate) working: f64,
 }
 
 impl Load {
-    /// An experiment on `services` that measures for `relaxations` relaxation times and at least 5,000 requests.
+    /// Builds an experiment on `services` that is long enough to measure at least 5,000 requests and `relaxations`
+    /// times the relaxation time.
     pub(crate) fn on(self, services: String, relaxations: f64) -> Experiment {
         let Load { rate, rho, relaxation_time, working } = self;
         let heavy = rho >= 0.8;
@@ -254,8 +256,8 @@ fn lossy(servers: u32, places: u32, rate: f64, utilisation: f64) -> Experiment {
 /// Checks a blocking probability that may be too small to judge from the variance between runs.
 fn rare_check(name: &str, expected: f64, experiment: &Experiment) -> Check {
     let half = if expected > 0.001 { Width::Half(0.02 * expected) } else { Width::Any };
-    // For rare rejections, allow extra variance, because they come in bursts of about as many requests as the system
-    // holds.
+    // Allow extra variance if rejections are rare, because they come in bursts. A burst has about as many requests as
+    // the system can hold.
     let check = Check { width: half, ..Check::new(name, Metric::Blocked, expected, 0.0) };
     if expected > 0.001 { check } else { Check { expected: Expected::Rare(expected, 4.0 + experiment.rate), ..check } }
 }
@@ -352,8 +354,8 @@ fn service_law(service: &str, parameters: &str, moments: [f64; 3]) -> Result<Str
 
 /// The two-point distribution with these first three moments, as pairs of probability and value.
 fn two_points([mean, square, cube]: [f64; 3]) -> Result<[(f64, f64); 2], String> {
-    // Both values satisfy x^2 = sum * x - product. Taking expectations gives two linear equations for `sum` and
-    // `product`.
+    // Each of the two values x satisfies x^2 = sum * x - product, where `sum` and `product` are those of both values.
+    // Taking expectations gives two linear equations for `sum` and `product`.
     let sum = (cube - mean * square) / (square - mean * mean);
     let product = sum * mean - square;
     let root = (sum * sum / 4.0 - product).sqrt();

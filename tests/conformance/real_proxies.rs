@@ -51,8 +51,8 @@ struct Row {
     scenario: Option<String>,
 }
 
-/// The mean, p50, p95 and p99 latency of successful requests in ms, the error rate in percent, and the last second in
-/// which most of the requests sent failed.
+/// The six metrics that are compared: the mean, p50, p95 and p99 latency of successful requests in ms; the error rate
+/// in percent; and the last second in which most of the requests sent failed.
 type Metrics = [f64; 6];
 
 const NAMES: [&str; 6] = ["mean", "p50", "p95", "p99", "failed", "most fail until second"];

@@ -85,7 +85,7 @@ fn layer(case: &Layer) -> Plan {
     let mut experiment = failing(services, case.attempts_per_layer);
     // A few short runs are enough, because only the arrival times are random.
     (experiment.rate, experiment.length, experiment.replications) = (10.0, 2.0, 4);
-    // With a attempts per layer and n layers, each request causes exactly a^n calls to the last service.
+    // Each request causes exactly attempts^layers calls to the last service, where `attempts` is the number per layer.
     let expected = case.worst_case_calls_to_bottom;
     let check = Check::new("calls to the bottom", Metric::BottomAttempts, expected, 1e-9);
     Plan::new(name, vec![(experiment, vec![check])])

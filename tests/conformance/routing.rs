@@ -6,8 +6,9 @@ use crate::plan::{Part, limit};
 use crate::queues::{Load, exponential, mmc_experiment, quantile_check, relaxation};
 use crate::table::Row;
 
-/// The number of servers that approximates an infinite fleet. The resulting bias is 0.5% at a utilisation of 0.99,
-/// which is a tenth of the allowed half-width. At 0.9, it is more than ten times smaller.
+/// The number of servers that approximates an infinite fleet. At a utilisation of 0.99, the approximation has a bias of
+/// 0.5%, which is a tenth of the confidence interval's allowed half-width. At a utilisation of 0.9, the bias is more
+/// than ten times smaller.
 const MANY: u32 = 2_000;
 
 /// Builds an experiment on `servers` servers behind `balancer`, each with a service rate of 1 request per second.
@@ -22,8 +23,8 @@ fn fleet(servers: u32, rho: f64, balancer: &str) -> Experiment {
     };
     let relaxation_time = match blind {
         Some(variability) => relaxation(rho, 1.0, 1.0) * variability + 3.0,
-        // Add about three relaxation times of Mitzenmacher's equations for load-aware balancing, each of which is below
-        // 1.3 / (1 - rho).
+        // For load-aware balancing, add about three times the relaxation time of Mitzenmacher's equations. That
+        // relaxation time is below 1.3 / (1 - rho), where rho is the utilisation.
         None => relaxation(rho, n, 1.0) + 4.0 / (1.0 - rho),
     };
     let load = Load { rate: rho * n, rho, relaxation_time, working: rho * n };

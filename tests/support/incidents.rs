@@ -21,7 +21,7 @@ pub fn run(name: &str, overrides: &[&str]) -> Results {
     super::run_shared(&load(name, overrides))
 }
 
-/// The claims of the causal chains of all incidents.
+/// Returns the description of every cause in the causal chains of all incidents, one per line.
 pub fn causes(results: &Results) -> String {
     let claims = results.troubles.iter().flat_map(|incident| &incident.why.chain).map(|cause| cause.claim.as_str());
     claims.collect::<Vec<_>>().join("\n")

@@ -21,7 +21,8 @@ pub use short_scenarios::SHORT_SCENARIOS;
 use sim_core::results::Results;
 pub use temp_folder::TempFolder;
 
-/// Reports that the current test, or the rest of it, does not run. Panics under `CI` unless the reason is allowed.
+/// Reports that the current test, or the rest of it, is skipped. If the `CI` environment variable is set, panics unless
+/// the reason is an allowed one.
 pub fn skip(reason: &str) {
     skip::report(&test_name(), reason).unwrap();
 }

@@ -1,10 +1,10 @@
-//! `gameday advise` finds effective changes, and its output is deterministic.
+//! Tests that `gameday advise` finds effective changes, and that its output is deterministic.
 
 use serde_json::Value;
 
 use crate::support::scratch::Scratch;
 
-/// The README's shop for one minute, with a ten-second overload.
+/// A one-minute version of the README's shop scenario, with a ten-second overload.
 const SHOP: &str = r#"Scenario(
     name: "shop", duration: "1min",
     services: {

@@ -1,4 +1,4 @@
-//! `gameday run --rules`: the files that it reads, and what it reports of each alert.
+//! Tests `gameday run --rules`: which files it reads, and what it reports about each alert.
 
 use serde_json::{Value, json};
 

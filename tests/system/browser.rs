@@ -142,7 +142,7 @@ fn recorded(scratch: &Scratch, file: &str, column: &str, second: f64) -> Vec<Str
     rows.map(|row| format!("{}/s", &row[column])).collect()
 }
 
-/// The values beside the first panel of a chart.
+/// Returns the texts of the values that are displayed beside the first panel of `chart`.
 fn values(browser: &Browser, chart: &str) -> Vec<String> {
     browser.texts(&format!("#chart-{chart} .panel:first-of-type .value"))
 }

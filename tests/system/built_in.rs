@@ -1,4 +1,4 @@
-//! The built-in scenario library, used from a folder outside the checkout's `scenarios/`.
+//! Tests that the built-in scenario library works from a folder outside the checkout's `scenarios/`.
 
 use gameday_analysis::built_in;
 use gameday_experiments::study::Fingerprint;

@@ -80,8 +80,8 @@ fn the_capacity_of_mmc_queues_is_within_five_percent_of_theory() {
         assert_eq!((code, &found["bottleneck"]), (if exact > f64::from(today) { 0 } else { 99 }, &"web".into()));
         assert!((number(&found["headroom"]) + 1.0 - limit / f64::from(today)).abs() < 0.01);
         assert_eq!(found["recovery"]["is_metastable"], false);
-        // The search must use at most a third of the runs of a 35-step grid search, which has the same resolution but
-        // covers only a factor of two in load.
+        // The search must use at most a third as many runs as a grid search over 35 loads. Such a grid has the same
+        // resolution, but spans only a factor of two in load.
         let grid = 35.0 * number(&found["replications"]);
         assert!(number(&found["limit_runs"]) <= grid / 3.0, "{found}");
     }

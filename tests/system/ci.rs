@@ -1,4 +1,4 @@
-//! Checks, snapshots and exports, as CI and monitoring systems use them.
+//! Tests checks, snapshots and exports in the way that CI and monitoring systems use them.
 
 use std::fs;
 use std::io::Write;

@@ -1,4 +1,4 @@
-//! The command line: exit codes, output streams, suggested commands and written files.
+//! Tests the command line's exit codes, output streams, suggested commands and written files.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -369,7 +369,7 @@ fn suggested_commands_repeat_the_overrides() {
     assert!(text(&run.stdout).lines().last().unwrap().starts_with("Digest  "), "{}", text(&run.stdout));
     let [advise] = suggestions(&run)[..] else { panic!("{}", text(&run.stderr)) };
 
-    // The suggested options describe exactly the scenario that was run.
+    // Running with the options of the suggested command must reproduce exactly the scenario that was run.
     let again = paste(&scratch, &format!("{} --out second", advise.replacen("advise", "run", 1)));
     assert!(again.status.success(), "{advise}: {}", text(&again.stderr));
     for file in ["scenario.ron", "summary.json"] {

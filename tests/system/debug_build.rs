@@ -1,4 +1,4 @@
-//! A debug build gives the results of the release build.
+//! Tests that a debug build gives the same results as the release build.
 
 use std::process::Command;
 

@@ -1,4 +1,4 @@
-//! The exports for OpenTelemetry and Grafana.
+//! Tests the exports for OpenTelemetry and Grafana.
 
 use serde_json::Value;
 

@@ -12,7 +12,7 @@ use std::{env, fs, panic};
 use sim_core::{Draw, Rng, Seed};
 
 const ROOT: &str = env!("CARGO_MANIFEST_DIR");
-/// Text that disturbs a parser more than random bytes would.
+/// Text fragments to insert into inputs. They are more likely to break a parser than random bytes.
 const FRAGMENTS: [&str; 32] = [
     "(", ")", "[", "]", "{", "}", "\"", "'", "\\", ",", ":", ";", "=", "$", "${", "{{", "#", "/", "*", "-", ".", "%",
     " ", "\n", "\r\n", "\t", "\0", "é", "€", "\u{2028}", "\u{feff}", "😀",

@@ -1,4 +1,4 @@
-//! An MCP client's session with `gameday mcp`: initialise, list the tools, write a scenario and run it.
+//! Tests an MCP client's session with `gameday mcp`: initialise, list the tools, write a scenario and run it.
 
 use std::fs;
 use std::io::{BufRead, BufReader, Write};

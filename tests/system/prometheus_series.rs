@@ -12,9 +12,10 @@ const SCRAPE_S: usize = 15;
 
 const DURATION_S: usize = 34 * 60;
 
-/// The scraped series of an export in promtool's notation, with a staleness marker in each gap.
+/// Converts the scraped series of an export to promtool's notation, with a staleness marker in each gap.
 ///
-/// Samples are a second early, so that the closed windows of Prometheus 2 hold the same samples as those of version 3.
+/// Each sample is moved one second earlier. Range windows include their start in Prometheus 2 but not in Prometheus 3,
+/// and the shift gives both versions the same samples.
 fn input_series(export: &str) -> Vec<Value> {
     let mut all: BTreeMap<&str, BTreeMap<usize, f64>> = BTreeMap::new();
     for line in export.lines().filter(|line| !line.starts_with('#') && !line.starts_with("gameday_")) {
@@ -31,7 +32,7 @@ fn input_series(export: &str) -> Vec<Value> {
     all.into_iter().map(input).collect()
 }
 
-/// A promtool check that the alerts of `alerts.csv` are those that fire at `time`.
+/// Builds a promtool test that expects exactly the alerts that `alerts.csv` lists as firing at `time`.
 fn firing_at(alerts: &str, time: usize) -> Value {
     let mut counts: BTreeMap<&str, u32> = BTreeMap::new();
     for row in alerts.lines().skip(1) {
@@ -97,8 +98,8 @@ fn run_reports_an_alert_that_fires_only_on_errors_counted_by_a_proxy() {
     let output = run(FROZEN);
     assert_eq!(output.matches("only because a proxy counts").count(), 1, "{output}");
     assert!(output.contains("Errors: fired only because a proxy counts"), "{output}");
-    // With injected errors, the output must not say that the alert depends on errors counted by a proxy. A few calls
-    // still time out, but the service's own error counts are enough to fire the alert.
+    // With injected errors, the output must not say that the alert fired only because a proxy counts errors. A few
+    // calls still time out, but the service's own error counts are enough to fire the alert.
     let faults = r#"faults=[
         (what: Errors("50%"), target: (service: "shop"), when: At("2min"), lasts: "4min"),
         (what: Pause, target: (service: "shop", count: 1), when: At("4min"), lasts: "10s"),

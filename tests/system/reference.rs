@@ -1,4 +1,5 @@
-//! The reference pages are current and complete, their examples are valid, and `gameday list` finds what they describe.
+//! Tests that the reference pages are current and complete, that their examples are valid, and that `gameday list`
+//! finds what they describe.
 
 use std::collections::BTreeSet;
 use std::fs;

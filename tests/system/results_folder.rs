@@ -1,4 +1,5 @@
-//! Results folders never lose user files or completed runs, even if the process is killed or the disk is full.
+//! Tests that results folders never lose user files or completed runs, even if the process is killed or the disk is
+//! full.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -129,7 +130,8 @@ fn user_files_in_a_results_folder_are_kept() {
         #[cfg(unix)]
         fs::set_permissions(&empty, std::os::unix::fs::PermissionsExt::from_mode(0o700)).unwrap();
         let permissions = empty.metadata().unwrap().permissions();
-        // Simulate earlier results without a report, so that the existing report.html is a user's file.
+        // Remove report.html from the manifest, as if the earlier run had written no report. The existing file then
+        // counts as the user's.
         let list = scratch.0.join(folder).join("manifest.json");
         fs::write(&list, fs::read_to_string(&list).unwrap().replace("\"report.html\",", "")).unwrap();
         scratch.write(&format!("{folder}/report.html"), "mine");
@@ -296,7 +298,8 @@ fn the_summary_is_printed_even_if_the_disk_is_full() {
     assert!(!disk.join("x").exists());
 }
 
-/// Kills `child` once it has created `file` or, with `removed`, deleted it again. Returns whether it was still running.
+/// Kills `child` as soon as it has created `file`. If `removed` is true, waits until it has also deleted the file
+/// again. Returns whether the child was still running.
 fn kill_at(file: &Path, removed: bool, mut child: Child) -> bool {
     for state in [true, false].into_iter().take(1 + usize::from(removed)) {
         while file.exists() != state && child.try_wait().unwrap().is_none() {
@@ -348,8 +351,8 @@ fn a_killed_run_leaves_either_the_old_or_the_new_results() {
             assert_eq!(results("x"), *wanted);
         }
         assert_eq!(partial(&scratch), Vec::<PathBuf>::new());
-        // A study's folder keeps the finished runs of both seeds, unaffected by the kills. A run's folder keeps only
-        // the last seed's.
+        // Despite the kills, a study's folder must hold the finished runs of both seeds. The folder of `gameday run`
+        // must hold only those of the last seed.
         let cells = |out: &str| {
             let files = scratch.files(out).into_iter();
             files.filter(|(file, _)| file.extension() == Some("cell".as_ref())).collect::<BTreeSet<_>>()
@@ -379,7 +382,7 @@ fn a_mount_point_in_a_results_folder_is_not_touched() {
     assert_eq!(kept.unwrap(), "the only copy");
 }
 
-/// One of the two configurations exceeds the limit on work in flight.
+/// One of the two configurations retries so often that it exceeds the simulator's limit on work in flight.
 #[test]
 fn a_study_continues_when_one_configuration_exceeds_the_limits() {
     let scratch = with_tiny("too_much");

@@ -1,4 +1,4 @@
-//! The files that `gameday run` writes: without a report, with awkward names, and after a late interruption.
+//! Tests the files that `gameday run` writes: without a report, with awkward names, and after a late interruption.
 
 use std::fs;
 use std::path::{Path, PathBuf};

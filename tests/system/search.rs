@@ -1,4 +1,4 @@
-//! `gameday search` finds, shrinks and reproduces a planted weakness, and confirms its fix.
+//! Tests that `gameday search` finds, shrinks and reproduces a deliberately planted weakness, and confirms its fix.
 
 use std::fs;
 
@@ -35,7 +35,8 @@ fn search_saves_a_minimal_failing_scenario_that_passes_once_fixed() {
     let scratch = Scratch::new("search-finding", "shop.ron", SHOP);
     let (code, report) = search(&scratch, &NO_DOUBLE_CHARGE);
     let finding = &report["finding"];
-    // 3 is the smallest slowdown that fails, because a slowdown of 2 would still be within the timeout.
+    // The smallest slowdown factor that fails is 3, because at a factor of 2 the bank still responds within the
+    // timeout.
     let minimal = r#"(what: Slow(3.0), target: (service: "bank"), when: At("10s"), lasts: "1s")"#;
     assert_eq!((code, &finding["faults"]), (99, &json!([minimal])));
     assert_eq!(finding["reduced"], json!(["duration=30s", "services.shop.replicas=2"]));

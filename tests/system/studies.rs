@@ -1,4 +1,4 @@
-//! Sweeps, shards, comparisons and tuning: their output, their exit codes, and resuming after a kill.
+//! Tests sweeps, shards, comparisons and tuning: their output, their exit codes, and resuming after a kill.
 
 use std::fs;
 use std::path::{Path, PathBuf};

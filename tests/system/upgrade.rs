@@ -1,4 +1,5 @@
-//! Files from earlier releases still open, and files from a newer release are refused. See docs/compatibility.md.
+//! Tests that files from earlier releases still open, and that files from a newer release are rejected. See
+//! docs/compatibility.md.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -47,7 +48,9 @@ fn results_of_earlier_releases_are_compared_without_simulating_them_again() {
         assert!(!output.contains("simulating") && output.contains("unpaired") == (format == 1), "{output}");
         let compared = json(&scratch, "diff/study.json");
         for (point, folder) in ["run", "slow-run"].into_iter().enumerate() {
-            // From bef69dee on, a summary pools the requests of all replications, whereas `compare` averages their means.
+            // Take the expected mean from `comparison.json` if the fixture has one. In fixtures from commit bef69dee or
+            // later, `summary.json` pools the requests of all replications, whereas `compare` averages the means of the
+            // replications.
             let recorded = if scratch.0.join("comparison.json").exists() {
                 json(&scratch, "comparison.json")["points"][point]["estimates"][0]["mean"].take()
             } else {

@@ -1,4 +1,4 @@
-//! The warnings of `check`, `run` and the studies about a valid scenario.
+//! Tests the warnings that `check`, `run` and the study subcommands print about a valid scenario.
 
 use crate::support::fixtures::containers::scenario;
 use crate::support::incidents::path;
@@ -14,7 +14,8 @@ fn check_warns_if_an_idle_sidecar_makes_the_hpa_cpu_target_unreachable() {
             .1
             .contains("cannot scale up")
     };
-    // The pod's CPU utilisation cannot exceed 50%, which is within the HPA's tolerance of a 46% target but not of 45%.
+    // The pod's CPU utilisation cannot exceed 50%. The HPA treats that as within its tolerance of a 46% target, so it
+    // would never scale up. With a 45% target, it can scale up.
     assert_eq!([warns("65%"), warns("46%"), warns("45%")], [true, true, false]);
 }
 

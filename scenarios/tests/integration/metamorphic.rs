@@ -15,7 +15,8 @@ use crate::support;
 /// Faults that have no duration.
 const INSTANT: [&str; 3] = ["Crash", "DeletePods", "Reclaim(\"0s\")"];
 
-/// The lasting faults that affect only one service. Losing a zone, a region or its capacity would affect others.
+/// Faults that have a duration and affect only one service. Losing a zone, a region or a region's capacity is excluded,
+/// because it would affect other services too.
 const LASTING: [&str; 19] = [
     "Pause",
     "Slow(4.0)",

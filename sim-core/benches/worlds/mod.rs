@@ -25,7 +25,8 @@ impl BenchRng {
     }
 }
 
-/// A run's work count, for computing the time per unit, and a checksum to verify that all engines did the same work.
+/// The result of a benchmark run: the units of work done, for computing the time per unit, and a checksum to verify
+/// that all engines did the same work.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Tally {
     /// Events executed (M/M/1, PHOLD) or requests ended (cancellation).
@@ -100,8 +101,8 @@ impl World for Objects {
     }
 }
 
-/// PHOLD (Fujimoto 1990): `objects` events in flight, each moving on to a random object after an
-/// exponential delay of 1 s.
+/// Runs the PHOLD benchmark (Fujimoto 1990). Each of the `objects` starts with one event, which keeps moving to a
+/// random object after an exponential delay with a mean of 1 s.
 pub(crate) fn phold(objects: u32, horizon: SimDuration) -> Tally {
     let mut sim = Sim::new(Objects { rng: BenchRng::new(), visits: vec![0; objects as usize] }, ());
     sim.prime(|_, cx| (0..objects).for_each(|object| _ = cx.after(SimDuration::ZERO, object)));

@@ -71,8 +71,8 @@ pub enum Distribution {
     Pareto {
         /// Minimum duration.
         low: SimDuration,
-        /// Tail index, at least 0.01. Without `high`, the mean is infinite for values up to 1, and the variance up to
-        /// 2.
+        /// Tail index, at least 0.01. Without `high`, the mean is infinite if `alpha` is at most 1, and the variance is
+        /// infinite if it is at most 2.
         alpha: f64,
         /// Maximum duration, at which the distribution is truncated and renormalised. Default: unbounded.
         #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -96,7 +96,8 @@ pub enum Distribution {
 
 /// The largest coefficient of variation. Above it, practically every sample is zero.
 const CV_MAX: f64 = 1e3;
-/// The smallest non-zero coefficient of variation. Below it, samples vary by less than 1 ns per 15 minutes.
+/// The smallest non-zero coefficient of variation. Below it, even a duration of 15 minutes would vary by less than 1
+/// ns.
 const CV_MIN: f64 = 1e-12;
 /// The smallest Pareto tail index. Below it, unbounded samples are longer than any run.
 const PARETO_ALPHA_MIN: f64 = 0.01;

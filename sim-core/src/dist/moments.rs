@@ -105,7 +105,8 @@ fn truncated_normal(mean: f64, sd: f64) -> Moments {
     Moments { mean: mean + shift, mean_square: mean * mean + sd * sd + mean * shift }
 }
 
-/// The moment of the given `order` of a Pareto distribution with minimum 1, truncated at exp(`reach`).
+/// The moment of the given `order` of a Pareto distribution with minimum 1. `reach` is the logarithm of its maximum, if
+/// it has one.
 ///
 /// The integral of alpha x^(order - alpha - 1) is computed with `expm1`, which stays accurate when alpha is close to
 /// the order.

@@ -137,7 +137,8 @@ impl Sampler {
             Kind::LogNormal { mu, sigma } => return draw_log_normal(*mu, *sigma, rng),
             Kind::Gamma { stage, scale } => scale * stage.draw(rng),
             Kind::GammaSmall { stage, scale, inverse_shape } => {
-                // Gamma(k) is Gamma(k + 1) times U^(1/k), and -ln U is exponential.
+                // A gamma sample of shape k is one of shape k + 1 times U^(1/k), where U is uniform between 0 and 1.
+                // Draw -ln U directly, as an exponential sample.
                 scale * stage.draw(rng) * libm::exp(-exponential(rng) * inverse_shape)
             }
             Kind::Weibull { scale, inverse_shape } => scale * libm::exp(libm::log(exponential(rng)) * inverse_shape),
@@ -234,7 +235,8 @@ pub fn beta(a: f64, b: f64, rng: &mut impl Draw) -> f64 {
     for_it / (for_it + against)
 }
 
-/// The gamma distribution of scale 1: the cube of a normal number, corrected by rejection.
+/// A sampler for the gamma distribution with scale 1. It cubes a shifted and scaled normal sample, and accepts or
+/// rejects the result (Marsaglia and Tsang).
 #[derive(Clone, Copy, Debug)]
 struct Gamma {
     d: f64,
@@ -258,7 +260,7 @@ impl Gamma {
             let v = root * root * root;
             let u = rng.unit_open();
             let square = z * z;
-            // The squeeze test avoids both logarithms for most samples.
+            // Try the cheap "squeeze" test first, which accepts most samples without computing either logarithm.
             if u < 1.0 - 0.0331 * square * square || libm::log(u) < 0.5 * square + self.d * (1.0 - v + libm::log(v)) {
                 return self.d * v;
             }

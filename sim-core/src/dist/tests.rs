@@ -79,9 +79,11 @@ fn sample_quantiles_match_the_exact_quantiles() {
         (r#"Uniform(low:"1ms",high:"5ms")"#, "2ms", 0.25),
         (r#"Exponential(mean:"5ms")"#, "10ms", -libm::expm1(-2.0)),
         (r#"LogNormal(mean:"20ms",cv:1.0)"#, "14142136ns", 0.5),
-        // This gamma is the sum of two exponential stages of 10 ms, so its CDF is 1 - e^-x (1 + x).
+        // This gamma is the sum of two exponential stages of 10 ms, so its CDF is 1 - e^-x (1 + x), with x in units of
+        // 10 ms.
         (r#"Gamma(mean:"20ms",cv:0.7071067811865476)"#, "10ms", 1.0 - 2.0 * libm::exp(-1.0)),
-        // With shape 1/2, this is the square of a normal variate, whose median is 0.4549 times its mean.
+        // With shape 1/2, this gamma is the square of a normal variate. The median of that square is 0.4549 times its
+        // mean.
         (r#"Gamma(mean:"20ms",cv:1.4142135623730951)"#, "9098728ns", 0.5),
         // With shape 2, the mean is sqrt(pi) / 2 times the scale.
         (r#"Weibull(mean:"20ms",shape:2.0)"#, "20ms", -libm::expm1(-std::f64::consts::FRAC_PI_4)),
@@ -116,7 +118,7 @@ fn moments_are_none_if_infinite_and_accurate_near_pareto_alpha_one() {
     let at_one = 1.0 / -libm::expm1(-1.0);
     let close = moments(r#"Pareto(low:"1000s",alpha:1.0000000001,high:"2718.281828459s")"#).0.unwrap();
     assert!((close / 1e3 - at_one).abs() < 1e-9, "{close}");
-    // The expected moments are those published with the M/G/1 reference cases.
+    // The expected moments come from the M/G/1 conformance cases in tests/cases/open-queue-mg1.csv.
     let (mean, square) = moments(r#"Pareto(low:"100ms",alpha:1.5,high:"100s")"#);
     assert!((mean.unwrap() - 0.290_522_354_143).abs() < 1e-11, "{mean:?}");
     assert!((square.unwrap() - 0.918_712_350_286).abs() < 1e-11, "{square:?}");

@@ -27,7 +27,7 @@ pub(super) const SHIFT_MAX: u32 = 57;
 pub(super) struct Calendar {
     /// The first slot of each bucket. The length is a power of two.
     buckets: Vec<u32>,
-    /// A bucket covers 2 to the power of this many nanoseconds.
+    /// The base-2 logarithm of a bucket's width in nanoseconds.
     pub(super) shift: u32,
     /// The calendar holds exactly the pending events that are due at or after this time.
     pub(super) horizon: u64,

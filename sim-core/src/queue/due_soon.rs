@@ -1,7 +1,7 @@
-//! The keys of the events that are due next, in order.
+//! The sort keys of the events that are due next, in order.
 //!
-//! They are usually few, so they are kept in a sorted vector. A key whose insertion would move many others, as in a
-//! burst of simultaneous events, goes to a heap instead.
+//! There are usually few, so they are kept in a sorted vector. If inserting a key would move many others, as in a burst
+//! of simultaneous events, the key goes to a heap instead.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -85,7 +85,8 @@ impl Near {
         }
     }
 
-    /// Adds one of a series of keys in roughly descending order. Call [`Near::finish_collecting`] after the last.
+    /// Adds one key of a batch that arrives in roughly descending order. Call [`Near::finish_collecting`] after the
+    /// last.
     #[inline(always)]
     pub(super) fn collect(&mut self, key: u128) {
         if self.sorted.len() < INSERTED_MAX { self.insert(key) } else { self.sorted.push(key) }

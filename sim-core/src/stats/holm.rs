@@ -27,7 +27,7 @@ mod tests {
 
     #[test]
     fn adjusted_p_values_match_the_published_example() {
-        // The worked example of R's p.adjust and of textbooks: 0.01, 0.04, 0.03, 0.005.
+        // These p-values are the worked example of R's `p.adjust` and of textbooks.
         let adjusted = holm(&[0.01, 0.04, 0.03, 0.005]);
         for (got, expected) in adjusted.iter().zip([0.03, 0.06, 0.06, 0.02]) {
             assert!((got - expected).abs() < 1e-12, "{adjusted:?}");

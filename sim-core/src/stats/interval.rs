@@ -128,8 +128,8 @@ mod tests {
 
     #[test]
     fn the_t_interval_matches_a_textbook_example() {
-        // Law, Simulation Modeling and Analysis, example 4.26: ten observations of the mean 1.34
-        // have the 90 % interval 1.34 +- 0.24.
+        // Example 4.26 in Law, Simulation Modeling and Analysis: these ten observations have a mean of 1.34, and a 90%
+        // interval of 1.34 ± 0.24.
         let samples = [1.20, 1.50, 1.68, 1.89, 0.95, 1.49, 1.58, 1.55, 0.50, 1.09];
         let interval = Interval::of(&samples, 0.90).unwrap();
         assert!((interval.value - 1.343).abs() < 1e-12);
@@ -146,14 +146,15 @@ mod tests {
         let better: Vec<f64> = shared.iter().zip(gains).map(|(shared, gain)| shared + gain).collect();
         let interval = Interval::paired(&better, &shared, 0.95).unwrap();
         assert!((interval.value - 1.0).abs() < 1e-12);
-        // The half-width is t * s / sqrt(n), with t = 3.18245 (95%, 3 degrees of freedom), s = 0.0816497 and n = 4.
+        // The half-width is t * s / sqrt(n), with Student's t = 3.18245 (95%, 3 degrees of freedom), standard deviation
+        // s = 0.0816497 and n = 4 samples.
         assert!((interval.half_width() - 3.182_446 * 0.081_649_658 / 2.0).abs() < 1e-6);
     }
 
     #[test]
     fn paired_intervals_have_their_nominal_coverage() {
-        // 1,000 experiments of ten paired replications. The strategies differ by 0.3, share each replication's noise,
-        // and have unequal noise of their own.
+        // Run 1,000 experiments with ten paired replications each. The means of the two strategies differ by 0.3. Both
+        // share each replication's noise, and each adds a different amount of its own.
         let mut rng = RequestRng::new(1);
         let mut covered = 0;
         for _ in 0..1_000 {
@@ -174,7 +175,7 @@ mod tests {
             let days: Vec<f64> = (0..20).map(|_| 10.0 + normal(&mut rng)).collect();
             let a: Vec<f64> = days.iter().map(|day| 1.2 * day + 0.3 * normal(&mut rng)).collect();
             ratios += u32::from(Interval::ratio(&a, &days, 0.95).unwrap().contains(1.2));
-            // A skewed sample, whose median is e^0.
+            // Draw a skewed (log-normal) sample, whose true median is e^0 = 1.
             let skewed: Vec<f64> = (0..20).map(|_| libm::exp(normal(&mut rng))).collect();
             medians += u32::from(Interval::median(&skewed, 0.95).unwrap().contains(1.0));
         }
@@ -186,7 +187,8 @@ mod tests {
 
     #[test]
     fn wilson_intervals_match_published_values() {
-        // Newcombe, Statistics in Medicine 17 (1998), table I, method 3: 81 of 263, 15 of 148, 0 of 20, 1 of 29.
+        // The expected intervals for 81 of 263, 15 of 148, 0 of 20 and 1 of 29 are from Newcombe, Statistics in
+        // Medicine 17 (1998), table I, method 3.
         let published =
             [(81, 263, 0.2553, 0.3662), (15, 148, 0.0624, 0.1605), (0, 20, 0.0, 0.1611), (1, 29, 0.0061, 0.1718)];
         for (times, n, low, high) in published {

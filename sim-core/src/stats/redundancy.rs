@@ -48,8 +48,8 @@ impl Redundancy {
 
     /// The mean time to data loss, in years.
     pub fn mean_years_to_loss(&self) -> f64 {
-        // Sum the mean times to go from each number of missing fragments to one more. Each is the wait for a failure,
-        // plus the time to get back to that number whenever a repair comes first.
+        // Add up the mean time that it takes to go from k missing fragments to k + 1, for each k. That time is the wait
+        // for a failure, plus the time to get back to k whenever a repair comes first.
         let longer = |(total, last): (f64, f64), missing| {
             let (fails, repaired) = self.rates(missing);
             let next = (1.0 + repaired * last) / fails;
@@ -69,8 +69,8 @@ impl Redundancy {
             changes /= 2.0;
             doublings += 1;
         }
-        // The transition matrix after uniformisation: all states have the same jump rate, and a jump may stay in its
-        // state.
+        // Build the transition matrix by uniformisation: every state makes transitions (jumps) at the same rate, and a
+        // jump may lead back to the same state.
         let mut change = vec![vec![0.0; lost + 1]; lost + 1];
         change[lost][lost] = 1.0;
         for (missing, (fails, repaired)) in rates.into_iter().enumerate() {
@@ -113,8 +113,9 @@ fn normalise(chances: &mut [Vec<f64>]) {
     }
 }
 
-/// The fraction of time in which more than `may_miss` independent parts are down, given the unavailability of each. Use
-/// 0 if all parts are required, and one less than their number if any one is enough.
+/// Returns the fraction of time in which more than `may_miss` independent parts are down. `parts` holds the
+/// unavailability of each. Set `may_miss` to 0 if all parts are required, and to one less than their number if any one
+/// is enough.
 pub fn down(parts: &[f64], may_miss: usize) -> f64 {
     // The probability of each number of failed parts. The last entry covers all numbers above `may_miss`.
     let mut chances = vec![0.0; may_miss + 2];

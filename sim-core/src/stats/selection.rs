@@ -153,8 +153,9 @@ mod tests {
 
     #[test]
     fn h_squared_matches_the_published_value() {
-        // Kim and Nelson (2006), Selecting the best system, section 3: for k = 2, n0 = 10, 1 - alpha = 0.95
-        // the formula gives eta = (0.1^(-2/9) - 1) / 2 = 0.3341 and h² = 6.014.
+        // The expected value is from Kim and Nelson (2006), Selecting the best system, section 3. For two alternatives,
+        // ten first-stage replications and a probability of 0.95, their formula gives eta = (0.1^(-2/9) - 1) / 2 =
+        // 0.3341 and h² = 18 * eta = 6.014.
         assert!((spread(2, 10, 0.95) - 18.0 * 0.5 * (libm::pow(10.0, 2.0 / 9.0) - 1.0)).abs() < 1e-12);
         assert!((spread(2, 10, 0.95) - 6.013).abs() < 2e-3, "{}", spread(2, 10, 0.95));
         assert!(spread(100, 10, 0.95) > spread(10, 10, 0.95));
@@ -191,8 +192,9 @@ mod tests {
 
     #[test]
     fn the_mm1_queue_with_the_shortest_wait_is_selected() {
-        // M/M/1 waits by Lindley's recursion at loads 0.50, 0.55 and 0.60. The exact mean wait is rho / (1 - rho)
-        // service times, and the shortest is best. Each replication has 500 requests, with common random numbers.
+        // Simulate the waiting times of M/M/1 queues at utilisations of 0.50, 0.55 and 0.60, by Lindley's recursion.
+        // The shortest wait is best, and the exact mean wait at utilisation rho is rho / (1 - rho) service times. Each
+        // replication has 500 requests, with common random numbers.
         let waits = |rng: RequestRng| -> Vec<f64> {
             [0.5, 0.55, 0.6]
                 .map(|load| {

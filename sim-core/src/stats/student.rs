@@ -73,7 +73,7 @@ pub fn normal_p_value(z: f64) -> f64 {
     libm::erfc(z.abs() * FRAC_1_SQRT_2)
 }
 
-/// The probability that the squares of `df` standard normal numbers add up to `x` or more.
+/// The upper tail probability of the chi-square distribution with `df` degrees of freedom, at `x`.
 pub(super) fn chi_square_p_value(df: usize, x: f64) -> f64 {
     // Start from the closed-form tail probability for one or two degrees of freedom, and add one series term for every
     // two further degrees.
@@ -166,7 +166,7 @@ mod tests {
 
     #[test]
     fn student_t_quantiles_match_the_published_table() {
-        // Abramowitz and Stegun, table 26.10, three decimals.
+        // The expected quantiles are from Abramowitz and Stegun, table 26.10, which gives three decimal places.
         for (df, table) in [
             (1.0, [6.314, 12.706, 63.657]),
             (2.0, [2.920, 4.303, 9.925]),
@@ -199,7 +199,8 @@ mod tests {
             // - level^2)).
             assert!(close(student(1.0, level), libm::tan(PI / 2.0 * level), 1e-9), "df 1, {level}");
             assert!(close(student(2.0, level), level * (2.0 / (1.0 - level * level)).sqrt(), 1e-9), "df 2, {level}");
-            // For large df, t is nearly normal. The first Cornish-Fisher correction is z (z² + 1) / 4 df.
+            // For large df, Student's t is nearly normal. Its quantile exceeds the normal quantile z by about
+            // z (z² + 1) / (4 df), the first Cornish-Fisher correction.
             let z = normal_quantile(0.5 + level / 2.0);
             assert!(close(student(1e7, level), z + z * (z * z + 1.0) / 4e7, 1e-8), "df 1e7, {level}");
         }

@@ -13,7 +13,8 @@ use crate::time::Time;
 pub struct TimeWeighted {
     value: u64,
     began: Time,
-    /// The sum of each change times its time. The integral is `value * now - shortfall`.
+    /// The sum, over all changes, of the size of the change multiplied by the time at which it was made. The gauge's
+    /// integral is `value * now - shortfall`.
     shortfall: i128,
 }
 

@@ -13,7 +13,7 @@ use crate::shell_command::quoted;
 
 /// The minimum number of runs for a meaningful ranking. With fewer, almost no candidate change has been run twice.
 const RUNS_LEAST: u64 = 8;
-/// At most this many unsafe candidates are listed as rejected, and at most this many that could not be tested.
+/// The maximum number of rejected candidate changes that are listed in each category: unsafe, and not testable.
 const REJECTIONS_LISTED: usize = 3;
 
 /// Formats the complete `advise` output for a terminal that is `columns` wide.
@@ -321,7 +321,7 @@ fn quantity(value: f64, unit: &str) -> String {
     }
 }
 
-/// Formats `value` with zero to three decimal places: the larger the magnitude of `like`, the fewer.
+/// Formats `value` with zero to three decimal places. The larger the magnitude of `like`, the fewer places are used.
 fn digits(value: f64, like: f64) -> String {
     let places = match like.abs() {
         0.0 => 0,

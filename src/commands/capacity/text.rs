@@ -17,7 +17,7 @@ pub(super) struct CapacitySummary {
     scenario: String,
     pub(super) headline: String,
     pub(super) verdict: Verdict,
-    /// The findings, each with its label.
+    /// The results, as pairs of label and text.
     facts: Vec<(&'static str, String)>,
     /// The `--set` options that apply the recommended sizes.
     options: Vec<String>,

@@ -1,4 +1,4 @@
-//! Judges the variants of a comparison by `min_resilience_score`.
+//! Checks each variant of a comparison against `min_resilience_score`.
 
 use std::sync::atomic::AtomicBool;
 

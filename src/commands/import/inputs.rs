@@ -20,7 +20,7 @@ const MEGABYTE: u64 = 1_000_000;
 /// The maximum number of files and folders to visit, breadth first, when searching a folder for telemetry.
 const SEARCHED_ENTRIES: usize = 2_000;
 
-/// Returns the configuration among `paths`, and adds the telemetry to `recordings`.
+/// Sorts the files in `paths` by type: returns the configuration files, and adds the telemetry files to `recordings`.
 pub(super) fn read(paths: &[PathBuf], recordings: &mut Recordings, console: &Console) -> anyhow::Result<Vec<Input>> {
     let mut inputs = Vec::new();
     for path in paths {

@@ -125,7 +125,8 @@ fn uncalibrated(inputs: &[Input], args: &ImportArgs) -> anyhow::Result<Result<So
     })
 }
 
-/// Prints the import summary. In JSON format it also contains the `scenario`, because nothing else is printed.
+/// Prints the import summary. The JSON output also contains the `scenario`, because the command prints nothing else in
+/// that format.
 fn show(summary: &Summary, scenario: Option<&str>, args: &ImportArgs, console: &Console) -> anyhow::Result<()> {
     if args.format == Format::Human {
         let text = summary.text(console.is_verbose());
@@ -134,8 +135,8 @@ fn show(summary: &Summary, scenario: Option<&str>, args: &ImportArgs, console: &
     output::json(serde_json::to_value(summary)?, scenario, args, console)
 }
 
-/// Returns the newline that leaves a blank line after the summary. Without `--out` none is needed, because
-/// `Console::note` prints the summary and appends one.
+/// Returns the extra newline that is needed to leave a blank line after the summary. Without `--out`, it is empty,
+/// because the summary then goes through `Console::note`, which appends its own newline.
 fn ending(args: &ImportArgs) -> &'static str {
     if args.out.is_some() { "\n" } else { "" }
 }

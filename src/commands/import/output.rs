@@ -1,4 +1,4 @@
-//! Writes the scenario, and the text that accompanies it.
+//! Writes the imported scenario and its report.
 
 use std::fs;
 use std::io::{self, ErrorKind, Write};

@@ -12,8 +12,8 @@ use tempfile::TempDir;
 
 use crate::commands::import::BOUNDARY_VARIABLE;
 
-/// Files larger than this are copied only if they are under a reviewed path. Elsewhere, the import would ignore them
-/// anyway.
+/// Files larger than this many bytes are copied only if they are under a reviewed path. The import would ignore larger
+/// files elsewhere.
 const BYTES_MAX: u64 = 1 << 20;
 const LINK_MODE: &str = "120000";
 

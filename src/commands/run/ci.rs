@@ -34,7 +34,7 @@ pub(super) fn write(args: &RunArgs, run: &Run) -> anyhow::Result<()> {
     write_files(junit, args.github_summary.as_deref().map(summary))
 }
 
-/// Replaces the JUnit report, and appends to the summary. Each is given by its path and text.
+/// Overwrites the JUnit report, and appends to the Markdown summary. Each argument is a file's path and its text.
 pub(crate) fn write_files(junit: Option<(&Path, String)>, summary: Option<(&Path, String)>) -> anyhow::Result<()> {
     if let Some((path, xml)) = junit {
         fs::write(path, xml).with_context(|| format!("cannot write {}", path.display()))?;

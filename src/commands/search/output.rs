@@ -100,7 +100,7 @@ pub(super) struct SearchReport<'a> {
     pub(super) outcome: &'a Outcome,
     pub(super) scope: &'a Scope,
     pub(super) analysis: FindingAnalysis,
-    /// Whether there was time to fill `analysis`.
+    /// Whether the search had enough time left to analyse the failing scenario and fill in `analysis`.
     pub(super) is_analysed: bool,
     /// Whether the search was ended by its time budget or by Ctrl-C.
     pub(super) was_stopped: bool,

@@ -18,7 +18,7 @@ const FAILING: BackendId = BackendId(0);
 /// the real offset.
 const PHASES: u64 = 10;
 
-/// A burst of requests, too short for an ejection to end.
+/// A recorded burst of requests, which is over before any ejection ends.
 #[derive(Deserialize)]
 struct Burst {
     config: String,
@@ -31,7 +31,7 @@ struct Burst {
     _stats: Value,
 }
 
-/// Steady requests over several ejections.
+/// A recording of steady traffic that spans several ejections.
 #[derive(Deserialize)]
 struct Timeline {
     config: String,
@@ -90,7 +90,8 @@ fn burst(case: &Burst) -> Result<(), String> {
     case.client_500.map_or(Ok(()), |recorded| same("errors", failed.into(), recorded.into(), 0.0))
 }
 
-/// Compares each period without requests to the failing host, and the time since the previous one.
+/// Compares the length of each ejection, and the time since the previous one, with the recording. An ejection is a
+/// period without requests to the failing host.
 fn timeline(case: &Timeline) -> Result<(), String> {
     let (hosts, outliers) = configured(&case.config)?;
     same("the base ejection time", outliers.ejection.as_secs_f64(), case.base_ejection_s, 1e-9)?;

@@ -1,4 +1,4 @@
-//! The desired replica count for one metric, and the intermediate steps of its calculation.
+//! Checks how the HPA calculates the desired replica count for one metric, including the intermediate steps.
 
 use std::collections::BTreeMap;
 

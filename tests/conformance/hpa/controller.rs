@@ -1,4 +1,4 @@
-//! One complete reconciliation of the HPA controller.
+//! Checks one complete reconciliation of the HPA controller.
 
 use models::pod::Phase;
 use models::scale::hpa::behavior::Behavior;
@@ -160,7 +160,8 @@ impl MetricCase {
 }
 
 impl Reconcile {
-    /// The pods with their resource usage and up to two `Pods` metrics, stored as `requests` and then `in_flight`.
+    /// Builds the case's pods, with their resource usage and up to two custom metrics of type `Pods`. The first such
+    /// metric is stored in the sample's `requests` field, and the second in `in_flight`.
     fn pods(&self) -> Result<Vec<PodReading>, String> {
         let status = self.status_replicas.unwrap_or(self.spec_replicas) as usize;
         let mut pods = match &self.pods {

@@ -1,4 +1,4 @@
-//! The HPA's scaling rate limits, scale events and stabilisation.
+//! Checks the HPA's scaling rate limits, scale events and stabilisation.
 
 use models::scale::Bounds;
 use models::scale::hpa::behavior::Rules;

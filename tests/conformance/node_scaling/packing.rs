@@ -1,4 +1,4 @@
-//! Bin packing: the number of nodes that pending pods need.
+//! Checks the cluster autoscaler's bin packing, which computes the number of nodes that pending pods need.
 
 use models::cluster_autoscaler::{PodGroup, estimate};
 use models::schedule::{

@@ -1,4 +1,4 @@
-//! Argo Rollouts analysis verdicts, computed from measurement counts.
+//! Checks the verdicts of Argo Rollouts analyses, which are computed from measurement counts.
 
 use models::rollout::analysis::{Counters, Limits, Status, verdict};
 use serde::Deserialize;

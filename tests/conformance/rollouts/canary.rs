@@ -1,4 +1,4 @@
-//! Replica counts of the canary and stable versions.
+//! Checks the replica counts of the canary and stable versions against Argo Rollouts.
 
 use models::amount::Amount;
 use models::rollout::canary::WEIGHT_MAX;
@@ -99,7 +99,8 @@ impl Input {
         routed.counts(self.actual_weights.as_ref().map(|weights| weights.canary))
     }
 
-    /// The weight of the current step, or the decreasing weight during an abort while both ReplicaSets exist.
+    /// Returns the traffic weight of the current step. During an abort, it returns the decreasing weight while both
+    /// ReplicaSets exist, and otherwise zero.
     fn step_weight(&self) -> u32 {
         let steps = &self.set_weight_steps;
         match (self.aborted, self.stable, self.canary) {

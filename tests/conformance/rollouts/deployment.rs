@@ -1,4 +1,4 @@
-//! The rolling update rules of the Deployment controller.
+//! Checks the rolling update rules of the Deployment controller.
 
 use models::amount::Amount;
 use models::rollout::sync::{self, PodReplacement, Scaled, Status};

@@ -124,7 +124,7 @@ pub(crate) fn flagger(file: &str) -> Vec<Case> {
                 expect(expected, "primaryWeights", each(ticks, |ladder| ladder.primary))?;
                 expect(expected, "canaryWeights", each(ticks, |ladder| ladder.canary))?;
                 let last = ladders.last().expect("just looked at");
-                // One case gives a value per tick, and the others give only the final value.
+                // One case gives `mirrored` for every tick, and the others give only its final value.
                 match expected["mirrored"] {
                     Value::Array(_) => expect(expected, "mirrored", each(ticks, |ladder| ladder.mirrored))?,
                     _ => expect(expected, "mirrored", last.mirrored)?,

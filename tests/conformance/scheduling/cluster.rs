@@ -23,7 +23,8 @@ impl Amounts {
         others.map(|(name, amount)| (name.clone(), *amount)).collect()
     }
 
-    /// The quantities as explicit requests. A missing quantity is zero, not unset.
+    /// Converts the quantities to a pod's resource requests. A missing quantity becomes a request of zero instead of
+    /// being left unset.
     pub(super) fn requests(&self) -> Requests {
         Requests {
             cpu: Some(Cores::milli(self.get("cpu").unwrap_or(0))),

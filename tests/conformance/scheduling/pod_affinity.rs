@@ -87,7 +87,7 @@ impl Pods {
             .chain(&self.nodes)
             .map(|node| (node.name.clone(), fixture.add_node(node.labels.clone().unwrap_or_default())))
             .collect();
-        // Nodes that are not under test, and that the case mentions only as the location of a pod.
+        // The case may place a pod on a node that is not under test. Collect such nodes here.
         let mut elsewhere: Vec<Named> = Vec::new();
         for pod in &self.pods {
             let class = fixture.cluster.add_class(pod.class());

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct FillFirst {
-    /// The calls in flight at which a replica is full.
+    /// The number of calls in flight at which a replica counts as full.
     full: u32,
 }
 

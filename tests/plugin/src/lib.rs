@@ -1,4 +1,4 @@
-//! One strategy of each kind. docs/guides/custom-strategies.md describes them.
+//! An example crate with one custom strategy of each kind. docs/guides/custom-strategies.md describes them.
 
 mod autoscaler;
 mod balancer;

@@ -3,7 +3,7 @@ use gameday::sim_core::{SimDuration, Time};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// Starts all new pods at once, and stops an old pod for each one that is available.
+/// A rollout strategy that starts all new pods at once, and stops one old pod for each new pod that becomes available.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct AllAtOnce {}

@@ -1,4 +1,4 @@
-//! The strategies of this crate, through the library and through its command line.
+//! Tests the custom strategies of this crate, through both the library API and the crate's command line.
 
 mod broken;
 
@@ -9,7 +9,7 @@ use std::process::{Command, Stdio};
 
 use gameday::{Scenario, contract};
 
-/// Each strategy, with its place in the scenario and a built-in rival.
+/// The test cases, as (path in the scenario, custom strategy, built-in strategy to compare it with).
 const STRATEGIES: [(&str, &str, &str); 6] = [
     ("services.web.autoscaler", "ByRate(per_replica: 20, max: 12)", "None"),
     ("services.web.balancer", "FillFirst(full: 4)", "RoundRobin"),

@@ -186,7 +186,7 @@ fn attempt_once(to: SocketAddr, work: u64, timeout: Duration) -> std::io::Result
     Ok(String::from_utf8_lossy(&head[9..]).into_owned())
 }
 
-/// A number from 0 to 1 that looks random (splitmix64), the same for the same request and attempt.
+/// Returns a pseudo-random number from 0 to 1 (SplitMix64). It depends only on the request and the attempt.
 fn jitter(at: u64, attempt: u32) -> f64 {
     let mut z = (at * 31 + u64::from(attempt)).wrapping_mul(0x9E37_79B9_7F4A_7C15);
     z = (z ^ (z >> 30)).wrapping_mul(0xBF58_476D_1CE4_E5B9);

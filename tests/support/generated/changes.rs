@@ -8,7 +8,7 @@ use sim_core::{Draw, Rng};
 
 use super::system::{Link, Service, System, between, pick};
 
-/// The names that count as a correct location of the root cause.
+/// The names of the services, components or workloads that count as a correct location of the root cause.
 type Places = Vec<String>;
 
 /// A kind of harmful change.
@@ -19,7 +19,7 @@ pub(super) struct Change {
     pub(super) apply: fn(&mut Edit<'_>) -> Places,
 }
 
-/// A system, the service to change and the time of the change.
+/// The context for applying a change: the system, the index of the service to change, and the time of the change.
 pub(super) struct Edit<'a> {
     pub(super) system: &'a mut System,
     pub(super) rng: &'a mut Rng,

@@ -68,7 +68,7 @@ pub(super) enum Link {
     Cached,
     /// The service hosts a replicated database, and is called through a connection pool.
     Pooled,
-    /// The service charges a ledger, so calls must not be repeated.
+    /// The service records a charge in a `Ledger` component, so calls must not be repeated.
     Payment,
     Queue,
     Stream,
@@ -88,7 +88,7 @@ pub(super) struct Service {
     pub(super) is_cpu_bound: bool,
     /// The mean CPU time of a request.
     pub(super) work_ms: f64,
-    /// Requests per second, and their mean latency including dependencies.
+    /// The service's load in requests per second. `latency_ms` is its mean latency, including its dependencies.
     pub(super) rate: f64,
     pub(super) latency_ms: f64,
     /// The policies on calls to this service, outermost first.
@@ -104,7 +104,7 @@ pub(super) struct Service {
 pub(super) struct Workload {
     pub(super) name: &'static str,
     pub(super) rate: f64,
-    /// The rate as it is written in the scenario.
+    /// The workload's `rate` field, as RON text for the scenario.
     pub(super) profile: String,
     /// The latency threshold of this workload's SLO.
     pub(super) within_ms: f64,
@@ -240,7 +240,7 @@ impl System {
         }
     }
 
-    /// Sets each service's rate, replicas and CPU time, callers first.
+    /// Sets each service's rate, replicas and CPU time. Callers are processed before the services that they call.
     fn size_for_load(&mut self, rng: &mut Rng) {
         self.services[0].rate = self.workloads.iter().map(|workload| workload.rate).sum();
         for index in 1..self.services.len() {
@@ -267,7 +267,8 @@ impl System {
         }
     }
 
-    /// Sets each service's latency, and the workers, timeouts and components that depend on it, dependencies first.
+    /// Sets each service's latency, and sizes its workers, timeouts and components from that latency. Dependencies are
+    /// processed before their callers.
     fn size_for_latency(&mut self, rng: &mut Rng) {
         for index in (0..self.services.len()).rev() {
             let callees = self.children(index).into_iter().chain(self.services[index].also_calls.clone());

@@ -195,7 +195,8 @@ fn session(scratch: &Scratch) -> Session {
     Session::open(scratch.0.join("shop.ron").to_str().unwrap(), &[]).unwrap()
 }
 
-/// Applies a command, interrupting it as often as possible, and returns the final view.
+/// Applies a command, interrupting the simulation as often as possible and resuming it until it finishes. Returns the
+/// final view.
 fn apply(session: &mut Session, mut command: Value) -> Value {
     loop {
         session.apply(serde_json::from_value(command).unwrap(), &|| true).unwrap();
@@ -243,7 +244,8 @@ fn a_load_action_scales_the_rate_and_leaves_later_traffic_identical() {
         let view = apply(&mut session, json!({ "go_to": 70 }));
         let offered = |future: usize, step: usize| view["charts"][future][step]["offered"].as_f64().unwrap();
         let [new, old] = [0, 1].map(|future| (1..60).map(|step| offered(future, step)).sum::<f64>());
-        // The tolerance is about four standard deviations, which is 0.007 each for 5,000 randomly scaled requests.
+        // With 5,000 randomly scaled requests, the ratio's standard deviation is 0.007. The tolerance is about four
+        // times that.
         assert!((new / old - share).abs() < 0.03, "{to}: {new} of {old}");
         assert!((61..70).all(|step| offered(0, step) == offered(1, step)), "{to}");
     }

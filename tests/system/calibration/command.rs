@@ -1,4 +1,4 @@
-//! `gameday import` with telemetry: its arguments, output and exit codes.
+//! Tests the arguments, output and exit codes of `gameday import` with telemetry.
 
 use language::text::Source;
 use serde_json::Value;

@@ -88,7 +88,7 @@ fn deleting_or_loosening_a_check_does_not_hide_a_regression() {
         let scratch = pull_request(test, &[("\"0%\"", "\"0.8%\""), (CHECK, check)]);
         let output = scratch.expect(4, &format!("compare base.ron pr.ron {GATE}"));
         assert!(output.contains("regression: users SLO (at least 99.9%"), "{test}: {output}");
-        // Changing the check alone is no regression.
+        // Changing only the check, without raising the error rate, is not a regression.
         scratch.replace("pr.ron", "0.8%", "0%");
         scratch.expect(0, &format!("compare base.ron pr.ron {GATE} --fail-on-inconclusive"));
     }

@@ -73,8 +73,8 @@ fn the_default_goals_find_a_rebalance_loop() {
 
 #[test]
 fn search_describes_the_incident_that_violates_the_goal_before_larger_incidents() {
-    // Most requests fail during the fault, so the run's worst incident is the failed requests, not the one that
-    // violates the goal.
+    // Most requests fail during the fault, so those failures are the run's worst incident. The incident that violates
+    // the goal is a smaller one.
     let search = Search::new(
         "leads",
         "search/certificate",
@@ -148,8 +148,8 @@ fn shrinking_keeps_the_system_healthy_without_faults() {
 
 #[test]
 fn shrinking_keeps_replicas_whose_removal_would_make_requests_queue() {
-    // With 4 replicas, requests would queue. That would not register as an incident, because every response already
-    // takes longer than 1 s.
+    // The search must not shrink `web` to 4 replicas, because requests would then queue. No incident would show that,
+    // because every response already takes longer than 1 s.
     let slow = r#"services.web=(replicas: 8, workers: 1, endpoints: { "order": [Work("1500ms"), Use(of: "mails")] })"#;
     let only = r#"search.faults=["ExpiredCertificate"]"#;
     let search = Search::new("capacity", "search/certificate", &["--set", slow, "--set", only]);

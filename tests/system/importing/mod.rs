@@ -1,4 +1,4 @@
-//! `gameday import` on folders and files.
+//! Tests `gameday import` on folders and files.
 
 mod encodings;
 mod layout;

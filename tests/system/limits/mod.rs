@@ -1,4 +1,5 @@
-//! The limits of `docs/reference/limits.md`: input beyond one is refused quickly, and large input within them works.
+//! Tests the limits in `docs/reference/limits.md`. Input that exceeds a limit must be rejected quickly, and large input
+//! within the limits must work.
 
 mod documented_values;
 #[cfg(target_os = "linux")]

@@ -1,4 +1,4 @@
-//! `gameday review`, files of assumptions, and Chaos Mesh experiments.
+//! Tests `gameday review`, assumptions files, and the export and import of Chaos Mesh experiments.
 
 mod changes;
 mod chaos_mesh;
@@ -227,7 +227,8 @@ fn a_renamed_service_is_compared_with_its_predecessor() {
     let deployment = edited(SHOP, "Deployment\nmetadata: {name: orders}", "Deployment\nmetadata: {name: sales}");
     let (_, found) = review(&scratch, SHOP, &deployment, "");
     assert!(found["verdict"] == "no_regression" && found["notes"].to_string().contains("sales was"), "{found:#}");
-    // Renaming the Service too is inconclusive, because clients outside the reviewed files may still use its old name.
+    // If the Service is renamed as well, the review is inconclusive, because clients outside the reviewed files may
+    // still use its old name.
     assert_eq!(review(&scratch, SHOP, &renamed, "").1["verdict"], "inconclusive");
 }
 

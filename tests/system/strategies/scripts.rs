@@ -1,4 +1,4 @@
-//! Scripted autoscalers, balancers, retries and verdicts.
+//! Tests autoscalers, balancers, retry policies and canary analyses that are written as Rhai scripts.
 
 use gameday::{Error, Run, Scenario};
 

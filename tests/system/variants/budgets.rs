@@ -1,4 +1,5 @@
-//! On a large system, `advise` and `search` do only the work that their budget allows, and every study can be stopped.
+//! Tests that `advise` and `search` do only the work that their budget allows on a large system, and that every study
+//! can be stopped.
 
 use std::io::Write;
 use std::process::{Child, Command, Stdio};

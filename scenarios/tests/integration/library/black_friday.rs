@@ -1,4 +1,4 @@
-//! Black Friday: fourteen times the traffic, with and without an autoscaler.
+//! Tests the Black Friday scenario, in which traffic rises fourteenfold, with and without an autoscaler.
 
 use sim_core::results::Results;
 

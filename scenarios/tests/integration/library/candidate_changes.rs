@@ -1,6 +1,7 @@
-//! The candidate changes of `advise` include the fix that a scenario's comment recommends, or one nearly as good.
+//! Tests that the candidate changes of `advise` include the fix that a scenario's comment recommends, or one nearly as
+//! good.
 //!
-//! Not covered: the ranking of changes (tests/system/advise.rs), and fixes that are documented as not found.
+//! Not covered: the ranking of changes (tests/system/advise.rs), and the fixes that `advise` is documented not to find.
 
 use language::schema::Scenario;
 use language::text::Source;

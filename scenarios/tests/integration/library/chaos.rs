@@ -1,4 +1,5 @@
-//! Chaos Monkey, Gorilla and Kong scenarios, and a full game day: impact, detection and mitigation.
+//! Tests the impact, detection and mitigation of faults in the Chaos Monkey, Gorilla and Kong scenarios, and in a full
+//! game day.
 
 use sim_core::results::Results;
 
@@ -29,7 +30,7 @@ fn retries_prevent_failures_when_chaos_monkey_kills_some_of_a_thousand_servers()
     let results = run(&[]);
     let injections = rows(&results, "faults");
     assert_eq!(injections.iter().map(|row| number(row, BEGUN)).collect::<Vec<_>>(), [60.0, 120.0, 180.0, 240.0]);
-    // Each minute, 1% of 1,000 servers are hit: ten, within three standard deviations.
+    // Each minute, the fault hits 1% of 1,000 servers. Expect ten, give or take three standard deviations.
     injections.iter().for_each(|row| assert_between(number(row, VICTIMS), 1.0, 20.0));
     assert_eq!(value(&results, "served", "breaks"), 0.0);
     assert_eq!(value(&results, "customers", "failed"), 0.0);
@@ -106,13 +107,13 @@ fn a_canary_rolls_back_a_bad_release_during_a_game_day() {
     assert_between(begun, 420.0, 480.0);
     assert_between(at(&ready, begun), 740.0, 870.0);
     assert!(peak(&ready) >= 1_000.0);
-    // The canary has one percent of the traffic for some 20 s.
+    // The canary receives 1% of the traffic for about 20 s.
     let share = points(&results, "versions", "shop v2", "share");
     assert_between(peak(&share), 0.5, 1.5);
     assert_eq!(value(&results, "shop v2", "rolled_back"), 1.0);
     assert_between(value(&results, "shop v2", "harmed"), 20.0, 120.0);
     assert_between(value(&results, "shop v2", "detect"), 15.0, 25.0);
-    // Checks fail only during the surge, before the fleet has grown. The monkey causes no failure.
+    // Checks fail only during the surge, before the fleet has grown. The chaos monkey does not make any check fail.
     let journal = rows(&results, "journal");
     let broken: Vec<f64> = journal.iter().filter(|row| row[1] == "broken").map(|row| number(row, 0)).collect();
     assert!(broken.iter().all(|at| (300.0..400.0).contains(at)), "{broken:?}");

@@ -1,4 +1,5 @@
-//! Clients with persistent connections: their distribution, and the effect of adding and removing replicas.
+//! Tests how clients with persistent connections are spread over replicas, and the effect of adding and removing
+//! replicas.
 
 use std::path::Path;
 
@@ -30,7 +31,7 @@ fn a_reconnect_storm_overloads_login_unless_clients_back_off() {
     let short = run(&["services.login.queue=400"]);
     assert_eq!(connected(&short, 300.0), 100_000.0, "who waits is still there when it is their turn");
 
-    // Losing one of twenty servers causes no storm, and its clients reconnect to the others.
+    // Losing one of twenty servers causes no reconnection storm. Its clients reconnect to the other servers.
     let single_crash = run(&["faults[0].what=Crash", "faults[0].target.count=1"]);
     assert_eq!([value(&single_crash, "phones", "cut"), value(&single_crash, "phones", "failed")], [5_000.0, 0.0]);
     assert_eq!(connected(&single_crash, 140.0), 100_000.0);

@@ -1,4 +1,4 @@
-//! Small cluster scenarios: why pods are killed, when they are replaced, and the impact.
+//! Tests small cluster scenarios: why pods are killed, when they are replaced, and how that affects requests.
 
 use std::path::Path;
 
@@ -238,7 +238,8 @@ fn a_drain_blocked_by_a_budget_until_it_is_cancelled_counts_as_failed() {
     );
 }
 
-/// A dead node never reports that its pods have ended. The drain stops waiting 30 s after their grace period.
+/// A dead node never reports that its pods have ended, so the drain stops waiting for them 30 s after their grace
+/// period.
 #[test]
 fn the_cluster_autoscaler_removes_a_dead_node() {
     let results = run(&format!(

@@ -1,4 +1,4 @@
-//! Consensus groups: the cost of a replicated store, leader election, and consistency guarantees under faults.
+//! Tests consensus groups: the cost of a replicated store, leader election, and consistency guarantees under faults.
 
 use sim_core::results::Results;
 
@@ -75,8 +75,8 @@ fn an_election_takes_as_long_as_the_shortest_timeout() {
         assert_eq!(value(&results, "config", "leader_changes"), 119.0);
         value(&results, "config", "leaderless") / 119.0
     };
-    // The first of four followers times out after 1.2 s on average, as each timeout is between 1 and 2 s. Expect
-    // slightly less, because the timers started at the last heartbeat.
+    // Each election timeout is between 1 and 2 s, so the first of four followers times out after 1.2 s on average.
+    // Expect slightly less, because the timers started at the last heartbeat, before the leader failed.
     assert_between(run(&[]), 1.1, 1.25);
     let quick = r#"components.config.group.raft=(election_timeout: ("150ms", "300ms"), heartbeat: "50ms")"#;
     assert_between(run(&[quick]), 0.13, 0.19);
@@ -122,7 +122,8 @@ fn a_member_that_lost_its_disk_is_down_until_it_is_replaced() {
     assert_eq!((replaced.len(), replaced[0].0.as_str()), (1, "config member 0"));
     assert_between(replaced[0].1, 240.0, 240.1);
 
-    // With two of three members left, another loss ends the quorum, and a lone member cannot admit a replacement.
+    // With two of three members left, losing another one loses the quorum. The last member cannot add a replacement on
+    // its own.
     assert!(all_failed(&run(&["actions=[]"])) > 4_000.0);
     let late = run(&[r#"actions[0].when=At("6min")"#]);
     assert!(all_failed(&late) > 4_000.0);

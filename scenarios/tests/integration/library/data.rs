@@ -1,4 +1,4 @@
-//! Scenarios about stale, lost or misplaced data, and the cost of each mitigation.
+//! Tests the scenarios about stale, lost or misplaced data, and the cost of each mitigation.
 
 use super::metrics::{assert_between, value};
 use crate::support;
@@ -83,7 +83,8 @@ fn backups_recover_from_a_deletion_and_replicas_do_not() {
     };
     let (lost, rpo, rto) = run(&[]);
     assert_between(lost, 295_000.0, 305_000.0);
-    // The backup is from 02:00. Recovery takes ten minutes for the operator, plus copying 95 GiB at 50 MiB/s.
+    // The backup was taken at 02:00. Recovery takes ten minutes for the operator to react, plus the time to copy 95 GiB
+    // at 50 MiB/s.
     assert!(rpo == 1_100.0 && (rto - 42.55).abs() < 0.05, "{rpo}, {rto}");
     assert_eq!(run(&["services.database.replicas=9"]), (lost, rpo, rto));
     assert_between(run(&["components.orders.backup.verify=15min"]).2, 57.5, 57.6);

@@ -1,4 +1,4 @@
-//! Invariants of every scenario in the library.
+//! Tests the invariants that every scenario in the library must satisfy.
 
 use std::fmt::Write as _;
 
@@ -144,7 +144,8 @@ fn no_request_is_lost_or_counted_twice() {
         let in_flight = world.calls_in_flight() as u64;
         assert!(if one_hop { waiting == in_flight } else { waiting <= in_flight }, "{name}: {waiting}, {in_flight}");
 
-        // The metrics agree with these counts, and the observer has not changed the run.
+        // The metrics must agree with the counts of the `Count` observer, and that observer must not have changed the
+        // run.
         let results = support::run(name, &overrides);
         let metric = |name| value(&results, "", name) as u64;
         assert_eq!((metric("requests"), metric("ok") + metric("failed")), (count.arrived, count.completed), "{name}");

@@ -1,8 +1,8 @@
-//! The worst incident of each scenario, and its root cause.
+//! Tests the worst incident that is detected in each scenario, and its root cause.
 //!
 //! The expected times and percentages were read from the time series, independently of the detection code. Where
-//! requests hang, the values come from the detector instead, because the series count a request only when it ends.
-//! The expected causes are those that each scenario's comment describes.
+//! requests hang, the values come from the detector instead, because the series count a request only when it ends. The
+//! expected causes are those that each scenario's comment describes.
 
 use rayon::iter::{IndexedParallelIterator, IntoParallelIterator, ParallelIterator};
 use sim_core::harm::Harm;

@@ -1,4 +1,4 @@
-//! Infrastructure failures, their detection and recovery.
+//! Tests how infrastructure failures are detected, and how the system recovers from them.
 
 use sim_core::results::Results;
 
@@ -88,7 +88,7 @@ fn strict_liveness_probe_keeps_restarting_pods_after_a_traffic_spike() {
     }
     assert!(value(&run("services.shop.queue=15"), "customers", "failed") < 25_000.0);
     assert_eq!(value(&run("services.shop.replicas=16"), "customers", "failed"), 0.0);
-    // The outage ends if traffic stops until all pods are up.
+    // The outage ends if all traffic is stopped for long enough that every pod can start.
     let kept_out = run(
         r#"workloads.customers.rate=Steps([("0s", "320/s"), ("5min", "600/s"), ("330s", "320/s"), ("10min", "0/s"), ("15min", "320/s")])"#,
     );
@@ -113,7 +113,8 @@ fn the_pods_of_a_lost_zone_are_replaced_in_the_other_zones() {
     assert!(replaced == 10 && least >= 345.0 && most - least >= 20.0 && most <= 400.0);
     assert_eq!(took(&results, "node_lost rejoin"), (4, 900.0, 900.0));
 
-    // A strict zone spread prevents all replacements, and a small cluster has room for only some.
+    // A strict zone spread constraint prevents all replacement pods from being scheduled. A small cluster has room for
+    // only some of them.
     let ready_at = |experiment: &str, t| at(&points(&run(&[experiment]), "replicas", "shop", "ready"), t);
     assert_eq!(ready_at("services.shop.pod.spread=[(over: Zone, max_skew: 1)]", 1_195.0), 16.0);
     assert_eq!(ready_at("nodes.general.count=9", 1_195.0), 20.0);

@@ -1,4 +1,4 @@
-//! Scenarios whose checks pass because of one mechanism, and fail without it.
+//! Tests scenarios whose checks pass because of one mechanism, and fail without it.
 
 use sim_core::results::Verdict;
 
@@ -65,8 +65,8 @@ fn model_selection_avoids_a_hung_or_failing_model_without_waiting_for_feedback()
     for what in ["Pause", r#"Errors("100%")"#] {
         let fault = format!(r#"faults=[(what: {what}, target: (service: "medium"), when: At("1min"))]"#);
         let overrides = [&fault, "releases=[]", "duration=5min", r#"workloads.users.policies=[Timeout("1s")]"#];
-        // The failing model loses its lead after a tenth of the 100 s window, so only about 3% of the run's requests
-        // fail. With round robin, 27% would fail.
+        // The balancer stops preferring the failing model after a tenth of its 100 s window, so only about 3% of the
+        // run's requests fail. With round robin, 27% would fail.
         assert_between(value(&run("model-selection", &overrides), "users", "ok_share"), 96.0, 100.0);
     }
 }

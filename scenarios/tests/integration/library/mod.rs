@@ -2,7 +2,7 @@
 //! module also tests small cluster scenarios.
 //!
 //! A test uses the whole scenario, or a shortened one if that would take minutes in an unoptimised build. The snapshots
-//! in snapshots/ are of the short runs in tests/support. After an intended change, update them with
+//! in snapshots/ record the shortened runs that tests/support defines. After an intended change, update them with
 //! `INSTA_UPDATE=always cargo test --release -p scenarios library`.
 
 mod alerts;

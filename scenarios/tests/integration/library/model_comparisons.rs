@@ -1,4 +1,5 @@
-//! Scenarios that send the same requests to several models or versions: their accuracy and the cost of measuring it.
+//! Tests the scenarios that compare several models or versions on the same requests: how accurate each is, and what it
+//! costs to measure that.
 
 use super::metrics::{assert_between, value};
 use crate::support;
@@ -25,8 +26,8 @@ fn peeking_at_an_ab_test_raises_false_positives() {
 #[test]
 #[cfg_attr(debug_assertions, ignore = "eighty runs take minutes without optimisation")]
 fn an_ab_test_allows_for_correlation_between_queued_requests() {
-    // Run an A/A test: both versions are identical and 70% utilised, so any winner is a false positive. A test that
-    // treats requests as independent gives 17 false positives in 40 runs.
+    // Run an A/A test: both versions are identical and 70% utilised, so any winner is a false positive. A significance
+    // test that wrongly treats requests as independent finds a winner in 17 of 40 runs.
     let found = support::run(
         "ab-test",
         &[

@@ -1,4 +1,4 @@
-//! Operator actions: the effect of each, and the cost of a slow response.
+//! Tests the effect of each operator action, and the cost of an operator who reacts slowly.
 
 use sim_core::results::Results;
 

@@ -1,4 +1,4 @@
-//! Connection pools: their overhead, exhaustion and the placement of connections.
+//! Tests connection pools: their overhead, their exhaustion, and which servers their connections go to.
 
 use std::path::Path;
 
@@ -79,7 +79,8 @@ fn a_new_server_gets_no_requests_until_pooled_connections_expire() {
     assert!(served(&sim).iter().all(|served| *served > 500), "{:?}", served(&sim));
 }
 
-/// Through all faults and releases, pools, servers and balancers agree on the open connections, and traffic recovers.
+/// Pools, servers and balancers agree on the open connections throughout all faults and releases, and traffic recovers
+/// afterwards.
 #[test]
 fn pools_and_servers_agree_on_their_connections() {
     let disruptions = r#"faults: [

@@ -1,4 +1,5 @@
-//! Each public outage follows its published timeline and root cause, and its documented fix works.
+//! Tests that the scenario of each public outage follows the published timeline and root cause, and that its documented
+//! fix works.
 
 use gameday_experiments::task::{Attempt, SEEDS};
 use language::{Loaded, outages};
@@ -114,8 +115,8 @@ fn slacks_autoscaler_scales_in_during_the_outage() {
 
 #[test]
 fn shrinking_the_kinesis_fleet_early_spares_some_servers() {
-    // Shrink the fleet 30 minutes after it became too large at 5:11. The membership change takes an hour to propagate,
-    // so it reaches only half of the servers.
+    // The fleet became too large at 5:11. Shrink it 30 minutes later. The earlier membership change takes an hour to
+    // propagate, so by then it has reached only half of the servers.
     let results = run("kinesis-2020", &[r#"actions[2].when=At("5h41min")"#]);
     assert_between(share_ok(&results, "producers", 7.0 * 3_600.0, 9.0 * 3_600.0), 0.3, 0.7);
 }

@@ -1,4 +1,4 @@
-//! Streams: the cost of consumers joining, leaving and crashing, and scaling on consumer lag.
+//! Tests streams: the cost of consumers joining, leaving and crashing, and scaling on consumer lag.
 
 use super::metrics::{assert_between, peak, points, value};
 use crate::support;

@@ -1,11 +1,11 @@
-//! Releases: how quickly a bad version is detected, its impact, and the cost of rolling out a good one.
+//! Tests releases: how quickly a bad version is detected, its impact, and the cost of rolling out a good one.
 
 use sim_core::results::Results;
 
 use super::metrics::{assert_between, peak, points, rows, value};
 use crate::support;
 
-/// The phases of a release, with the share of the traffic, in order.
+/// The phases of a release in order, each with its share of the traffic.
 fn phases(results: &Results, service: &str) -> Vec<(String, String)> {
     let rows = rows(results, "releases");
     rows.iter().filter(|row| row[1] == service).map(|row| (row[3].clone(), row[4].clone())).collect()
@@ -23,7 +23,7 @@ fn a_rolling_update_with_surge_and_a_pre_stop_hook_fails_no_requests() {
 #[test]
 fn without_a_pre_stop_hook_terminating_pods_refuse_requests() {
     let results = support::run("rolling-loses-requests", &[]);
-    // Each of ten pods refuses its tenth of 600 req/s for about a second.
+    // Each of the ten pods receives a tenth of the 600 req/s, and refuses those requests for about a second.
     assert_between(value(&results, "customers", "failed.refused"), 350.0, 700.0);
     assert_eq!(value(&results, "customers", "failed"), value(&results, "customers", "failed.refused"));
     assert_eq!(value(&results, "shop v2", "promoted"), 1.0);

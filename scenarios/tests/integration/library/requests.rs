@@ -1,4 +1,4 @@
-//! Scenarios about queues, load balancers, retries and regions.
+//! Tests the scenarios about queues, load balancers, retries and regions.
 
 use sim_core::results::Results;
 
@@ -11,7 +11,7 @@ fn the_hello_scenario_agrees_with_queueing_theory() {
     assert_in_interval(metric(&results, "server", "latency.mean"), 100.0);
     assert_in_interval(metric(&results, "server", "latency.p99"), 460.5);
     assert_in_interval(metric(&results, "server", "utilisation"), 90.0);
-    // The mean queue length is rho^2 / (1 - rho).
+    // The mean queue length is rho^2 / (1 - rho), where rho is the utilisation, 0.9.
     assert_in_interval(metric(&results, "server", "waiting"), 8.1);
     let mean = |experiment| value(&support::run("hello", &["duration=20min", experiment]), "server", "latency.mean");
     assert_between(mean("workloads.customers.rate=80/s"), 48.5, 51.5);
@@ -78,7 +78,7 @@ fn a_flushed_cache_fails_requests_until_the_database_refills_it() {
     assert!(failed("components.connections.holders=100").0 > 0.9 * flushed, "more connections do not read faster");
 }
 
-/// The success rate after the spike, and the attempts per request over the whole run.
+/// Returns the success rate after the load spike, and the attempts per request over the whole run.
 fn after_the_spike(name: &str, experiment: &str) -> (f64, f64) {
     let whole = support::run(name, &[experiment]);
     let after = support::run(name, &[experiment, "warm_up=60s"]);
@@ -151,7 +151,8 @@ fn requests_from_india_survive_any_single_failure_with_higher_latency() {
         return;
     }
     let lost = |what: &str| format!(r#"faults=[(what: LoseNodes, target: ({what}), when: At("90s"))]"#);
-    // The mean and p99 of reads and then of writes, in ms, as the scenario's comment states them.
+    // The expected values are the mean and p99 latency of reads and then of writes, in ms, as the scenario's comment
+    // states them.
     for (experiment, expected) in [
         ("seed=1".to_owned(), [7.1, 68.0, 81.0, 102.0]),
         (lost(r#"service: "proxy", region: "mumbai""#), [39.0, 192.0, 233.0, 239.0]),

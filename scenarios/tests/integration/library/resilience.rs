@@ -1,4 +1,4 @@
-//! Scenarios about call policies and the requests that they protect.
+//! Tests the scenarios about call policies, and which requests each policy protects.
 
 use sim_core::results::Results;
 

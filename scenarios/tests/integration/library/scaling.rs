@@ -1,4 +1,4 @@
-//! Scenarios in which autoscalers react too late, scale ahead of demand, or act on misleading metrics.
+//! Tests scenarios in which autoscalers react too late, scale ahead of demand, or act on misleading metrics.
 
 use sim_core::results::Results;
 
@@ -44,7 +44,8 @@ fn world_cup(autoscaler: &str, part: &[&str]) -> Results {
 
 const HPA: &str = r#"Hpa(min: 3, max: 30, cpu: "70%")"#;
 
-/// A predictive autoscaler whose history is the recording up to `until`.
+/// Returns the RON for a predictive autoscaler. If `until` is given, the autoscaler's history is the recorded World Cup
+/// traffic up to that time.
 fn predictive(until: Option<&str>) -> String {
     let history = until
         .map(|until| format!(r#", history: (file: "data/worldcup98.csv", scale: "3%", until: "{until}")"#))

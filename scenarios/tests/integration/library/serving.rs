@@ -1,4 +1,4 @@
-//! LLM serving scenarios: time to first token, and interference between requests.
+//! Tests the LLM serving scenarios: time to first token, and interference between requests.
 
 use super::metrics::{assert_between, value};
 use crate::support;

@@ -48,8 +48,8 @@ impl Answers {
         self.share(self.first + self.second)
     }
 
-    /// Cohen's kappa: how far the two models agree beyond chance, from 0 to 1. `None` if both are always right, or
-    /// always wrong.
+    /// Cohen's kappa, which measures how far the two models agree beyond chance: 1 for complete agreement, 0 for chance
+    /// agreement, and negative for less. `None` if both are always right, or always wrong.
     pub fn kappa(self) -> Option<f64> {
         let [first, second] = self.accuracy();
         // The expected disagreement of independent models with these accuracies.

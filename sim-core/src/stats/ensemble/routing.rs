@@ -15,8 +15,8 @@ pub struct Group {
     pub strong: f64,
 }
 
-/// The result of sending the first 0, 1, 2, ... groups to the strong model. Each entry is the fraction of questions
-/// that it receives and the overall accuracy.
+/// Computes the trade-off of sending the first 0, 1, 2, ... groups to the strong model. Each entry holds the fraction
+/// of questions that the strong model receives, and the overall accuracy.
 pub fn escalate(groups: &[Group]) -> Vec<[f64; 2]> {
     let mut now = [0.0, groups.iter().map(|group| group.share * group.weak).sum()];
     let mut all = vec![now];

@@ -98,7 +98,8 @@ mod tests {
 
     #[test]
     fn newcombe_intervals_match_published_values() {
-        // Newcombe, Statistics in Medicine 17 (1998), table II, method 10: 56/70 less 48/80, and 10/10 less 0/20.
+        // The expected intervals for 56/70 - 48/80 and 10/10 - 0/20 are from Newcombe, Statistics in Medicine 17
+        // (1998), table II, method 10.
         for (variant, control, low, high) in [([56, 70], [48, 80], 0.0524, 0.3339), ([10, 10], [0, 20], 0.6791, 1.0)] {
             let found = newcombe(control, variant, 0.95).unwrap();
             assert!((found.low - low).abs() < 5e-5 && (found.high - high).abs() < 5e-5, "{found:?}");

@@ -48,7 +48,7 @@ mod tests {
 
     #[test]
     fn the_sample_ratio_test_matches_chi_square_tables() {
-        // Abramowitz and Stegun, table 26.8: the 5 % points.
+        // The critical values at the 5% level are from Abramowitz and Stegun, table 26.8.
         for (df, x) in [(1, 3.841_46), (2, 5.991_46), (3, 7.814_73), (4, 9.487_73), (10, 18.307_0)] {
             let p = chi_square_p_value(df, x);
             assert!((p - 0.05).abs() < 1e-6, "{df}: {p}");

@@ -1,7 +1,8 @@
 //! The Mann-Whitney U test, a non-parametric test of which arm has the larger values.
 //!
-//! U counts the pairs of one value from each arm in which the variant's is larger, and ties count as half. Under the
-//! null hypothesis, its expected value is half the number of pairs.
+//! Pair every value of the variant with every value of the control. The statistic U counts the pairs in which the
+//! variant's value is larger, and a tie counts as half. Under the null hypothesis, the expected U is half the number of
+//! pairs.
 //!
 //! Source: Mann and Whitney (1947), with the usual tie and continuity corrections.
 
@@ -31,8 +32,8 @@ pub fn mann_whitney(control: &[f64], variant: &[f64]) -> (f64, f64) {
 
 /// Computes the exact p-value of the Mann-Whitney statistic `u` for samples of `n` and `m` values without ties.
 pub fn mann_whitney_exact(u: f64, n: usize, m: usize) -> f64 {
-    // The probability of each U, by recursion: the largest value either belongs to the variant and beats all controls,
-    // or belongs to the control.
+    // Compute the probability of each value of the statistic U by recursion. The largest observation either belongs to
+    // the variant and beats all of the control's, or belongs to the control.
     let mut rows: Vec<Vec<f64>> = vec![vec![1.0]; n + 1];
     for variants in 1..=m {
         for controls in 1..=n {

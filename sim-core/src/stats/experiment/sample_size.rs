@@ -54,7 +54,7 @@ impl Aim {
         (reach / effect * (reach / effect)).ceil()
     }
 
-    /// The smallest sample size, from `first` on, that reaches the required power.
+    /// Returns the smallest sample size that reaches the required power. The search starts at `first`.
     fn least(self, first: f64, power: impl Fn(f64) -> f64) -> f64 {
         let mut few = first - 1.0;
         let mut enough = first;

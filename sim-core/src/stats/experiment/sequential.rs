@@ -41,14 +41,15 @@ impl Rule {
             (1..=looks).map(bound).collect::<Vec<f64>>()
         };
         let excess = |last: f64| libm::log(stops(&bounds(last), 0.0).iter().sum::<f64>() / alpha);
-        // Search for the critical z value between that of a single analysis and the Bonferroni-corrected value, which
-        // bracket it.
+        // The critical z value lies between that of a single analysis and the Bonferroni-corrected one, so search in
+        // that range.
         let mut low = normal_quantile(1.0 - alpha / 2.0);
         let mut high = normal_quantile(1.0 - alpha / 2.0 / f64::from(looks));
         if looks == 1 {
             return vec![low];
         }
-        // The Illinois method: regula falsi that halves the value at the retained end, so that both ends converge.
+        // Find the root by the Illinois variant of regula falsi. Halving the function's value at the end that did not
+        // move makes both ends converge.
         let mut above = excess(low);
         let mut below = excess(high);
         while high - low > 1e-9 {
@@ -73,7 +74,8 @@ pub fn stops(bounds: &[f64], mean: f64) -> Vec<f64> {
     let drift = mean / (bounds.len() as f64).sqrt();
     let tail = |x: f64| 0.5 * libm::erfc(x * std::f64::consts::FRAC_1_SQRT_2);
     let density = |x: f64| libm::exp(-0.5 * x * x) / (2.0 * std::f64::consts::PI).sqrt();
-    // The distribution of the cumulative sum, as grid points with probabilities. It starts at zero.
+    // The distribution of the test statistic's running sum over the analyses, as pairs of grid point and probability.
+    // The sum starts at zero.
     let mut places = vec![(0.0, 1.0)];
     let mut look = |(index, bound): (usize, &f64)| {
         let edge = bound * ((index + 1) as f64).sqrt();
@@ -127,8 +129,8 @@ mod tests {
 
     #[test]
     fn pocock_sample_size_inflation_matches_the_published_value() {
-        // SAS/STAT, the SEQDESIGN procedure, example of a Pocock design: four looks, 5 %, a power of 90 % for a
-        // difference of 0.4.
+        // The expected values are from the Pocock example of SAS/STAT's SEQDESIGN procedure: four analyses, a 5%
+        // significance level, and 90% power to detect a difference of 0.4.
         let aim = Aim { alpha: 0.05, power: 0.9 };
         let single = normal_quantile(0.975) + normal_quantile(aim.power);
         let information = inflation(&Rule::Pocock.bounds(4, aim.alpha), aim) * single * single / 0.16;

@@ -1,4 +1,4 @@
-//! Strategies that break their contracts, which the contract tests must notice.
+//! Deliberately broken strategies, which the contract tests must reject.
 
 use std::panic::catch_unwind;
 

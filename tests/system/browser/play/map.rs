@@ -119,7 +119,7 @@ fn hanging_requests_are_not_shown_as_healthy() {
     let Some(browser) = Browser::start() else { return };
     let _server = open(&browser, "zone", include_str!("../../../incidents/zone.ron"), 150);
     let served: f64 = browser.texts("#served")[0].trim_end_matches('%').parse().unwrap();
-    // A request succeeds if both of its calls avoid the lost zone: 4 of 9 do.
+    // A request succeeds only if both of its calls avoid the lost zone, which happens for 4 of 9 requests.
     assert!((30.0..60.0).contains(&served), "{served}");
     assert_eq!(browser.texts(".link[data-health='bad']").len(), 2);
     assert_eq!(browser.texts(":is(.link, .service, .workload)[data-health='good']"), [""; 0]);

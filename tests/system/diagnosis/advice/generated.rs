@@ -73,8 +73,8 @@ fn fault(seed: u64) -> Option<String> {
     let after = meets_slo(&changed);
     eprintln!("seed {seed}: {} at {:?}: {first:?}; meets the SLO: {before}, then {after}", case.change, case.places);
     let damage = damage(&baseline, &changed);
-    // Skip a candidate that `advise` rejected only if this test cannot verify the reason. The test evaluates rejections
-    // for failed checks or increased harm itself.
+    // A candidate that `advise` rejected does not count as a missed fix if this test cannot verify the reason. The test
+    // can verify rejections for failed checks or increased harm, so it evaluates those candidates itself.
     let is_visible =
         |reason: &Value| ["breaks_check", "worsens_check", "increases_harm"].iter().any(|kind| reason["kind"] == *kind);
     let rejected = advice["rejected"].as_array().unwrap().iter();

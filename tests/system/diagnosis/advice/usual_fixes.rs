@@ -1,4 +1,4 @@
-//! `gameday advise` finds the usual fixes for common production incidents.
+//! Tests that `gameday advise` finds the usual fixes for common production incidents.
 
 use serde_json::Value;
 

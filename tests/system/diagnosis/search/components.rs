@@ -1,4 +1,4 @@
-//! `gameday search` injects faults into brokers, shared caches and shared locks.
+//! Tests that `gameday search` injects faults into brokers, shared caches and shared locks.
 
 use serde_json::{Value, json};
 

@@ -1,4 +1,4 @@
-//! Tests the fault search on systems that each have a weakness that only one kind of fault exposes.
+//! Tests the fault search on systems with one weakness each. Only one kind of fault exposes each weakness.
 
 use serde_json::json;
 use sim_core::harm::Harm;

@@ -1,4 +1,4 @@
-//! Compares random and guided search by the runs that each needs to confirm a planted weakness.
+//! Compares random and guided search by the number of runs that each needs to confirm a deliberately planted weakness.
 //!
 //! docs/guides/fault-search.md has the command and the results.
 

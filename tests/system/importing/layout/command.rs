@@ -1,4 +1,4 @@
-//! The output and the exit codes of `gameday import`.
+//! Tests the output and the exit codes of `gameday import`.
 
 use serde_json::json;
 

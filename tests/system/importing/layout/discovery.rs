@@ -1,4 +1,4 @@
-//! Splitting a folder into projects and environments.
+//! Tests how `gameday import` splits a folder into projects and environments.
 
 use super::{alternatives, commands, compose, deployment, list, repository, services, skipped, summary};
 

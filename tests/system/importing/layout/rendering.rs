@@ -1,4 +1,4 @@
-//! Helm charts and Kustomize overlays, rendered by the real tools.
+//! Tests the import of Helm charts and Kustomize overlays, which are rendered by the real tools.
 
 use std::net::TcpListener;
 use std::time::Duration;

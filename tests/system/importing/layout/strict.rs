@@ -1,5 +1,5 @@
-//! Tests that skipped input which could affect traffic makes `import --strict` fail, and is listed in the scenario's
-//! `not_modelled`.
+//! Tests what happens when an import skips input that could affect traffic: `import --strict` fails, and the input is
+//! listed in the scenario's `not_modelled`.
 
 use super::{compose, deployment, repository, summary};
 use crate::support::scratch::Scratch;
