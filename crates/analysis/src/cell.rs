@@ -29,7 +29,7 @@ pub struct Cell {
     pub events: u64,
     /// The number of client requests.
     pub requests: u64,
-    /// Request outcomes over time. Only the first replication stores them.
+    /// The request outcomes over time. Empty for every replication except the first.
     #[doc(hidden)]
     pub timeline: Vec<Step>,
 }
@@ -121,7 +121,7 @@ impl Cell {
         metrics.iter().map(value).collect()
     }
 
-    /// Adds the replica metrics that a scenario without a cluster does not report. Returns whether any was missing.
+    /// Adds the replica metrics that a scenario without a cluster does not report. Returns whether any were added.
     #[doc(hidden)]
     pub fn add_fixed_replicas(&mut self, scenario: &Scenario) -> bool {
         let mut missing = derived_metrics::fixed_replicas(scenario);

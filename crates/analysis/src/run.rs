@@ -1,9 +1,10 @@
 //! Runs the replications of a scenario in parallel and combines their results in order.
 //!
-//! A replication depends only on its seed, so the output is identical for any number of threads. After a stop request,
-//! the finished replications are kept; if there are none, the partial first one is. The same applies when replications
-//! exceed the simulator's size limit. That limit counts objects rather than memory, so it is reached at the same point
-//! on every machine.
+//! A replication depends only on its seed, so the output is identical for any number of threads.
+//!
+//! After a stop request, the finished replications are kept. If none has finished, the partial results of the first
+//! replication are kept. The same applies when replications exceed the simulator's size limit. That limit counts
+//! objects rather than memory, so it is reached at the same point on every machine.
 
 use std::cmp::Reverse;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -174,8 +175,8 @@ pub fn assess(
     })
 }
 
-/// The mean number of requests in the system in each step of the first replication, including the warm-up. The series
-/// ends early if `stop` is set.
+/// The mean number of requests in the system in each sampling interval of the first replication, including the warm-up.
+/// The series ends early if `stop` is set.
 #[doc(hidden)]
 pub fn requests_in_system(scenario: &Scenario, inputs: &Inputs, stop: &AtomicBool) -> Vec<f64> {
     let cold = Scenario { warm_up: SimDuration::ZERO, ..scenario.clone() };
@@ -204,7 +205,8 @@ pub fn monitor(layout: &Layout<'_>, inputs: &Inputs, seed: Seed) -> Option<Box<M
     monitor_with(layout, inputs, seed, setup.prior_control().as_ref())
 }
 
-/// Creates a replication's monitor. Operator actions ignore the false alarms of the fault-free `control` run.
+/// Creates a replication's monitor. Alerts that were false alarms in the fault-free `control` run do not trigger
+/// operator actions.
 fn monitor_with(layout: &Layout<'_>, inputs: &Inputs, seed: Seed, control: Option<&Control>) -> Option<Box<Monitor>> {
     let (settings, mut watch) = layout.scenario.monitoring.as_ref().zip(inputs.watch.clone())?;
     let prompts = alerting::prompts(layout.scenario);

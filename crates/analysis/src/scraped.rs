@@ -8,7 +8,7 @@ use language::layout::Layout;
 use language::schema::Scenario;
 use sim_core::Seed;
 
-/// Runs the first replication again, and returns the series that its rules see, in order of their metric names.
+/// Runs the first replication again, and returns the Prometheus series that its rules can query, sorted by metric name.
 ///
 /// They include the basic series of requests, CPU use, restarts and replicas, even if the scenario has no rules.
 /// Returns `None` if `stop` is set before the end.

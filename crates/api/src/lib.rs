@@ -72,7 +72,8 @@ impl Scenario {
     }
 }
 
-/// Why something could not be loaded, run or looked up. Its debug form is its message, which suits `unwrap`.
+/// An error in loading or running a scenario, or in looking up a name. Its `Debug` output is its message, so that
+/// `unwrap` prints something readable.
 #[non_exhaustive]
 pub enum Error {
     /// A scenario, an override or a parameter is invalid.

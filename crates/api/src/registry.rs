@@ -20,8 +20,8 @@ pub struct Registry {
 }
 
 impl Registry {
-    /// Creates an empty registry for the crate with this name and version. Stored runs are reused only by the same
-    /// version.
+    /// Creates an empty registry for the crate with this name and version. Stored results are reused only if they came
+    /// from the same version of that crate.
     pub fn new(name: &str, version: &str) -> Registry {
         Registry { provider: format!("{name} {version}"), strategies: Vec::new() }
     }

@@ -1,4 +1,4 @@
-//! The guesses, warnings and calibration verdict that are shown beside the results of a run.
+//! The caveats that are shown beside the results of a run: guessed inputs, warnings and the calibration verdict.
 
 use language::Loaded;
 use sim_core::results::Table;

@@ -1,7 +1,7 @@
-//! The YAML parser's events, behind a type that is not generic.
+//! A non-generic wrapper around the YAML parser's event stream.
 //!
-//! The parser is generic, so it would be compiled with each caller's settings. In a crate that is optimised for size, it
-//! runs several times as slowly as here.
+//! The parser is generic, so without this wrapper it would be compiled with each calling crate's optimisation settings.
+//! In a crate that is optimised for size, it runs several times as slowly as here.
 
 pub use serde_saphyr::granit_parser::{Event, Marker, ScalarStyle, ScanError, Span, Tag};
 use serde_saphyr::granit_parser::{Parser, StrInput};

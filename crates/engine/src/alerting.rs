@@ -1,12 +1,12 @@
 //! Separates the alerts that detect an incident from those that would have fired anyway.
 //!
-//! The control is the same replication, on identical traffic, without its faults, operator actions, releases and
-//! pushes. An alert that also fires in the control at about the same time detects only an incident that the control
-//! has too, such as an overload. An alert whose condition has held since the first evaluations, as that of a Watchdog
-//! does, detects no incident that started later.
+//! The **control run** repeats the replication on identical traffic, without its faults, operator actions, releases and
+//! pushes. Suppose that an alert also fires in the control run at about the same time. It then counts as detecting an
+//! incident only if the control run has that incident too, as with an overload. Some alerts, such as a Watchdog, have a
+//! condition that holds from the first evaluations. They do not count as detecting any incident that started later.
 //!
-//! The control runs only if an alert fired, and ends soon after the last one did. If an operator action waits for an
-//! alert, the control must come first, and covers the whole run.
+//! The control run happens only if an alert fired, and ends soon after the last alert fired. If an operator action
+//! waits for an alert, the control run must come first, and covers the whole duration.
 
 use language::schema::{Monitoring, Scenario, Workload};
 use models::chaos::{Schedule, Times, Trigger};
@@ -17,8 +17,8 @@ use sim_core::{SimDuration, Time};
 
 use crate::monitor::Alerts;
 
-/// An alert still belongs to an incident this many seconds after its end, to allow for a 5 min window and a 5 min `for`
-/// clause.
+/// An alert still belongs to an incident if it fires up to this many seconds after the incident ends. This allows for a
+/// 5 min window and a 5 min `for` clause.
 const LATE_MAX_S: f64 = 600.0;
 
 /// The alerts of a replication, and what is needed to interpret them.
@@ -138,7 +138,7 @@ impl Alerting {
         self.control.iter().flat_map(|control| &control.incidents).any(|other| is_same(incident, other))
     }
 
-    /// Whether an alert that fired does so without the faults too, and detects none of the `incidents`.
+    /// Whether `alert` also fires in the fault-free control run, and detects none of the `incidents`.
     pub fn fires_without_fault(&self, alert: &Alert, incidents: &[DegradedPeriod]) -> bool {
         self.fires_in_control(alert) && !incidents.iter().any(|incident| self.detects(alert, incident))
     }
@@ -151,8 +151,8 @@ fn is_same(incident: &DegradedPeriod, other: &DegradedPeriod) -> bool {
     incident.kind == other.kind && incident.subject == other.subject && apart <= COINCIDENCE.as_secs_f64()
 }
 
-/// Returns `scenario` with its faults, actions and releases disabled, for the control run. `None` if it has no faults
-/// or releases, and only alerts trigger its actions.
+/// Returns `scenario` with its faults, actions and releases disabled, for the control run. Returns `None` if no control
+/// run is needed: the scenario has no faults or releases, and its actions are triggered only by alerts.
 ///
 /// Nothing is deleted, so names, indices and random streams stay as they are.
 pub fn undisturbed(scenario: &Scenario) -> Option<Scenario> {

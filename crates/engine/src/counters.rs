@@ -1,4 +1,4 @@
-//! Monotonic counters for metric export: requests by outcome and latency histograms, read at every sampling step.
+//! Monotonic counters for metric export: requests by outcome and latency histograms, read once per sampling interval.
 //!
 //! Like Prometheus counters, they start at time zero and include the warm-up. Consumers compute rates from them.
 

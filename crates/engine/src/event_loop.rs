@@ -13,7 +13,7 @@ use crate::live_metrics::LiveMetrics;
 use crate::measure::Measure;
 use crate::monitor::{Monitor, run_watched};
 
-/// The number of events and facts between checks of the stop flag: at most a millisecond of work.
+/// The stop flag is checked after this many events and emitted `Fact`s, which take at most a millisecond.
 const WORK_PER_POLL: usize = 4_096;
 
 /// The number of checks of the stop flag between progress reports.

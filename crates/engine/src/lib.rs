@@ -1,8 +1,8 @@
 //! Builds a simulated world from a scenario, runs its event loop and records what happens.
 //!
-//! [`assemble`] builds the world and [`event_loop`] runs it. [`measure`] counts the facts that it emits, and
-//! [`monitor`] is the simulated Prometheus. The other observers record data for exports and for `gameday play`.
-//! `gameday-analysis` interprets the recordings.
+//! [`assemble`] builds the world and [`event_loop`] runs it. The world reports what happens to its observers as `Fact`
+//! values. [`measure`] counts those facts, and [`monitor`] is the simulated Prometheus. The other observers record data
+//! for exports and for `gameday play`. `gameday-analysis` interprets the recordings.
 //!
 //! This crate is internal to gameday. Programs use it through `gameday` or `scenarios`.
 

@@ -1,8 +1,9 @@
-//! Live request metrics over a short sliding window. A run's series intervals are too long to watch a failure develop.
+//! Live request metrics over a short sliding window. The sampling intervals of a run's time series are too long for
+//! watching a failure develop.
 //!
-//! Time is divided into fixed intervals. The window is the last complete interval plus the current partial one, so it
-//! depends only on the simulation time and not on how the session reached it. A call counts when it ends or when it
-//! passes its latency threshold, whichever comes first, so calls that hang show as late.
+//! Time is divided into shorter fixed intervals. The window is the last complete interval plus the current partial one,
+//! so it depends only on the simulation time and not on how the session reached it. A call counts when it ends or when
+//! it exceeds its latency threshold, whichever comes first, so calls that hang show as late.
 
 use std::collections::BTreeMap;
 
@@ -18,8 +19,8 @@ use sim_core::{SimDuration, Time};
 
 use crate::measure::{Calls, Measure};
 
-/// Live metrics use this many intervals per sampling step of the run's time series, but no interval is shorter than one
-/// second.
+/// Live metrics divide each sampling interval of the run's time series into this many intervals of their own. None is
+/// shorter than one second.
 const INTERVALS_PER_STEP: u64 = 5;
 
 /// The observer that collects the live metrics of a replication.
@@ -29,7 +30,7 @@ pub struct LiveMetrics {
     /// When the current interval ends.
     until: Time,
     intervals: [IntervalCounts; 2],
-    /// The number of completed sampling steps at the last call to `update_thresholds`.
+    /// The number of completed sampling intervals at the last call to `update_thresholds`.
     steps: usize,
     /// The latency threshold of each workload.
     pub workloads: Vec<SimDuration>,
@@ -40,7 +41,7 @@ pub struct LiveMetrics {
 /// The request counts of one interval.
 #[derive(Clone, Default)]
 pub struct IntervalCounts {
-    /// By call site: the calls that began, and those that ended within the threshold.
+    /// For each call site, the calls that began and the calls that ended within the latency threshold.
     pub sites: Vec<Calls>,
     /// The calls from each call site that exceeded the latency threshold, counted in the `begun` field. The other
     /// fields are unused.
@@ -72,8 +73,8 @@ impl LiveMetrics {
     }
 
     /// Updates the latency thresholds to match incident detection, which raises them for a system that is slow by
-    /// design. They settle quickly and are costly to compute, so this happens only when the number of steps has
-    /// doubled.
+    /// design. The thresholds settle quickly and are costly to compute, so they are updated only each time the number
+    /// of sampling intervals doubles.
     pub fn update_thresholds(&mut self, scenario: &Scenario, measure: &Measure) {
         let steps = measure.run.steps.len();
         if std::mem::replace(&mut self.steps, steps) != steps && steps.is_power_of_two() {

@@ -3,9 +3,9 @@
 //! A budget tracks the calls of one client or of all clients, and decides whether another attempt is allowed. A retry
 //! over budget is dropped, not delayed, and the failure goes to the caller.
 //!
-//! Sources: Envoy's retry budget and `max_retries`; Brooker, "Fixing retries with token buckets and circuit breakers"
-//! (2022), whose published program produced the `retry-strategies-brooker` cases; gRPC's A6 (retry throttling);
-//! Finagle's `RetryBudget`.
+//! Sources: Envoy's retry budget and `max_retries`; gRPC's proposal A6 (retry throttling); Finagle's `RetryBudget`; and
+//! Brooker, "Fixing retries with token buckets and circuit breakers" (2022). Brooker's published program produced the
+//! `retry-strategies-brooker` conformance test cases.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -59,7 +59,8 @@ fn three() -> u32 {
 /// The number of slices into which Finagle's ten-second window is divided.
 const SLICES: usize = 10;
 const WINDOW: SimDuration = SimDuration::from_secs(10);
-/// One token in fixed-point units: what a call deposits in Finagle's budget, and what a retry costs at 100%.
+/// One token in fixed-point units. In Finagle's budget, each call deposits this amount. A retry costs the same if the
+/// budget is 100%.
 const UNIT: i64 = 1_000;
 /// The number of retries per window that Finagle's budget allows regardless of traffic.
 const RESERVE: i64 = 100;
@@ -111,8 +112,8 @@ impl Budget {
 pub(super) struct BudgetBalance {
     budget: Budget,
     left: i64,
-    /// The net tokens deposited in each of the last ten seconds, as a ring buffer. `slice` is the number of the current
-    /// second.
+    /// The net tokens deposited in each of the last ten seconds, as a ring buffer. The next field, `slice`, is the
+    /// current time in whole seconds.
     slices: [i64; SLICES],
     slice: u64,
     attempts: u64,

@@ -2,7 +2,7 @@
 //!
 //! One loop handles timer ticks, outgoing messages, committed entries and the write-ahead log. While it waits for a
 //! sync, the member still processes incoming messages, but it sends nothing, applies nothing and serves no reads. Only
-//! one tick is buffered, so its timers are paused for all but one heartbeat interval of the wait.
+//! one tick is buffered, so the member's timers advance by at most one heartbeat interval during the wait.
 //!
 //! Source: `raftNode.start` in etcdserver/raft.go of etcd 3.4.23, and measurements of it with a delayed `fdatasync`.
 //!

@@ -5,8 +5,8 @@
 //! once, and keeps its own record of every entry and of the commit index. A group that uses `()` as its observer has no
 //! overhead.
 //!
-//! The group's owner reports the writes that it has acknowledged. Client histories are checked by
-//! [`linearizable`](super::linearizable).
+//! The code that drives the group reports the writes that it has acknowledged to clients. Client histories are checked
+//! by [`linearizable`](super::linearizable).
 //!
 //! Not checked here: liveness, which tests check with a timeout.
 
@@ -37,7 +37,8 @@ labelled! {
         StateMachineSafety = "state machine safety",
         /// A committed entry is on the disks of a quorum.
         CommittedOnQuorum = "committed on a quorum",
-        /// A running member's term, commit index and applied index never decrease, and applied <= committed <= last.
+        /// A running member's term, commit index and applied index never decrease, and `applied <= commit <= last log
+        /// index`.
         Order = "order",
         /// Every write acknowledged to a client is committed.
         Acknowledged = "acknowledged writes",
@@ -93,10 +94,10 @@ pub struct Checks {
     /// The entries by index, starting at `first`. Old entries that all members have committed are discarded.
     known: VecDeque<Known>,
     first: Index,
-    /// Entries whose term differs from that of the first entry observed at their index, each with the term of its
-    /// predecessor.
+    /// The entries that conflict with `known`: they have the same index as an entry there, but a different term. Each
+    /// is stored with the term of the entry before it.
     others: BTreeMap<(Index, Term), (Entry, Term)>,
-    /// The highest index that any member has committed, and the latest term in which it advanced.
+    /// The highest index that any member has committed. `committed_in` is the latest term in which that index advanced.
     committed: Index,
     committed_in: Term,
     violation: Option<Violation>,
@@ -141,8 +142,8 @@ impl Checks {
         if first != id {
             self.report(now, Rule::ElectionSafety, || format!("{first} and {id} lead in term {term}"));
         }
-        // Check leader completeness only if the leader's term is later than that of the latest commit. A stale leader
-        // may have won its election before that commit, and be learning of the win only now.
+        // Check leader completeness only if the leader's term is later than the term of the latest commit. A leader
+        // with an older term may have won its election before that commit, and received the votes only now.
         if term > self.committed_in
             && let Some(Known { committed: Some(committed), .. }) = self.known(self.committed).copied()
             && self.committed > member.log().start().index

@@ -149,7 +149,8 @@ impl Configuration {
         self.electorate().or(self.learners)
     }
 
-    /// Whether `in_favour` are a majority of each set of voters that is in force.
+    /// Whether the members `in_favour` are a majority of the voters and, during a membership change, of the old voters
+    /// too.
     pub fn is_quorum(&self, in_favour: Members) -> bool {
         let majority = |voters: Members| 2 * voters.and(in_favour).len() > voters.len();
         majority(self.voters) && (self.outgoing.is_empty() || majority(self.outgoing))
@@ -217,7 +218,7 @@ impl Configurations {
         self.0.iter().rfind(|(since, _)| *since <= index).expect("the index is not before the snapshot").1
     }
 
-    /// Whether `id` is a voter in the configuration at `commit` or in any later one.
+    /// Whether `id` is a voter in the configuration at log index `commit`, or in any later configuration.
     pub(super) fn may_vote(&self, id: MemberId, commit: Index) -> bool {
         let committed = self.0.iter().rposition(|(since, _)| *since <= commit).unwrap_or(0);
         self.0[committed..].iter().any(|(_, configuration)| configuration.electorate().contains(id))

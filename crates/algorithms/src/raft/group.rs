@@ -1,7 +1,8 @@
 //! A Raft group in simulated time: members with disks, clocks and a network between them.
 //!
-//! The group performs the members' I/O, and returns the outputs that only its owner can handle: applying entries,
-//! serving reads and handling rejected commands. The owner runs it from one such output to the next:
+//! The group performs the members' I/O. It returns the outputs that only the calling application can handle: applying
+//! entries, serving reads and handling rejected commands. The application runs the group from one such output to the
+//! next:
 //!
 //! ```
 //! use gameday_algorithms::raft::group::{Group, GroupSettings};
@@ -14,16 +15,17 @@
 //! group.step(leader, Input::Propose(&[7]));
 //! while let Some((member, output)) = group.next(Time::ZERO + SimDuration::from_secs(6)) {
 //!     if let Output::Apply(index) = output {
-//!         // The owner applies the entries up to `index` here.
+//!         // The application applies the entries up to `index` here.
 //!         group.step(member, Input::Applied(index));
 //!     }
 //! }
 //! assert_eq!(group.member(leader).applied(), group.member(leader).log().last_index());
 //! ```
 //!
-//! An idle group costs nothing. Heartbeats have no effect while the running members are up to date and form a quorum,
-//! no member is partitioned and no messages are lost. They are skipped until the next event, when members are updated
-//! as if they had received the last one. An idle year therefore takes no longer to simulate than an idle minute.
+//! An idle group costs nothing to simulate. Heartbeats have no effect while the running members are up to date and form
+//! a quorum, no member is partitioned and no messages are lost. Such heartbeats are skipped until the next event. The
+//! members are then updated as if they had received the last heartbeat. An idle year therefore takes no longer to
+//! simulate than an idle minute.
 //!
 //! The group has its own event queue, so it can run standalone or inside a larger simulation that advances it on demand
 //! ([`Group::next_at`] returns the time of its next event).
@@ -167,7 +169,7 @@ struct Envelope {
     message: Message,
 }
 
-/// A member's clock, which can be skewed and can drift. It read `showed` at simulated time `since`.
+/// A member's clock, which can be skewed and can drift. At simulated time `since`, the clock's reading was `showed`.
 #[derive(Clone, Copy, Debug)]
 struct Clock {
     since: Time,
@@ -432,7 +434,7 @@ impl<W: Watch> Group<W> {
         }
     }
 
-    /// Returns the earliest time of the next event or output.
+    /// Returns the time of the next event, or the current time if an output is waiting to be fetched.
     pub fn next_at(&mut self) -> Time {
         match self.for_owner.is_empty() {
             true => self.queue.next_at(),

@@ -58,7 +58,7 @@ pub(super) struct Undo {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Journal {
     undos: VecDeque<Undo>,
-    /// The last synced write. The write after it is the first of `undos`.
+    /// The last synced write. `undos` starts with the record of the write after it.
     pub(super) synced: WriteId,
     /// The last write that has been handed to the operating system, whether or not it has been synced.
     pub(super) written: WriteId,

@@ -6,8 +6,8 @@
 //! gone ───┼── kept for followers that lag slightly
 //! ```
 //!
-//! A command is a number whose meaning is defined by the group's owner, such as the index of a control plane decision
-//! or of a client operation. An entry is therefore a plain 24-byte value, and one implementation serves every use.
+//! A command is a number whose meaning the application defines, such as the index of a control plane decision or of a
+//! client operation. An entry is therefore a plain 24-byte value, and one implementation serves every use.
 
 use std::collections::VecDeque;
 
@@ -109,13 +109,14 @@ impl Log {
         self.start.index + self.entries.len() as u64
     }
 
-    /// The entry at `index`, if it is there.
+    /// The entry at `index`, or `None` if that entry has been compacted or is beyond the end of the log.
     #[inline]
     pub fn get(&self, index: Index) -> Option<&Entry> {
         self.entries.get(index.checked_sub(self.start.index + 1)? as usize)
     }
 
-    /// Returns the term of the entry at `index`. `None` beyond the end, and for compacted entries except the last.
+    /// Returns the term of the entry at `index`. Returns `None` if `index` is beyond the end of the log, or before the
+    /// last compacted entry.
     #[inline]
     pub fn term(&self, index: Index) -> Option<Term> {
         match index == self.start.index {
@@ -136,7 +137,7 @@ impl Log {
         self.configurations.latest()
     }
 
-    /// Whether `id` is a voter in the configuration at `commit` or in any later one.
+    /// Whether `id` is a voter in the configuration at log index `commit`, or in any later configuration.
     pub(super) fn may_vote(&self, id: MemberId, commit: Index) -> bool {
         self.configurations.may_vote(id, commit)
     }

@@ -45,7 +45,7 @@ labelled! {
         PreCandidate = "pre-candidate",
         /// Asks for votes.
         Candidate = "candidate",
-        /// Decides what comes next in the log.
+        /// Appends entries to the log and replicates them to the other members.
         Leader = "leader",
     }
 }
@@ -110,14 +110,14 @@ pub enum Output {
     Sync(WriteId),
     /// Apply the committed entries up to this index, then report [`Input::Applied`].
     Apply(Index),
-    /// Replace the state with that of this snapshot. State 0 is the initial state of every group.
+    /// Replace the application's state with this snapshot. A `state` ID of 0 means the initial state of the group.
     Restore(Snapshot),
     /// The read with this ID may now be served from the member's current state.
     Readable(u64),
     /// This member cannot serve the read with this ID.
     ReadRefused(u64),
-    /// The command was rejected because this member does not lead, or is transferring leadership. Includes the leader,
-    /// if another is known.
+    /// The command was rejected because this member is not the leader, or is transferring leadership. Holds the command
+    /// and, if another member is known to be the leader, that member.
     Refused(u64, Option<MemberId>),
     /// The membership change was rejected, for example because this member does not lead or an earlier change is in
     /// progress.
@@ -816,7 +816,8 @@ impl Member {
         if is_outdated || (previous > hint.index + 50 && self.settings.has(Mutant::ConflictLivelock)) {
             return;
         }
-        // Skip whole terms at once: the logs can match no later than the last entry of the hint's term.
+        // Skip whole terms at once. `hint` is the follower's last entry that could match, so no entry with a later
+        // index or term can match.
         let shared = self.log.last_up_to(hint.index, hint.term).index;
         let next = (shared + 1).min(previous).max(peer.matched + 1);
         let is_closer = next < peer.next;
@@ -849,7 +850,8 @@ impl Member {
         }
     }
 
-    /// Sends the new commit index immediately, because no further append would carry it.
+    /// Sends the new commit index to the followers immediately. It normally travels with the next append, but no
+    /// entries are left to send.
     fn broadcast_commit(&mut self, cx: &mut Cx<'_>) {
         let previous = self.log.last();
         let commit = self.commit;
@@ -915,8 +917,8 @@ impl Member {
         self.confirm(cx);
     }
 
-    /// Checks whether appends to member `to` were lost, when no later append would reveal that. Sends an empty append
-    /// after the last entry sent, which the follower rejects if it is missing entries.
+    /// Checks whether appends to member `to` were lost. This is needed only if no further append can be sent, which
+    /// would reveal the loss. It sends an empty append, which the follower rejects if it is missing entries.
     fn probe_for_loss(&mut self, cx: &mut Cx<'_>, to: MemberId) {
         let peer = &mut self.peers[to.index()];
         let index = peer.next - 1;

@@ -15,7 +15,7 @@ pub struct Round {
     pub sent: Time,
 }
 
-/// A Raft message with its term. A pre-vote request carries the term after the sender's own.
+/// A Raft message with its term. A pre-vote request carries the sender's term plus one.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Message {
     /// The sender's term or, for a pre-vote, the term that the election would have.
@@ -94,7 +94,7 @@ pub enum Body {
     },
     /// Tells the target of a leadership transfer to start an election immediately (TimeoutNow).
     Stand,
-    /// A follower asks how far the log is committed, to answer a read.
+    /// A follower asks the leader for the commit index, so that it can serve a linearizable read.
     Read {
         /// The follower's ID for the read.
         read: u64,

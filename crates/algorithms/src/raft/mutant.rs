@@ -15,7 +15,7 @@ labelled! {
         OverTruncate = "over-truncate",
         /// Compares logs by length first, then by term.
         LogCompare = "log compare",
-        /// Confirms reads with one answer less than a majority.
+        /// Confirms a read when one member fewer than a majority has responded.
         ReadQuorum = "read quorum",
         /// The leader commits entries without waiting for a quorum.
         LonelyCommit = "lonely commit",
@@ -27,14 +27,15 @@ labelled! {
         ReadReuse = "reused read",
         /// The leader serves reads from its local state without confirming its leadership.
         LocalRead = "local read",
-        /// Sends term 0 for a compacted preceding entry, instead of sending the snapshot.
+        /// If the entry before an append has been compacted, sends the append with 0 as that entry's term, instead of
+        /// sending the snapshot.
         ZeroTerm = "zero term",
         /// Counts acknowledgements from earlier terms.
         StaleAcks = "stale acks",
         /// The leader computes the commit index from the middle element of the match indices without sorting them
         /// first.
         Unsorted = "unsorted progress",
-        /// Accepts a snapshot that is older than what is committed.
+        /// Accepts a snapshot that ends before the member's commit index.
         SnapshotRace = "snapshot race",
         /// Keeps the old log's membership after installing a snapshot, instead of using the snapshot's.
         StaleMembership = "stale membership",

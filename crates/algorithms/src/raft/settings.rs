@@ -48,8 +48,8 @@ pub struct Settings {
     pub chunk: u64,
     /// Whether a disk sync may start while another is in progress. Default: false.
     pub overlapping_syncs: bool,
-    /// Number of log entries kept before a snapshot, so that slightly lagging followers can catch up without it.
-    /// Default: 5000. Upstream: etcd `SnapshotCatchUpEntries`.
+    /// Number of already snapshotted log entries to keep, so that a slightly lagging follower can catch up without
+    /// receiving the snapshot. Default: 5000. Upstream: etcd `SnapshotCatchUpEntries`.
     pub trailing: u64,
     /// The bug to enable in all members, for mutation testing.
     #[cfg(any(test, feature = "mutants"))]

@@ -30,8 +30,8 @@ macro_rules! scripted {
             /// The file with the script, such as "rule.rhai", relative to the scenario.
             #[serde(default, skip_serializing_if = "Option::is_none")]
             file: Option<String>,
-            /// Constants of the script, by name. A duration becomes seconds, a percentage a fraction, and a rate a
-            /// number per second. Default: none.
+            /// Named constants that the script can read. Durations are converted to seconds, percentages to fractions,
+            /// and rates to numbers per second. Default: none.
             #[serde(default)]
             params: BTreeMap<String, Parameter>,
             $($fields)*
@@ -59,7 +59,8 @@ scripted! {
         /// The time between evaluations. Default: 15s.
         #[serde(default = "period_default")]
         pub period: SimDuration,
-        /// Metrics of other services, queues or workloads, by the name of their variable. Default: none.
+        /// Metrics of other services, queues or workloads that the script can read. Each key is the name of a script
+        /// variable. Default: none.
         #[serde(default)]
         signals: BTreeMap<String, Signal>,
     }
@@ -79,8 +80,8 @@ impl ScriptedAutoscaler {
         Script { signals: self.signals.keys().map(String::as_str).collect(), ..self.script_for(Role::Autoscaler) }
     }
 
-    /// Returns each script variable whose value must be measured, with its signal, in the order of
-    /// [`Reading::signals`](scale::Reading::signals).
+    /// Returns the script variables that the simulation must measure, as (variable name, signal). They are in the order
+    /// of [`Reading::signals`](scale::Reading::signals).
     pub fn measured(&self) -> Vec<(&str, Signal)> {
         let own = [("rate", Signal::Rate(String::new())), ("in_flight", Signal::Waiting(String::new()))];
         let named = self.signals.iter().map(|(name, signal)| (name.as_str(), signal.clone()));

@@ -1,4 +1,4 @@
-//! Generic containers and helpers. Nothing here depends on a model.
+//! Generic containers and helpers. Nothing here depends on the simulated system.
 
 pub mod labelled;
 pub mod refuse;

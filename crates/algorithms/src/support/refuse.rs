@@ -18,8 +18,8 @@ macro_rules! refuse {
 
 pub use refuse;
 
-/// Converts the string error of a settings trait's `check` method into a `SettingsError` without a field path. The
-/// default `validate` methods use this.
+/// Converts the error string from a `check` method into a `SettingsError` without a field path. The default `validate`
+/// methods of the settings traits use this.
 #[inline(never)]
 pub fn from_check(result: Result<(), String>) -> Result<(), SettingsError> {
     result.map_err(|message| SettingsError::new(format_args!("{message}")))

@@ -194,7 +194,7 @@ impl<T, Tag> std::ops::IndexMut<SlotId<Tag>> for Slots<T, Tag> {
 #[doc(hidden)]
 pub struct ListId(NonZeroU32);
 
-/// A pool of lists, for objects that rarely need a list and so store only an optional ID. Freed lists are reused with
+/// A pool of lists. An object that rarely needs a list can store just an optional list ID. Freed lists are reused with
 /// their allocations.
 #[derive(Clone, Debug)]
 #[doc(hidden)]

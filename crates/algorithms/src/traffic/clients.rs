@@ -18,8 +18,8 @@ use crate::support::refuse::refuse;
 pub struct Clients {
     /// Number of clients. They start the run connected, as far as the replicas have capacity.
     pub count: u32,
-    /// Delay before a client reconnects after a disconnection or a failed attempt. It is at least 1ms after an attempt
-    /// that took no time. Default: a constant 1s.
+    /// Delay before a client reconnects after a disconnection or a failed attempt. If the attempt failed instantly, the
+    /// delay is at least 1ms. Default: a constant 1s.
     #[serde(default = "a_second")]
     pub wait: Distribution,
     /// Interval between each client's heartbeats, by which it detects a failed node. Default: 30s.

@@ -1,14 +1,15 @@
 //! Generates arrivals from recorded request counts per interval, the form in which access logs are often published.
 //!
-//! Within an interval, the rate is two linear segments that meet in the middle and integrate to the interval's count.
-//! At each boundary the rate is the mean of the two neighbours, capped at twice the smaller so that it never goes
-//! negative. The rate is therefore continuous, whereas spreading each count evenly would cause a step at every
-//! boundary.
+//! Within an interval, the rate consists of two linear segments that meet in the middle. Their integral is the
+//! interval's count. At the boundary between two intervals, the rate is the mean of their rates. It is capped at twice
+//! the smaller one, so that no segment goes negative. The rate is therefore continuous, whereas spreading each count
+//! evenly would cause a jump at every boundary.
 //!
-//! Given their count, Poisson arrivals in an interval are independent draws from its density. They are generated in
-//! order, without storage or sorting (Bentley and Saxe 1980): the smallest of n uniform values leaves a fraction
-//! V^(1/n) of the interval, which holds the other n - 1, and so on. Each value is then mapped through the inverse
-//! cumulative density. Every interval gets exactly its count.
+//! Once the count is known, Poisson arrivals are independent draws from a density proportional to the rate. They are
+//! generated in order, without storage or sorting (Bentley and Saxe 1980). Suppose that `n` arrivals remain, and `u` is
+//! a uniform random number from 0 to 1. The next arrival then leaves the fraction `u^(1/n)` of the remaining
+//! probability for the other `n - 1`. The inverse cumulative distribution converts that position to a time. Every
+//! interval gets exactly its count.
 
 use std::sync::Arc;
 
@@ -33,9 +34,9 @@ pub struct Counts {
     /// Path of the CSV file. It needs a header, a time column (`t_s`, `t_ms`, `t_us` or `t_ns`) with the start of each
     /// interval, and a column of counts. A Grafana export, with dates in a column `Time`, is also accepted.
     pub file: String,
-    /// Name of the column with the counts. A name such as `requests_per_s`, `rps` or `rpm` marks rates instead. In a
-    /// file with dates, values with a unit or a fractional part also mark rates, and a column of counts needs a name
-    /// that ends in `count`. Default: `requests`, or the only series of a Grafana export.
+    /// Name of the column with the counts. If the name is like `requests_per_s`, `rps` or `rpm`, the values are read as
+    /// rates instead. In a file with dates, values with a unit or a fractional part are also read as rates, and a
+    /// column of counts needs a name that ends in `count`. Default: `requests`, or the only series of a Grafana export.
     #[serde(default = "column_default")]
     pub column: String,
     /// Percentage of the recorded traffic to generate. Rounding remainders carry over to the next interval. Default:

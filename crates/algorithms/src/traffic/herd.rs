@@ -76,7 +76,7 @@ impl Arrive for Running {
             let Herd { count, within, every, .. } = self.herd;
             let begin = self.next.filter(|next| *next < self.end)?;
             self.next = every.map(|every| begin + every);
-            // Start 1 ns late, so that a burst at the start of a measurement is included in it.
+            // Start 1 ns late, so that a burst at the very start of the measured period is included in it.
             let begin = begin + SimDuration::from_nanos(1);
             self.coming.extend((0..count).map(|_| begin + within.scale(rng.unit())));
             self.coming.sort_unstable_by(|left, right| right.cmp(left));

@@ -79,8 +79,8 @@ pub trait Settings {
         crate::support::refuse::from_check(self.check(context))
     }
 
-    /// Returns whether the process defines its own times. If so, the workload must have no rate; otherwise it needs
-    /// one.
+    /// Returns whether the process generates arrival times without a rate, as a replay does. If so, the workload must
+    /// not set `rate`. Otherwise it must.
     fn have_own_times(&self) -> bool {
         false
     }
@@ -158,8 +158,8 @@ impl Arrivals {
 pub struct Users {
     /// Number of virtual users. Upstream: k6 `vus`.
     pub count: u32,
-    /// Think time between a response and the user's next request. It is at least 1ms after a response that took no
-    /// time.
+    /// Think time between a response and the user's next request. If the response was instant, the think time is at
+    /// least 1ms.
     pub think: Distribution,
 }
 
@@ -182,8 +182,8 @@ impl Users {
 pub struct Visit {
     /// Mean number of requests per session. A user leaves with the same probability after each response.
     pub requests: f64,
-    /// Think time between a response and the user's next request. It is at least 1ms after a response that took no
-    /// time.
+    /// Think time between a response and the user's next request. If the response was instant, the think time is at
+    /// least 1ms.
     pub think: Distribution,
 }
 

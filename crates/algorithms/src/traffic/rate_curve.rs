@@ -4,9 +4,9 @@
 //! the integral of the rate has grown by an exponential draw (inversion, Çınlar 1975). On a linear piece this is a
 //! quadratic with a closed-form solution, so no thinning or iteration is needed.
 //!
-//! Constants, steps, ramps and spikes are already piecewise linear. A wave is approximated by 256 chords per period,
-//! with an error of at most 75 millionths of its amplitude and an exact mean over each period. Products of slopes are
-//! divided equally finely.
+//! Constants, steps, ramps and spikes are already piecewise linear. A wave is approximated by 256 straight segments per
+//! period, with an error of at most 75 millionths of its amplitude and an exact mean over each period. A ramp that is
+//! multiplied by another varying factor is also split into 256 segments.
 
 use sim_core::Time;
 
@@ -32,7 +32,7 @@ pub(super) struct Term {
 pub(super) enum Factor {
     /// Linear interpolation between knots in time order, and constant before the first and after the last.
     Line(Vec<Knot>),
-    /// `1 + amplitude * cos` with its peak at `peak_at` and every `period` (in ns) before and after.
+    /// The wave `1 + amplitude * cos(2π * (time - peak_at) / period)`. All times are in nanoseconds.
     Wave { amplitude: f64, period: u64, peak_at: u64 },
 }
 
@@ -126,7 +126,7 @@ fn wave_phase(now: u64, period: u64, peak_at: u64) -> u64 {
     if now >= peak { now - peak } else { now + (period - peak) }
 }
 
-/// The first multiple of `length` / 256, rounded up, that lies after `offset`.
+/// Divides `length` into 256 equal segments, and returns the first segment boundary after `offset`, rounded up.
 fn next_chord(offset: u64, length: u64) -> u64 {
     let length = u128::from(length);
     let index = u128::from(offset) * CHORDS / length + 1;
@@ -264,8 +264,9 @@ impl Clock {
         Clock { curve, segment, area: 0.0, last: 0, halt: u64::MAX, end: end.as_nanos() }
     }
 
-    /// Advances until `area` more arrivals are expected, and returns that time, which never decreases. Returns `None`
-    /// if the clock first reaches the time set by `halt_at`, or the end of the run.
+    /// Advances the clock until the integral of the rate has grown by `area` expected arrivals, and returns the new
+    /// time. The time never decreases. Returns `None` if the clock first reaches the time set by `halt_at`, or the end
+    /// of the run.
     #[inline(always)]
     pub(super) fn advance(&mut self, area: f64) -> Option<Time> {
         self.area += area;

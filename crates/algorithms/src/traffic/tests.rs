@@ -179,9 +179,10 @@ fn bursty_arrivals_have_the_theoretical_mean_and_dispersion() {
     let mean = counts.iter().sum::<f64>() / windows as f64;
     let variance = counts.iter().map(|count| (count - mean) * (count - mean)).sum::<f64>() / windows as f64;
     assert!((mean - 400.0).abs() < 5.0, "{mean} in 10 s");
-    // Index of dispersion (Heffes and Lucantoni): 1 + 2 (a - b)^2 p q / ((p + q)^2 (a q + b p)), for phases with
-    // arrival rates a, b and exit rates p, q. A 10 s window is 133 times the correlation time 1 / (p + q), which lowers
-    // the result by 1/133.
+    // Compute the expected index of dispersion (variance divided by mean) by the formula of Heffes and Lucantoni. `a`
+    // and `b` are the arrival rates of the two phases, and `p` and `q` are the rates at which the phases end. The
+    // formula assumes infinite windows. A 10 s window is 133 times the correlation time `1 / (p + q)`, so the measured
+    // index is lower by only 1/133.
     let a = 40.0 * 0.5 / 1.375;
     let b = 40.0 * 4.0 / 1.375;
     let p = 1.0 / 0.3;
@@ -225,7 +226,8 @@ fn repeated_recording_is_scaled_to_the_workload_rate() {
     let text = r#"(file: "a.csv", column: "t_ms", repeat: true)"#;
     let settings: Times = crate::test_settings::read(text).unwrap();
     assert_eq!(settings.check(&context), Ok(()));
-    // The gaps are 100, 0 and 300 ms, and the mean gap precedes each loop. A loop of four arrivals takes 2 s.
+    // The recorded gaps are 100, 0 and 300 ms, and their mean is inserted before each repetition. All gaps are then
+    // scaled to 2 req/s, so each repetition of the four arrivals takes 2 s.
     let got = times(&settings, &context, 9);
     let expected = [0.5, 0.875, 0.875, 2.0, 2.5, 2.875, 2.875, 4.0, 4.5];
     assert!(got.iter().zip(expected).all(|(got, expected)| (got - expected).abs() < 1e-6), "{got:?}");

@@ -2,11 +2,12 @@
 //!
 //! A check applies to a metric over the whole run or a window of it. It passes if the whole range of the metric's
 //! [estimate](super::intervals) meets the limit, fails if the whole range misses it, and is inconclusive otherwise. The
-//! range is the confidence interval or, where the data supports none, a more cautious one that is not reported.
+//! range is normally the confidence interval. If the data does not support one, a more cautious range is used, which
+//! the results do not show.
 //!
-//! A fault or an incident widens the range, but that is not sampling noise. In such a run, a check whose observed value
-//! misses the limit fails. The exception is a latency check on a queue under constant load, whose random busy periods
-//! are sampling noise.
+//! A fault or an incident widens the range, but that is not sampling noise. In such a run, a check fails if its
+//! observed value misses the limit. The exception is a latency check on a queue under constant load, because the random
+//! busy periods of such a queue are sampling noise.
 //!
 //! A count that must be below 1 must be zero in every replication, not only on average.
 //!
@@ -162,8 +163,8 @@ fn check(
         },
     };
     let objection = objection.filter(|_| verdict != Verdict::Fail);
-    // Omit the value if there is an objection. Otherwise readers, and studies that evaluate checks by value, would
-    // think that the limit was met.
+    // Omit the value if an objection keeps this alerting check from passing. The value itself may meet the limit, which
+    // would mislead readers and any study that evaluates checks by value.
     let estimate = estimate.filter(|_| objection.is_none());
     let (verdict, reason) = objection.unwrap_or((verdict, reason));
     let (low, high) = estimate.and_then(|estimate| estimate.interval()).unzip();
@@ -204,7 +205,7 @@ fn doubt(support: Support) -> &'static str {
 }
 
 /// Whether a latency SLO may be met only because the run happened to have no long busy period. Such a run has few or no
-/// slow requests, so the interval of their share is narrow and too low.
+/// slow requests, so the confidence interval for their percentage is narrow and too low.
 fn may_be_lucky(scenario: &Scenario, expect: &Expect, replications: &[Replication]) -> bool {
     let workload = expect.slo.as_deref().and_then(|name| scenario.workloads.get_index_of(name));
     let (Some(workload), Some(good), Some(within)) = (workload, expect.good, expect.within) else { return false };
@@ -265,8 +266,8 @@ fn good(scenario: &Scenario, replication: &Replication, workload: &str, expect: 
     (share(&Tally::total(tallies)).unwrap_or(f64::NAN), tallies.iter().filter_map(share).collect())
 }
 
-/// The batches of request outcomes for `subject` in a part of the run. A window records them only for the subjects that
-/// its checks name.
+/// Returns the request outcomes of `subject` in the period `during`, split into batches. A time window has batches only
+/// for the subjects that its checks name.
 pub(super) fn tallies(measure: &Measure, subject: Subject, during: During) -> &[Tally] {
     match during {
         During::Whole => &subject.meter(measure).sections,
@@ -274,7 +275,7 @@ pub(super) fn tallies(measure: &Measure, subject: Subject, during: During) -> &[
     }
 }
 
-/// Returns all metrics if `during` is the whole run. For a window, returns only the request and load metrics of
+/// Returns all metrics if `during` is the whole run. For a time window, returns only the request and load metrics of
 /// `subjects`.
 fn window_metrics(
     layout: &Layout<'_>,

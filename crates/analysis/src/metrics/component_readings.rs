@@ -37,7 +37,7 @@ pub(super) fn metrics(layout: &Layout<'_>, replication: &Replication) -> Vec<Met
         })
     });
     let of_policy = |PolicyMeter { name, meters, .. }: &PolicyMeter| {
-        // Most policy metrics are zero at most call sites, so they are marked as rare.
+        // Most policy metrics are zero at most call sites, so mark them as `rare`, which omits them when they are zero.
         let reported = meters.iter().flat_map(|meter| reading_metrics("policy", name, meter));
         // Drop the batch means: their variation reflects when policies report, not sampling error.
         reported.map(|metric| MetricValue { sections: Vec::new(), ..metric.rare() }).collect::<Vec<_>>()

@@ -18,13 +18,13 @@ use crate::derived_metrics::{ERROR_RATE, REPLICAS, THROUGHPUT};
 
 /// System-wide values that are computed once and shared by all windows of a replication.
 pub(super) struct Totals {
-    /// Whether any service runs a model.
+    /// Whether any service has a `Predict` step, which models a prediction that can be wrong.
     pub(super) predicts: bool,
     /// The running replicas of all services.
     running: Running,
 }
 
-/// The mean number of running replicas, and the number in each sampling step.
+/// The mean number of running replicas, and the number in each sampling interval.
 type Running = (f64, Vec<(Time, f64)>);
 
 impl Totals {
@@ -109,7 +109,8 @@ impl Part<'_> {
         [error_rate.lower(), throughput.higher()]
     }
 
-    /// Restricts a replica count to this window. `whole` and `all` are its mean and its steps over the whole run.
+    /// Restricts a replica count to this time window. `whole` is the mean count over the whole run, and `all` is the
+    /// count in each sampling interval.
     fn replicas(&self, whole: f64, all: &[(Time, f64)]) -> Running {
         let Some(window) = self.window else { return (whole, all.to_vec()) };
         let step = |end: &Time| all.binary_search_by_key(end, |(end, _)| *end).ok();

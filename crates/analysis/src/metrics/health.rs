@@ -1,20 +1,20 @@
-//! The health timeline: whether each part of the system was up, degraded or down in each step, with the evidence.
+//! The health timeline: whether each part of the system was up, degraded or down in each sampling interval, and why.
 //!
-//! - Each part is degraded during the [incidents](super::detect_incidents()) that concern it: the system and its
-//!   workloads by their requests, a component and its consumer by their messages or data, a service by a blocked drain
-//!   or rollout.
-//! - A service is also judged by the calls to it, as a workload is by its requests. From 50% bad requests, either is
-//!   down.
+//! - Each part is degraded during the [incidents](super::detect_incidents()) that concern it. Bad requests concern the
+//!   system and its workloads. Harm to messages or data concerns a component and its consumer. A blocked drain or
+//!   rollout concerns a service.
+//! - A service is also judged by the calls to it, as a workload is by its requests. Either is down if at least 50% of
+//!   them are bad.
 //! - A service is down while no replica is ready. It is degraded while fewer than 75% are ready (the default
 //!   availability threshold of a Kubernetes Deployment), or while its p95 latency is over three times the baseline.
 //! - A node pool is down while no node is ready, and degraded while any node is not ready.
 //! - A component is down while its consensus group has no leader or no replica of its data is intact. It is degraded if
 //!   it loses data, a replica is not intact, its hit ratio halves, or a lower-is-better reading rises tenfold.
 //!
-//! The baseline is the median over the run, or over its first tenth if that was worse. A percentile or a ratio of one
-//! step is noisy, so it counts only where it misses the baseline in significantly more steps than elsewhere. A state
-//! improves only after six consecutive better steps. A part that is always slow is not detected, because it has no
-//! healthy baseline.
+//! The baseline is the median over the run, or over its first tenth if that was worse. A percentile or a ratio is noisy
+//! in a single interval. It therefore counts only in periods where it is worse than the baseline significantly more
+//! often than elsewhere. A state improves only after six consecutive better intervals. A part that is always slow is
+//! not detected, because it has no healthy baseline.
 
 mod incidents;
 
@@ -35,24 +35,25 @@ use super::incidents::requests::rates::{self, Count, Tolerance};
 use super::incidents::requests::{BAD, Stream};
 use super::{Replication, component_readings};
 
-/// A part of the system is down if at least this fraction of its requests is bad, or it has no leader for this fraction
-/// of a step.
+/// A part of the system is down if at least this fraction of its requests is bad, or if it has no leader for this
+/// fraction of a sampling interval.
 const DOWN: f64 = 0.5;
 /// A service is degraded if less than this fraction of its replicas is ready.
 const AVAILABLE: f64 = 0.75;
-/// A step counts as slow if its p95 latency exceeds this multiple of the baseline.
+/// A sampling interval counts as slow if its p95 latency exceeds this multiple of the baseline.
 const SLOW: f64 = 3.0;
-/// A single step needs at least this many events to change the health state by itself.
+/// A sampling interval needs at least this many events to change the health state by itself.
 const EVENTS_MIN: u64 = 20;
-/// The fraction of steps in which a noisy value must miss its baseline to affect the health state.
+/// A noisy value, such as a percentile, affects the health state only if it is persistently worse than its baseline.
+/// These thresholds are the fractions of sampling intervals in which it must be worse.
 const PERSISTENT: Tolerance = Tolerance { floor: 0.5, budget: 0.6 };
-/// A noisy value must miss its baseline in at least this many steps, because queueing makes consecutive steps
-/// correlated.
+/// A noisy value affects the health state only if it is worse than its baseline in at least this many sampling
+/// intervals. Fewer prove little, because queueing makes consecutive intervals correlated.
 const STEPS_MIN: f64 = 4.0;
-/// A health state is upgraded only after this many consecutive healthier time steps.
+/// A health state is upgraded only after this many consecutive healthier sampling intervals.
 const SETTLED: usize = 6;
-/// The (factor, margin) for a component metric where lower is better: it is unhealthy above `factor * baseline +
-/// margin`.
+/// The limit for a component metric where lower is better, as (factor, margin). The metric is unhealthy above `factor *
+/// baseline + margin`.
 const MUCH: (f64, f64) = (10.0, 10.0);
 
 /// The health of a part of the system, such as a service or a node pool.
@@ -73,14 +74,15 @@ impl State {
     }
 }
 
-/// A health observation in one step: the state that it implies, its severity within that state, and its description.
+/// A health observation in one sampling interval: the state that it implies, its severity within that state, and its
+/// description.
 type Finding = (State, f64, String);
 
-/// The findings of one health signal, indexed by step. The list may end before the run does.
+/// The findings of one health signal, indexed by sampling interval. The list may end before the run does.
 type Track = Vec<Option<Finding>>;
 
 /// Builds the health table: one row per period in which a part of the system stayed in one state, with the evidence
-/// from its worst step.
+/// from its worst sampling interval.
 pub(super) fn table(layout: &Layout<'_>, replication: &Replication) -> Table {
     let scenario = layout.scenario;
     let measure = &replication.measure;
@@ -100,7 +102,8 @@ pub(super) fn table(layout: &Layout<'_>, replication: &Replication) -> Table {
     for (index, (name, meter)) in scenario.services.keys().zip(&measure.services).enumerate() {
         let pods = super::cluster::pods_over_time(layout, index, &measure.cluster);
         let ready = steps.iter().map(|step| missing("replicas", counts_at(&pods, step.end)?, AVAILABLE)).collect();
-        // Tolerate a steady error rate above the SLO's budget here, because the service's callers may retry.
+        // Tolerate a steady error rate above the SLO's error budget for calls to a service, because its callers may
+        // retry them.
         let _span = tracing::debug_span!("health", service = name).entered();
         let calls = bad("calls", &Stream::new(&meter.calls, meter.slow.objective, BAD));
         timeline.add("service", name, &[calls, ready, incidents.of_service(name), slow(&meter.calls.steps)]);
@@ -153,7 +156,7 @@ impl Timeline<'_> {
     }
 }
 
-/// Combines the findings of a step, worst first.
+/// Combines the findings of a sampling interval, worst first.
 fn combine(mut found: Vec<Finding>) -> Finding {
     found.order_by(|a, b| b.0.cmp(&a.0).then(b.1.total_cmp(&a.1)));
     let (state, weight) = found.first().map_or((State::Up, 0.0), |(state, weight, _)| (*state, *weight));
@@ -169,8 +172,8 @@ fn bad(what: &str, stream: &Stream<'_>) -> Track {
     track
 }
 
-/// Marks each time step of an incident as degraded or down, by the fraction of failed or slow requests in its segment
-/// of the incident.
+/// Marks each sampling interval of an incident as degraded or down. The incident is split into segments with a constant
+/// rate of failed or slow requests, and each segment's rate decides its state.
 fn mark_bad(what: &str, counts: &[Count], track: &mut [Option<Finding>]) {
     for segment in rates::segments(counts) {
         let share = segment.count.rate();
@@ -180,7 +183,7 @@ fn mark_bad(what: &str, counts: &[Count], track: &mut [Option<Finding>]) {
     }
 }
 
-/// The steps in which successful requests took much longer than usual.
+/// The sampling intervals in which successful requests took much longer than usual.
 fn slow(steps: &[StepMetrics]) -> Track {
     let p95 = |step: &StepMetrics| step.quantiles.map(|[_, p95, _]| p95 as f64);
     let baseline = baseline_of(&steps.iter().filter_map(p95).collect::<Vec<_>>());
@@ -196,14 +199,15 @@ fn slow(steps: &[StepMetrics]) -> Track {
     significant(steps.iter().map(finding).collect(), &|at| steps[at].ok > 0, &is_certain)
 }
 
-/// Filters noise out of `track`. Keeps a finding if `is_certain` accepts its step, or if findings are significantly
-/// frequent in its period.
+/// Filters noise out of `track`. A finding is kept if `is_certain` accepts its sampling interval, or if it lies in a
+/// period in which findings are significantly frequent.
 fn significant(track: Track, is_observed: &dyn Fn(usize) -> bool, is_certain: &dyn Fn(usize) -> bool) -> Track {
     let count = |at: usize| Count { bad: f64::from(track[at].is_some()), all: f64::from(is_observed(at)) };
     let counts: Vec<Count> = (0..track.len()).map(count).collect();
     let mut kept: Track = (0..track.len()).map(|at| track[at].clone().filter(|_| is_certain(at))).collect();
     for segment in rates::elevated(&counts, PERSISTENT).into_iter().filter(|segment| segment.count.bad >= STEPS_MIN) {
-        // Fill gaps with the previous finding, so that time steps without events do not split the unhealthy period.
+        // Fill gaps with the previous finding, so that sampling intervals without events do not split the unhealthy
+        // period.
         let last = segment.steps.clone().rfind(|at| track[*at].is_some()).unwrap_or(segment.steps.start);
         let mut latest = None;
         for at in segment.steps.start..=last {
@@ -214,7 +218,7 @@ fn significant(track: Track, is_observed: &dyn Fn(usize) -> bool, is_certain: &d
     kept
 }
 
-/// Marks the time steps in which a component's metric is far from its baseline.
+/// Marks the sampling intervals in which a component's metric is far from its baseline.
 fn readings(meter: &ReadingMeter, steps: &[StepMetrics]) -> Track {
     let values = component_readings::over_time(meter, steps);
     let known: Vec<f64> = values.iter().copied().filter(|value| value.is_finite()).collect();
@@ -227,8 +231,8 @@ fn readings(meter: &ReadingMeter, steps: &[StepMetrics]) -> Track {
         Kind::Count(_) => significant(track, &is_observed, &|at| sum(at).sum >= u128::from(EVENTS_MIN)),
         Kind::Span => significant(track, &is_observed, &|at| sum(at).weight >= u128::from(EVENTS_MIN)),
         Kind::Share => {
-            // Ignore the steps before the ratio first reaches its baseline: a cache starts empty, which is not
-            // unhealthy.
+            // Ignore the sampling intervals before the ratio first reaches its baseline: a cache starts empty, which is
+            // not unhealthy.
             let filled = values.iter().position(|value| *value >= baseline).unwrap_or(0);
             if meter.reading.better == Better::Higher {
                 track[..filled].fill(None);
@@ -271,7 +275,7 @@ fn unusual(meter: &ReadingMeter, value: f64, baseline: f64) -> Option<Finding> {
     is_odd.then(|| (state, weight, format!("{name} {}{unit} (baseline {}{unit})", short(value), short(baseline))))
 }
 
-/// Reports an unhealthy state if a consensus group had no leader during part of a time step.
+/// Reports an unhealthy state if a consensus group had no leader during part of a sampling interval.
 fn leaderless(leaders: &LeaderMeter, step: &StepMetrics, end: Time) -> Option<Finding> {
     let from = step.start();
     let ends = leaders.log.0.iter().skip(1).map(|(at, _)| *at).chain([end]);

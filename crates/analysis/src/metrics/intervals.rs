@@ -1,8 +1,9 @@
 //! Estimates a metric from the replications of a run, with a 95% confidence interval where the data supports one.
 //!
-//! Latency has its own method, in [`latency`]. Any other metric is the mean of the replications, with Student's t, or
-//! with Wilson's interval for a yes-or-no outcome. A single replication uses batch means, corrected for the correlation
-//! of neighbouring batches. docs/statistics.md gives the measured coverage.
+//! Latency has its own method, in [`latency`]. Any other metric is the mean of the replications. Its interval uses
+//! Student's t, or Wilson's method for a yes-or-no outcome. A single replication is split into consecutive batches, and
+//! uses the means of those batches, corrected for the correlation between neighbours. docs/statistics.md gives the
+//! measured coverage.
 
 pub(super) mod latency;
 
@@ -14,11 +15,11 @@ use sim_core::stats::{Interval, student};
 
 use super::{LEVEL, PROBABILITY, Replication};
 
-/// The lag-1 autocorrelation above which batch means give no interval. Twenty independent batches exceed it in about
-/// one run of 200.
+/// No confidence interval is reported if the lag-1 autocorrelation of the batch means exceeds this value. Twenty
+/// independent batches exceed it in about one run in 200.
 const CORRELATED: f64 = 0.5;
-/// The autocorrelation of batch means is capped at this value, which widens an estimate's range by a factor of 3.
-/// Twenty batches cannot measure a higher one.
+/// The cap on the estimated autocorrelation of batch means, because twenty batches cannot measure a higher one. At the
+/// cap, an estimate's range is widened by a factor of 3.
 const CORRELATION_MAX: f64 = 0.8;
 
 /// The estimate of a metric.
@@ -38,11 +39,12 @@ pub(super) enum Support {
     /// The range is just the value itself, because there is no data on its variance, as for a count in a single
     /// replication.
     Value,
-    /// A cautious range, because neighbouring batches are correlated.
+    /// A cautious range instead of a confidence interval, because neighbouring batches are correlated.
     CorrelatedBatches,
-    /// A cautious range, because slow requests come in too few independent bursts.
+    /// A cautious range instead of a confidence interval, because slow requests come in too few independent bursts.
     FewBusyPeriods,
-    /// A cautious range, because there are too few requests, or too few beyond the percentile.
+    /// A cautious range instead of a confidence interval, because there are too few requests in total, or too few above
+    /// the percentile.
     FewRequests,
 }
 
@@ -90,8 +92,8 @@ pub(super) fn from_values(values: &[f64], batches: &[f64], replications: usize, 
         };
         return Some(Estimate { value, range, support: Support::Interval });
     }
-    // Give no interval if the value lies outside all batch means. It then includes data that the batches lack, such as
-    // messages still waiting at the end.
+    // Give no confidence interval if the value is above or below all the batch means. The value then includes data that
+    // the batches lack, such as messages still waiting at the end.
     let slack = 1e-6 * value.abs();
     if batches.iter().all(|batch| *batch < value - slack) || batches.iter().all(|batch| *batch > value + slack) {
         return Some(Estimate::alone(value));
@@ -170,8 +172,9 @@ impl SamplingError {
             let mean = rows.iter().map(|row| row[batch]).sum::<f64>() / count;
             rows.iter_mut().for_each(|row| row[batch] -= mean);
         }
-        // Cap the batch variance, which a fault at a random time still inflates. With five or more replications, the
-        // true variance exceeds this multiple of `between` in less than 1% of runs (chi-squared distribution).
+        // Cap the variance between batches, which a fault at a random time still inflates. The cap is a multiple of
+        // `between`, the variance between replications. With five or more replications, the true variance exceeds the
+        // cap in less than 1% of runs (by the chi-squared distribution).
         let most = if rows.len() >= 5 { between * (1.0 + 50.0 / freedom) } else { f64::INFINITY };
         let within = (squares(&rows) * count / freedom).min(most);
         let variance = between.max(within);

@@ -1,7 +1,8 @@
-//! Finds the faults and operator actions that hit nothing in a replication.
+//! Finds the faults and operator actions that had nothing to affect in a replication, for example because their target
+//! was not in use.
 //!
-//! Whether a fault's target was in use is decided per service, pair of services or component. A fault on an idle pod of
-//! a busy service, or on a node without pods, is therefore not detected.
+//! Whether a target was in use is decided per service, pair of services or component. A fault on an idle pod of a busy
+//! service, or on a node without pods, is therefore not reported.
 
 use gameday_engine::measure::chaos::AROUND;
 use language::layout::{Caller, Layout};
@@ -96,9 +97,9 @@ impl MissDetector<'_> {
                 // Assume that a zone or region fault had a target if there are Raft members. They go down with their
                 // zone, but are not counted among the fault's victims.
                 Hits::Zones | Hits::Regions if has_members => false,
-                // Count these faults as having no target only if no incident followed, because they can do harm without
-                // initial victims: an empty zone or region stays closed to new nodes, and a brown-out also affects pods
-                // that start later.
+                // These faults can do harm even if they hit nothing at first, so report them as having no target only
+                // if no incident followed. For example, an empty zone or region stays closed to new nodes, and a
+                // brown-out also affects pods that start later.
                 Hits::Zones | Hits::Regions | Hits::Nodes => !self.may_have_harmed(firing),
                 Hits::Pods if self.spec.kind == "BrownOut" => !self.may_have_harmed(firing),
                 Hits::Pods | Hits::Members | Hits::Seats => true,
@@ -108,8 +109,8 @@ impl MissDetector<'_> {
     fn is_in_warm_up(&self, firing: &Firing<'_>) -> bool {
         let measured_from = self.replication.warm.0;
         let is_instant = firing.ended == Some(firing.begun);
-        // Do not treat a settings change or a release as over before measurement began: it is instantaneous, but
-        // remains in effect.
+        // A settings change or a release is instantaneous but remains in effect, so it does not count as having ended
+        // during the warm-up.
         let remains = is_instant && (self.spec.people.is_some() || matches!(self.spec.what.names(), Named::Release(_)));
         let is_over = firing.begun < measured_from && firing.ended.is_some_and(|ended| ended <= measured_from);
         is_over && !remains && self.incidents.iter().all(|incident| incident.from_s.is_some())
@@ -165,7 +166,7 @@ impl MissDetector<'_> {
             && !meter.gauges[Gauge::Busy as usize].steps.iter().any(|(end, busy)| overlaps(*end) && *busy > 0.0)
     }
 
-    /// Whether either service called the other, directly or possibly through a component.
+    /// Whether either service called the other directly, or may have done so through a component.
     fn are_connected(&self, a: ServiceId, b: ServiceId) -> bool {
         let sites = self.layout.sites.iter().zip(&self.replication.measure.sites);
         sites.filter(|(_, calls)| calls.begun > 0).any(|(site, _)| match site.caller {

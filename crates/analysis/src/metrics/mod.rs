@@ -116,7 +116,7 @@ pub(crate) fn over_all(layout: &Layout<'_>, replications: &[Replication]) -> Vec
     first.iter().enumerate().filter_map(over_all).collect()
 }
 
-/// Requests waiting and in service, over all services, in each step.
+/// The total number of queued and running requests over all services, in each sampling interval.
 pub(crate) fn requests_in_system(layout: &Layout<'_>, replication: &Replication) -> Vec<f64> {
     let all = series(layout, replication);
     let Some(queue) = all.iter().find(|series| series.name == "queue") else { return Vec::new() };
@@ -190,7 +190,8 @@ pub(crate) fn metrics(layout: &Layout<'_>, replication: &Replication) -> Vec<Met
     list
 }
 
-/// The metrics of a stream of requests, from its batches over `span`. `predicts` says whether responses can be wrong.
+/// Computes the request metrics of `subject` from its batches, which together last for `span`. `predicts` is set if the
+/// scenario has `Predict` steps, whose responses can be wrong.
 fn stream(kind: &str, subject: &str, sections: &[Tally], span: SimDuration, predicts: bool) -> Vec<MetricValue> {
     let total = Tally::total(sections);
     let count = |name: &str, value: u64| MetricValue::new(kind, subject, name, "requests", value as f64).counted();
@@ -270,7 +271,7 @@ fn waits(name: &str, meter: &ServiceMeter) -> [MetricValue; 2] {
         .map(|(metric, value)| MetricValue::new("service", name, metric, "ms", value).lower())
 }
 
-/// The utilisation in each step, in percent. Each running replica has a capacity of `per_replica`.
+/// The utilisation in each sampling interval, in percent. Each running replica has a capacity of `per_replica`.
 fn shares(used: &Readings, running: &Readings, per_replica: f64) -> Vec<(Time, f64)> {
     let steps = used.steps.iter().zip(&running.steps);
     steps.map(|(&(end, used), &(_, running))| (end, 100.0 * used / (per_replica * running))).collect()
@@ -352,7 +353,7 @@ fn gauge_group(subject: &str, gauges: &[&[(Time, f64)]]) -> Group {
 
 type Streams<'a> = [(&'a String, &'a Meter)];
 
-/// Builds a series with one row per sampling step.
+/// Builds a series with one row per sampling interval.
 fn stepped(
     name: &str,
     kind: &str,
@@ -383,7 +384,7 @@ fn counts(name: &str, kind: &str, begun: &str, streams: &Streams<'_>) -> Series 
     })
 }
 
-/// Latency percentiles of each step.
+/// Latency percentiles of each sampling interval.
 fn latencies(name: &str, kind: &str, streams: &Streams<'_>) -> Series {
     let columns = ["p50", "p95", "p99"].map(|name| (name, "ms"));
     stepped(name, kind, columns, streams, |_, step| {

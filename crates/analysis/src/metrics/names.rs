@@ -115,7 +115,7 @@ impl Catalogue {
         }
     }
 
-    /// Whether `text` asked for a cost and `found` is the node-hours or replica-hours that stand in for it.
+    /// Whether the metric name `text` refers to `cost`, but resolved to node-hours or replica-hours (`found`) instead.
     pub(crate) fn is_cost_fallback(text: &str, found: &Metric) -> bool {
         text.rsplit('.').next() == Some(metric::COST) && found.name != metric::COST
     }

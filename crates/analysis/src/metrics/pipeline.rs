@@ -1,8 +1,9 @@
 //! DORA metrics: deployment frequency, lead time, change failure rate and time to restore.
 //!
-//! Lead time runs from a push until the change is in production. A deployment has failed if it was rolled back, did not
-//! complete, or operators released another version outside the pipeline. It is restored when a good version is in
-//! production again. A reworked change counts once, from its first push. `harmed` counts the requests harmed by all releases of the pipeline.
+//! Lead time runs from a push until the change is in production. A change that needed a fix counts once, from its first
+//! push. A deployment has failed if it was rolled back or did not complete, or if operators released another version
+//! outside the pipeline. Service is restored when a good version is in production again. The metric `harmed` counts the
+//! requests harmed by all releases of the pipeline.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -14,8 +14,9 @@ use sim_core::results::{DegradedPeriod, Group, Series, Table};
 
 use super::{PROBABILITY, Replication, detect_incidents, explain, triggers};
 
-/// Root causes through which a rollout can fail requests even though the new version is healthy and enough pods are
-/// ready. Such failures cannot be traced to the release one by one.
+/// The root causes by which a rollout can make requests fail, even though the new version is healthy and enough pods
+/// are ready. These failures cannot be attributed to the release request by request, so they are counted from
+/// incidents.
 const UNTRACED: [&str; 5] = ["warm-up", "stale addresses", "pinned connections", "uneven load", "cold cache"];
 
 /// The metrics of each release that no pipeline deploys.
@@ -39,7 +40,7 @@ fn blamed(layout: &Layout<'_>, replication: &Replication) -> Vec<(String, Degrad
     suspects.filter_map(|(event, incident)| Some((event?.release?, incident))).collect()
 }
 
-/// The number of failed requests in incidents with an [`UNTRACED`] cause, which cannot be attributed per attempt.
+/// The number of failed requests in the incidents that have an [`UNTRACED`] cause.
 fn untraced(incidents: &[&DegradedPeriod]) -> u64 {
     let is_untraced = |incident: &&&DegradedPeriod| {
         let mut kinds = incident.why.chain.iter().map(|cause| cause.kind.as_str());

@@ -1,7 +1,8 @@
 //! Root-cause analysis: follows each incident from the symptom that requests saw to its root cause.
 //!
-//! Every failed or slow request is attributed to a first cause. `waits` follows it through queues, pools and circuit
-//! breakers, and `chain` then asks what brought about the last link:
+//! Every failed or slow request is attributed to an immediate cause. The `waits` module follows that cause through
+//! queues, pools and circuit breakers. The `chain` module then looks for the deeper cause of the last link, by asking
+//! these modules:
 //!
 //! | Module | Question |
 //! |---|---|
@@ -15,8 +16,9 @@
 //! | `slowness` | What takes longer than before? |
 //! | `limits` | Which limit was reached? |
 //!
-//! The root that explains the most requests is reported: as certain from two thirds of them, as likely from one third,
-//! and not at all below that. The chain is inferred from measurements and settings, never from the injected faults.
+//! The root cause that explains the most requests is reported. It is certain if it explains at least two thirds of
+//! them, and likely if it explains at least one third. Below that, no root cause is reported. The chain is inferred
+//! from measurements and settings, never from the injected faults.
 
 mod availability;
 mod background;
@@ -64,8 +66,8 @@ pub(super) use self::summary::{series, table};
 use super::{Replication, triggers};
 use crate::metrics::incidents::requests::pools::Pool;
 
-/// A cause counts as certain, likely or secondary if it explains at least these fractions of the observations,
-/// respectively.
+/// The minimum fraction of the observations that a cause must explain to count as certain. The next two constants are
+/// the minimums for a likely cause and for a secondary one.
 const CERTAIN: f64 = 2.0 / 3.0;
 const LIKELY: f64 = 1.0 / 3.0;
 const MENTIONED: f64 = 0.1;
@@ -73,7 +75,8 @@ const MENTIONED: f64 = 0.1;
 const SEEN_MIN: f64 = 5.0;
 /// Root-cause analysis covers this many of the worst incidents, plus the worst incident of each kind.
 const EXPLAINED: usize = 20;
-/// A service counts as having a replica in some state if the mean number of such replicas is at least this value.
+/// A service counts as having a replica in a given state, such as ejected, if the mean number of replicas in that state
+/// is at least this value.
 const REPLICA_PRESENT: f64 = 0.5;
 /// A cause, caller or partition counts as dominant if it accounts for at least this fraction of the total.
 const DOMINANT_SHARE: f64 = 0.5;
@@ -111,7 +114,7 @@ pub fn explain(
     incidents
 }
 
-/// The analysis of one incident, over its sampling steps.
+/// The analysis of one incident, over its sampling intervals.
 #[derive(Clone)]
 struct Analysis<'a> {
     layout: &'a Layout<'a>,
@@ -120,7 +123,7 @@ struct Analysis<'a> {
     replication: &'a Replication,
     measure: &'a Measure,
     during: Range<usize>,
-    /// The step at which the problem began. Earlier steps form the baseline.
+    /// The sampling interval at which the problem began. Earlier intervals form the baseline.
     onset: usize,
     /// The service whose pod terminations are already reported earlier in the causal chain, so that they are not
     /// repeated.
@@ -137,7 +140,8 @@ struct Link {
     is_certain: bool,
 }
 
-/// Groups causes that have the same fix. For example, queued and rejected requests suffer from the same overload.
+/// Returns a key that is equal for causes with the same fix. For example, queued and rejected requests suffer from the
+/// same overload.
 fn subject(cause: &DegradationCause) -> (Kind, Part, Option<SiteId>) {
     match cause.kind {
         kind if is_overload(kind) => (Kind::Queue, cause.at, None),
@@ -240,8 +244,8 @@ impl<'a> Analysis<'a> {
     }
 
     fn holders(&self, held: Held) -> impl Iterator<Item = (&Holder, f64)> {
-        // For failures, look back one more step, because the failures that open a circuit breaker precede its
-        // rejections.
+        // For failures, look back one more sampling interval, because the failures that open a circuit breaker precede
+        // its rejections.
         let from = self.during.start.saturating_sub(usize::from(matches!(held, Held::Failure(_))));
         let all = self.measure.causes[from..self.during.end].iter().flat_map(|step| &step.holders);
         all.filter(move |(holder, _)| holder.held == held).map(|(holder, count)| (holder, *count as f64))

@@ -1,4 +1,4 @@
-//! The spread between replications over time: the median and the central 50% and 95% ranges at each step.
+//! The spread between replications over time: the median and the central 50% and 95% ranges at each sampling interval.
 
 use gameday_engine::measure::StepMetrics;
 use sim_core::metric;
@@ -14,7 +14,7 @@ const REPLICATIONS_MIN: usize = 5;
 /// The quantiles across replications, with their column names.
 const LINES: [(f64, &str); 5] = [(0.025, "p2.5"), (0.25, "p25"), (0.5, "p50"), (0.75, "p75"), (0.975, "p97.5")];
 
-/// The quantiles across replications of the run's failures per second and p99 latency, at each step.
+/// The quantiles across replications of the run's failures per second and p99 latency, at each sampling interval.
 pub(crate) fn series(replications: &[Replication]) -> Option<Series> {
     if replications.len() < REPLICATIONS_MIN {
         return None;

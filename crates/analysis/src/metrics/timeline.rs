@@ -1,6 +1,6 @@
 //! A compact time series of successes, failures and p99 latency over all requests of a replication.
 //!
-//! It is small enough to store for every point of a study, so that runs can be overlaid. It has no breakdown by
+//! It is small enough to store for every configuration of a study, so that runs can be overlaid. It has no breakdown by
 //! workload or service.
 
 use gameday_engine::measure::StepMetrics;

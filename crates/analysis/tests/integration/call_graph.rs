@@ -33,7 +33,7 @@ fn the_call_graph_reports_the_rate_of_each_caller_and_callee() {
     assert!(near(rate("auditors", "bank"), 20.0), "{:?}", table.rows);
     // Each order makes two payments, and orders come from the buyers and half of the readers.
     assert!(near(rate("shop", "bank"), 110.0), "{:?}", table.rows);
-    // Half of the readers order, the others search.
+    // Half of the readers place an order, and the other half search.
     assert!(near(rate("readers", "shop"), 5.0), "{:?}", table.rows);
     assert!(near(rate("shop", "stock"), 55.0) && near(rate("search", "stock"), 5.0), "{:?}", table.rows);
     let spread = results.series("spread").expect("five replications differ");

@@ -1,4 +1,4 @@
-//! Verdicts of `expect` checks, with confidence intervals and time windows.
+//! Tests the verdicts of `expect` checks, with confidence intervals and time windows.
 
 use std::path::Path;
 
@@ -37,7 +37,7 @@ fn each_time_window_is_measured_separately() {
         let checks = checks(&expect, replications);
         let values: Vec<f64> = checks.iter().filter_map(|check| check.value).collect();
         let [whole, before, faults, after, between] = values[..] else { panic!("{checks:?}") };
-        // A single server handles 100 of the 150 req/s.
+        // During the fault, the remaining server handles only 100 of the 150 req/s.
         assert!(before > 99.9 && after > 99.0, "{values:?}");
         assert!((60.0..76.0).contains(&faults) && (60.0..72.0).contains(&between), "{values:?}");
         assert!((whole - (before + faults + after) / 3.0).abs() < 2.0, "{values:?}");

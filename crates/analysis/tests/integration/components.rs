@@ -1,4 +1,4 @@
-//! Components, compared with closed-form results and with their expected behaviour after crashes.
+//! Tests components against closed-form results, and checks their behaviour after crashes.
 
 use sim_core::results::Results;
 

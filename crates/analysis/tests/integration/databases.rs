@@ -1,4 +1,4 @@
-//! Databases: stale reads, writes lost in failover and conflicts between regions, compared with theory.
+//! Tests databases against theory: stale reads, writes lost in failover, and conflicts between regions.
 
 use sim_core::results::Results;
 
@@ -93,8 +93,8 @@ fn a_partitioned_leader_loses_unreplicated_writes_on_failover() {
         let results = run("5min", &format!("replication: Leader({settings})"), FAR, writers, cut);
         (of_rows(&results, "lost"), value(&results, "workload", "writers", "failed"))
     };
-    // The clients are on the leader's side of the partition. It accepts their writes for 20 s more, and the last writes
-    // before the partition were still in transit.
+    // The clients are on the leader's side of the partition, so the leader accepts their writes for 20 s more. Those
+    // writes are lost, as are the few that were still being replicated when the partition began.
     near(run(r#"failover: After("20s")"#).0, 2_005.0, 0.001);
     assert_eq!(run("failover: Manual()").0, 0.0);
     let (lost, failed) = run(r#"synchronous: Any(1), failover: After("20s")"#);
@@ -151,8 +151,8 @@ fn redis_cluster_failover_time_matches_measurements() {
         let results = run("2min", &database, groups, writers, faults);
         value(&results, "workload", "writers", "failed")
     };
-    // A third of the slots is unavailable for 2.0 to 2.7 s. With full coverage required, all requests fail once the
-    // nodes agree on the failure.
+    // A third of the Redis hash slots is unavailable for 2.0 to 2.7 s. If the cluster requires full slot coverage, all
+    // requests fail once the nodes agree on the failure.
     assert!((1.7..3.2).contains(&(failed(false) * 3.0 / 1e3)), "{}", failed(false));
     assert!(failed(true) > 1.3 * failed(false), "{} and {}", failed(true), failed(false));
 }

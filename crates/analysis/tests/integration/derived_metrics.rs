@@ -1,4 +1,4 @@
-//! Derived metrics and aliases, compared with values that are known by construction.
+//! Tests derived metrics and aliases against values that are known by construction.
 
 use std::collections::BTreeMap;
 use std::path::Path;

@@ -1,4 +1,4 @@
-//! The accuracy of model ensembles, compared with closed-form results.
+//! Tests the accuracy of ensembles of prediction models against closed-form results.
 
 use sim_core::results::Results;
 use sim_core::stats::ensemble::{majority, weighted_vote};
@@ -68,7 +68,7 @@ fn weighted_vote_accuracy_matches_theory() {
     };
     assert_accuracy(&vote(""), "workload", "crowd", weighted_vote(&accuracies, &[1.0; 3]));
     assert_accuracy(&vote("2.2, 0.4, 0.4"), "workload", "crowd", 0.9);
-    // The first model ties with the other two together, and ties are broken at random.
+    // The first model's weight equals that of the other two together, and tied votes are broken at random.
     assert_accuracy(&vote("2, 1, 1"), "workload", "crowd", weighted_vote(&accuracies, &[2.0, 1.0, 1.0]));
 }
 

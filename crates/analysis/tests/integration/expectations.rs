@@ -1,4 +1,4 @@
-//! Diagnostics for `expect` entries with unknown metrics or invalid limits.
+//! Tests the diagnostics for `expect` entries with unknown metrics or invalid limits.
 
 use std::path::Path;
 

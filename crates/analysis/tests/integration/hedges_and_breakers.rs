@@ -1,4 +1,4 @@
-//! Hedged requests and circuit breakers.
+//! Tests hedged requests and circuit breakers.
 
 use sim_core::results::Results;
 
@@ -35,13 +35,15 @@ fn hedging_lowers_tail_latency_at_the_cost_of_a_few_more_attempts() {
     let (plain, once) = run("");
     near(plain, 69.1, 0.02);
     assert_eq!(once, 1.0);
-    // The hedge starts at the p95 of 30 ms and halves the remaining tail, so p99.9 is (30 + 69.1) / 2.
+    // The hedge starts at the p95 latency of 30 ms and halves the remaining tail. Without it, p99.9 is 69.1 ms, so with
+    // it p99.9 is (30 + 69.1) / 2 ms.
     let (hedged, attempts) = run("Hedge()");
     near(hedged, 49.5, 0.02);
     near(attempts, 1.05, 0.01);
     let (fixed, _) = run(r#"Hedge(after: "10ms")"#);
     near(fixed, 39.5, 0.02);
-    // An inner deadline applies to each attempt. A response after 45 ms comes from the hedge, which has until 85 ms.
+    // A deadline inside the hedge applies to each attempt separately. The first attempt expires at 45 ms, so any later
+    // response comes from the hedge, which starts at 40 ms and expires at 85 ms.
     near(run(r#"Hedge(after: "40ms"), Deadline("45ms")"#).0, 64.0, 0.03);
 }
 

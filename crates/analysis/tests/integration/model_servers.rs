@@ -1,4 +1,4 @@
-//! Model servers: batching and caching.
+//! Tests batching and caching in servers of machine learning models.
 
 use sim_core::results::Results;
 
@@ -41,7 +41,8 @@ fn running_requests_fail_when_a_model_server_crashes() {
     let faults = r#"faults: [(what: Crash, target: (service: "chat", count: 1), when: At("5min"))]"#;
     let model = r#"Llm(step_time: Linear(fixed: "10ms", per_prompt_token: "0ms", per_decoding_request: "0ms"))"#;
     let results = run(model, "RoundRobin()", r#"rate: "40/s", prompt: (mean: 100), output: (mean: 100)"#, faults);
-    // Each request takes 100 steps and waits half a step to start. Each server gets 10 req/s, and each takes 1 s.
+    // Each request takes 100 generation steps of 10 ms, and waits half a step to start. Each of the four servers gets
+    // 10 req/s, so 40 requests are running on average.
     near(value(&results, "workload", "crowd", "latency.mean"), 1_005.0, 0.01);
     near(value(&results, "component", "it", "time_per_output_token.mean"), 10.0, 0.001);
     near(value(&results, "component", "it", "running"), 40.0, 0.05);
@@ -94,8 +95,8 @@ fn models_on_the_same_gpu_share_its_time() {
 
 #[test]
 fn models_stay_loaded_while_they_fit_in_gpu_memory() {
-    // 5, 16 and 40 GB of weights on an 80 GB GPU. The large model is requested every five minutes, and one of the two
-    // servers crashes halfway through.
+    // Three models with 5, 16 and 40 GB of weights share an 80 GB GPU. The large model is requested every five minutes,
+    // and one of the two servers crashes halfway through the run.
     let loads = |large: &str| {
         let models = format!(
             r#""small": Llm(on: "gpus", gpu: A100, model: "microsoft/phi-2", gpu_memory_utilization: "10%"),
@@ -115,7 +116,8 @@ fn models_stay_loaded_while_they_fit_in_gpu_memory() {
     assert!(large > 10.0 && small + middle > large, "each time another has to go: {small}, {middle}, {large}");
 }
 
-/// The latency in milliseconds, under `faults`, of a single request whose `steps` normally take one second in total.
+/// Returns the latency in milliseconds of a single request under `faults`. The request has `steps` generation steps,
+/// which normally take one second in total.
 fn single_request_latency(steps: u32, faults: &str) -> f64 {
     let step = 1_000 / steps;
     let results = crate::helpers::run(format!(

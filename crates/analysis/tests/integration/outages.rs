@@ -1,4 +1,4 @@
-//! The impact and duration of large outages, as determined by regional routing and startup dependencies.
+//! Tests how regional routing and startup dependencies determine the impact and duration of large outages.
 
 use sim_core::results::Results;
 
@@ -37,8 +37,8 @@ fn requests_fail_until_routing_leaves_a_lost_region() {
 /// All nodes lose power, which returns at 1 min 30 s.
 const POWER_CUT: &str = r#"(what: LoseNodes, target: (count: 12), when: At("1min"), lasts: "30s")"#;
 
-/// Runs a web server that needs an API that needs a database, and returns the seconds from 1 min 30 s (when power
-/// returns) to the last failed request.
+/// Runs a web server, an API and a database, each of which depends on the next. Returns the seconds from the return of
+/// power, at 1 min 30 s, to the last failed request.
 fn recovery_seconds(needs: impl Fn(&str) -> String, faults: &str) -> f64 {
     let web = needs("api");
     let api = needs("db");

@@ -1,4 +1,4 @@
-//! Probes of the initial pods, and stopping a run while those pods are being scheduled.
+//! Tests the probes of a run's initial pods, and stopping a run while those pods are being scheduled.
 
 use std::cell::Cell;
 use std::path::Path;

@@ -1,10 +1,11 @@
-//! Proxy behaviour other than balancing, compared with HAProxy 2.6 in front of ten equivalent real servers.
+//! Tests proxy behaviour other than balancing. The expected values were measured on HAProxy 2.6 in front of ten
+//! equivalent real servers.
 
 use sim_core::results::Results;
 
 use crate::helpers::{near, value};
 
-/// Ten servers that take one request at a time, 1.7 ms away, behind a proxy.
+/// Runs ten servers behind a proxy. Each is 1.7 ms away and processes one request at a time.
 fn run(duration: &str, service: &str, workload: &str, more: &str) -> Results {
     crate::helpers::run(format!(
         r#"Scenario(

@@ -1,4 +1,4 @@
-//! Log replay: each request keeps its recorded arrival time and cost.
+//! Tests the replay of request logs, in which each request keeps its recorded arrival time and service time.
 
 use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicBool;

@@ -1,4 +1,4 @@
-//! Releases: the requests that they harm, and the effects of shifting traffic to them.
+//! Tests releases: the requests that they harm, and the effects of shifting traffic to them.
 
 use std::path::Path;
 
@@ -136,8 +136,8 @@ fn a_migration_breaks_earlier_versions_regardless_of_file_order() {
         value(&results, "crowd", "failed")
     };
     let [in_order, reversed] = [failed(format!("{before}, {after}")), failed(format!("{after}, {before}"))];
-    // Expect many failures in either file order, because version 2 keeps serving for half a minute after the migration
-    // breaks it.
+    // Expect many failures whichever release the file lists first. In both cases, v2 keeps serving for half a minute
+    // after the migration of v3 breaks it.
     assert!(in_order > 500.0 && (in_order - reversed).abs() < 0.05 * in_order, "{in_order} and {reversed}");
 }
 
@@ -213,7 +213,7 @@ fn a_healthy_release_loses_no_requests_despite_endpoint_lag() {
     }
 }
 
-/// Releases a failing version, and rolls back to the first at time `after` with the strategy `back`.
+/// Releases a failing version, and rolls back to the initial version at time `after` with the rollout strategy `back`.
 fn roll_back_at(rollout: &str, after: &str, back: &str) -> Results {
     let releases = format!(
         r#"(service: "shop", when: At("30s"), version: (name: "v2", error_rate: "10%")),

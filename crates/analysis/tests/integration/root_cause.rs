@@ -30,8 +30,10 @@ const SHOP: &str = r#"Scenario(
     faults: [],
 )"#;
 
-/// Runs `SHOP` with overrides separated by `|`. `Slow(2.0) @ service: "stock"` is a fault in the second minute, `call`
-/// abbreviates the path of the call to stock, and `crowd` sets the request rate in that minute.
+/// Runs `SHOP` with the overrides in `changes`, which are separated by `|`.
+///
+/// There are three shorthands. `Slow(2.0) @ service: "stock"` injects a fault during the second minute. `crowd=500`
+/// sets the request rate in that minute. A leading `call` stands for the path of the call to stock.
 fn run(changes: &str) -> Results {
     let mut faults = 0..;
     let mut set =
@@ -68,7 +70,7 @@ fn worst(results: &Results) -> Option<&DegradedPeriod> {
 const KNOWN: &[(&str, &str)] = &[
     ("", ""),
     (r#"Slow(50.0) @ service: "mail""#, ""),
-    // Overload.
+    // Cases of overload.
     ("crowd=500", "overload at stock < traffic at buyers"),
     ("crowd=500 | services.stock.queue=5", "overload at stock < traffic at buyers"),
     ("crowd=500 | services.stock.shedding=CoDel()", "overload at stock < traffic at buyers"),
@@ -133,7 +135,7 @@ const KNOWN: &[(&str, &str)] = &[
     (r#"ExpiredCertificate @ service: "stock""#, "expired certificate at stock"),
     (r#"services.stock.regions=["asia"] | call.policies=[Timeout("100ms")]"#, "distance at stock"),
     (r#"call.policies=[Timeout("20ms")]"#, "expired limit at stock"),
-    // The symptom appears elsewhere than the cause.
+    // Cases in which the symptom and the cause are in different places.
     (r#"Latency(delay: "400ms") @ service: "stock" | services.shop.workers=5"#, "overload at shop < network at stock"),
     (
         r#"Errors("80%") @ service: "stock" | call.policies=[CircuitBreaker(wait: "10s")]"#,
@@ -221,7 +223,8 @@ fn retry_storm_evidence_matches_calculated_values() {
     else {
         panic!("{why:?}")
     };
-    // Capacity is four workers at 10 ms. Load is three attempts each for 500 req/s over 30 s and 200 req/s over 2 min.
+    // The capacity is 400 req/s, from four workers at 10 ms per request. The mean load is 780 req/s: clients send 500
+    // req/s for 30 s and 200 req/s for 2 min, and each request makes three attempts.
     for (found, known) in [(*capacity, 400.0), (*demand, 780.0), (*times, 3.0)] {
         assert!((found / known - 1.0).abs() < 0.03, "{found} is not {known}");
     }

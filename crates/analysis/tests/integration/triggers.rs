@@ -1,4 +1,4 @@
-//! The event that is reported as preceding an incident.
+//! Tests which event is reported as the trigger of an incident.
 
 use std::path::Path;
 

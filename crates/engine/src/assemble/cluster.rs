@@ -66,7 +66,7 @@ impl Assembly<'_> {
             }
             _ => SimDuration::ZERO,
         };
-        // Without regions, members are placed in a zone of their own, which never fails.
+        // If the scenario has no regions, place the members in a dummy zone that never fails.
         let nowhere = (RegionId(0), ZoneId(u16::MAX));
         let places = seats.iter().map(|seat| seat.unwrap_or(nowhere));
         ConsensusGroupSettings {

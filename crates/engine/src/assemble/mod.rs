@@ -137,8 +137,8 @@ impl Assembly<'_> {
         })
     }
 
-    /// The fraction of an average prompt that is a prefix shared by requests with the same key, if the service uses a
-    /// language model with such a prefix.
+    /// If the service uses a language model, returns the fraction of an average prompt that is a shared prefix.
+    /// Requests with the same key share that prefix. Returns `None` if there is no such prefix.
     fn shared_prefix_ratio(&self, service: ServiceId) -> Option<Ratio> {
         let prefix =
             self.topology.used_by(service).find_map(|id| match &self.scenario.components[usize::from(id.0)] {

@@ -131,8 +131,8 @@ impl Assembly<'_> {
                 caught: caught.fraction(),
                 false_alarms: false_alarms.fraction(),
             }),
-            // Compile `Balance` as a `Cascade` (calls tried one at a time) with zero rejection rates, so that it takes
-            // the first success and does not mark it as degraded.
+            // Compile `Balance` as a `Cascade`, which tries its calls one at a time. With both rates at zero, the
+            // cascade rejects no response, so it takes the first success and does not mark it as degraded.
             Step::Balance(_) => self.calls(plan, step, |_| Wanted::Cascade { caught: 0.0, false_alarms: 0.0 }),
             Step::Predict { accuracy, correlation } => {
                 Compiled::Predict(Skill::new(accuracy.fraction(), correlation.fraction()))

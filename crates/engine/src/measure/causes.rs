@@ -1,4 +1,5 @@
-//! Records the input of root-cause analysis for each step: causes of failed and slow requests, retries and queues.
+//! Records the inputs of root-cause analysis for each sampling interval: the causes of failed and slow requests, the
+//! retries, and the queues.
 
 use std::collections::BTreeMap;
 
@@ -13,21 +14,22 @@ use models::world::World;
 
 use super::Measure;
 
-/// The root cause data of one step.
+/// The root cause data of one sampling interval.
 #[derive(Clone, Debug, Default)]
 pub struct StepCauses {
     /// The failed and slow client requests, by cause and origin.
     pub bad: BTreeMap<(DegradationCause, (WorkloadId, RegionId)), BadRequests>,
     /// The number of retries and other extra attempts, by call site and reason.
     pub repeats: BTreeMap<(SiteId, Repeat), u64>,
-    /// What was holding resources at the end of the step. `queues` has the queues at that time.
+    /// The requests that occupied each resource at the end of the sampling interval. The next field, `queues`, has the
+    /// queues at that time.
     pub holders: Vec<(Holder, u64)>,
     pub queues: Vec<(ServiceId, QueuedReplicas)>,
-    /// The services that have replicas in an abnormal state at the end of the step.
+    /// The services that have replicas in an abnormal state at the end of the sampling interval.
     pub states: Vec<(ServiceId, ReplicaStates)>,
     /// The replicas that lagged too much to become the primary.
     pub declined: Vec<DeclinedFailover>,
-    /// The cumulative number of calls from each call site at the end of the step.
+    /// The cumulative number of calls from each call site at the end of the sampling interval.
     pub calls: Vec<u64>,
     /// The attempt counts of each service.
     pub services: Vec<Attempts>,
@@ -40,12 +42,12 @@ pub struct BadRequests {
     pub late: u64,
 }
 
-/// The cumulative attempt counts of a service at the end of a step.
+/// The cumulative attempt counts of a service at the end of a sampling interval.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Attempts {
     pub sent: u64,
     pub started: u64,
-    /// The attempts being processed at the end of the step.
+    /// The attempts being processed at the end of the sampling interval.
     pub busy: u64,
 }
 

@@ -90,8 +90,8 @@ impl InjectionRecord {
         self.ended.is_none_or(|ended| now.since(ended) <= AROUND)
     }
 
-    /// Whether the injection can have had an effect. A lasting fault counts even without victims, because it may hit
-    /// targets later or affect client messages.
+    /// Whether the injection can have had an effect. A fault with a duration counts even if it hit no target, because
+    /// it may hit one later or affect client messages.
     fn hits_anything(&self) -> bool {
         self.victims > 0 || self.ended != Some(self.begun)
     }
@@ -170,7 +170,7 @@ impl ChaosMeter {
         self.injections.len().max(self.actions.len()) >= RECORDED_INJECTIONS_MAX
     }
 
-    /// Records a fact about faults, actions or their detection.
+    /// Records a simulation event about a fault, an operator action or the detection of a fault.
     pub(super) fn fact(&mut self, now: Time, fact: &Fact) {
         match *fact {
             Fact::Injected { fault, injection, victims, at_once } if usize::from(fault.0) >= self.faults => {

@@ -35,7 +35,7 @@ pub struct ClusterMeter {
     pub commands: u64,
     /// The longest time from a decision to its effect, including decisions still pending at the end of the run.
     pub decision_wait_max: SimDuration,
-    /// The API server's statistics up to each sample.
+    /// The API server's statistics at each sample time.
     pub api: Vec<(Time, api::Reading)>,
     /// For each node pool, the total and ready node counts at each sample.
     pub pools: Vec<Vec<(Time, u32, u32)>>,
@@ -73,7 +73,7 @@ pub struct ClusterMeter {
     pub reverted: Vec<Reverted>,
     /// The services with a change that was not reverted yet at the end of the run.
     pub pending_reverts: Vec<ServiceId>,
-    /// The commits that a suspended GitOps controller did not apply, and since when.
+    /// The commits that a suspended GitOps controller did not apply, each with the time since which it has waited.
     pub suspended: Vec<(Command, Time)>,
     /// The operator actions that were not applied yet at the end of the run.
     pub pending_actions: Vec<FaultId>,
@@ -124,7 +124,8 @@ impl LeaderMeter {
 #[derive(Clone, Debug, Default)]
 pub struct MemberLog {
     pub rows: Vec<(Time, ConsensusGroupId, MemberId, Status)>,
-    /// The interval at which all members are logged. `written` is the last such time.
+    /// The interval at which the status of all members is logged. The next field, `written`, is when that last
+    /// happened.
     every: SimDuration,
     written: Option<Time>,
     known: BTreeMap<(ConsensusGroupId, MemberId), (Option<Role>, Term)>,
@@ -153,7 +154,7 @@ pub struct ReplicaSetMeter {
     pub counts: Vec<(Time, u32, u32)>,
     pub scaled_out: u64,
     pub scaled_in: u64,
-    /// Relative errors of forecasts.
+    /// The relative errors of the autoscaler's forecasts.
     pub forecast_error: Welford,
     /// The number of successful and failed probes of each kind.
     pub probes: BTreeMap<ProbeKind, (u64, u64)>,
@@ -267,7 +268,7 @@ impl ClusterMeter {
         }
     }
 
-    /// Reads what holds up drains and rollouts at the end of the run.
+    /// Records what is blocking drains and rollouts at the end of the run.
     pub(super) fn finish(&mut self, world: &World, now: Time) {
         self.refusals = world.refused_evictions().to_vec();
         self.stalls = world.stalls().to_vec();

@@ -9,7 +9,7 @@ use sim_core::{SimDuration, Time};
 #[derive(Clone, Debug)]
 pub struct ReadingMeter {
     pub reading: &'static Reading,
-    /// The sum for the current step.
+    /// The sum for the current sampling interval.
     now: Sum,
     /// The sum for the whole measured period.
     pub all: Sum,
@@ -19,9 +19,10 @@ pub struct ReadingMeter {
     pub longest_open: u64,
     /// The current value of a gauge, and when it was set.
     level: (u64, Time),
-    /// The end time and the sum of each step.
+    /// The end time and the sum of each sampling interval.
     pub steps: Vec<(Time, Sum)>,
-    /// The sum of each step of the warm-up, for durations only. It shows what was normal before an early incident.
+    /// The sum for each sampling interval of the warm-up. It is kept only for duration metrics, to show what was normal
+    /// before an early incident.
     pub warm_up: Vec<Sum>,
 }
 
@@ -30,7 +31,7 @@ pub struct ReadingMeter {
 pub struct Sum {
     pub sum: u128,
     pub weight: u128,
-    /// The longest reported duration, in nanoseconds. It is tracked per step, but not for the whole run.
+    /// The longest reported duration, in nanoseconds. It is tracked per sampling interval, but not for the whole run.
     pub longest: u64,
 }
 
@@ -103,7 +104,7 @@ impl ReadingMeter {
         }
     }
 
-    /// Adds a gauge's current value to the step, weighted by the time since the last update.
+    /// Adds a gauge's current value to the sum for this sampling interval, weighted by the time since the last update.
     fn integrate_level(&mut self, now: Time) {
         if let Kind::Level(_) = self.reading.kind {
             let (value, since) = self.level;

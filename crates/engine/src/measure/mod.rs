@@ -1,13 +1,15 @@
 //! Measures a replication: request counts, latencies and gauges by workload, region and service.
 //!
 //! Each request is counted once at its origin (per workload and region) and once at the service that it called. All
-//! other counts are sums of these. Time is divided into steps, which form the time series, and into sections, whose
-//! variance gives the confidence interval of a single replication (sectioning; Asmussen and Glynn, Stochastic
-//! Simulation, III.5). Latencies cover successful requests. Failures are counted by reason.
+//! other counts are sums of these. Latencies cover successful requests. Failures are counted by reason.
+//!
+//! Time is divided in two ways. Sampling intervals, which the code calls steps, form the time series. Batches, which
+//! the code calls sections, give the confidence interval of a single replication by their variance (sectioning;
+//! Asmussen and Glynn, Stochastic Simulation, III.5).
 //!
 //! A request is measured if it started after the warm-up, so successful, failed and unfinished requests add up to the
-//! total. Time series count a request in the step in which it ends. Incident detection counts a slow request in the
-//! step in which it exceeds its latency threshold (see `slow`).
+//! total. Time series count a request in the sampling interval in which it ends. Incident detection counts a slow
+//! request in the interval in which it exceeds its latency threshold (see `slow`).
 
 #[doc(hidden)]
 pub mod causes;
@@ -85,7 +87,7 @@ pub struct Measure {
     /// Requests that started before this time belong to the warm-up and are never counted.
     counted_from: Time,
     stepped: Time,
-    /// The client requests of the current step, indexed by workload, then region.
+    /// The client requests of the current sampling interval, indexed by workload, then region.
     cells: Vec<Tally>,
     #[doc(hidden)]
     pub run: Meter,
@@ -123,7 +125,7 @@ pub struct Measure {
     /// The meters of the call policies that report metrics.
     #[doc(hidden)]
     pub policies: BTreeMap<PolicyId, PolicyMeter>,
-    /// The root cause data of each completed step. `current_causes` holds that of the current step.
+    /// The root cause data of each completed sampling interval. `current_causes` holds that of the current interval.
     #[doc(hidden)]
     pub causes: Vec<StepCauses>,
     current_causes: StepCauses,
@@ -132,8 +134,8 @@ pub struct Measure {
     containers: containers::ContainerHistory,
 }
 
-/// The request counts and latencies of a workload, region, service or the whole run, per sampling step and per batch
-/// (section).
+/// The request counts and latencies of a workload, region, service or the whole run, per sampling interval and per
+/// batch (section).
 #[derive(Clone, Debug, Default)]
 #[doc(hidden)]
 pub struct Meter {
@@ -173,7 +175,7 @@ pub struct Tally {
     pub overdue: u64,
 }
 
-/// The request metrics of one step of the time series.
+/// The request metrics of one sampling interval.
 #[derive(Clone, Copy, Debug, Default)]
 #[doc(hidden)]
 pub struct StepMetrics {
@@ -188,7 +190,7 @@ pub struct StepMetrics {
     pub quantiles: Option<[u64; 3]>,
 }
 
-/// The sampling step that has just ended, and whose counts are being recorded.
+/// The sampling interval that has just ended, and whose counts are being recorded.
 struct Step {
     end: Time,
     length: SimDuration,
@@ -214,13 +216,13 @@ pub struct ServiceMeter {
 /// The service gauges that are recorded.
 pub(crate) const GAUGES: [Gauge; 4] = [Gauge::Busy, Gauge::Working, Gauge::Waiting, Gauge::Running];
 
-/// Readings of a gauge.
+/// The sampled values of a gauge.
 #[derive(Clone, Debug, Default)]
 #[doc(hidden)]
 pub struct Readings {
     first: Option<(Time, u64)>,
     last: Option<(Time, u64)>,
-    /// The mean over each step.
+    /// The mean over each sampling interval.
     pub steps: Vec<(Time, f64)>,
 }
 
@@ -348,7 +350,7 @@ impl Tally {
         self.overdue += u64::from(waited > limit);
     }
 
-    /// Resets the counts of a step, keeping the allocated memory.
+    /// Resets the counts of a sampling interval, keeping the allocated memory.
     fn clear(&mut self) {
         self.begun = 0;
         self.ended = [0; OUTCOMES];

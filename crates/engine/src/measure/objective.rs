@@ -1,8 +1,8 @@
-//! What a scenario requires of each stream of requests: a latency threshold and error budgets.
+//! Determines the objective of each workload and service: a latency threshold and error budgets.
 //!
 //! They are read from the scenario's SLOs, its steady-state checks, and its checks of success rate and latency. A
-//! service has the loosest objective of the workloads that wait for it. The `slos` of the monitoring are not read, so
-//! that alerts can be compared with incidents that were detected independently.
+//! service has the loosest objective of the workloads that wait for it. `monitoring.slos` is not read, so that alerts
+//! can be compared with incidents that were detected independently.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -129,9 +129,9 @@ impl Objective {
     }
 }
 
-/// Returns a check's metric name without its prefix, if that prefix names `workload`, the whole run, or the `entry`
-/// service that receives all of the workload's requests. Any other name is returned whole, and so matches no known
-/// metric.
+/// Returns a check's metric name without its prefix, if the check concerns `workload`. The prefix must then name that
+/// workload, the whole run, or the `entry` service that receives all of the workload's requests. Any other name is
+/// returned whole, and so matches no known metric.
 fn metric_of<'a>(workload: &str, entry: Option<&str>, expect: &'a Expect) -> Option<&'a str> {
     let text = expect.metric.as_deref()?;
     let below = |text: &'a str, name: &str| text.strip_prefix(name)?.strip_prefix('.');

@@ -19,8 +19,8 @@ pub struct Push {
     pub ended: Option<Conclusion>,
     /// The first job that ran and did not succeed.
     pub stopped_by: Option<JobId>,
-    /// When deployment to production started. The next fields are when it completed, when it had to roll back, and when
-    /// a good version was serving again.
+    /// When deployment to production started. The next three fields record when it completed, when it had to roll back,
+    /// and when a good version was serving again.
     pub deploying: Option<Time>,
     pub deployed: Option<Time>,
     pub failed: Option<Time>,

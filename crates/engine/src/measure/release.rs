@@ -36,7 +36,7 @@ pub struct ReleaseMeter {
     pub harmed: u64,
     pub harmed_first: Option<Time>,
     pub harmed_last: Option<Time>,
-    /// The keys of the affected users.
+    /// The request keys (see a workload's `keys`) of the harmed requests. Each key stands for one user.
     pub users: BTreeSet<u64>,
 }
 

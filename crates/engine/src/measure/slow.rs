@@ -1,11 +1,12 @@
-//! Counts each request in the step in which its outcome was decided: when it ended, or when it passed its threshold.
+//! Counts each request in the sampling interval in which its outcome was decided: when it ended, or when it exceeded
+//! its latency threshold.
 //!
-//! A request that hangs for minutes harms its client from the moment it passes the latency threshold, not when it
-//! finally ends. Requests that end within the threshold cost nothing here: the others are logged, and moved to their
-//! step when the run ends.
+//! A request that hangs for minutes harms its client from the moment it exceeds the threshold, not when it finally
+//! ends. Slow requests are therefore logged, and moved to that earlier interval when the run ends. Requests that end
+//! within the threshold need no logging.
 //!
-//! A default threshold means nothing for a system that is slow by design, such as a language model. It is doubled
-//! until the healthy part of the run meets it, unless the backlog grows from the start of the run to its end.
+//! The default threshold is meaningless for a system that is slow by design, such as a language model. It is therefore
+//! doubled until the healthy part of the run meets it, unless the backlog grows from the start of the run to its end.
 
 use std::collections::BTreeMap;
 
@@ -16,13 +17,16 @@ use sim_core::SimDuration;
 use super::StepMetrics;
 use super::objective::{Objective, SlowBudget};
 
-/// A request that takes 2³ times its threshold is severely slow.
+/// A request is severely slow if its latency exceeds the threshold doubled this many times. Three doublings are a
+/// factor of 8.
 const SEVERE_DOUBLINGS: u32 = 3;
 /// A default latency threshold is kept if less than this fraction of successful requests exceeds it.
 const USUALLY_SLOW_MAX: f64 = 0.02;
-/// A period without slow requests is significant if the run's average rate predicts at least this many in it.
+/// A period without slow requests is significant only if, at the run's average rate, it would have had at least this
+/// many.
 const EXPECTED_MIN: f64 = 7.0;
-/// The minimum number of steps for a healthy start to count, because all queues are empty in the first step.
+/// A healthy start of the run counts only if it lasts at least this many sampling intervals. The first interval proves
+/// little, because all queues start empty.
 const QUIET_STEPS_MIN: usize = 3;
 /// A backlog grows without limit if its delay rises by this factor whenever the elapsed time doubles.
 const GROWTH_MIN: f64 = 1.3;
@@ -38,19 +42,19 @@ const BACKLOG_MIN: u64 = 20;
 /// The number of slots in the cache of recently used groups of slow requests.
 const RECENT: usize = 32;
 
-/// The requests whose outcome was decided in one step.
+/// The requests whose outcome was decided in one sampling interval.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Outcomes {
     /// Requests that succeeded within the threshold.
     pub good: u64,
-    /// Requests that failed, or passed the threshold and failed later.
+    /// Requests that failed, whether before or after they exceeded the latency threshold.
     pub failed: u64,
-    /// Requests that passed the threshold, and succeeded later or never ended.
+    /// Requests that exceeded the latency threshold, and then succeeded or never ended.
     pub late: u64,
-    /// The late requests that took many times the threshold, or hang.
+    /// The `late` requests that took many times the threshold (see `SEVERE_DOUBLINGS`), or that hang.
     pub severe: u64,
-    /// The requests that were over the latency threshold and still in flight at the end of this step, including those
-    /// from earlier steps.
+    /// The requests that were over the latency threshold and still in flight at the end of this sampling interval,
+    /// including those from earlier intervals.
     pub overdue: u64,
 }
 
@@ -74,11 +78,12 @@ pub(super) enum Ending {
 /// The key by which slow requests are grouped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Slow {
-    /// The step in which the requests ended, or one past the last step if they never did.
+    /// The sampling interval in which the requests ended, or one past the last interval if they never did.
     pub(super) ended: usize,
-    /// The step in which the requests exceeded the objective's latency threshold.
+    /// The sampling interval in which the requests exceeded the objective's latency threshold.
     pub(super) passed: usize,
-    /// How many times the latency threshold can be doubled with the requests still exceeding it.
+    /// The severity of the slowness: how many times the latency threshold can be doubled and still be below the
+    /// requests' latency.
     pub(super) doublings: u32,
     pub(super) ending: Ending,
     /// For client requests, their origin and first cause.
@@ -92,12 +97,13 @@ impl Slow {
     }
 }
 
-/// A group of slow requests, assigned to the step in which it passed the effective threshold.
+/// A group of slow requests, assigned to the sampling interval in which they exceeded the effective latency threshold.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Placed {
     pub(super) slow: Slow,
     pub(super) count: u64,
-    /// The step in which the requests exceeded the effective latency threshold, or `None` if they ended within it.
+    /// The sampling interval in which the requests exceeded the effective latency threshold, or `None` if they ended
+    /// within it.
     pub(super) step: Option<usize>,
     is_severe: bool,
 }
@@ -118,7 +124,7 @@ impl SlowLog {
         SlowLog { objective, groups: BTreeMap::new(), counts: Vec::new(), recent: Vec::new() }
     }
 
-    /// How many times the latency threshold can be doubled with `latency` still exceeding it.
+    /// Returns how many times the latency threshold can be doubled and still be below `latency`.
     pub(super) fn doublings(&self, latency: SimDuration) -> u32 {
         ((latency.as_nanos() - 1) / self.objective.threshold.as_nanos()).ilog2()
     }
@@ -142,7 +148,7 @@ impl SlowLog {
     }
 
     /// The groups of slow requests and their sizes, omitting requests that ended in the run's final instant, after its
-    /// last step.
+    /// last sampling interval.
     fn counted(&self, steps: &[StepMetrics]) -> impl DoubleEndedIterator<Item = (&Slow, &u64)> {
         let steps = steps.len();
         let is_open = |slow: &Slow| matches!(slow.ending, Ending::Unfinished | Ending::Hanging);
@@ -161,8 +167,8 @@ impl SlowLog {
         SimDuration::from_nanos(base.as_nanos().saturating_mul(1 << self.usual_doublings(steps).min(63)))
     }
 
-    /// Assigns each group of slow requests that ended in step `first` or later to the step in which it exceeded the
-    /// effective [threshold](SlowLog::threshold).
+    /// Assigns each group of slow requests that ended in sampling interval `first` or later to the interval in which it
+    /// exceeded the effective [threshold](SlowLog::threshold).
     pub(super) fn place(&self, steps: &[StepMetrics], threshold: SimDuration, first: usize) -> Vec<Placed> {
         let Some(length) = steps.first().map(|step| step.length) else { return Vec::new() };
         let base = self.objective.threshold;
@@ -186,7 +192,8 @@ impl SlowLog {
         let total = |of: fn(&StepMetrics) -> u64| steps.iter().map(of).sum::<u64>() as f64;
         let overflows = total(|step| step.failed) >= OVERFLOWING * total(|step| step.begun);
         let is_steady = !overflows && spans(&|step| step <= quarter) && spans(&|step| step >= last - quarter);
-        // Long processing always counts as normal, a faulty replica never does, and waiting does only if it is steady.
+        // Decide which causes of slowness are normal for this system. Long processing is always normal, and a faulty
+        // replica is never normal. Waiting is normal only if it is steady throughout the run.
         let is_usual = |slow: &Slow| match slow.client.map(|(_, cause)| cause.kind) {
             None | Some(Kind::LongWork) => true,
             Some(Kind::SlowServer | Kind::Paused | Kind::LostNode) => false,
@@ -202,8 +209,8 @@ impl SlowLog {
             counts[slow.ended] -= count;
             counts[step_of(slow)] += if slow.ending == Ending::Failed || is_usual(slow) { *count } else { 0 };
         }
-        // Ignore steps in which most requests fail, because the few successes during an outage do not show normal
-        // latency.
+        // Ignore sampling intervals in which most requests fail, because the few successes during an outage do not show
+        // normal latency.
         all.iter_mut().zip(failed).filter(|(all, failed)| *failed > **all).for_each(|(all, _)| *all = 0);
         let slower = |doublings: u32| {
             let mut counts = vec![0; steps.len()];
@@ -221,7 +228,8 @@ impl SlowLog {
     }
 }
 
-/// Whether few requests are slow in the whole run, at its start, or in any quarter of it.
+/// Whether the latency threshold is met in normal operation. It is if few requests are slow over the whole run, or at
+/// its start, or in at least one quarter of it.
 fn is_usually_met(slow: &[u64], all: &[u64]) -> bool {
     let mut sums = vec![(0.0, 0.0)];
     for (at, (slow, all)) in slow.iter().zip(all).enumerate() {
@@ -239,7 +247,7 @@ fn is_usually_met(slow: &[u64], all: &[u64]) -> bool {
         || (0..steps - steps / 4).any(|from| is_quiet(from, from + steps / 4))
 }
 
-/// Whether the time to work off the requests in flight rises throughout the run, to more than `threshold`.
+/// Whether the time needed to complete the requests in flight rises throughout the run, and ends above `threshold`.
 fn backlog_grows(steps: &[StepMetrics], threshold: SimDuration) -> bool {
     let backlog = |until: usize| {
         let sum = |of: &dyn Fn(&StepMetrics) -> u64| steps[..until].iter().map(of).sum::<u64>();
@@ -254,7 +262,8 @@ fn backlog_grows(steps: &[StepMetrics], threshold: SimDuration) -> bool {
     };
     let delays = [8, 4, 2, 1].map(|fraction| delay(steps.len() / fraction));
     let grows_by = |factor: f64| delays.windows(2).all(|pair| pair[1] > factor * pair[0]);
-    // After a warm-up the delay starts high, so its growth is compared with the fluctuation of a stable queue.
+    // After a warm-up the delay is already high, so it may grow by only a small factor. Also accept growth that clearly
+    // exceeds the fluctuation of a stable queue.
     let added = backlog(steps.len()).saturating_sub(backlog(steps.len() / 8)) as f64;
     let is_significant = added >= SIGNIFICANT * (steps.iter().map(|step| step.begun).sum::<u64>() as f64).sqrt();
     backlog(steps.len()) >= BACKLOG_MIN
@@ -262,8 +271,8 @@ fn backlog_grows(steps: &[StepMetrics], threshold: SimDuration) -> bool {
         && (grows_by(GROWTH_MIN) || (grows_by(1.0) && is_significant))
 }
 
-/// Counts the request outcomes of each step, moving the slow requests in `placed` to the step in which they exceeded
-/// the threshold.
+/// Counts the request outcomes of each sampling interval, moving the slow requests in `placed` to the interval in which
+/// they exceeded the threshold.
 pub(super) fn outcomes(steps: &[StepMetrics], placed: &mut dyn Iterator<Item = &Placed>) -> Vec<Outcomes> {
     let ended = |step: &StepMetrics| Outcomes { good: step.ok, failed: step.failed, ..Outcomes::default() };
     let mut outcomes: Vec<Outcomes> = steps.iter().map(ended).collect();

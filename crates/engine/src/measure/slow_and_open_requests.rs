@@ -11,7 +11,7 @@ use super::windows::{Request, Stream};
 use super::{Measure, Meter};
 
 impl Measure {
-    /// The index of the step that contains `time`, which is not in the future.
+    /// The index of the sampling interval that contains `time`, which is not in the future.
     fn step_at(&self, time: Time) -> usize {
         let step = time.since(self.measured_from.unwrap_or(time)).as_nanos() / self.step.as_nanos();
         (step as usize).min(self.run.steps.len())
@@ -46,8 +46,9 @@ impl Measure {
         self.slow[workload].record(Slow { client: Some((region, cause)), ..slow });
     }
 
-    /// For each step from `first` on, the client requests that failed within their workload's threshold, and those
-    /// that passed it. Unlike [`Meter::outcomes`], the counts are known as soon as the step has ended.
+    /// Counts the bad client requests in each sampling interval from `first` on, as (failed within their workload's
+    /// latency threshold, exceeded that threshold). Unlike [`Meter::outcomes`], the counts are known as soon as the
+    /// interval has ended.
     #[doc(hidden)]
     pub fn bad_requests(&self, world: &World, thresholds: &[SimDuration], first: usize) -> Vec<(u64, u64)> {
         let steps = &self.run.steps;
@@ -112,7 +113,8 @@ impl Measure {
         }
     }
 
-    /// Moves slow requests and their causes to the steps in which the requests exceeded their latency thresholds.
+    /// Moves slow requests and their causes to the sampling intervals in which the requests exceeded their latency
+    /// thresholds.
     pub(super) fn finish_outcomes(&mut self) {
         for service in &mut self.services {
             service.calls.resolve(&service.slow);

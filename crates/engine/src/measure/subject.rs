@@ -4,8 +4,8 @@ use language::schema::{Expect, Scenario};
 
 use super::{Measure, Meter};
 
-/// The prefixes of run-wide request metrics whose names contain a dot. A service or workload can have the same name as
-/// a prefix.
+/// The prefixes of whole-run request metrics, such as `latency.` in `latency.p99`. A prefix can be ambiguous, because a
+/// service or workload can have the same name.
 const RUN_PREFIXES: [&str; 4] = ["run.", "latency.", "latency_all.", "failed."];
 
 /// What a metric measures: the whole run, or a workload, region or service given by its index in the scenario. Metrics

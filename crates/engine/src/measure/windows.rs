@@ -9,7 +9,7 @@
 //! - `Between` has the requests that ended, or passed their latency threshold, in it.
 //!
 //! A window measures only the subjects (the whole run, a workload, a region or a service) that its checks name. Gauges
-//! are only known for whole sampling steps.
+//! are only known for whole sampling intervals.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -45,11 +45,11 @@ pub struct Windows {
     saw_fault: bool,
 }
 
-/// The sampling steps and the length of time that a check's window covers.
+/// The sampling intervals and the length of time that a check's window covers.
 #[derive(Clone, Debug, Default)]
 pub struct Covered {
-    /// The end times of the steps within the window, in order. A fault window that contains no whole step lists the
-    /// steps that overlap it.
+    /// The end times of the sampling intervals within the window, in order. A fault window that contains no whole
+    /// interval lists the intervals that overlap it.
     pub ends: Vec<Time>,
     /// The exact duration of the window.
     pub span: SimDuration,
@@ -108,9 +108,11 @@ struct Window {
     subjects: Vec<Subject>,
     /// The request counts of each measured entity, in the order of `subjects`.
     requests: Vec<WindowRequests>,
-    /// The longest latency of any successful request that did not outlast a continuous part of this window. The list
-    /// starts with one entry per element of `subjects` (used only for services), followed by one per pair of workload
-    /// and region.
+    /// For each stream of requests, the longest latency of a successful request. Requests that ended after their part
+    /// of the window are excluded.
+    ///
+    /// The list starts with one entry per element of `subjects`, of which only the services' entries are used. One
+    /// entry per pair of workload and region follows.
     slowest: Vec<SimDuration>,
     covered: Covered,
 }
@@ -157,7 +159,7 @@ impl Windows {
         self.windows.iter().find(|window| window.during == during)
     }
 
-    /// The steps and the duration that the window `during` covers. `None` for the whole run.
+    /// The sampling intervals and the duration that the window `during` covers. `None` for the whole run.
     pub fn covered(&self, during: During) -> Option<&Covered> {
         self.find(during).map(|window| &window.covered)
     }
@@ -235,7 +237,7 @@ impl Windows {
         self.each(stream, |window, subject, slowest| window.end(subject, slowest, request));
     }
 
-    /// Computes the steps and the duration that each window covers, once the run has ended.
+    /// Computes the sampling intervals and the duration that each window covers, once the run has ended.
     pub(super) fn finish(&mut self, steps: &[StepMetrics]) {
         let end = steps.last().map_or(Time::ZERO, |step| step.end);
         for window in &mut self.windows {

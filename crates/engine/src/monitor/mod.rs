@@ -54,8 +54,8 @@ use crate::telemetry::{Telemetry, TelemetryStats};
 #[derive(Clone)]
 pub struct Monitor {
     exporters: Exporters,
-    /// The scrape state and the rule evaluator. `None` only while the simulation runs, when another thread may be using
-    /// them.
+    /// The scrape state and the rule evaluator. This is `None` only during the simulation, when another thread may have
+    /// taken them.
     server: Option<Box<Server>>,
     /// Whether any fault or operator action is started or ended by an alert.
     is_awaited: bool,
@@ -75,7 +75,7 @@ struct Server {
 }
 
 impl Server {
-    /// Returns the names of the alerts that start firing.
+    /// Evaluates the rules up to `end`, and returns the names of the alerts that start firing.
     fn evaluate_before(&mut self, end: Time) -> Vec<String> {
         self.prometheus.evaluate_before(end, self.scrape.registry())
     }

@@ -10,8 +10,8 @@ use models::schedule::Effect;
 use super::exporters::Losses;
 use super::scrape::{STATUSES, Scrape, Subject, flag, status};
 
-/// The key from which a node's name is derived: its pool and its number in that pool, or `None` and its id for a node
-/// that is dedicated to one pod.
+/// The key from which a node's name is derived, as (pool index, number within the pool). A node that is dedicated to
+/// one pod has no pool, so its key is (`None`, node ID).
 pub(super) type NodeKey = (Option<u16>, u32);
 
 /// A node during one scrape.

@@ -1,8 +1,8 @@
 //! Searches for a fault schedule that exposes a deliberate Raft bug, using the algorithm of `gameday search`. The
-//! search is either random or guided by coverage of abstract states.
+//! search is either random or coverage-guided.
 //!
-//! The abstract states are independent of any bug. They describe a member's state when it receives each kind of
-//! message, and how far the members have diverged.
+//! Coverage is measured in abstract states. These summarise a member's state when it receives each kind of message, and
+//! how far the members have diverged. They are not tailored to any bug.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
@@ -15,8 +15,8 @@ use crate::raft::group::{Host, Watch};
 use crate::raft::{Body, Input, Loss, Member, MemberId, Mutant, Output, Role};
 
 const PLANS: Plans = Plans { members: 5, faults: 20 };
-/// Settings of the second pass that minimises a failing fault schedule: its maximum number of trials, and the number of
-/// remaining faults above which it tries more seeds.
+/// Limits of the second pass that shrinks a failing fault plan, as (maximum trials, fault count). While a plan has more
+/// faults than that count, the pass tries each simplification with many seeds.
 const SECOND_PASS: (u32, usize) = (1_500, 10);
 
 #[derive(Default)]

@@ -1,4 +1,4 @@
-//! End-to-end tests of Raft: random trials, and the seeded bugs that they must detect.
+//! End-to-end tests of Raft: random trials, and the deliberate bugs that they must detect.
 
 mod explore;
 mod plan;
@@ -62,7 +62,8 @@ fn the_same_seed_gives_the_same_transcript() {
     assert!(watched(7) == watched(7) && watched(7) != watched(8));
 }
 
-/// Prints the transcript of the trial `SEED`, with the bug `MUTANT` if that variable is set.
+/// Prints the transcript of one trial. The environment variable `SEED` selects the trial, and `MUTANT` optionally names
+/// a bug to enable.
 #[test]
 #[ignore = "for people to read"]
 #[expect(clippy::print_stdout, reason = "the test prints a transcript")]
@@ -83,7 +84,7 @@ fn number(name: &str, default: u64) -> u64 {
     std::env::var(name).map_or(default, |value| value.parse().expect("a whole number"))
 }
 
-/// Every test run searches for one seeded bug, to prove that the checks can fail.
+/// Search for one deliberate bug in every test run, to prove that the checks can fail.
 #[test]
 fn search_finds_the_local_read_bug_and_shrinks_it_to_at_most_five_faults() {
     let found = explore::find(Mutant::LocalRead, 0, true, 200).expect("200 trials find the bug");
@@ -93,7 +94,8 @@ fn search_finds_the_local_read_bug_and_shrinks_it_to_at_most_five_faults() {
     assert!(trial::run(&plan, Some(Mutant::LocalRead), ()).1.is_err() && trial::run(&plan, None, ()).1.is_ok());
 }
 
-/// Prints the table in docs/raft.md: `HUNTS` searches per bug, starting at `SEED`, of at most `TRIALS` trials each.
+/// Searches for each deliberate bug, and prints the table in docs/raft.md. Environment variables set the number of
+/// searches per bug (`HUNTS`), the first seed (`SEED`) and the maximum trials per search (`TRIALS`).
 #[test]
 #[ignore = "takes minutes"]
 #[expect(clippy::print_stdout, reason = "the test prints a table")]

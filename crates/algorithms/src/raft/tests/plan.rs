@@ -89,8 +89,8 @@ impl Space for Plans {
         self.continued(plan, from, vec![Fault::Heal], rng)
     }
 
-    /// Mutates a plan: keeps its faults up to `moment` or shortly before, and generates the rest anew from its most
-    /// recent kinds of fault and some random kinds.
+    /// Mutates a plan. It keeps the faults up to `moment` or shortly before, and generates new faults from then on.
+    /// Their kinds are those of the last faults kept, plus some random kinds.
     fn vary(&self, plan: &Plan, moment: Time, rng: &mut RequestRng) -> Plan {
         let back = SimDuration::from_millis([0, 20, 200][rng.below(3)]).scale(rng.unit());
         let from = Time::ZERO + moment.since(Time::ZERO).saturating_sub(back);

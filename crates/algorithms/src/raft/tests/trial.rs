@@ -73,7 +73,7 @@ struct RaftTrial<W> {
     answered: usize,
     /// Whether all faults are over.
     faults_cleared: bool,
-    /// The future injections, and those that are waiting for an election or a new leader.
+    /// The future injections. `waiting` holds those that are due, but wait for an election or a new leader.
     injections: VecDeque<Injection>,
     waiting: Vec<Injection>,
     /// The highest term of any member, and the last term whose leader was made to fail early.
@@ -82,8 +82,8 @@ struct RaftTrial<W> {
     last_called: [MemberId; CLIENTS],
 }
 
-/// Runs a trial, optionally with a seeded bug. Returns the observer, and the number of completed operations or a
-/// violation.
+/// Runs a trial, optionally with a deliberate bug. Returns the observer, and either the number of completed operations
+/// or a violation.
 pub(super) fn run<W: Watch>(plan: &Plan, mutant: Option<Mutant>, watch: W) -> (W, Result<usize, Violation>) {
     let settings = settings(plan, mutant);
     settings.raft.check().expect("the settings are valid");
@@ -125,7 +125,7 @@ fn settings(plan: &Plan, mutant: Option<Mutant>) -> GroupSettings {
         members: plan.members,
         voters: plan.voters,
         raft: Settings {
-            // A narrow range often makes two members campaign at the same time.
+            // A narrow range of election timeouts often makes two members campaign at the same time.
             election_timeout: (shortest, shortest + [SimDuration::from_millis(30), shortest][rng.below(2)]),
             heartbeat: shortest / 4,
             pre_vote: rng.chance(0.5),
@@ -162,12 +162,12 @@ impl<W: Watch> RaftTrial<W> {
         self.run_until(clear_at)?;
         self.clear_faults();
         self.run_until(clear_at + timeout / 2)?;
-        // Start and stop members again, because a membership change may have been reverted since, leaving a current
-        // member stopped.
+        // Start the current members and stop the removed ones again. A membership change may have been reverted since
+        // the faults were cleared, which would leave a current member stopped.
         self.sync_membership();
         self.run_until(clear_at + timeout)?;
         if self.check_liveness().is_err() {
-            // Without pre-vote, split votes can repeat many times, so allow longer.
+            // Without pre-vote, split votes can repeat many times, so allow more time for recovery.
             self.run_until(clear_at + timeout * 5)?;
             self.check_liveness()?;
         }
@@ -436,7 +436,8 @@ impl<W: Watch> RaftTrial<W> {
         self.sync_membership();
     }
 
-    /// Starts the current members and stops the removed ones, which would keep disrupting elections without pre-vote.
+    /// Starts the current members and stops the removed ones. Without pre-vote, a removed member would keep disrupting
+    /// elections.
     fn sync_membership(&mut self) {
         let latest = self
             .group
@@ -492,7 +493,8 @@ impl<W: Watch> RaftTrial<W> {
                 RegisterOp::Write(written) => Some(*written),
                 RegisterOp::Read(read) => (read == value).then_some(*value),
             };
-            // A write that was neither acknowledged nor read can be ordered last, so drop it.
+            // Drop each write that was never acknowledged and whose value was never read. Such a write can always be
+            // ordered last, so it cannot affect linearizability.
             let read: BTreeSet<u64> = history
                 .iter()
                 .filter_map(|operation| match operation.what {

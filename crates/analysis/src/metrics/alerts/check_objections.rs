@@ -16,8 +16,8 @@ use crate::metrics::{Replication, detect_incidents};
 /// The alerts and incidents of one replication.
 pub(super) type AlertRun<'a> = (&'a Alerting, &'a [DegradedPeriod]);
 
-/// Returns a verdict and a reason if a check on the alerting metric `metric` must not pass with these limits. `values`
-/// has one entry per replication that reported the metric.
+/// Looks for a reason why a check on the alerting metric `metric` must not pass, even if the value meets the limits.
+/// Returns the verdict to use instead, and the reason. `values` has one entry per replication that reported the metric.
 pub(in crate::metrics) fn objection(
     layout: &Layout<'_>,
     metric: &Metric,
@@ -49,8 +49,8 @@ fn rules<'a>(metric: &'a Metric, alerts: &'a Alerting) -> impl Iterator<Item = &
     alerts.seen.statuses.iter().filter(|status| metric.kind == PAGER || status.name == metric.subject)
 }
 
-/// Returns a reason why the real alerts could fire although the simulated value of `metric` is low or missing, if there
-/// is one.
+/// Returns a reason, if there is one, why the alerts could fire in production although the simulated value of `metric`
+/// is low or missing.
 fn blind_spot(metric: &Metric, (alerts, incidents): &AlertRun<'_>) -> Option<String> {
     let of_pager = metric.kind == PAGER;
     let is_firing = |status| alerts.of_rule(status).any(|alert| alert.firing_since.is_some() && alert.ended.is_none());
@@ -74,8 +74,8 @@ fn blind_spot(metric: &Metric, (alerts, incidents): &AlertRun<'_>) -> Option<Str
     })
 }
 
-/// Returns a verdict and a reason against the check if `metric` exceeds `least` only because of alerts that are
-/// uncertain or that also fire without the faults.
+/// Checks that `metric` exceeds the lower limit `least` without the alerts that are uncertain or that also fire without
+/// the faults. If it does not, returns a verdict and a reason.
 fn too_few(metric: &Metric, runs: &[AlertRun<'_>], least: f64) -> Option<(Verdict, String)> {
     let mut caused = 0.0;
     let mut certain = 0.0;

@@ -51,9 +51,9 @@ impl<'a> Detections<'a> {
         Detections { alerts, incidents, firings: fired.map(firing).collect(), starts, has_outage }
     }
 
-    /// Whether this incident counts towards the time-to-page metric, `pager.delay`. If a run has outages (failed or
-    /// slow requests), only they count. Other incidents can last for hours, so the page for an outage would look like a
-    /// very late page for them.
+    /// Whether this incident counts towards the time-to-page metric, `pager.delay`. If a run has outages (incidents of
+    /// failed or slow requests), only the outages count. Another kind of incident can last for hours, so the page for
+    /// an outage would be mistaken for a very late page for that incident.
     pub(super) fn is_timed(&self, incident: &DegradedPeriod) -> bool {
         incident.harm() == Harm::Requests || !self.has_outage
     }

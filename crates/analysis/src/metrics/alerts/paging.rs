@@ -15,7 +15,7 @@ use super::detections::{Detections, Firing};
 use super::uncertainty;
 use crate::metrics::incidents::call_paths::{Graph, Node};
 
-/// The labels whose value is the job or the workload of a service.
+/// The Prometheus labels whose value can identify a service, by its job name or its Kubernetes workload name.
 const SERVICE_LABELS: &str = "job service service_name app application deployment statefulset daemonset \
                               horizontalpodautoscaler destination_workload destination_service_name destination_app";
 
@@ -104,8 +104,8 @@ impl PagingCheck<'_> {
             return None;
         }
         if let Some(Firing { alert, .. }) = earlier.iter().find(|firing| detections.first_page(&[firing]).is_some()) {
-            // An incident of another kind that starts during an outage needs no page of its own, because the outage is
-            // checked separately.
+            // An incident that is not an outage (failed or slow requests) needs no page of its own if it starts during
+            // an outage. The outage is checked separately.
             let is_outage = |other: &DegradedPeriod| {
                 other.harm() == Harm::Requests
                     && (other.from_s.unwrap_or(0.0)..other.to_s.unwrap_or(f64::INFINITY)).contains(&start)
@@ -123,7 +123,8 @@ impl PagingCheck<'_> {
         })
     }
 
-    /// Returns a reason for doubt if none of the alerts in `new` is certain to page for `incident` within the limit.
+    /// Checks that at least one of the alerts in `new` is certain to page for `incident` within the limit. If none is,
+    /// returns the reason.
     fn doubt(&self, incident: &DegradedPeriod, new: &[&Firing<'_>]) -> Option<String> {
         let alerts = self.detections.alerts;
         let deadline = incident.from_s.unwrap_or(0.0) + self.limit_s;

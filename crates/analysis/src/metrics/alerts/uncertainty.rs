@@ -1,4 +1,4 @@
-//! Explains why the real rule could fire when the simulated one is silent, or the other way round.
+//! Explains why a rule could fire in production although it is silent in the simulation, or the other way round.
 
 use gameday_engine::alerting::Alerting;
 use monitoring::rules::{Alert, History, Status};
@@ -24,8 +24,9 @@ pub(super) fn silence_caveat(alerts: &Alerting, status: &Status, incidents: &[De
         let why = if lookback.as_nanos() == 0 { "it is not evaluated in time" } else { &needs };
         return Some(format!("{why}, so the run must last at least {earliest}"));
     }
-    // Missing history matters only if the rule compares periods or its `for` timer may have started late. Otherwise the
-    // first complete lookback window covers all earlier events.
+    // The start of the run lacks the history that the rule's range selectors need. That matters only if the rule
+    // compares periods, or if its `for` timer may have started late. Otherwise the first complete range covers all
+    // earlier events.
     let is_affected = compares_periods || pending().any(|alert| alert.pending_since <= complete_from);
     if lookback.as_nanos() > 0 && is_affected {
         let complete = complete_from.since(Time::ZERO);
@@ -45,9 +46,10 @@ pub(super) fn silence_caveat(alerts: &Alerting, status: &Status, incidents: &[De
     incidents.iter().any(has_just_started).then(|| "the run ends before it can see all of the last incident".to_owned())
 }
 
-/// The time by which the real rule would have fired too, or why it might not have.
+/// Returns the time by which the rule would have fired in production too, or an error that says why it might not have.
 ///
-/// A window that reaches before the start of the run lacks the healthy samples, which exaggerates ratios and averages.
+/// A range selector that reaches back before the start of the run lacks the healthy samples from that time. This
+/// exaggerates ratios and averages.
 pub(super) fn confirmed(alerts: &Alerting, status: &Status, alert: &Alert) -> Result<Time, String> {
     if status.is_excessive {
         return Err(status.reasons.join("; "));

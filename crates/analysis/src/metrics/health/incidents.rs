@@ -57,7 +57,8 @@ impl<'a> Incidents<'a> {
         Incidents { run: &replication.measure.run, all, by_part }
     }
 
-    /// Marks the steps of each incident of failed or slow requests with the system-wide fraction of bad requests.
+    /// Marks the sampling intervals of each incident of failed or slow requests with the system-wide fraction of bad
+    /// requests.
     pub(super) fn requests(&self) -> Track {
         let count = |step: &Outcomes| Count { bad: (step.failed + step.late) as f64, all: step.all() as f64 };
         let counts: Vec<Count> = self.run.outcomes.iter().map(count).collect();
@@ -69,18 +70,19 @@ impl<'a> Incidents<'a> {
         track
     }
 
-    /// Marks the steps in which `workload` had an incident of degraded responses. `None` selects all workloads.
+    /// Marks the sampling intervals in which `workload` had an incident of degraded responses. `None` selects all
+    /// workloads.
     pub(super) fn responses(&self, workload: Option<&str>) -> Track {
         workload.map_or_else(|| self.track("run", ""), |name| self.track("workload", name))
     }
 
-    /// Marks the steps in which a component had an incident involving its messages or data.
+    /// Marks the sampling intervals in which a component had an incident involving its messages or data.
     pub(super) fn of_component(&self, name: &str) -> Track {
         self.track("component", name)
     }
 
-    /// Marks the steps in which a service had a blocked drain or rollout, or an incident involving the messages that it
-    /// consumes.
+    /// Marks the sampling intervals in which a service had a blocked drain or rollout, or an incident involving the
+    /// messages that it consumes.
     pub(super) fn of_service(&self, name: &str) -> Track {
         self.track("service", name)
     }
@@ -98,9 +100,9 @@ impl<'a> Incidents<'a> {
         track
     }
 
-    /// The steps that overlap an incident.
+    /// The sampling intervals that overlap an incident.
     fn steps(&self, incident: &DegradedPeriod) -> Range<usize> {
-        // A tolerance in seconds, so that rounding errors in the incident's times do not add a step.
+        // A tolerance in seconds, so that rounding errors in the incident's times do not add a sampling interval.
         const ROUNDING: f64 = 1e-6;
         let from = incident.from_s.unwrap_or(0.0);
         let to = incident.to_s.unwrap_or(f64::INFINITY);

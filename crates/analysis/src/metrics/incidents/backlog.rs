@@ -1,9 +1,11 @@
 //! Detects backlogs: periods in which messages waited much longer than normal, or in which the backlog kept growing.
 //!
-//! The wait is estimated as the time that the queued messages took to arrive, which is the age of the oldest message if
-//! they are processed in order. Unlike the delay of processed messages, the wait also grows while nothing is processed.
-//! If processed messages waited much less, they bypassed the backlog, as a stream's other partitions do when one is
-//! stuck.
+//! The **delay** is measured on messages that have been processed. The **wait** is estimated for those still queued, as
+//! the time that they took to arrive. If messages are processed in order, that is the age of the oldest one. Unlike the
+//! delay, the wait also grows while nothing is processed.
+//!
+//! If the delay is much shorter than the wait, the processed messages bypassed the backlog. That happens when only one
+//! partition of a stream is stuck.
 
 use std::ops::Range;
 
@@ -16,8 +18,8 @@ const SAMPLES_MIN: f64 = 20.0;
 const MESSAGES_MIN: f64 = 10.0;
 /// A wait is harmful once it reaches twice the normal delay plus this many seconds.
 const WAIT: f64 = 30.0;
-/// A smaller margin, in seconds, by which a message's wait must exceed twice the normal delay to be harmful. It applies
-/// if a backlog is still growing when the run ends and has lasted at least [`WAIT`] seconds.
+/// Replaces [`WAIT`] as the margin, in seconds, for a backlog that is still growing when the run ends and has lasted at
+/// least `WAIT` seconds. The wait is then harmful from twice the normal delay plus this margin.
 const WAIT_GROWING: f64 = 5.0;
 /// A backlog is significant if its size reaches this multiple of sqrt(n), where n messages arrived while it grew. A
 /// stable queue fluctuates by about sqrt(n).
@@ -25,8 +27,8 @@ const SIGNIFICANT: f64 = 4.0;
 /// Processed messages count as bypassing the backlog if the backlog's wait exceeds this multiple of their delay. By
 /// Little's law, the two are normally equal.
 const BYPASSED: f64 = 4.0;
-/// A backlog counts as a harmless batch only if it arrives within this fraction of its drain time, and drains within
-/// this many seconds.
+/// The limits for a backlog to count as a harmless batch, as (maximum fraction of its duration that it spends growing,
+/// maximum duration in seconds).
 const BATCH: (f64, f64) = (0.2, 1_800.0);
 /// Each limit on message waiting time is this multiple of the normal delay, plus a fixed margin.
 const DELAY_FACTOR: f64 = 2.0;
@@ -38,29 +40,31 @@ const UNPROCESSED_SHARE: f64 = 0.8;
 /// A backlog counts as a batch only if the arrival rate while it grows exceeds this multiple of the arrival rate while
 /// it drains.
 const BURST_FACTOR: f64 = 3.0;
-/// To count as a harmless batch, a backlog must keep shrinking from this many steps after its peak.
+/// To count as a harmless batch, a backlog must shrink steadily after its peak. The test starts this many sampling
+/// intervals after the peak.
 const DRAIN_DELAY_STEPS: usize = 2;
 /// When testing whether a backlog arrived quickly enough to be a harmless batch, allow this many extra sampling
 /// intervals, because batches are not aligned with the intervals.
 const BATCH_MARGIN_STEPS: f64 = 2.0;
 
-/// The state of a queue in each step.
+/// The state of a queue in each sampling interval.
 pub(super) struct Backlog<'a> {
-    /// The start and end of each step, in seconds. Not empty.
+    /// The start and end of each sampling interval, in seconds. Not empty.
     pub(super) times: &'a [(f64, f64)],
     /// The mean number of messages that wait.
     pub(super) waiting: &'a [f64],
     pub(super) arrivals: &'a [f64],
     /// The number of messages that were processed, and the sum of their delays in seconds.
     pub(super) delays: &'a [(f64, f64)],
-    /// The processed messages and their total delay in each step of the warm-up, during which a backlog may have begun.
+    /// The same values as `delays`, for each sampling interval of the warm-up. A backlog may have begun during the
+    /// warm-up.
     pub(super) warm_up: &'a [(f64, f64)],
 }
 
-/// Counts the `unprocessed` messages in each step that are queued or stuck in a consumer.
+/// Counts, for each sampling interval, the `unprocessed` messages that are queued or stuck in a consumer.
 ///
-/// A message that one of the `busy` workers is processing does not count, unless it has taken much longer than any
-/// before it.
+/// `busy` is the number of busy workers. A message that a worker is processing counts as stuck only if it has taken
+/// much longer than any earlier message.
 pub(super) fn waiting(unprocessed: &Backlog<'_>, busy: &[f64]) -> Vec<f64> {
     let Backlog { times, waiting: level, delays, .. } = unprocessed;
     let arrived = unprocessed.arrived();
@@ -90,7 +94,7 @@ impl Backlog<'_> {
         periods.iter().filter_map(|steps| self.incident(subject, steps, (normal, limit), &waits)).collect()
     }
 
-    /// The longest wait or mean delay of any step, in seconds.
+    /// The highest estimated wait or mean message delay in any sampling interval, in seconds.
     pub(super) fn longest_wait(&self) -> f64 {
         let waits = self.waits().into_iter().zip(self.waiting).filter(|(_, waiting)| **waiting >= 1.0);
         let delays = self.delays.iter().map(|(count, seconds)| seconds / count.max(1.0));
@@ -178,7 +182,7 @@ impl Backlog<'_> {
         processed > self.arrivals[steps].iter().sum::<f64>() / 2.0 && wait > BYPASSED * seconds / processed
     }
 
-    /// Whether the backlog arrived almost at once and then drained without a stall, which is what a queue is for.
+    /// Whether the backlog is a harmless batch: it arrived almost at once, and then drained without stalling.
     fn is_batch(&self, steps: Range<usize>, grown: usize, stall: f64) -> bool {
         let began = self.times[steps.start].0;
         let ended = self.times[steps.end - 1].1;
@@ -220,7 +224,7 @@ impl Backlog<'_> {
         if lowest.is_finite() { lowest } else { steps.reduce(f64::min).unwrap_or(0.0) }
     }
 
-    /// The cumulative number of arrivals at the end of each step.
+    /// The cumulative number of arrivals at the end of each sampling interval.
     fn arrived(&self) -> Vec<f64> {
         let add = |total: &mut f64, count: &f64| {
             *total += count;
@@ -229,15 +233,17 @@ impl Backlog<'_> {
         self.arrivals.iter().scan(0.0, add).collect()
     }
 
-    /// Estimates the age of the oldest waiting message at the middle of each step, in seconds.
+    /// Estimates the age of the oldest waiting message at the middle of each sampling interval, in seconds.
     fn waits(&self) -> Vec<f64> {
         let arrived = self.arrived();
         let rate = arrived[arrived.len() - 1] / (self.times[self.times.len() - 1].1 - self.times[0].0);
         let wait = |at: usize| {
-            // Add half a message, so that a rounding error cannot date the oldest message to before an idle period.
+            // Add half a message, so that a rounding error cannot place the oldest message's arrival before an idle
+            // period.
             let oldest = (arrived[at] - self.arrivals[at] / 2.0 - self.waiting[at] + 0.5).min(arrived[at]);
-            // If the queue was empty in the previous step, date the oldest message to this step. A burst early in the
-            // step raises the mean level, and would otherwise look like older messages.
+            // If the queue was empty in the previous sampling interval, assume that the oldest message arrived in this
+            // one. Otherwise a burst early in the interval, which raises the mean queue length, would look like older
+            // messages.
             let was_empty = at > 0 && self.waiting[at - 1] < 1.0;
             let step = if was_empty { at } else { arrived[..at].partition_point(|count| *count < oldest) };
             let (start, end) = self.times[step];

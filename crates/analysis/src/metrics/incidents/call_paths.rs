@@ -1,4 +1,5 @@
-//! The call graph by endpoint: which calls lead to a component, and which follow from a workload.
+//! The call graph at the level of endpoints. It finds the calls that lead to a component, and the calls that a workload
+//! causes.
 
 use std::collections::{BTreeMap, BTreeSet};
 

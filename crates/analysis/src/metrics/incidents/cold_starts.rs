@@ -1,7 +1,7 @@
-//! Finds the periods in which messages wait by design, because their consumers scale from zero.
+//! Finds the periods in which messages are expected to wait, because their consumers are scaling up from zero.
 //!
-//! KEDA notices work at its next poll, and then a pod has to start and work off what has arrived meanwhile. A start
-//! that takes longer than the settings explain is not by design, and neither is a backlog that stops shrinking.
+//! KEDA notices messages at its next poll. A pod must then start and process the messages that have arrived meanwhile.
+//! The wait is no longer expected if the start takes longer than the settings imply, or if the backlog stops shrinking.
 
 use gameday_engine::measure::Measure;
 use language::layout::Layout;
@@ -19,16 +19,16 @@ const START: (f64, f64) = (2.0, 5.0);
 #[derive(Clone, Copy)]
 enum Phase {
     Running,
-    /// No replica is desired, or the first one is starting. Holds the time since which the autoscaler has had a reason
-    /// to scale up, if any.
+    /// The service is scaled to zero, or its first replica is starting. If the autoscaler has a reason to scale up,
+    /// this holds the time at which that reason appeared.
     Cold(Option<f64>),
     /// Scaling from zero has taken longer than the autoscaler's polling interval plus the allowed start-up time.
     Overdue,
     Draining,
 }
 
-/// The steps in which the consumer `id` of `queue` is scaled to zero, is starting within the expected time, or is
-/// draining the resulting backlog.
+/// The sampling intervals in which the consumer `id` of `queue` is scaled to zero, is starting within the expected
+/// time, or is draining the resulting backlog.
 pub(super) fn steps(layout: &Layout<'_>, measure: &Measure, id: ServiceId, queue: &Backlog<'_>) -> Vec<usize> {
     let service = &layout.scenario.services[usize::from(id.0)];
     let Autoscaler::QueueLength(scaler) = &service.autoscaler else { return Vec::new() };
@@ -51,8 +51,8 @@ pub(super) fn steps(layout: &Layout<'_>, measure: &Measure, id: ServiceId, queue
             Phase::Cold(_) if has_progress => Phase::Draining,
             Phase::Cold(since) => Phase::Cold((is_active || !is_zero[at]).then(|| since.unwrap_or(end))),
             Phase::Overdue if !has_progress => Phase::Overdue,
-            // Compare with the two previous steps, because the mean backlog can still rise just after the consumer
-            // starts.
+            // Compare with the two previous sampling intervals, because the mean backlog can still rise just after the
+            // consumer starts.
             Phase::Draining if has_progress && level < peak(&queue.waiting[..at]) => Phase::Draining,
             Phase::Running | Phase::Overdue | Phase::Draining => Phase::Running,
         };
@@ -66,8 +66,8 @@ pub(super) fn steps(layout: &Layout<'_>, measure: &Measure, id: ServiceId, queue
 fn peak(earlier: &[f64]) -> f64 {
     match *earlier {
         [.., last] if last < 1.0 => 0.0,
-        // Take the higher of the last two levels, because the backlog keeps growing in the part of a step before the
-        // consumer starts.
+        // Take the higher of the last two backlog sizes. In the sampling interval in which the consumer starts, the
+        // backlog keeps growing until that start.
         [.., before, last] => before.max(last),
         _ => 0.0,
     }

@@ -8,7 +8,8 @@ use std::ops::Range;
 use sim_core::harm::Harm;
 use sim_core::results::DegradedPeriod;
 
-/// A gap without harmful events ends an incident if it exceeds this fraction of the run, or this many seconds.
+/// The longest gap between harmful events within one incident, as (fraction of the run, seconds). The shorter of the
+/// two applies.
 const PAUSE: (f64, f64) = (0.05, 60.0);
 /// An event rate is estimated only from at least this many operations.
 const SAMPLES_MIN: f64 = 20.0;
@@ -27,8 +28,8 @@ const PAUSE_STEPS_MIN: f64 = 2.0;
 /// A gap without harmful events ends an incident even with little or no traffic, if it exceeds this multiple of the
 /// usual gap limit (`PAUSE`).
 const IDLE_PAUSES: f64 = 10.0;
-/// Events count as frequent if their rate in the rest of the run exceeds the minimum harmful rate divided by this
-/// number.
+/// Harmful events count as frequent if their rate in the rest of the run exceeds `floor / FREQUENT_DIVISOR`, where
+/// `floor` is the lowest rate that can be an incident.
 const FREQUENT_DIVISOR: f64 = 10.0;
 /// If harmful events are frequent in the rest of the run, the significance threshold [`SIGNIFICANT`] is multiplied by
 /// this factor.
@@ -54,7 +55,7 @@ struct RateThresholds {
     floor: f64,
     /// An event rate above this value is an incident even if it is normal for the run.
     ceiling: f64,
-    /// The rate is taken over at least this many seconds.
+    /// The event rate is averaged over at least this many seconds.
     window: f64,
 }
 
@@ -70,9 +71,9 @@ impl RateThresholds {
     }
 }
 
-/// The number of harmful events and the total number of operations in each step.
+/// The number of harmful events and the total number of operations in each sampling interval.
 pub(super) struct Counts<'a> {
-    /// The start and end of each step, in seconds. Not empty.
+    /// The start and end of each sampling interval, in seconds. Not empty.
     pub(super) times: &'a [(f64, f64)],
     pub(super) events: &'a [f64],
     pub(super) total: &'a [f64],
@@ -93,8 +94,8 @@ impl Counts<'_> {
         groups.iter().map(|steps| self.incident(harm, subject, steps)).collect()
     }
 
-    /// Finds the incidents for kinds of harm where a low rate is normal: periods with a high or rising rate, or with
-    /// any rate during repeated `failures`.
+    /// Finds the incidents for kinds of harm where a low rate of events is normal. An incident is a period in which
+    /// that rate is high or has risen. If the period has repeated `failures`, any rate is enough.
     pub(super) fn rate(&self, harm: Harm, subject: &str, failures: &[f64]) -> Vec<DegradedPeriod> {
         let _span = tracing::debug_span!("harm", kind = harm.id(), subject).entered();
         let limits = RateThresholds::for_harm(harm);
@@ -155,7 +156,8 @@ impl Counts<'_> {
         rates.reduce(f64::min).unwrap_or(0.0)
     }
 
-    /// The part of `steps` with the most events in excess of the rate `level`.
+    /// Returns the subrange of `steps` whose number of harmful events most exceeds the number expected at the rate
+    /// `level`.
     fn most_above(&self, level: f64, steps: &Range<usize>) -> Option<Range<usize>> {
         let mut best = None;
         let mut most = 0.0;
@@ -211,8 +213,8 @@ impl Counts<'_> {
         }
         let elsewhere = (all_events - events) / rest;
         let error = (overall * (1.0 - overall) * (1.0 / total + 1.0 / rest)).sqrt();
-        // Require a larger margin if events are frequent: the period was selected for its high rate, which may then be
-        // chance.
+        // Require a larger margin if harmful events are frequent. The period was selected for its high rate, and
+        // frequent events are more likely to cluster by chance.
         let margin = if elsewhere > limits.floor / FREQUENT_DIVISOR {
             FREQUENT_MARGIN_FACTOR * SIGNIFICANT
         } else {

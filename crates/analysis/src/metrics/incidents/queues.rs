@@ -1,4 +1,4 @@
-//! The history of a queue or stream in one replication, from which its backlogs and the age of its messages follow.
+//! The history of a queue or stream in one replication. Backlogs and message ages are derived from it.
 
 use gameday_engine::measure::component_metrics::ReadingMeter;
 use language::layout::Layout;
@@ -13,7 +13,8 @@ use super::signals::{Readings, consumer, step_times};
 /// The name of the metric that reports the greatest age of an unprocessed message, from [`History::oldest_age`].
 pub(in crate::metrics) const MESSAGE_AGE_MAX: &str = "message_age.max";
 
-/// The state of a queue in each step. Steps in which its consumers scale from zero as configured count as idle.
+/// The state of a queue in each sampling interval. The queue counts as idle while its consumers are scaling up from
+/// zero within the expected time.
 pub(in crate::metrics) struct History<'a> {
     name: &'a str,
     times: Vec<(f64, f64)>,
@@ -23,11 +24,11 @@ pub(in crate::metrics) struct History<'a> {
     warm_up: Vec<(f64, f64)>,
     /// The busy workers of the consuming service.
     busy: Vec<f64>,
-    /// The longest delay in seconds of any message that was not processed during a cold start.
+    /// The longest delay of any message, in seconds. Messages that were processed during a cold start are excluded.
     longest_delay: f64,
     has_cold_starts: bool,
     has_processed: bool,
-    /// The age in seconds from which a message fails a check.
+    /// The maximum message age that the scenario's checks allow, in seconds.
     allowed_age: f64,
 }
 
@@ -77,10 +78,11 @@ impl<'a> History<'a> {
         Backlog { waiting: &waiting, ..unprocessed }.incidents(self.name, self.allowed_age)
     }
 
-    /// The greatest age of an unprocessed message, in seconds. NaN if no message was processed or overdue.
+    /// The greatest age that any message reached before it was processed, in seconds. NaN if no message was processed
+    /// and none was overdue.
     pub(in crate::metrics) fn oldest_age(&self) -> f64 {
-        // `longest_delay` omits messages processed during a cold start, which may have waited before it, so also
-        // estimate the age from the backlog.
+        // If there were cold starts, also estimate the age from the backlog. `longest_delay` omits the messages
+        // processed during a cold start, but they may already have been waiting before it began.
         let estimate = if self.has_cold_starts { self.backlog().longest_wait() } else { 0.0 };
         let age = self.longest_delay.max(estimate);
         if age > 0.0 || self.has_processed { age } else { f64::NAN }

@@ -1,9 +1,10 @@
 //! Detects incidents of failed, slow and hanging requests, worst first.
 //!
-//! A request is bad if it fails or passes its latency threshold, and counts in the step in which that happens
-//! (`measure::slow`). An average over the run can hide an outage and a single step proves little, so the test is on
-//! segments of constant rate ([`rates`]). Bad steps that are close together form one incident. Incidents are ranked by
-//! the number and the percentage of bad requests. The constants were tuned on the scenario library.
+//! A request is bad if it fails or exceeds its latency threshold. It counts in the sampling interval in which that
+//! happens (`measure::slow`). An average over the run can hide an outage, and a single interval proves little. The test
+//! therefore uses segments of the run in which the rate of bad requests is constant ([`rates`]). Bad intervals that are
+//! close together form one incident. Incidents are ranked by the number and the percentage of bad requests. The
+//! constants were tuned on the scenario library.
 //!
 //! Each replication is analysed separately.
 
@@ -28,12 +29,14 @@ use crate::metrics::Replication;
 pub(in crate::metrics) const BAD: f64 = 0.01;
 /// The fraction of slow requests that is harmful if the scenario states no latency threshold.
 const SLOW: f64 = 0.05;
-/// An incident's first and last steps must have at least this fraction of the bad request rate of its worst step.
+/// Trims the edges of an incident: the rate of bad requests in its first and last sampling intervals must be at least
+/// this fraction of its peak rate.
 const OF_WORST: f64 = 0.1;
-/// A region's incident is ranked with this weight relative to a workload's, so that an incident is reported by region
-/// only if that region is much worse off.
+/// The ranking weight of a region's incident, relative to a workload's. It is below 1, so that an incident is reported
+/// by region only if that region is much worse off.
 const OF_REGION: f64 = 0.6;
-/// A gap without bad requests does not end an incident if it is at most this fraction of the run and this many seconds.
+/// The longest gap between bad requests within one incident, as (fraction of the run, seconds). The shorter of the two
+/// applies.
 pub(in crate::metrics) const PAUSE: (f64, f64) = (0.05, 60.0);
 /// An incident needs at least this many bad requests, unless it is an outage.
 const FEW: f64 = 10.0;
@@ -42,14 +45,14 @@ const FEW: f64 = 10.0;
 const OUTAGE: (f64, f64, f64) = (0.5, 3.0, 30.0);
 /// A period is large enough for an incident if its bad requests are at least this fraction of all requests of the run.
 const OF_ALL: f64 = 0.001;
-/// A period is also large enough for an incident if this fraction of its requests is bad and it lasts this many
-/// seconds.
+/// An alternative to `OF_ALL` for a period to be large enough for an incident, as (minimum fraction of its requests
+/// that are bad, minimum duration in seconds).
 const OF_PERIOD: (f64, f64) = (0.1, 5.0);
 /// A period before or after an incident counts as healthy only if it has enough traffic to tell: at the incident's
 /// error rate, it would have had at least this many bad requests.
 const EXPECTED_MIN: f64 = 5.0;
-/// A milder phase just before or after an incident is reported separately if it is long enough: this multiple of the
-/// healthy gap that ends an incident.
+/// A milder phase just before or after an incident is reported separately only if it is long enough. The minimum length
+/// is this multiple of the gap that ends an incident (`PAUSE`).
 const MILD_PHASE_PAUSES: f64 = 2.0;
 /// Caps the rate of bad requests below 1, so that the log-likelihood of a good request stays finite.
 const RATE_MAX: f64 = 0.999;
@@ -57,14 +60,14 @@ const RATE_MAX: f64 = 0.999;
 /// requests.
 const BURST_SIZE_MIN: f64 = 2.0;
 
-/// The requests of one step; times are in seconds.
+/// The requests of one sampling interval; times are in seconds.
 pub(in crate::metrics) struct StepCounts {
     pub(in crate::metrics) from: f64,
     pub(in crate::metrics) to: f64,
     pub(in crate::metrics) begun: f64,
     pub(in crate::metrics) failed: f64,
     late: f64,
-    /// The requests whose outcome was decided in the step.
+    /// The requests whose outcome was decided in the sampling interval.
     pub(in crate::metrics) ended: f64,
 }
 
@@ -74,7 +77,7 @@ impl StepCounts {
     }
 }
 
-/// Extracts the request counts of each sampling step from `meter`.
+/// Extracts the request counts of each sampling interval from `meter`.
 pub(in crate::metrics) fn step_counts(meter: &Meter) -> Vec<StepCounts> {
     let step = |(step, outcomes): (&StepMetrics, &Outcomes)| StepCounts {
         from: step.start().as_secs_f64(),
@@ -147,11 +150,13 @@ pub(super) fn overlap(a: &DegradedPeriod, b: &DegradedPeriod) -> bool {
 /// A series of request outcomes, evaluated against its SLO to find incidents.
 pub(in crate::metrics) struct Stream<'a> {
     meter: &'a Meter,
-    /// The bad requests of each step. A step in which all clients are blocked counts as if they had sent requests.
+    /// The numbers of bad requests and of all requests in each sampling interval. While all clients are blocked, the
+    /// requests that they would have sent count as bad.
     pub(in crate::metrics) counts: Vec<Count>,
-    /// The number of slow requests among the bad requests of each step.
+    /// The number of slow requests among the bad requests of each sampling interval.
     late: Vec<u64>,
-    /// For each step with an elevated rate of bad requests, the first step of its constant-rate segment.
+    /// For each sampling interval with an elevated rate of bad requests, the index of the interval at which its
+    /// constant-rate segment starts.
     segments: Vec<Option<usize>>,
     /// The smallest harmful fraction of bad requests.
     floor: f64,
@@ -194,7 +199,7 @@ impl<'a> Stream<'a> {
         Stream { meter, counts, late, segments, floor: of_failures.floor.min(of_slow.floor) }
     }
 
-    /// Finds the incidents in these requests, and returns the range of steps of each.
+    /// Finds the incidents in these requests, and returns each as a range of sampling intervals.
     pub(in crate::metrics) fn periods(&self) -> Vec<Range<usize>> {
         let is_bad = |at: &usize| {
             self.segments[*at].is_some() && self.counts[*at].bad > 0.0 && self.counts[*at].rate() >= self.floor
@@ -233,7 +238,8 @@ impl<'a> Stream<'a> {
         move |at| self.counts[*at].rate() >= OF_WORST * count.rate()
     }
 
-    /// The step with the highest rate of bad requests, preferring steps with enough bad requests for a reliable rate.
+    /// The sampling interval with the highest rate of bad requests, preferring intervals with enough bad requests for a
+    /// reliable rate.
     fn worst(&self, steps: &mut dyn Iterator<Item = usize>) -> Option<usize> {
         let weight = |at: &usize| (self.counts[*at].bad >= FEW, self.counts[*at].rate());
         steps.max_by(|a, b| weight(a).partial_cmp(&weight(b)).expect("rates are never NaN"))
@@ -320,10 +326,11 @@ impl<'a> Stream<'a> {
     }
 }
 
-/// Estimates how many requests were not sent in each step because all clients were blocked, capped at one per step.
+/// Estimates how many requests were not sent in each sampling interval because all clients were blocked. The estimate
+/// is at most one per interval.
 ///
-/// Clients that wait for each response send nothing while their requests hang, so an outage of any length leaves only
-/// a few bad requests behind.
+/// Clients that wait for each response send nothing while their requests hang. Without this estimate, even a long
+/// outage would have only a few bad requests.
 fn blocked(outcomes: &[Outcomes]) -> Vec<f64> {
     let mut is_blocked = false;
     let mut requests = 0;

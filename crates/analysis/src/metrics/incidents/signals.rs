@@ -1,5 +1,5 @@
-//! Builds the time series for detecting incidents from component metrics that indicate harm, such as backlogs, and from
-//! degraded responses.
+//! Detects incidents from degraded responses, and from component metrics that indicate harm, such as backlogs. Also
+//! builds the time series that this needs.
 
 use std::cell::LazyCell;
 
@@ -74,7 +74,7 @@ pub(in crate::metrics) fn consumer(layout: &Layout<'_>, id: ComponentId) -> Opti
     layout.sites.get(first).filter(|site| site.caller == Caller::Component(id)).map(|site| site.callee)
 }
 
-/// The start and end of each step, in seconds.
+/// The start and end of each sampling interval, in seconds.
 pub(super) fn step_times(measure: &Measure) -> Vec<(f64, f64)> {
     let bounds = |step: &StepMetrics| (step.end.as_secs_f64() - step.length.as_secs_f64(), step.end.as_secs_f64());
     measure.run.steps.iter().map(bounds).collect()
@@ -112,8 +112,8 @@ pub(super) fn incidents(layout: &Layout<'_>, measure: &Measure) -> Vec<DegradedP
     found
 }
 
-/// Detects incidents of degraded responses. `by_design` has the per-step counts of stale responses that caches serve on
-/// purpose.
+/// Detects incidents of degraded responses. `by_design` counts, for each sampling interval, the stale responses that
+/// caches serve on purpose.
 fn degraded_responses(
     layout: &Layout<'_>,
     measure: &Measure,

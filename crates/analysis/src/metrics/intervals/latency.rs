@@ -26,14 +26,14 @@ use crate::metrics::{PERCENTILES, PERCENTILES_OF_ALL, Replication};
 const OBSERVATIONS_MIN: f64 = 100.0;
 /// A percentile gets a confidence interval only if at least this many independent observations lie above it.
 const TAIL_MIN: f64 = 4.0;
-/// The upper end of a mean's interval is extended by this many half-widths when there are only just enough
-/// observations.
+/// How far the upper end of the mean's confidence interval is raised, in half-widths of the interval. The full amount
+/// applies if there are only just enough observations and they are strongly correlated.
 const MEAN_EXTENSION: f64 = 7.0;
 /// Controls how far the upper end of a percentile's confidence interval is raised when there are few observations. The
 /// factor is multiplied by `-ln(tail)`, where `tail` is the fraction of requests above the percentile.
 const TAIL_EXTENSION: f64 = 1.5;
-/// A range within this fraction of the value is reported as a confidence interval even with few observations, because
-/// they all agree.
+/// If the range lies within this fraction of the estimated value, it is reported as a confidence interval even with few
+/// observations, because the observations all agree.
 const NARROW: f64 = 0.05;
 /// The upper end of an interval is capped at this multiple of the slowest request's latency.
 const BEYOND_MAX: f64 = 3.0;
@@ -77,8 +77,8 @@ pub(super) fn estimate(
     }
 }
 
-/// Whether the run has too few busy periods to show that the fraction `good` of a workload's responses take at most
-/// `limit_ms`.
+/// Whether a workload's latency SLO could be missed although this run meets it, because the run has too few busy
+/// periods to tell. The SLO is that the fraction `good` of responses take at most `limit_ms`.
 pub(in crate::metrics) fn may_exceed(
     replications: &[Replication],
     workload: usize,
@@ -182,8 +182,9 @@ impl<'a> Sample<'a> {
         Some(SamplingError::from_residuals(rows))
     }
 
-    /// Returns the design effect (the variance inflation due to correlation) of the slowest fraction `tail` of
-    /// requests, and the factor that converts a standard error to a confidence interval's half-width.
+    /// Measures how correlated the slowest requests are. `tail` is their fraction of all requests. Returns (design
+    /// effect, t quantile). The design effect is the factor by which correlation inflates the variance, and the t
+    /// quantile converts a standard error to the half-width of a confidence interval.
     fn clustering(&self, tail: f64) -> Option<(f64, f64)> {
         let threshold = (self.quantile(1.0 - tail) * NANOS_PER_MS).round() as u64;
         let above = |batch: &Batch<'_>| {
@@ -220,8 +221,8 @@ impl<'a> Sample<'a> {
         let tail = 1.0 - q;
         let Some((own, t)) = self.clustering(tail) else { return Estimate::alone(value) };
         let evidence = self.evidence(tail, own);
-        // Compute a score confidence interval for the odds that a request exceeds the percentile. Express it as the
-        // ratio between the interval's centre and either end.
+        // Compute a score (Wilson) confidence interval for the odds that a request exceeds the percentile. The result
+        // is a factor: the interval runs from the odds divided by it to the odds multiplied by it.
         let odds_factor = |design_effect: f64| {
             let half = t / 2.0 / (self.count * q * tail / design_effect).sqrt();
             let root = half + (1.0 + half * half).sqrt();

@@ -1,6 +1,6 @@
-//! Why does a service have too few replicas that serve?
+//! Explains why a service has too few available replicas.
 //!
-//! The answer comes from the sampled states of its replicas, the reasons for which its pods terminated, and its desired
+//! The analysis uses the sampled states of its replicas, the reasons for which its pods terminated, and its desired
 //! replica count. A rollout is blamed only if none of these explains the missing replicas.
 
 use std::ops::Range;
@@ -22,7 +22,7 @@ use super::call_graph::lease_store;
 use super::chain::Chain;
 use super::{Analysis, LIKELY, MENTIONED, REPLICA_PRESENT, name, ranked, versioned};
 
-/// The requests that filled the memory are looked for in this many steps before an OOM kill.
+/// The search for the requests that filled the memory covers this many sampling intervals before an OOM kill.
 const OOM_LOOKBACK_STEPS: usize = 2;
 /// Requests have piled up if a replica holds more than this multiple of its usual number.
 const PILE_UP_FACTOR: f64 = 2.0;
@@ -53,8 +53,8 @@ impl Analysis<'_> {
             || is_main(self.replicas(id, |states| states.lost)) && self.explain_lost_nodes(chain, id)
             || self.explain_scale_in(chain, id)
             || !is_pending && self.explain_rollout(chain, id);
-        // Mention a blocking container only if no replica serves. A rollout's surge pods also wait for containers, but
-        // no request depends on them.
+        // Mention a sidecar or init container that pods are waiting for only if no replica is serving. A rollout's
+        // surge pods also wait for containers, but no request depends on those pods.
         let lacks_pods = is_explained && chain.part() == at && self.serving(id, &self.during) < REPLICA_PRESENT;
         if let Some(blocking) = self.blocking_container(id).filter(|_| lacks_pods) {
             chain.root().evidence.push(Evidence::Seen(blocking.claim));
@@ -76,8 +76,8 @@ impl Analysis<'_> {
     fn explain_lag_limit(&self, chain: &mut Chain, id: ServiceId) -> bool {
         let declined = || self.steps().iter().flat_map(|step| &step.declined).filter(|offer| offer.service == id);
         let (Some(first), Some(last)) = (declined().next(), declined().next_back()) else { return false };
-        // Ignore a short run of declined promotions: if another replica is recent enough, it takes over within one
-        // round of attempts.
+        // Do not blame the lag limit if replicas declined promotion only briefly. If any replica is sufficiently up to
+        // date, it takes over within one round of failover attempts.
         if last.at.since(first.at).as_secs_f64() < LIKELY * self.seconds(&self.during) {
             return false;
         }
@@ -127,7 +127,8 @@ impl Analysis<'_> {
         };
         let group = ConsensusGroupId::Component(store);
         let during = self.leaderless(group);
-        // Also check the steps before the primary was lost, because the store may have recovered before the database.
+        // Also check the sampling intervals before the primary was lost, because the store may have recovered before
+        // the database.
         if during.is_none() && self.over(self.lead_up(first)).leaderless(group).is_none() {
             return false;
         }
@@ -191,7 +192,8 @@ impl Analysis<'_> {
         is_new
     }
 
-    /// Extends `chain` with the reason why a service's probes failed. The failures took effect in step `first`.
+    /// Extends `chain` with the reason why a service's probes failed. The failures took effect in sampling interval
+    /// `first`.
     fn explain_probes(&self, chain: &mut Chain, id: ServiceId, first: usize) {
         let earlier = self.lead_up(first);
         _ = [earlier.clone(), earlier.start..self.during.end.max(earlier.end)].into_iter().any(|steps| {
@@ -253,7 +255,7 @@ impl Analysis<'_> {
     }
 
     /// Extends `chain` with the reason why requests piled up in a service, if they filled its memory before the OOM
-    /// kill in step `first`.
+    /// kill in sampling interval `first`.
     fn explain_memory(&self, chain: &mut Chain, id: ServiceId, first: usize) {
         let Some(memory) = self.service(id).memory else { return };
         chain.root().evidence.push(Evidence::Seen(format!("the memory limit is {}", memory.limit)));
@@ -306,7 +308,8 @@ impl Analysis<'_> {
             }
             _ => {
                 let claim = format!("the rollout of {release} replaces its pods");
-                // An autoscaler starts and stops pods too.
+                // The rollout is only a likely cause if the service has an autoscaler, which also starts and stops
+                // pods.
                 let is_certain = !self.layout.scenario.is_scaled(self.service(id));
                 Cause { is_certain, ..self.finding("rollout", at, claim, Vec::new()) }
             }
@@ -324,7 +327,8 @@ impl Analysis<'_> {
         matches!(affected, Affected::Pod(set, _) if self.layout.pods[usize::from(set.0)].service == id)
     }
 
-    /// The terminations of a service's pods from which it had not recovered before `steps`.
+    /// Returns the terminations of a service's pods that affect the sampling intervals `steps`. This includes earlier
+    /// terminations from which the service had not yet recovered.
     fn terminations(&self, id: ServiceId, steps: &Range<usize>) -> Vec<Incident> {
         let all = self.measure.cluster.recoveries.0.iter().map(|(until, (recovery, _))| (until, recovery.incident));
         let matching = all.filter(|(until, incident)| {

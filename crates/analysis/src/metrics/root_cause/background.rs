@@ -23,7 +23,7 @@ use super::Analysis;
 use super::baseline::change;
 use crate::metrics::Replication;
 
-/// A value has risen if it is this many times what it was before the incident.
+/// A value counts as having risen if it exceeds this multiple of its level before the incident.
 const RISEN: f64 = 1.5;
 /// How many seconds before an incident to search for its cause. For example, a consumer dies some time before its
 /// session expires.

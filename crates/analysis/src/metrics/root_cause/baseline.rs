@@ -15,13 +15,15 @@ use crate::metrics::mean;
 
 /// A value counts as changed from its baseline if it has grown or shrunk by more than this factor.
 pub(super) const CHANGED: f64 = 1.25;
-/// A rate has risen if it has grown by this factor, and by this many standard deviations of a Poisson count.
+/// The minimum growth for a rate to count as having risen, as (factor over the baseline, standard deviations of a
+/// Poisson count). Both must be exceeded.
 const RISEN: (f64, f64) = (1.15, 4.0);
 /// The minimum time before an incident that gives a usable baseline, as (sampling intervals, seconds).
 const BASELINE_MIN: (usize, f64) = (3, 5.0);
 /// The baseline is a median over about this many equal blocks of the time before an incident.
 const BLOCKS: usize = 9;
-/// The opening period of an incident, which is searched for its trigger, spans at least this many steps and seconds.
+/// The minimum length of an incident's opening period, as (sampling intervals, seconds). The analysis searches that
+/// period for the trigger.
 const OPENING: (usize, f64) = (3, 10.0);
 /// The narrowest search for an incident's trigger ends this many sampling intervals after the incident starts.
 const ONSET_STEPS: usize = 2;
@@ -63,8 +65,8 @@ impl<'a> Analysis<'a> {
         step.saturating_sub(self.opening_steps())..(step + 1).min(self.measure.run.steps.len())
     }
 
-    /// Returns analyses of three increasingly long periods from the start of `steps`. The shortest shows the trigger
-    /// before its effects can be mistaken for it.
+    /// Returns analyses of three increasingly long periods from the start of `steps`. The shortest period isolates the
+    /// trigger, because the trigger's knock-on effects have not appeared yet.
     pub(super) fn earliest_first(&self, steps: &Range<usize>) -> [Analysis<'a>; 3] {
         let end = |length: usize| steps.start.saturating_add(length).min(steps.end);
         [steps.start.saturating_sub(1)..end(ONSET_STEPS), steps.start..end(self.opening_steps()), steps.clone()]
@@ -82,14 +84,15 @@ impl<'a> Analysis<'a> {
         mean(readings.iter().take(steps.end).skip(steps.start).map(|(_, mean)| *mean))
     }
 
-    /// The mean number of a service's replicas that are in a state.
+    /// The mean number of a service's replicas that are in the state selected by `state`.
     pub(super) fn replicas(&self, service: ServiceId, state: fn(&ReplicaStates) -> u32) -> f64 {
         let all = self.steps().iter().flat_map(|step| &step.states);
         let sum: f64 = all.filter(|(id, _)| *id == service).map(|(_, states)| f64::from(state(states))).sum();
         sum / self.during.len().max(1) as f64
     }
 
-    /// The first step of the period in which a replica of the service is in a state, if any.
+    /// Returns the sampling interval since which the service has had a replica in the state selected by `state`. This
+    /// can be before the analysed period. Returns `None` if no replica is in that state during the period.
     pub(super) fn first_step_with(&self, service: ServiceId, state: fn(&ReplicaStates) -> u32) -> Option<usize> {
         let has = |step: &usize| {
             self.measure.causes[*step].states.iter().any(|(id, states)| *id == service && state(states) > 0)
@@ -98,7 +101,8 @@ impl<'a> Analysis<'a> {
         Some((0..first).rev().take_while(has).last().unwrap_or(first))
     }
 
-    /// The baseline of a value: its median over blocks of the time before the incident. NaN if that time is too short.
+    /// Returns the baseline of `value`. The time before the incident is split into blocks, and the baseline is the
+    /// median over those blocks. Returns NaN if that time is too short.
     pub(super) fn before(&self, value: impl Fn(&Range<usize>) -> f64) -> f64 {
         self.baseline(&value)
     }
@@ -121,8 +125,8 @@ impl<'a> Analysis<'a> {
         (during > RISEN.0 * before && during - before > RISEN.1 * noise).then_some((before, during))
     }
 
-    /// Estimates the level at which a risen rate settled. It also looks past the end of the period, because a short
-    /// period can include steps from before the rise.
+    /// Estimates the level at which a rate settled after it rose. The estimate also looks past the end of the analysed
+    /// period, because a short period can include sampling intervals from before the rise.
     pub(super) fn settled(&self, rate: &dyn Fn(&Range<usize>) -> f64) -> f64 {
         let last = self.during.end.saturating_sub(1);
         rate(&self.during).max(rate(&(last..(last + self.opening_steps()).min(self.measure.run.steps.len()))))

@@ -27,9 +27,9 @@ impl Analysis<'_> {
         })
     }
 
-    /// Blames a cache in front of the call `sites` if its miss ratio has just risen by more than the `inbound` traffic
-    /// did. The rise is measured against the sampling intervals just before, because traffic that has grown for hours
-    /// is far above its baseline.
+    /// Blames a cache in front of the call sites `sites` if its miss ratio has just risen by a larger factor than the
+    /// `inbound` traffic. Both are compared with the immediately preceding sampling intervals. The usual baseline is
+    /// unsuitable, because traffic that has grown for hours is far above it.
     pub(super) fn explain_sudden_misses(&self, chain: &mut Chain, sites: &[SiteId], inbound: &[SiteId]) -> bool {
         let recent = self.over(self.lead_up(self.during.start).start..self.during.start);
         let load = (self.calls(inbound, &self.during) / self.calls(inbound, &recent.during)).max(1.0);

@@ -18,7 +18,7 @@ pub(super) struct SitePlace {
     /// The endpoint that makes the call. Workloads, probes and components have none.
     from: Option<Endpoint>,
     to: Option<Endpoint>,
-    /// The components whose nested steps contain the call.
+    /// The components whose `Use` steps enclose the call.
     around: Vec<ComponentId>,
 }
 
@@ -75,7 +75,7 @@ impl Analysis<'_> {
         sites
     }
 
-    /// The call sites in the steps that are nested inside a use of the component `id`.
+    /// The call sites that are nested inside a `Use` step of the component `id`.
     pub(super) fn sites_inside(&self, id: ComponentId) -> Vec<SiteId> {
         (0..)
             .map(SiteId)

@@ -11,7 +11,8 @@ use super::{Analysis, DOMINANT_SHARE, Link, REPLICA_PRESENT, SEEN_MIN, links};
 /// If at least this fraction of a set of calls fails, the analysis follows their failures. Otherwise it follows their
 /// delays.
 const FAILING: f64 = 0.02;
-/// Missing replicas are blamed only if at most this many replicas are running per missing replica.
+/// Missing replicas are blamed only if `running / missing` is at most this ratio. A value of 2 means that at least a
+/// third of the replicas are missing.
 const RUNNING_PER_MISSING_MAX: f64 = 2.0;
 
 impl Analysis<'_> {

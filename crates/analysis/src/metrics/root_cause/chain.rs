@@ -1,7 +1,7 @@
-//! Builds a causal chain: follows what requests waited for, then asks what brought that about.
+//! Builds a causal chain. It follows what requests waited for, and then looks for the deeper cause of the last wait.
 //!
-//! Each question has its own module. Its answer adds causes to the chain and may raise another question, often about an
-//! earlier period. No cause appears twice, so a feedback loop ends the chain.
+//! Each kind of cause, such as an overload, has its own module. A module adds causes to the chain and may call another
+//! module, often for an earlier period. No cause appears twice, so a feedback loop ends the chain.
 
 use language::layout::Caller;
 use models::requests::attribution::{DegradationCause, Kind, Part};
@@ -20,7 +20,7 @@ pub(super) struct Chain {
     causes: Vec<(Cause, Part)>,
     /// The affected workload, if the incident affects only one.
     workload: Option<WorkloadId>,
-    /// By service: whether the affected requests depend on it.
+    /// For each service, whether the affected requests depend on it.
     pub(super) reached: Vec<bool>,
     questions: u32,
 }
@@ -182,8 +182,8 @@ impl<'a> Analysis<'a> {
         }
     }
 
-    /// Moves a network cause to the calling service if calls to that service are affected too, because it is then
-    /// common to the affected routes.
+    /// Attributes a network cause to the calling service instead of the callee, if calls to the calling service are
+    /// affected too. The calling service is then what the affected routes have in common.
     fn locate_network_fault(&self, chain: &mut Chain, last: &DegradationCause) {
         let caller = match (last.at, last.site.map(|site| self.layout.sites[usize::from(site.0)].caller)) {
             // The previous link of the chain names the service that uses this component.
@@ -197,8 +197,8 @@ impl<'a> Analysis<'a> {
         let at = Part::Service(caller);
         let mut causes = self.steps().iter().flat_map(|step| &step.holders).filter_map(|(holder, _)| holder.kept_by);
         let is_to_component = matches!(last.at, Part::Component(_));
-        // Network delays on the caller's calls to services also point to the caller, because a component outage would
-        // not cause them.
+        // If the callee is a component, also blame the caller when its calls to other services have network delays. An
+        // outage of the component would not cause those.
         let is_other_call = |cause: &DegradationCause| {
             let from = cause.site.map(|site| self.layout.sites[usize::from(site.0)].caller);
             is_to_component && from == Some(Caller::Service(caller)) && matches!(cause.at, Part::Service(_))

@@ -91,7 +91,7 @@ impl Analysis<'_> {
         }
     }
 
-    /// Whether a component completes operations in most steps of the period.
+    /// Whether a component completes operations in most sampling intervals of the period.
     pub(super) fn responds(&self, id: ComponentId) -> bool {
         self.measure.components[usize::from(id.0)].iter().any(|meter| {
             let shows_work = match meter.reading.kind {

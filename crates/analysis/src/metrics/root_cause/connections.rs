@@ -19,8 +19,8 @@ impl<'a> Analysis<'a> {
         self.measure.connection_stats(id, start(from), start(to))
     }
 
-    /// A service's connection statistics for the analysed period. They start one step early, because a call fails some
-    /// time after its connection does.
+    /// A service's connection statistics for the analysed period and one sampling interval before it. The extra
+    /// interval is needed because a call fails some time after its connection does.
     fn connection_counts(&self, id: ServiceId) -> ConnectionStats {
         self.connection_stats(id, self.during.start.saturating_sub(1), self.during.end)
     }

@@ -23,7 +23,8 @@ const SIGNIFICANT: f64 = 0.25;
 const SATURATED: f64 = 0.9;
 
 impl Analysis<'_> {
-    /// The sidecars and init containers of a service, with their statistics from `lead` steps before the period.
+    /// Returns a service's sidecars and init containers with their statistics. These cover the analysed period and the
+    /// `lead` sampling intervals before it.
     fn containers(&self, id: ServiceId, lead: usize) -> Vec<(&PodContainer, ContainerStats)> {
         let start = |step: usize| step.checked_sub(1).map_or(Time::ZERO, |before| self.measure.run.steps[before].end);
         let from = start(self.during.start.saturating_sub(lead));
@@ -40,7 +41,8 @@ impl Analysis<'_> {
     /// Returns a cause if a sidecar keeps the service's HPA from scaling up.
     pub(super) fn blocked_hpa(&self, id: ServiceId) -> Option<Cause> {
         let cause = self.service(id).hpas().find_map(|(_, hpa)| {
-            // If the HPA has other metrics, blame it only if it did not scale up, because one working metric is enough.
+            // One working metric is enough for an HPA to scale up. If it has several metrics, blame it only if it did
+            // not scale up.
             let is_sole = hpa.metrics.len() + hpa.cpu.iter().chain(&hpa.memory).count() <= 1;
             let cause = self.missing_request(id, hpa, is_sole).or_else(|| self.unreachable_target(id, hpa));
             cause.filter(|_| is_sole || !self.scales_up(id))
@@ -57,8 +59,8 @@ impl Analysis<'_> {
             .any(|set| set.counts.windows(2).any(|pair| pair[1].0.as_secs_f64() >= from && pair[1].1 > pair[0].1))
     }
 
-    /// Returns a cause if an HPA metric fails because a container has no resource request. Load rarely shows in memory,
-    /// so memory counts only if it is the sole metric.
+    /// Returns a cause if an HPA cannot compute a metric because a container has no resource request. Memory use rarely
+    /// follows load, so a memory metric counts only if it is the HPA's sole metric.
     fn missing_request(&self, id: ServiceId, hpa: &Hpa, is_sole: bool) -> Option<Cause> {
         let service = self.service(id);
         let at = Part::Service(id);
@@ -204,7 +206,8 @@ impl Analysis<'_> {
         self.containers(id, 1).iter().zip(&earlier).find_map(restart)
     }
 
-    /// The sidecar or init container that pods wait for in the middle of the period, unless one restarts.
+    /// Returns a cause if pods are waiting for a sidecar or init container at the midpoint of the analysed period.
+    /// Returns `None` if such a container is restarting, which is reported separately.
     pub(super) fn blocking_container(&self, id: ServiceId) -> Option<Cause> {
         let middle = self.during.start + self.during.len() / 2;
         if !self.during.contains(&middle) || self.restarting_container(id).is_some() {

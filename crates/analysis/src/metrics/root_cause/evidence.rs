@@ -26,14 +26,15 @@ use crate::metrics::mean;
 
 /// The maximum number of a component's metrics that are shown as evidence.
 const READINGS: usize = 2;
-/// A draining backlog is reported if more than `1 / DRAINING_ONE_IN` of the incident's time steps come after the
-/// overload has ended.
+/// A draining backlog is reported if more than `1 / DRAINING_ONE_IN` of the incident's sampling intervals come after
+/// the overload has ended.
 const DRAINING_ONE_IN: usize = 3;
 /// An error rate or a fraction of downtime below this value is not reported as evidence.
 const SHARE_MIN: f64 = 0.01;
 
-/// Removes repeated evidence from a causal chain. Among the causes at one service or component, a repeated measurement
-/// is kept on the deepest cause, and a repeated percentage on the first.
+/// Removes evidence that is repeated on neighbouring causes of a chain. If both causes are at the same service or
+/// component, the deeper one keeps the evidence. Otherwise the one nearer the symptom keeps it, except that both keep
+/// evidence of a changed value.
 pub(super) fn deduplicate(chain: &mut [Cause]) {
     for at in (1..chain.len()).rev() {
         let [upper, lower] = chain.get_disjoint_mut([at - 1, at]).expect("both causes are in the chain");
@@ -242,7 +243,8 @@ impl Analysis<'_> {
         [fewer.or(gaps).or(short), ended, control_plane].into_iter().flatten().collect()
     }
 
-    /// The fraction of `steps` in which a service has no ready replica, if there are such steps.
+    /// The fraction of the sampling intervals `steps` in which a service has no ready replica. `None` if it is below
+    /// `SHARE_MIN`.
     fn time_without_replicas(&self, id: ServiceId, steps: &Range<usize>) -> Option<Evidence> {
         let is_out = |step: usize| {
             let (desired, ready) = self.desired_and_ready(id, &(step..step + 1));
@@ -304,8 +306,8 @@ impl Analysis<'_> {
         self.changed(&what, unit, meter.reading.better, &self.during, mean_value).filter(|_| matters)
     }
 
-    /// Collects evidence of which other workloads occupy a service or component, and of which healthy dependency it
-    /// waits for.
+    /// Collects two kinds of evidence about a service or component: the other workloads that occupy it, and any healthy
+    /// dependency that it waits for.
     fn holder_evidence(&self, degradation: &DegradationCause, affected: Option<WorkloadId>) -> Vec<Evidence> {
         let holders = || self.holders(Held::Place(degradation.at));
         let all: f64 = holders().map(|(_, count)| count).sum();

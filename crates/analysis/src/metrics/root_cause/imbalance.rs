@@ -1,4 +1,4 @@
-//! Why are some replicas overloaded while the service as a whole has capacity to spare?
+//! Explains why some replicas are overloaded while the service as a whole has spare capacity.
 //!
 //! The imbalance is detected from measurements. It is then attributed to any setting that restricts the service's main
 //! caller to some of the replicas.

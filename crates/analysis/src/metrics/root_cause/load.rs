@@ -24,12 +24,12 @@ use super::{Analysis, name, ranked, subject};
 pub(super) const FULL: f64 = 0.9;
 /// Load amplification is reported if there are at least this many attempts per request.
 pub(super) const AMPLIFIED: f64 = 1.15;
-/// The minimum duration of a metastable failure, as a number of time steps and as a fraction of the incident. Both must
-/// be reached.
+/// The minimum duration of a metastable failure, as a number of sampling intervals and as a fraction of the incident.
+/// Both must be reached.
 const SUSTAINED: (usize, f64) = (5, 0.2);
-/// The number of steps that are averaged to reduce noise.
+/// The number of sampling intervals that are averaged to reduce noise.
 const SMOOTHED: usize = 3;
-/// A service counts as overloaded only if it is saturated in at least `1 / SATURATED_ONE_IN` of the time steps.
+/// A service counts as overloaded only if it is saturated in at least `1 / SATURATED_ONE_IN` of the sampling intervals.
 const SATURATED_ONE_IN: usize = 4;
 /// A source of repeated calls is reported if it accounts for at least this fraction of the load.
 const AMPLIFIER_SHARE_MIN: f64 = 0.05;
@@ -121,7 +121,8 @@ impl Analysis<'_> {
         }
     }
 
-    /// The steps from the start of saturation to the peak of the backlog, or `None` if the service is not saturated.
+    /// The sampling intervals from the start of saturation to the peak of the backlog, or `None` if the service is not
+    /// saturated.
     pub(super) fn overloaded(&self, id: ServiceId) -> Option<Range<usize>> {
         let is_saturated = |step: &usize| self.is_saturated(id, &(*step..step + 1));
         let first = self.during.clone().find(is_saturated)?;
@@ -147,7 +148,8 @@ impl Analysis<'_> {
         ends.into_iter().rev().map(|(end, _)| onset..end).find(|steps| self.is_saturated(id, steps))
     }
 
-    /// The load amplification of a service along its busiest call path, and the kind and description of each source.
+    /// Returns the load amplification factor (attempts per request) along the busiest call path to a service. Also
+    /// returns the sources of the extra attempts, such as retries, as (kind, description).
     pub(super) fn amplification(&self, id: ServiceId, steps: &Range<usize>) -> (f64, Vec<(Repeat, String)>) {
         let mut path = vec![(id, 1.0)];
         loop {
@@ -207,8 +209,8 @@ impl Analysis<'_> {
 
     /// Detects a service that stays saturated by retries although it could serve all first attempts.
     fn sustained_by_retries(&self, id: ServiceId) -> Option<Metastable> {
-        // Also estimate the rate of first attempts from the clients' offered load, because a saturated caller forwards
-        // only part of it.
+        // Also estimate the rate of first attempts from the clients' offered load. The measured rate can be too low,
+        // because a saturated caller forwards only part of that load.
         let each = self.before(|steps| self.first_attempts(id, steps) / self.offered(steps));
         let first = |steps: &Range<usize>| self.first_attempts(id, steps).max(each * self.offered(steps));
         // The baseline rate of retries would continue after a recovery, so the service needs capacity for that too.
@@ -239,7 +241,8 @@ impl Analysis<'_> {
         goes_on.then(|| Metastable { from_s: self.time(steps.start), first_attempts: None })
     }
 
-    /// For an incident that lasts to the end of the run, the steps after the surge or fault that started it has ended.
+    /// Returns the sampling intervals that follow the end of the surge or fault that started the incident. This applies
+    /// only to an incident that lasts to the end of the run.
     pub(super) fn after_trigger(&self) -> Option<Range<usize>> {
         let usual = self.before(|steps| self.offered(steps));
         let is_usual = |steps: &Range<usize>| {

@@ -1,6 +1,6 @@
 //! Finds the source of a service's extra load.
 //!
-//! The walk goes up the call graph, at each step to the caller whose calls rose the most. It ends where the rise starts:
+//! The search walks up the call graph, always to the caller whose calls rose the most. It ends where the rise starts:
 //! at a workload, at retries, at a cache that misses, at a consumer that drains a backlog, or at a service that makes
 //! more calls per request.
 
@@ -58,8 +58,8 @@ impl Analysis<'_> {
                     return true;
                 }
                 let received = self.risen(&|steps| self.attempts(&inbound, steps));
-                // Follow the load further upstream only if the caller's own traffic rose by a larger factor than its
-                // calls per request.
+                // The caller's outgoing calls are its incoming traffic times its calls per request. Follow the load
+                // further upstream only if the incoming traffic is the factor that rose more.
                 let passes_on = received.is_some_and(|(before, during)| {
                     let times = during / before;
                     times * times >= rates.1 / rates.0

@@ -51,9 +51,9 @@ impl Analysis<'_> {
         }
     }
 
-    /// Finds the origin of a slowdown: a `reached` service with one of the largest rises in service time that calls no
-    /// other such service. Callers of `distant` are skipped, because they are slow only through long-distance or
-    /// retried calls to it.
+    /// Finds the service at which a slowdown originates. The candidates are the `reached` services whose service time
+    /// rose the most, and the origin is one that calls no other candidate. Callers of `distant` are skipped, because
+    /// only their long-distance or retried calls to it make them slow.
     pub(super) fn slower(&self, reached: &[bool], distant: Option<ServiceId>) -> Option<(ServiceId, Cause)> {
         let rise = |id: ServiceId| {
             let each = |steps: &Range<usize>| self.ms_per_request(id, Gauge::Busy, steps);

@@ -1,4 +1,4 @@
-//! Which rule of a StatefulSet keeps its pods from running?
+//! Finds the StatefulSet rule that keeps a service's pods from running.
 
 use std::cmp::Ordering;
 
@@ -13,7 +13,7 @@ use crate::metrics::pod_stalls::{describe, kind};
 
 /// A failover within this many sampling intervals of an outage's end is taken to have ended the outage.
 const FAILOVER_STEPS: usize = 2;
-/// When pod stalls are ranked, time spent waiting for a preceding StatefulSet pod is divided by this number.
+/// When pod stalls are ranked, the time that a StatefulSet pod waits for its predecessor is divided by this number.
 const PREDECESSOR_DISCOUNT: f64 = 2.0;
 
 impl Analysis<'_> {

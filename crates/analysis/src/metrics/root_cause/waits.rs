@@ -26,7 +26,7 @@ impl Analysis<'_> {
         chain
     }
 
-    /// Whether a delay is part of normal operation, so that it is not to blame for requests that wait behind it.
+    /// Whether a delay is part of normal operation. Such a delay is not blamed for the requests that queue behind it.
     fn is_normal(&self, delay: &DegradationCause) -> bool {
         match (delay.kind, delay.at) {
             (Kind::Queue | Kind::Contention, Part::Service(id)) => {
@@ -58,8 +58,8 @@ impl Analysis<'_> {
 
     pub(super) fn kept_by(&self, held: Held) -> Option<Link> {
         let seen = ranked(self.holders(held).map(|(holder, count)| (holder.kept_by, count)));
-        // Merge slowness into queueing at a service that is both slow and saturated, because either can be a request's
-        // largest delay.
+        // If a service is both slow and saturated, count its slowness as queueing. Otherwise one problem would be split
+        // between two causes, because either can be a request's largest delay.
         let is_crowded = |at: Part| {
             seen.iter().filter_map(|(delay, _)| *delay).any(|delay| delay.at == at && is_overload(delay.kind))
         };

@@ -23,24 +23,25 @@ use crate::metrics::incidents::requests::step_counts;
 
 /// Harm to messages and data can surface this many seconds after its trigger has ended, as after a visibility timeout.
 const LINGERS: f64 = 900.0;
-/// A candidate trigger scores this many points for matching symptoms, and as many for being severe. Being recent scores
-/// 1.
+/// The points that a candidate trigger scores if its symptoms match the incident, and again if it is severe. For
+/// comparison, a recent candidate scores 1 point.
 const FIT_POINTS: u8 = 2;
-/// A traffic surge defined in the scenario is measured up to this many time steps after the incident starts.
+/// A traffic surge defined in the scenario is measured up to this many sampling intervals after the incident starts.
 const SURGE_LOOKAHEAD_STEPS: f64 = 2.0;
-/// A loss of replicas is attributed to an event if it shows within this many steps.
+/// A loss of replicas is attributed to an event if it shows within this many sampling intervals of the event.
 const REPLICA_LOSS_STEPS: usize = 3;
 /// A service counts as having lost replicas only if its mean running count drops by more than this amount.
 const REPLICA_LOSS_MIN: f64 = 0.01;
 
-/// Breaks ties between candidate triggers; later variants win. Faults outrank operator actions, which often respond to
-/// them, and actions outrank traffic changes, which follow them.
+/// Breaks ties between candidate triggers; later variants win. Faults outrank operator actions, because an action is
+/// often a response to a fault. Actions outrank traffic changes, because traffic can change as a result of an action.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Precedence {
     Background,
     Action,
     Fault,
-    /// The delayed effect of a fault, which describes the incident better than the fault.
+    /// A delayed effect of a fault, such as expired DNS records. It outranks the fault because it describes the
+    /// incident better.
     Effect,
 }
 

@@ -27,12 +27,13 @@ pub(super) struct Context<'a> {
     pub(super) named: Vec<Vec<ServiceId>>,
     /// For each workload, the services that its clients depend on.
     dependencies: Vec<OnceCell<Vec<ServiceId>>>,
-    /// For each service, the cumulative numbers of bad calls and of all calls, before each step and at the end.
+    /// For each service, the cumulative call counts as (bad calls, all calls). There is one entry for the start of each
+    /// sampling interval, and one for the end of the run.
     calls: Vec<OnceCell<Vec<(f64, f64)>>>,
     /// For each workload, where and why its failed or slow requests first went wrong.
     causes: Vec<Vec<Observed<(Part, Kind)>>>,
-    /// For each service or component, samples of which requests occupied it, and of what delayed or failed the calls to
-    /// it.
+    /// For each service or component, samples of the requests that occupied it, and of the causes that delayed calls to
+    /// it or made them fail.
     holders: BTreeMap<Part, Vec<Observed<&'a Holder>>>,
 }
 
@@ -97,8 +98,8 @@ impl<'a> Context<'a> {
         within(&self.causes[workload], steps)
     }
 
-    /// Returns the samples, within `steps`, of which requests occupied `part` and of what delayed or failed the calls
-    /// to it.
+    /// Returns the samples taken at `part` in the sampling intervals `steps`. They show the requests that occupied it,
+    /// and the causes that delayed calls to it or made them fail.
     pub(super) fn holders(&self, part: Part, steps: &Range<usize>) -> &[Observed<&'a Holder>] {
         self.holders.get(&part).map_or(&[], |all| within(all, steps))
     }

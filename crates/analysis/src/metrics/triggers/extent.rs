@@ -47,7 +47,8 @@ impl Extent {
 
 /// Measures how large each of `incidents` is in `replication`. The incidents may come from another run.
 ///
-/// With `follows_moves`, an incident of the same kind at a new time counts too, as harm that has only shifted in time.
+/// If `follows_moves` is set, an incident of the same kind at a different time counts too, because the harm has only
+/// shifted in time.
 pub fn for_incidents(
     layout: &Layout<'_>,
     replication: &Replication,
@@ -66,8 +67,8 @@ pub fn for_incidents(
             let size: u64 = own().filter(|other| overlap(incident, other)).map(DegradedPeriod::size).sum();
             return Extent { size: size as f64 + moved, sent: None };
         };
-        // Count bad requests from the steps rather than from detected incidents, which may list them under either a
-        // workload or a region.
+        // Count bad requests from the raw time series. The detected incidents are unsuitable, because they may list the
+        // same requests under either a workload or a region.
 
         let is_in =
             |step: &StepCounts, other: &DegradedPeriod| step.to > period(other).0 && step.from < period(other).1;

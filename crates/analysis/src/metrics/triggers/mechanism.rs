@@ -32,7 +32,7 @@ const ALREADY_SATURATED: f64 = 0.98;
 /// A mild injected error rate explains an incident only if it reaches this fraction of the incident's rate of bad
 /// requests.
 const ERRORS_EXPLAINED_MIN: f64 = 0.1;
-/// The utilisation before an event is averaged over this many steps.
+/// The utilisation before an event is averaged over this many sampling intervals.
 const UTILISATION_STEPS: usize = 10;
 
 /// A way in which an event can cause harm.
@@ -52,7 +52,7 @@ pub(super) enum Mechanism {
     Churn,
     /// Replicas are added. They can get traffic before they are ready, exhaust connections or cause a rebalance.
     ScaleOut,
-    /// Nodes are drained: churn that a disruption budget can block.
+    /// Nodes are drained. This is like `Churn`, but a disruption budget can block it.
     Drain,
     /// A change whose symptoms cannot be predicted, such as new settings or lost data.
     Other,

@@ -17,10 +17,11 @@ use crate::metrics::Replication;
 use crate::metrics::incidents::requests::{BAD, PAUSE};
 use crate::metrics::root_cause::lease_store;
 
-/// A symptom counts if it accounts for this fraction of the bad requests, or of the holders of one resource.
+/// A symptom counts only if it accounts for at least this fraction of the bad requests, or of the requests that occupy
+/// one resource.
 const NOTABLE: f64 = 0.15;
-/// An event counts as recent if it precedes the incident by at most this multiple of the pause that ends an incident,
-/// or of one step.
+/// Sets how long before an incident an event still counts as recent. That time is this multiple of the gap that ends an
+/// incident (`PAUSE`), or of one sampling interval if that is longer.
 const DELAY_PAUSES: f64 = 2.0;
 /// A symptom must be observed this many times to count.
 const SYMPTOM_COUNT_MIN: f64 = 3.0;
@@ -47,9 +48,9 @@ pub(super) struct Scope<'a> {
     /// The start of the incident and the length of a sampling interval, in seconds.
     pub(super) onset: f64,
     pub(super) step: f64,
-    /// Events from this time on are recent.
+    /// A candidate trigger counts as recent if it occurred at or after this time, in seconds.
     pub(super) since: f64,
-    /// By service: whether the affected clients depend on it.
+    /// For each service, whether the affected clients depend on it.
     pub(super) reached: Vec<bool>,
     places: BTreeMap<Part, Involvement>,
     symptoms: BTreeSet<(Part, Kind)>,
@@ -230,7 +231,7 @@ impl<'a> Scope<'a> {
         // Use samples of slow calls only for incidents that are not about client requests, because bad requests record
         // their own causes.
         let is_background = incident.harm() != Harm::Requests;
-        // The key `None` stands for the bad requests themselves.
+        // Count the symptoms per occupied resource. The key `None` holds the symptoms of the bad requests themselves.
         let mut counts: BTreeMap<Option<Held>, BTreeMap<_, f64>> = BTreeMap::new();
         for (index, name) in self.layout.scenario.workloads.keys().enumerate() {
             if !is_background && self.involves(name) {

@@ -23,7 +23,7 @@ const RISE_MIN: f64 = 1.2;
 /// A rise in traffic counts as a surge only if the request count exceeds the usual count by at least this many standard
 /// deviations.
 const RISE_SIGMAS: f64 = 5.0;
-/// A surge begins at the first step whose rise above the usual rate exceeds the peak rise divided by this number.
+/// A surge begins at the first sampling interval whose rate exceeds the usual rate by `peak rise / ONSET_DIVISOR`.
 const ONSET_DIVISOR: f64 = 4.0;
 
 /// An increase in traffic that a workload's settings define.
@@ -33,7 +33,7 @@ pub struct Surge {
     pub(super) from: SimDuration,
     /// When the rate is back at its earlier level, or the end of the run.
     pub(super) to: SimDuration,
-    /// The indices that lead through nested `Sum` and `Shaped` profiles to the one that rises.
+    /// The path to the rate profile that rises, as a list of indices into nested `Sum` and `Shaped` profiles.
     place: Vec<usize>,
 }
 
@@ -121,7 +121,8 @@ impl Surge {
         self.place == other.place && self.from < other.from && other.to <= self.to
     }
 
-    /// The workload's rate before the increase, and its peak up to `until` or the next rise, in requests per second.
+    /// Returns the workload's rate before this surge and its peak rate, in requests per second. The search for the peak
+    /// stops at `until`, or at the next rise if that is earlier.
     pub(super) fn rates(&self, workload: &Workload, until: SimDuration) -> Option<(f64, f64)> {
         let profile = workload.rate.as_ref()?;
         let tick = SimDuration::from_nanos(1);
@@ -198,8 +199,8 @@ pub(super) fn describe((before, after): (f64, f64)) -> String {
     format!("a traffic increase from {} to {} req/s", text(before), text(after))
 }
 
-/// A significant rise of the measured request rate between `since` and `onset`: the end of the step in which it
-/// began, and the rates before and after it.
+/// Looks for a significant rise in the measured request rate between `since` and `onset`. Returns the end time of the
+/// sampling interval in which the rise began, and the rates before and after the rise.
 pub(super) fn measured(steps: &[StepCounts], since: f64, onset: f64) -> Option<(f64, (f64, f64))> {
     let rate = |step: &StepCounts| step.begun / (step.to - step.from);
     // Take the usual rate from the period just before `since`, so that growth over hours does not count as a sudden

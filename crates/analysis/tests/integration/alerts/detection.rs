@@ -1,4 +1,4 @@
-//! An alert that would fire without the fault is not a detection.
+//! Tests that an alert does not count as detecting an incident if it would also fire without the fault.
 
 use sim_core::results::{Notice, Results, Verdict};
 
@@ -8,7 +8,7 @@ const WATCHDOG: &str = "{ alert: Watchdog, expr: vector(1) }";
 /// An alert unrelated to the fault. It is pending from the first scrape, and happens to start firing during the outage.
 const FEW_PODS: &str = "{ alert: FewPods, expr: count(up) < 3, for: 2m }";
 const BUSY: &str = "{ alert: Busy, expr: 'sum(rate(http_requests_total[1m])) > 5' }";
-/// Traffic rises during the outage, and the service copes with it.
+/// An override that raises the traffic during the outage, to a level that the service can handle.
 const RISE: &str = r#"workloads.users.rate=Steps([("0s", "3/s"), ("130s", "10/s")])"#;
 
 fn detector(results: &Results) -> Option<&str> {

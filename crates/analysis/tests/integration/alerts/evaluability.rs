@@ -1,4 +1,5 @@
-//! An alert that cannot be evaluated is reported with the reason, and a check that it stays silent does not pass.
+//! Tests alerts that cannot be evaluated. The results must give the reason, and a check that such an alert stays silent
+//! must not pass.
 
 use sim_core::results::Verdict;
 

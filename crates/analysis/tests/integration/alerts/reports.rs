@@ -1,4 +1,4 @@
-//! How alert outcomes appear in the terminal, the JSON, the report and the GitHub summary.
+//! Tests how alert outcomes appear in the terminal, the JSON, the report and the GitHub summary.
 
 use super::ERRORS;
 

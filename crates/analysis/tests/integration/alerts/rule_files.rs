@@ -1,4 +1,4 @@
-//! The supported forms of rule files. A file is valid if promtool accepts it.
+//! Tests the supported forms of Prometheus rule files. A file is valid if promtool accepts it.
 
 use super::{ERRORS, file, load, outcomes, run};
 use crate::support::fixtures::alerts::BUNDLE;

@@ -1,4 +1,5 @@
-//! A check that an alert stays silent, or fires, passes only if the rule would do the same in production.
+//! Tests checks that expect an alert to stay silent or to fire. Such a check may pass only if the rule would behave the
+//! same in production.
 
 use language::schema::Slo;
 
@@ -12,7 +13,7 @@ fn alert(expression: &str) -> String {
     format!("{{ alert: A, expr: '{expression}' }}")
 }
 
-/// The result of a check for each expression, one in each line.
+/// Runs a check on each of `expressions`, and returns the results, one per line.
 fn checks(expressions: &[&str], overrides: &[&str], limit: &str) -> String {
     expressions.iter().map(|expression| check(&[&alert(expression)], overrides, limit)).collect::<Vec<_>>().join("\n")
 }

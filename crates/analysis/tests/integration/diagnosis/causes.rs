@@ -1,4 +1,4 @@
-//! The inferred causal chain reaches the change that started an incident.
+//! Tests that the inferred causal chain reaches the change that started an incident.
 
 use std::path::Path;
 

@@ -1,7 +1,8 @@
-//! Diagnoses generated systems, each with one harmful change and one harmless decoy.
+//! Tests the diagnosis of generated systems. Each has one harmful change, and one harmless change as a decoy.
 //!
-//! The healthy twin of a system has only the decoy. To choose the seeds, and to write the scenarios to a folder, run
-//! `GAMEDAY_SEEDS=0..200 GAMEDAY_KEEP=DIR cargo test --release -p gameday-analysis generated -- --nocapture`.
+//! Each system also has a healthy twin, which has only the decoy. To choose the seeds, and to write the scenarios to a
+//! folder, run `GAMEDAY_SEEDS=0..200 GAMEDAY_KEEP=DIR cargo test --release -p gameday-analysis generated --
+//! --nocapture`.
 
 use std::path::Path;
 

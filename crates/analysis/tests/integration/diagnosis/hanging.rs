@@ -1,4 +1,5 @@
-//! Failed, late and hanging requests: when they count, which of them are incidents, and how each view shows them.
+//! Tests failed, slow and hanging requests: when they are counted, which of them form incidents, and how the results
+//! show them.
 
 mod check_windows;
 mod false_alarms;
@@ -123,7 +124,7 @@ fn a_queue_that_grows_from_the_start_is_an_incident() {
 fn a_burst_that_delays_requests_without_failing_any_is_an_incident() {
     let db = r#"services.db=(workers: 1, endpoints: { "query": [Work("100ms")] })"#;
     let results = shop(&[db, r#"workloads.users.rate=Steps([("0s", "0/s"), ("3min", "25/s"), ("4min", "0/s")])"#]);
-    // Clients wait until all 1,500 requests are done, at 10 req/s.
+    // The burst has 1,500 requests and the database serves 10 req/s, so the incident lasts 150 s.
     assert_incident(&results, (180.0, 330.0), 10.0);
 }
 

@@ -9,7 +9,7 @@ use sim_core::results::{Results, Verdict};
 use super::load;
 use crate::support::simulate;
 
-/// Responses per second and worker.
+/// The service rate of one worker, in requests per second.
 const SERVICE_RATE: f64 = 10.0;
 const METRICS: [&str; 4] = ["latency.mean", "latency.p50", "latency.p95", "latency.p99"];
 
@@ -81,7 +81,8 @@ const BUSY: Queue = Queue { workers: 4, load: 0.9 };
 
 #[test]
 fn the_reference_latencies_match_textbook_queueing_results() {
-    // The response time of M/M/1 is exponential, with rate 10 - 5.
+    // The response time of an M/M/1 queue is exponential. Its rate is the service rate (10/s) minus the arrival rate
+    // (5/s).
     let [mean, _, _, p99] = Queue { workers: 1, load: 0.5 }.exact();
     assert!((mean - 200.0).abs() < 1e-6 && (p99 - 200.0 * 2.0 * std::f64::consts::LN_10).abs() < 1e-6);
     assert!((BUSY.exact()[0] - 296.9).abs() < 0.1);

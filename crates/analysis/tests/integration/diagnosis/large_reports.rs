@@ -1,4 +1,5 @@
-//! Tables and charts start with the root cause and count what they leave out, at 40 and at 200 services.
+//! Tests reports on systems of 40 and 200 services. Tables and charts must list the root cause first, and say how many
+//! services they leave out.
 
 use std::path::Path;
 
@@ -43,7 +44,7 @@ impl Report {
         Report { page, charts }
     }
 
-    /// The rest of the caption of the table that starts with `caption`, and the HTML of its rows.
+    /// Finds the table whose caption starts with `caption`. Returns the rest of that caption, and the HTML of each row.
     fn table(&self, caption: &str) -> (&str, Vec<&str>) {
         let table = between(&self.page, &format!("<caption>{caption}"), "</table>")[0];
         (table.split('<').next().unwrap(), between(table, "<tr><th scope=\"row\" class=\"name\">", "</tr>"))
@@ -66,7 +67,8 @@ fn call_graph(results: &Results) -> Plot {
     reports::plots(results).into_iter().find(|plot| plot.name == "call-graph").expect("the call graph is drawn")
 }
 
-/// The number of services that a call graph shows or counts, and the number of its boxes.
+/// Returns the number of services that a call graph accounts for, by name or in a group, and the number of boxes in the
+/// graph.
 fn accounted_for(graph: &Plot, results: &Results) -> (usize, usize) {
     let description = graph.alt.split(" calls ").next().unwrap();
     let words: Vec<&str> = description.split([' ', ':', ',', '.']).collect();

@@ -1,7 +1,8 @@
-//! Every load balancer and every call policy works with every component.
+//! Tests that every load balancer and every call policy works with every component.
 //!
-//! The lists come from the strategy families, so a new strategy is tested as soon as it is registered. Each pair runs
-//! through a pod crash, a scale-out and a scale-in, while the world's invariants are checked.
+//! The lists of balancers, policies and components come from their definitions, so a new one is tested as soon as it is
+//! registered. Each pair runs through a pod crash, a scale-out and a scale-in, while the world's invariants are
+//! checked.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;

@@ -1,4 +1,5 @@
-//! `gameday advise` suggests the usual fixes for production incidents, and none that would be unsafe in a real system.
+//! Tests that `gameday advise` suggests the usual fixes for production incidents, and none that would be unsafe in a
+//! real system.
 
 use std::path::Path;
 
@@ -56,8 +57,8 @@ fn advice_never_lets_a_drain_break_the_majority_of_a_stateful_set() {
     for replicas in [3, 4, 5] {
         assert_eq!(budgets(replicas), ["services.api.budget=MaxUnavailable(1)"]);
     }
-    // No scale-out is suggested: with five or more replicas, the disruption budget's two available pods would no longer
-    // be a majority.
+    // No scale-out is suggested. The disruption budget keeps two pods available, which would no longer be a majority of
+    // five or more replicas.
     assert_eq!(offered(&stateful, ".replicas").len(), 0);
     let stateless = [nodes, stateful[2]];
     assert_eq!((offered(&stateless, ".budget").len(), offered(&stateless, ".replicas").len()), (2, 3));

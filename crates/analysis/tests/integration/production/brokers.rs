@@ -1,4 +1,4 @@
-//! Queues and streams under faults, and the behaviour of specific broker products.
+//! Tests queues and streams under faults, and the behaviour of specific broker products.
 
 mod canaries;
 mod network;

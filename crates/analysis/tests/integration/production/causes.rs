@@ -1,4 +1,4 @@
-//! Root causes, triggers and release verdicts for common production incidents.
+//! Tests the root causes, triggers and release verdicts that are reported for common production incidents.
 
 use sim_core::results::{DegradedPeriod, Results};
 
@@ -8,7 +8,7 @@ fn worst(results: &Results) -> &DegradedPeriod {
     results.troubles.first().expect("there is an incident")
 }
 
-/// The kinds and places of a causal chain, from the symptom to the root.
+/// Formats a causal chain as the kind and location of each cause, from the symptom to the root cause.
 fn chain(incident: &DegradedPeriod) -> String {
     incident.why.chain.iter().map(|cause| format!("{} at {}", cause.kind, cause.at)).collect::<Vec<_>>().join(" < ")
 }

@@ -1,4 +1,4 @@
-//! HTTP/1.1, HTTP/2 and gRPC connections: balancing, limits, timeouts and name resolution.
+//! Tests HTTP/1.1, HTTP/2 and gRPC connections: balancing, limits, timeouts and name resolution.
 
 mod balancing;
 mod failures;

@@ -1,4 +1,4 @@
-//! Pods with sidecars and init containers.
+//! Tests pods with sidecars and init containers.
 
 mod autoscaling;
 mod lifecycle;

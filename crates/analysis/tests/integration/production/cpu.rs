@@ -1,4 +1,4 @@
-//! CPU limits, shared nodes, start-up work and warm-up.
+//! Tests CPU limits, shared nodes, start-up work and warm-up.
 
 use sim_core::results::{Results, Verdict};
 
@@ -32,8 +32,8 @@ fn a_limit_does_not_slow_down_a_pod_that_stays_within_its_quota() {
 
 #[test]
 fn work_beyond_the_quota_waits_for_the_next_periods() {
-    // 50 ms of work needs the 20 ms CPU quota of three CFS periods. The latency depends on when in a period the request
-    // arrives.
+    // The CPU quota is 20 ms per CFS period, so 50 ms of work spans three periods. The latency depends on when in a
+    // period the request arrives.
     let results = run("idle-limit", &[r#"services.proxy.endpoints.get=[Work("50ms")]"#, "workloads.users.rate=0.47/s"]);
     let [mean, p99] = ["latency.mean", "latency.p99"].map(|name| metric(&results, "workload", "users", name));
     assert!((160.0..180.0).contains(&mean) && (205.0..211.0).contains(&p99), "{mean}, {p99}");

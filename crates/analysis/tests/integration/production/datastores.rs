@@ -1,4 +1,4 @@
-//! Failover, persistence and disk behaviour of etcd, Patroni and Redis.
+//! Tests the failover, persistence and disk behaviour of etcd, Patroni and Redis.
 
 use sim_core::results::Results;
 
@@ -145,7 +145,8 @@ fn etcd(overrides: &[&str]) -> Results {
 
 #[test]
 fn an_etcd_leader_whose_fsync_outlasts_the_election_timeout_is_replaced() {
-    // etcd 3.4.23 elected a new leader after 1.7 and 1.8 s, and 31 and 34 writes failed.
+    // In two experiments with real etcd 3.4.23, a new leader was elected after 1.7 and 1.8 s, and 31 and 34 writes
+    // failed.
     let results = etcd(&[]);
     assert_eq!(value(&results, "etcd", "leader_changes"), 1.0);
     assert_between(value(&results, "users", "failed"), 15.0, 50.0);
@@ -156,7 +157,7 @@ fn an_etcd_leader_whose_fsync_outlasts_the_election_timeout_is_replaced() {
 
 #[test]
 fn a_slow_fsync_on_the_etcd_leader_delays_every_write() {
-    // etcd 3.4.23 kept its leader, and the median rose by 468 ms.
+    // In an experiment with real etcd 3.4.23, the leader stayed the same and the median latency rose by 468 ms.
     let results = etcd(&["faults[0].what=DiskStress(30.0)"]);
     assert_eq!((value(&results, "etcd", "leader_changes"), value(&results, "users", "failed")), (0.0, 0.0));
     assert_between(value(&results, "etcd", "put.mean"), 400.0, 530.0);

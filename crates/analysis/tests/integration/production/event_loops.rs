@@ -1,4 +1,4 @@
-//! Event loops, which run each `Work` step to completion.
+//! Tests event loops, which run each `Work` step to completion.
 
 use sim_core::results::Results;
 
@@ -23,7 +23,8 @@ const COMPLETED: (&str, &str, &str) = ("workload", "users", "ok");
 
 #[test]
 fn the_latency_of_one_event_loop_matches_an_md1_queue() {
-    // Pollaczek-Khinchine: the mean wait is ρ / (2 (1 - ρ)) service times. Processor sharing waits twice as long.
+    // By the Pollaczek-Khinchine formula, the mean wait is ρ / (2 (1 - ρ)) service times, where ρ is the utilisation.
+    // With processor sharing, the wait is twice as long.
     let results = run_loops(140, &[]);
     assert_near(&results, MEAN, 5.0 * (1.0 + 0.7 / 0.6), 0.04);
     assert_near(&results, CPU, 70.0, 0.02);
@@ -34,7 +35,8 @@ fn the_latency_of_one_event_loop_matches_an_md1_queue() {
 fn the_latency_of_several_event_loops_matches_an_mmc_queue() {
     let work = r#"services.proxy.endpoints.get=[Work(Exponential(mean: "5ms"))]"#;
     let results = run_loops(240, &[work, "services.proxy.cores=2"]);
-    // Erlang C for two servers at ρ = 0.6: 45% of requests wait, for an exponential time with a mean of 6.25 ms.
+    // By the Erlang C formula for two servers at 60% utilisation, 45% of requests wait. Their wait is exponential, with
+    // a mean of 6.25 ms.
     assert_near(&results, MEAN, 5.0 + 0.45 * 6.25, 0.03);
     // The probability that latency exceeds t ms is 2.25 exp(-t / 6.25) - 1.25 exp(-t / 5), so the p99 is 32.8 ms.
     assert_near(&results, ("workload", "users", "latency.p99"), 32.8, 0.04);

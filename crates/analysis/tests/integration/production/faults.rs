@@ -1,4 +1,4 @@
-//! Every fault either affects its target, or validation reports that it cannot.
+//! Tests that every fault either affects its target, or is reported by validation as unable to.
 
 mod matrix;
 
@@ -154,7 +154,7 @@ fn check_explains_invalid_or_ineffective_faults_and_locations() {
 
 #[test]
 fn a_lock_whose_holder_dies_is_free_when_its_session_expires() {
-    // The holder dies at 15.5 s, and the next request arrives in the other region at 20 s.
+    // The lock's holder dies at 15.5 s, and the next request for the lock arrives in the other region at 20 s.
     let wait_s = |lock: &str, what: &str| {
         let overrides = [
             "duration=50s",

@@ -1,4 +1,4 @@
-//! GitOps controllers revert what is changed in the cluster, and apply what is committed.
+//! Tests that GitOps controllers revert manual changes to the cluster, and apply the changes that are committed to Git.
 
 use sim_core::harm::Harm;
 use sim_core::results::Results;

@@ -1,4 +1,4 @@
-//! Mechanisms behind common production incidents, checked against their upstream rules.
+//! Tests the mechanisms behind common production incidents against the rules of the real software that they model.
 
 mod advice;
 mod brokers;

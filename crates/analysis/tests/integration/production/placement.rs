@@ -1,4 +1,4 @@
-//! Same-zone routing, slow start, deregistration lag and scale from zero.
+//! Tests same-zone routing, slow start, deregistration lag and scaling from zero.
 
 mod locality;
 mod scale_from_zero;

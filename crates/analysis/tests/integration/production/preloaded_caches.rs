@@ -1,8 +1,8 @@
-//! Caches that are full when the run starts.
+//! Tests caches that are full when the run starts.
 
 use crate::support::incidents::run;
 
-/// The hit ratio in percent of a cache for 30,000 of 100,000 equally popular keys, over about 5,000 requests.
+/// Returns the hit ratio in percent over about 5,000 requests. The cache holds 30,000 of 100,000 equally popular keys.
 fn hit_ratio(settings: &str, overrides: &[&str]) -> f64 {
     let cache = format!(r#"components={{"pages": Cache(entries: 30000, preloaded: 30000, {settings})}}"#);
     let service = r#"services.proxy=(workers: None, endpoints: {"get": [Use(of: "pages", steps: [Sleep("1ms")])]})"#;

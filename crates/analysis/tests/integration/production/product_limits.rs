@@ -31,7 +31,8 @@ fn bouncer(settings: &str) -> String {
 
 #[test]
 fn a_leaky_bucket_delays_only_the_calls_that_exceed_its_delay_setting() {
-    // The first call and `burst` more are accepted. Call n, counted from 0, waits for n - `delay` seconds.
+    // The bucket accepts the first call and `burst` more. Call number `n`, counted from 0, waits for `n - delay`
+    // seconds if that is positive.
     for (delay, total_wait_s) in [(0, 15.0), (2, 6.0), (5, 0.0), (9, 0.0)] {
         let results = run("proxy-limits", &[&leaky_bucket(&format!("burst: 5, delay: {delay}"))]);
         assert_metric(&results, "ok_share", 60.0, 0.01);
@@ -107,7 +108,7 @@ fn requests_to_failing_replica(merge_window: Option<SimDuration>) -> u32 {
 fn the_merge_window_delays_the_second_ejection_of_a_replica_that_just_returned() {
     assert_eq!(requests_to_failing_replica(None), 10);
     assert_eq!(requests_to_failing_replica(Some(SimDuration::ZERO)), 10);
-    // The replica keeps half of the traffic for 600 ms after its second ejection.
+    // The merge window delays the second ejection, so the replica keeps half of the traffic for another 600 ms.
     let failed = requests_to_failing_replica(Some(SimDuration::from_millis(600)));
     assert!((309..=311).contains(&failed), "{failed}");
 }

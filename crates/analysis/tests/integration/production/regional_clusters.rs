@@ -1,4 +1,5 @@
-//! With a cluster per region, a decision waits only for the control plane of the region that it changes.
+//! Tests scenarios with one cluster per region. A decision must wait only for the control plane of the region that it
+//! changes.
 
 use crate::support;
 
@@ -40,6 +41,7 @@ fn a_lost_pod_keeps_receiving_traffic_while_its_control_plane_has_no_leader() {
         let overrides = ["duration=3min", "services.shop.balancer=Anycast(inner: RoundRobin)", &faults, check];
         support::run("cluster-per-region", &overrides).checks[0].value.unwrap()
     };
-    // Without a quorum, the lost pod keeps receiving its twelfth of the requests, and they fail.
+    // If the control plane has no quorum, the lost pod is not removed. It keeps receiving a twelfth of the requests,
+    // and they fail.
     assert!(failed_later(1) < 0.1 && (7.5..9.0).contains(&failed_later(2)), "{}", failed_later(2));
 }

@@ -1,4 +1,4 @@
-//! StatefulSets and their volumes.
+//! Tests StatefulSets and their volumes.
 
 mod lost_nodes;
 mod ordering;
@@ -19,7 +19,7 @@ const PARALLEL: &str = "services.db.stateful.pod_management=Parallel";
 #[derive(Clone, Copy, Debug, PartialEq)]
 struct Pod {
     ordinal: u32,
-    /// 0 for the first version.
+    /// The pod's version number, which is 0 for the initial version.
     version: u16,
     zone: Option<u16>,
     state: PodState,
@@ -57,17 +57,17 @@ impl Timeline {
         self.pod(self.0.len() - 1, ordinal)
     }
 
-    /// The first second from `from` on in which the pod of an ordinal satisfies `holds`.
+    /// Returns the first second, at or after `from`, in which the pod with this ordinal satisfies `holds`.
     fn first(&self, from: usize, ordinal: u32, holds: impl Fn(Option<Pod>) -> bool) -> Option<usize> {
         (from..self.0.len()).find(|second| holds(self.pod(*second, ordinal)))
     }
 
-    /// The first second from `from` on in which an ordinal is ready.
+    /// Returns the first second, at or after `from`, in which the pod with this ordinal is ready.
     fn ready(&self, from: usize, ordinal: u32) -> Option<usize> {
         self.first(from, ordinal, |pod| pod.is_some_and(|pod| pod.state == PodState::Ready))
     }
 
-    /// The version of each of the three ordinals at the end.
+    /// The version of each of the three pods at the end of the run, by ordinal.
     fn versions(&self) -> [Option<u16>; 3] {
         [0, 1, 2].map(|ordinal| self.last(ordinal).map(|pod| pod.version))
     }

@@ -1,4 +1,4 @@
-//! Kubernetes alerts. tests/reality/alert_rules.py runs the same incidents with any rule file.
+//! Tests Kubernetes alerts. tests/reality/alert_rules.py runs the same incidents with any rule file.
 
 use super::{CLUSTER, OUTAGE, assert_fired, fired, load, rules, scraped, total};
 use crate::support::fixtures::series::{RULES, cases};

@@ -1,4 +1,4 @@
-//! Monitoring that would take absurd time or memory is refused when the scenario is loaded.
+//! Tests that a scenario is rejected on loading if its monitoring would take far too much time or memory.
 
 use super::{OUTAGE, parse, rules};
 use crate::support::TempFolder;

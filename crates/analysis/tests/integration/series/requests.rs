@@ -1,4 +1,4 @@
-//! Request metrics under the names of common libraries and proxies.
+//! Tests that request metrics are exported under the names that common libraries and proxies use.
 
 use super::{OUTAGE, assert_fired, fired, load, rules, scraped, total};
 use crate::support::fixtures::series::FROZEN;

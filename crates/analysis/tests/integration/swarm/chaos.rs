@@ -234,7 +234,7 @@ impl Cluster {
         format!("(name: \"f{number}\", what: {what}, target: ({target}), {from}{lasts}when: {when}),\n")
     }
 
-    /// Returns a schedule, and whether it selects its own targets.
+    /// Returns a random schedule for a fault, and whether that schedule selects the fault's targets itself.
     fn when(&mut self, number: usize, scope: FaultScope) -> (String, bool) {
         let at = 10 + self.below(420);
         let messages = matches!(scope, FaultScope::Messages | FaultScope::Calls);

@@ -30,7 +30,8 @@ pub(crate) struct Cluster {
     pub(crate) api: bool,
     /// The services that have one set of pods, which a release can replace.
     pub(crate) uniform: Vec<usize>,
-    /// The releases, such as "s0 n1". `deployed` lists those that a fault must start.
+    /// The names of the releases, such as "s0 n1". The next field, `deployed`, lists the releases that have no start
+    /// time, so that a fault must start them.
     pub(crate) released: Vec<String>,
     pub(crate) deployed: Vec<String>,
     /// The policy and autoscaler overrides that an operator action can apply during the run.

@@ -7,7 +7,7 @@ pub(crate) struct Generator {
     pub(crate) rng: Rng,
     pub(crate) services: usize,
     pub(crate) regions: usize,
-    /// Whether work takes so long that a few requests a second keep a server busy.
+    /// Whether requests take so long that a few per second keep a server busy.
     pub(crate) slow: bool,
     /// Whether some steps use components.
     pub(crate) components: bool,
@@ -74,7 +74,7 @@ impl Generator {
             ("Quorum(write: 1, read: 1, local: true, conflicts: Merge)", 1),
             ("Quorum(write: 1, read: 2, conflicts: Siblings)", 2),
             ("Quorum(write: 2, read: 1, conflicts: LastWriterWins(clock_error: \"50ms\"))", 2),
-            // Must be last: it is chosen only if the scenario has a store.
+            // This entry must be last, because it is skipped if the scenario has no store.
             ("Leader(synchronous: Any(1), failover: Lease(\"store\"))", 2),
         ];
         let (replication, copies) = REPLICATIONS[self.rng.below(REPLICATIONS.len() - usize::from(!self.components))];
@@ -339,7 +339,8 @@ impl Generator {
                 }
                 1 => format!("Use(of: \"lock\", steps: [{inside}])"),
                 2 => "Use(of: \"cache\", to: \"invalidate\")".to_owned(),
-                // Only in the last service: a downstream call could lock the same key again and deadlock.
+                // Use the store's lock only in the last service. Anywhere else, a downstream call could lock the same
+                // key again and deadlock.
                 3 if index == self.last_stateless() => format!("Use(of: \"store\", to: \"lock\", steps: [{inside}])"),
                 3 | 4 => format!("Use(of: \"store\", to: \"{}\")", self.pick(&["get", "put", "peek"])),
                 _ if index == self.last_stateless() => format!("Work({})", self.distribution()),

@@ -71,8 +71,9 @@ fn bounds(loaded: &Loaded) -> Vec<Option<(u32, u32)>> {
         .collect()
 }
 
-/// Identifies the `lost` metric of each database whose settings guarantee that no write is lost. Such a database waits
-/// for a majority or for the old leader, or never overwrites a concurrent write.
+/// Identifies the `lost` metric of each database that must never lose a write. A database gives that guarantee if it
+/// waits for a majority of replicas, if it waits for the old leader instead of failing over, or if it never overwrites
+/// a concurrent write.
 fn forbidden_loss_readings(loaded: &Loaded) -> impl Iterator<Item = (ComponentId, u8)> {
     let keeps_all = |database: &Database| match &database.replication {
         // Allow lost writes if the database has no volumes, or has a backup, because a restore loses the writes made

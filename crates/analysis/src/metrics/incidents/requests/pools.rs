@@ -1,7 +1,7 @@
-//! Pools the requests of several workloads.
+//! Combines the requests of several workloads into a pool, for incident detection.
 //!
 //! An outage that is spread over many workloads may have too few bad requests in each to be an incident. Workloads with
-//! little traffic have a pool of their own, because a busy and healthy one would dilute their bad requests.
+//! little traffic have a pool of their own, because a busy and healthy workload would dilute their bad requests.
 
 use gameday_engine::measure::objective::Objective;
 use gameday_engine::measure::{Measure, Meter, StepMetrics};
@@ -53,7 +53,7 @@ impl Pool {
         self.workloads.iter().map(|index| measure.slow[*index].objective).reduce(Objective::loosest)
     }
 
-    /// Sums the request counts of the pooled workloads in each step. The result has no latencies.
+    /// Sums the request counts of the pooled workloads in each sampling interval. The result has no latencies.
     pub(in crate::metrics) fn meter(&self, measure: &Measure) -> Meter {
         let empty = |step: &StepMetrics| StepMetrics { end: step.end, length: step.length, ..StepMetrics::default() };
         let mut sum = Meter { steps: measure.run.steps.iter().map(empty).collect(), ..Meter::default() };

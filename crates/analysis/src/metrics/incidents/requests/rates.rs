@@ -1,15 +1,17 @@
-//! Finds the steps in which a rate of bad events is significantly elevated.
+//! Finds the sampling intervals in which a rate of bad events is significantly elevated.
 //!
-//! A step can hold thousands of requests or none, so steps are pooled into segments of constant rate: neighbours are
-//! merged from the bottom up while a binomial likelihood-ratio test cannot tell them apart. Each segment is then tested
-//! against the background rate. Events are assumed to be independent, so a short burst counts as a real change.
+//! An interval can hold thousands of requests or none, so intervals are pooled into segments of constant rate:
+//! neighbours are merged from the bottom up while a binomial likelihood-ratio test cannot tell them apart. Each segment
+//! is then tested against the background rate. Events are assumed to be independent, so a short burst counts as a real
+//! change.
 
 use std::ops::{Add, Range};
 
 use sim_core::order::Order;
 
-/// In each successive round, adjacent segments are merged if their log-likelihood ratio is at most this value. Merging
-/// the most similar first keeps the boundaries of a real change in place.
+/// The threshold of each round of merging: adjacent segments are merged if their log-likelihood ratio is at most this
+/// value. The thresholds rise, so that the most similar segments merge first and the boundaries of a real change stay
+/// in place.
 const ROUNDS: [f64; 8] = [0.01, 0.25, 0.5, 1.0, 2.0, 4.0, 6.0, 9.0];
 /// A time segment's rate of bad events is significantly elevated at this log-likelihood ratio (one-sided p of 0.0001).
 /// The threshold is strict because the segment was selected from many.
@@ -52,7 +54,7 @@ impl Count {
     }
 }
 
-/// Consecutive steps with the same rate.
+/// Consecutive sampling intervals with the same rate.
 #[derive(Clone, Debug)]
 pub(in crate::metrics) struct Segment {
     pub(in crate::metrics) steps: Range<usize>,
@@ -68,8 +70,8 @@ pub(in crate::metrics) struct Tolerance {
     pub(in crate::metrics) budget: f64,
 }
 
-/// Groups consecutive time steps into segments with a constant rate of bad events. Steps without events join the
-/// preceding segment.
+/// Groups consecutive sampling intervals into segments with a constant rate of bad events. Intervals without events
+/// join the preceding segment.
 pub(in crate::metrics) fn segments(counts: &[Count]) -> Vec<Segment> {
     let single = |(at, count): (usize, &Count)| Segment { steps: at..at + 1, count: *count };
     let mut segments: Vec<Segment> = counts.iter().enumerate().map(single).collect();
@@ -95,8 +97,8 @@ fn merge(segments: Vec<Segment>, limit: f64) -> Vec<Segment> {
     merged
 }
 
-/// Moves the boundary between two adjacent segments to the time step at which their rates differ most. The earlier
-/// merging places it only roughly if bad events are rare.
+/// Moves the boundary between two adjacent segments to the sampling interval at which their rates differ most. The
+/// earlier merging places it only roughly if bad events are rare.
 fn refine(counts: &[Count], before: &mut Segment, after: &mut Segment) {
     let both = before.count + after.count;
     let steps = before.steps.start..after.steps.end;

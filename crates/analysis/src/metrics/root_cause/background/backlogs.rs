@@ -18,7 +18,7 @@ use crate::metrics::root_cause::{Analysis, DOMINANT_SHARE, REPLICA_PRESENT, name
 
 /// A backlog is blamed on redelivery if at least this fraction of all deliveries are repeats.
 pub(super) const WASTED: f64 = 0.2;
-/// Rebalances explain a backlog if this fraction of the partitions has no consumer.
+/// Consumer group rebalances are blamed for a backlog if at least this fraction of the partitions has no consumer.
 const STOPPED: f64 = 0.1;
 /// Consumers count as having slowed down if their service time has risen by this factor over the baseline.
 const SLOWER: f64 = 1.25;
@@ -145,7 +145,7 @@ impl<'a> Analysis<'a> {
         (stopped >= STOPPED * f64::from(stream.partitions)).then(|| wait.or_deeper(terminated.root()))
     }
 
-    /// Why the consumers fail or are slower than before. Empty if they are merely busy.
+    /// Explains why the consumers fail or are slower than before. The causal chain is empty if they are merely busy.
     pub(super) fn consumer_fault(&self, id: ComponentId, service: ServiceId) -> Chain {
         let (why, root) = self.explain_calls(&self.deliveries(id));
         let slower = self.service_time_rise(service);
@@ -177,7 +177,7 @@ impl<'a> Analysis<'a> {
         (during > SLOWER * before && during.is_finite()).then_some(Evidence::Changed { what, unit, before, during })
     }
 
-    /// What limits the throughput of consumers that work at their normal speed.
+    /// Finds the limit on the throughput of consumers that are working at their normal speed.
     fn consumer_limit(&self, id: ComponentId, service: ServiceId) -> Finding {
         let (at, settings) = self.settings_of(id);
         let consumer = name(self.layout, Part::Service(service));

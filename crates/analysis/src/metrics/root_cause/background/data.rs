@@ -122,7 +122,8 @@ impl Analysis<'_> {
         users
     }
 
-    /// Whether a fault or operator action whose named target satisfies `predicate` was applied during the incident.
+    /// Whether a matching fault or operator action was applied during the incident. `predicate` receives the object
+    /// that the fault or action names, such as a release.
     fn was_applied(&self, predicate: &dyn Fn(Named<'_>) -> bool) -> bool {
         let specs = self.layout.scenario.injections().collect::<Vec<_>>();
         let chaos = &self.measure.chaos;

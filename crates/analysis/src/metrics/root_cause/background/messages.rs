@@ -22,7 +22,8 @@ const STALLED_THROUGHPUT: f64 = 0.5;
 /// A slow batch is blamed for a consumer's expulsion from its group if it takes this fraction of the maximum poll
 /// interval.
 const SLOW_POLL_SHARE: f64 = 0.7;
-/// Consumer expulsions count as self-sustaining if they still occur within this many polls of the end of the run.
+/// The expulsion of consumers from their group counts as self-sustaining if it still happens near the end of the run:
+/// within this multiple of the time that one poll takes.
 const FINAL_POLLS: f64 = 2.0;
 
 impl Analysis<'_> {
@@ -193,8 +194,8 @@ impl Analysis<'_> {
         let slow_poll = self
             .found("poll interval", Part::Component(id), claim)
             .noting(format!("{records} records (max_poll_records) take {}", duration(poll)));
-        // If extra traffic merely kept the consumer busy, blame the slow poll instead: any backlog would fill the
-        // polls.
+        // If extra traffic only kept the consumer busy, blame the slow poll rather than the traffic. Any backlog would
+        // make each poll return a full batch, which takes too long.
         let is_only_busy = trigger.0.chain.split_last().is_some_and(|(root, effects)| {
             root.kind == "traffic" && effects.iter().all(|effect| effect.at == consumer)
         });

@@ -1,4 +1,4 @@
-//! A check's time window counts the requests that started in it, however late they end.
+//! Tests that a check's time window counts the requests that started in it, however late they end.
 
 use sim_core::results::Verdict::{self, Fail, Pass};
 

@@ -1,4 +1,4 @@
-//! Healthy systems have no incident and no degraded period, at any traffic.
+//! Tests that a healthy system has no incident and no degraded period, at any level of traffic.
 
 use super::{assert_incident, fault, periods, run, shop, unhealthy};
 

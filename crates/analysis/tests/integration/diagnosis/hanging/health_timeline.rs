@@ -1,4 +1,4 @@
-//! Metrics and the health timeline agree with the incidents.
+//! Tests that the metrics and the health timeline agree with the detected incidents.
 
 use super::{run, unhealthy};
 

@@ -1,4 +1,4 @@
-//! Rollout analysis of a service that only consumes messages.
+//! Tests the rollout analysis of a service that only consumes messages.
 
 use super::{assert_between, value};
 use crate::support::incidents::run;

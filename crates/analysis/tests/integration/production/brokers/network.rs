@@ -1,4 +1,4 @@
-//! Network faults and outages between brokers and their publishers and consumers.
+//! Tests network faults and outages between brokers and their publishers and consumers.
 
 use sim_core::harm::Harm;
 use sim_core::results::Results;
@@ -56,7 +56,8 @@ fn other_consumers_take_over_from_a_partitioned_one() {
     // Kafka waits for the session timeout, while an SQS consumer just stops polling.
     assert_between(worst(STREAM), 25.0, 50.0);
     assert!(worst(SQS) < 1.0);
-    // RabbitMQ fills the prefetch window, and requeues it after the heartbeat timeout.
+    // RabbitMQ keeps delivering to the unreachable consumer up to its prefetch limit, and requeues those messages after
+    // the heartbeat timeout.
     let unlimited = r#"components.orders=Queue(to: "worker/do", prefetch: 0)"#;
     assert_between(worst(unlimited), 45.0, 62.0);
 }

@@ -1,4 +1,4 @@
-//! The delivery rules of RabbitMQ, SQS and Kafka.
+//! Tests the delivery rules of RabbitMQ, SQS and Kafka.
 
 use models::component::Queue;
 use models::component::queue::Broker;

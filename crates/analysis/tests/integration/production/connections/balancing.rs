@@ -1,11 +1,11 @@
-//! L4 and L7 balancing, stream limits and the maximum connection age.
+//! Tests L4 and L7 balancing, stream limits and the maximum connection age.
 
 use models::outcome::Outcome;
 
 use super::{ConnectionRun, assert_near, load, run};
 use crate::support;
 
-/// Two replicas of a gateway call `api`.
+/// Builds a scenario in which two replicas of a gateway call `api`.
 fn gateway(api: &str, client: &str, more: &str) -> String {
     format!(
         r#"duration: "60s", {more}
@@ -73,7 +73,7 @@ fn new_pods_get_grpc_traffic_only_if_connections_have_a_maximum_age() {
     assert_near(aged.stats.expired as f64, 2.0 * 60.0 / 3.0, 0.08);
 }
 
-/// Ten users call a replica that takes `sleep` for each request.
+/// Runs a scenario in which ten users call a replica that takes `sleep` for each request.
 fn busy(server: &str, client: &str, sleep: &str) -> ConnectionRun {
     run(&format!(
         r#"duration: "60s",

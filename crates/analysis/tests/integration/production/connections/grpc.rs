@@ -1,4 +1,4 @@
-//! How a gRPC channel fails and reconnects.
+//! Tests how a gRPC channel fails and reconnects.
 
 use models::outcome::Outcome;
 

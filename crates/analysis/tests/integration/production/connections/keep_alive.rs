@@ -1,10 +1,12 @@
-//! HTTP/1.1 keep-alive: the race of idle timeouts, the cost of connecting, and the limits of a proxy.
+//! Tests HTTP/1.1 keep-alive: the race between a request and the server's idle timeout, the cost of connecting, and the
+//! limits of a proxy.
 
 use models::outcome::Outcome;
 
 use super::{ConnectionRun, assert_near, run};
 
-/// Users with a mean think time of 1s call a server with a round-trip time of 100ms and an idle timeout of 1s.
+/// Runs a scenario in which users with a mean think time of 1s call a server. The round-trip time is 100ms, and the
+/// server's idle timeout is 1s.
 fn racing(client: &str, workload: &str) -> ConnectionRun {
     run(&format!(
         r#"duration: "10min", network: (same_region: "50ms"),
@@ -71,7 +73,8 @@ fn only_a_new_connection_pays_for_the_handshake() {
     assert_eq!(latency(r#"idle_timeout: "999ms""#), (43.0, 43.0));
 }
 
-/// One user sends eight parallel calls through a proxy, and then single calls, each second.
+/// Runs a proxy with two users. One triggers bursts of eight parallel calls, with the think time `burst`. The other
+/// triggers a single call about every 0.1 s.
 fn bursts(client: &str, burst: &str) -> ConnectionRun {
     run(&format!(
         r#"duration: "20s",

@@ -1,4 +1,4 @@
-//! Errors and warnings about connection settings.
+//! Tests the errors and warnings about connection settings.
 
 use std::path::Path;
 

@@ -1,4 +1,4 @@
-//! The HPA with pods of several containers, and the fixes that `advise` finds.
+//! Tests the HPA on pods with several containers, and the fixes that `advise` finds for it.
 
 use super::{metric, run};
 use crate::support::fixtures::containers::{overloaded, scaled};

@@ -1,4 +1,4 @@
-//! Start order, restarts, readiness, termination order and effective requests.
+//! Tests the containers of a pod: start order, restarts, readiness, termination order and effective resource requests.
 
 use super::{assert_cause, assert_near, failed, faults, load, metric, restarts, run, scenario};
 

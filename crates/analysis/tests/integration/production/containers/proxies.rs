@@ -1,11 +1,12 @@
-//! Sidecars on the request path, and their CPU use.
+//! Tests sidecars on the request path, and their CPU use.
 
 use super::{assert_cause, assert_near, failed, faults, metric, restarts, run, scenario};
 
 const RELEASE: &str = r#"releases: [(service: "api", when: At("20s"), version: (name: "v2"))]"#;
 const STARTUP_PROBE: &str = r#"probes: (startup: (period: "1s", failure_threshold: 30))"#;
 
-/// Two pods that are deregistered before they stop, with a proxy that has these further fields.
+/// Builds a scenario with two pods that are deregistered before they stop. Each has a sidecar proxy with the extra
+/// fields `proxy`.
 fn meshed(pod: &str, proxy: &str, rest: &str) -> String {
     let containers = format!(r#"containers: [(name: "proxy", work: "2ms", {proxy})]"#);
     scenario(&format!(r#"replicas: 2, pod: ({pod} termination: (pre_stop: "5s"), {containers})"#), rest)

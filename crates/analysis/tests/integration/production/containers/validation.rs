@@ -1,4 +1,4 @@
-//! Errors and warnings about containers.
+//! Tests the errors and warnings about container settings.
 
 use std::path::Path;
 

@@ -1,4 +1,5 @@
-//! Every fault against every kind of target: it changes the results, or `check` says that it cannot.
+//! Tests every fault against every kind of target. Each combination must change the results, unless `gameday check`
+//! reports that it cannot.
 
 use language::Loaded;
 use sim_core::results::Results;
@@ -37,7 +38,7 @@ const FAULTS: [(&str, bool); 27] = [
     ("ExpiredCertificate", true),
 ];
 
-/// The faults that select their object by name, or take none.
+/// The faults without a `target`. They name their object in their own settings, or need none.
 const UNTARGETED: [&str; 3] = ["GreedyAgents", "Deploy", "Flush"];
 
 const COMPONENTS: [&str; 11] =
@@ -112,7 +113,7 @@ fn check_all(selectors: &[String]) -> usize {
             }
             is_accepted = true;
         }
-        // Guards against an entry of `FAULTS` that is invalid in itself.
+        // Report a fault that is rejected for every target, because its entry in `FAULTS` is then probably invalid.
         if !is_accepted && selectors.contains(&String::new()) && what != "LoseMembers" {
             wrong.push(format!("{what} is rejected for every target"));
         }
@@ -130,7 +131,7 @@ fn no_fault_on_pods_nodes_zones_or_regions_is_silently_ignored() {
 #[test]
 fn no_fault_on_a_component_is_silently_ignored() {
     let affected = check_all(&COMPONENTS.map(|name| format!("component: {name:?}")));
-    // Nine faults for each of the four remote components, and six for the store.
+    // Nine faults affect each of the four remote components, and six affect the store.
     assert_eq!(affected, 4 * 9 + 6);
 }
 

@@ -1,4 +1,4 @@
-//! Same-zone routing: Kubernetes `PreferClose` and Istio locality failover.
+//! Tests same-zone routing: Kubernetes `PreferClose` and Istio locality failover.
 
 use sim_core::results::Results;
 

@@ -1,4 +1,4 @@
-//! Holding requests at zero replicas, and Knative's autoscaler.
+//! Tests Knative's autoscaler, and how requests are held while a service has no replicas.
 
 use models::pod::Phase;
 use models::scale::{Kpa, PodReading, Reading, ScaleContext, Settings};
@@ -60,7 +60,7 @@ fn knative_keeps_one_replica_for_rare_short_requests() {
     assert_eq!(metric(&results, "service", "fn", "replicas.mean"), 1.0);
 }
 
-/// The changes of the replica count as (second, count), where pods are ready one second after they are requested.
+/// Returns the changes of the replica count as (second, new count). Each pod is ready one second after it is requested.
 fn changes(settings: &Kpa, seconds: u64, concurrency: fn(u64) -> i64) -> Vec<(u64, u32)> {
     let pod = PodReading {
         phase: Phase::Running,
@@ -99,8 +99,9 @@ fn knative_scales_to_zero_after_the_stable_window_and_any_configured_delay() {
 
 #[test]
 fn panic_mode_follows_a_burst_and_does_not_scale_in() {
-    // The 6 s mean is 175, 385 and 595 after 1, 3 and 5 s of the burst. Only the first two are at least twice the ready
-    // replicas, so panic mode ends 60 s after second 103. The count then halves at each evaluation.
+    // After 1, 3 and 5 s of the burst, the mean concurrency over the 6 s panic window is 175, 385 and 595. Only the
+    // first two need at least twice the ready replicas, so panic mode ends 60 s after second 103. The replica count
+    // then halves at each evaluation.
     let load = |second| if (101..=106).contains(&second) { 700 } else { 70 };
     let expected = [(1, 1), (101, 3), (103, 6), (105, 9), (165, 4), (167, 2), (169, 1)];
     assert_eq!(changes(&Kpa::default(), 300, load), expected);

@@ -1,4 +1,4 @@
-//! Slow start, compared with Envoy's formula.
+//! Tests slow start against Envoy's formula.
 
 use models::balance::{Balancer, BuildContext, Choice, Pool, Settled, SlowStart};
 use models::outcome::Outcome;
@@ -44,8 +44,8 @@ fn weights_follow_envoys_formula() {
 
 #[test]
 fn a_new_pod_ramps_up_with_every_supported_balancer() {
-    // With ramping weight w, the new pod's traffic share w / (1 + w) averages 0.31 over the window, against 0.5 without
-    // slow start.
+    // The new pod's weight `w` ramps up, so its share of the traffic is `w / (1 + w)`. That share averages 0.31 over
+    // the slow start window, compared with 0.5 without slow start.
     for balancer in [
         "RoundRobin()",
         "Random()",

@@ -1,4 +1,4 @@
-//! Volumes that tie a pod to a zone, a region or a node.
+//! Tests volumes that tie a pod to a zone, a region or a node.
 
 use super::{PARALLEL, SCENARIO, Timeline, assert_at, assert_cause};
 use crate::support::incidents::run;

@@ -1,4 +1,4 @@
-//! Root causes and advice for problems with connections, same-zone routing and failover.
+//! Tests the root causes and advice for problems with connections, same-zone routing and failover.
 
 use sim_core::results::{Results, Verdict};
 

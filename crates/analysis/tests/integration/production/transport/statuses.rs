@@ -1,4 +1,4 @@
-//! Retries, circuit breakers and ejection select on the status or the transport error of a failure.
+//! Tests that retries, circuit breakers and outlier ejection can select failures by their status or transport error.
 
 use sim_core::results::Results;
 
