@@ -37,7 +37,7 @@ pub(crate) struct Telemetry {
 /// How much of a replication's traces and logs was retained.
 #[derive(Clone, Debug, Default)]
 pub struct TelemetryStats {
-    /// The fractions of all requests, of failed requests and of slow requests that have a retained trace.
+    /// The fraction of requests that have a retained trace, for `[all, failed, slow]` requests.
     pub traced: [Fraction; 3],
     /// The fraction of traced requests whose trace contains all their calls.
     pub complete: Fraction,

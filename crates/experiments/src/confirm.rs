@@ -1,11 +1,11 @@
-//! Confirms the trigger of each incident by running its replication again without it.
+//! Confirms the trigger of each incident by running the same replication again without that trigger.
 //!
 //! The candidates are the faults, operator actions, releases, pipeline pushes and traffic increases that occurred. A
-//! counterfactual run has the same seed, so it is identical to the original up to the removed event, and has the same
-//! traffic afterwards unless traffic is what was removed.
+//! counterfactual run has the same seed, so it is identical to the original up to the removed event. It also has the
+//! same traffic afterwards, unless the removed event is a traffic increase.
 //!
-//! Not tested: single injections of a recurring fault, which is removed as a whole; increases within recorded or bursty
-//! traffic; and what the system does by itself, such as scaling in.
+//! A recurring fault is removed as a whole, so its single injections are not tested. Increases within recorded or
+//! bursty traffic are not tested either, nor are the system's own actions, such as scaling in.
 
 mod counterfactuals;
 mod events;

@@ -1,8 +1,8 @@
-//! Scores a fix for a built-in outage: it must reach a percentage of good requests within a replica budget on three
-//! seeds.
+//! Scores a fix for a built-in outage. On each of three seeds, the fix must reach a target percentage of good requests
+//! without exceeding a replica budget.
 //!
 //! The seeds are fixed, so a verdict is reproducible and cannot rest on a lucky seed. Three seeds are not a statistical
-//! test; `compare` reports confidence intervals.
+//! test; `gameday compare` reports confidence intervals.
 
 use std::path::Path;
 

@@ -1,7 +1,8 @@
 //! Expands the `ARG` and `ENV` variables of a Dockerfile in its later instructions.
 //!
-//! Follows "Environment replacement" in the Dockerfile reference. An `ARG` has its default. A variable that the file
-//! does not set stays as it is, unless the reference has a default, because the base image may set it.
+//! Follows "Environment replacement" in the Dockerfile reference. Each `ARG` takes its default value. A reference to a
+//! variable that the Dockerfile does not set is left unexpanded, because the base image may set it. If the reference
+//! has a default, as in `${NAME:-default}`, that is used instead.
 
 use std::collections::BTreeMap;
 
@@ -12,7 +13,7 @@ type Values = BTreeMap<String, String>;
 /// The variables at one point of a Dockerfile.
 #[derive(Default)]
 pub(crate) struct BuildVariables {
-    /// The `ARG`s before the first `FROM`, which a stage must declare again.
+    /// The `ARG`s before the first `FROM`. A build stage must declare them again to use them.
     global: Values,
     /// Each stage so far, with its name. A stage inherits from the one that it is based on.
     stages: Vec<(String, Values)>,

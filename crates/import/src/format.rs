@@ -26,7 +26,8 @@ pub(crate) enum Format {
     Unsupported {
         /// A message that tells the user what to do instead.
         reason: String,
-        /// Whether the file affects the traffic of a neighbouring deployment, rather than being a separate deployment.
+        /// Whether the file affects the traffic of the system being imported. If false, it describes a separate
+        /// deployment.
         affects_traffic: bool,
     },
     /// A malformed manifest or rule file, with a description of the mistake.

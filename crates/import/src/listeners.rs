@@ -1,7 +1,8 @@
-//! Finds the servers that do not listen where their Service or their callers connect.
+//! Finds the servers that do not listen on the address or port to which their Service or their callers connect.
 //!
-//! `ports` does not decide where a process listens. Its own configuration does, which is known here for the command
-//! line of a store, for redis.conf, for the `listen` directives of nginx, and for unchanged images of stores.
+//! A container's `ports` field does not determine where the process listens. The process's own configuration does. The
+//! importer can read this from a data store's command line, from redis.conf and from nginx's `listen` directives. It
+//! also knows the default ports of unmodified data store images.
 
 use std::collections::BTreeSet;
 
@@ -124,7 +125,8 @@ fn target_ports(system: &System, workload: &Workload) -> Option<Omission> {
     mistake(workload, &own.origin, "port", reason)
 }
 
-/// The ports of a Compose store, from its options or image. `None` if they are unknown or may include `wanted`.
+/// The ports on which a data store in a Compose project listens, from its options or its image. Returns `None` if they
+/// are unknown, or if its configuration suggests that it may also listen on the port `wanted`.
 fn known_ports(store: &Workload, wanted: u16) -> Option<Vec<u16>> {
     if let Some(port) = store_port(store) {
         return Some(vec![port.value]);

@@ -1,6 +1,7 @@
-//! Detects documents that a reader would accept if they did not contain a typo.
+//! Detects documents that could be imported if they did not contain a typo.
 
-/// The object kinds that affect traffic. Short names are excluded, because other real kinds are one letter away.
+/// The object kinds that affect traffic. Short names are excluded, because other real kinds differ from them by only
+/// one letter.
 const KINDS: &str = "Deployment StatefulSet DaemonSet ReplicaSet Rollout Service Ingress HorizontalPodAutoscaler \
     PodDisruptionBudget ConfigMap Secret VirtualService DestinationRule ServiceEntry Gateway HTTPRoute GRPCRoute \
     ScaledObject PrometheusRule";
@@ -26,9 +27,10 @@ pub(crate) fn describes_traffic(kind: &str) -> bool {
     KINDS.split(' ').any(|known| known == kind)
 }
 
-/// Whether a document only borrows `apiVersion` and `kind` from Kubernetes, as Datadog's `v3` and `service` do.
+/// Whether a document has `apiVersion` and `kind` fields but is not a Kubernetes object. For example, Datadog uses
+/// `apiVersion: v3` with `kind: service`.
 ///
-/// The only version without an API group is `v1`, and kinds start with a capital.
+/// In Kubernetes, the only version without an API group is `v1`, and kinds start with a capital letter.
 pub(crate) fn is_other_format(api_version: &str, kind: &str) -> bool {
     let major = api_version.strip_prefix('v').and_then(|rest| rest.split('.').next()?.parse::<u32>().ok());
     major.is_some_and(|major| major > 1) && kind.starts_with(|letter: char| letter.is_ascii_lowercase())

@@ -1,4 +1,5 @@
-//! Collects the configuration files that a container sees: what its Dockerfile copies, and what is mounted over that.
+//! Collects the configuration files that a container sees: those that its Dockerfile copies, and those that are mounted
+//! over them.
 
 use std::sync::Arc;
 
@@ -14,8 +15,8 @@ const ENDINGS: [&str; 11] =
 const DEPTH_MAX: usize = 2;
 const FILES_MAX: usize = 64;
 const FOLDERS_MAX: usize = 5_000;
-/// A `COPY` destination under `/etc/nginx` with this many path segments is treated as a file, even without an
-/// extension.
+/// A `COPY` destination under `/etc/nginx` with at least this many path segments is treated as a file, even without an
+/// extension. An example is `/etc/nginx/sites-enabled/default`.
 const NGINX_FILE_DEPTH: usize = 4;
 
 pub(crate) fn mounted(path: String, text: &str, start: Location) -> MountedFile {
@@ -132,7 +133,7 @@ impl<'a> Mounts<'a> {
 
 /// One source of a `COPY` or `ADD`.
 pub(crate) struct Copied {
-    /// Relative to the build context.
+    /// The source path, relative to the build context.
     pub(crate) source: String,
     target: String,
     is_folder: bool,

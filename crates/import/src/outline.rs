@@ -1,7 +1,8 @@
 //! A line-by-line outline of block-style YAML: its keys, with their paths and lines.
 //!
-//! Discovery looks at every YAML file of a repository, including templates that no parser accepts, and needs only a few
-//! keys of each. Scanning lines is far cheaper than parsing them. The readers never use the outline.
+//! The search for projects looks at every YAML file of a repository, including templates that no parser accepts, and
+//! needs only a few keys of each. Scanning lines is far cheaper than parsing them. The files that are then imported are
+//! parsed in full.
 
 use std::collections::BTreeSet;
 
@@ -156,7 +157,8 @@ impl Outline {
         outline
     }
 
-    /// The outline of JSON, flow-style YAML or a `List`, whose objects only a parser can find.
+    /// Builds the outline from parsed `documents`. JSON, flow-style YAML and `List` objects need this, because a line
+    /// scan cannot find their objects.
     pub(crate) fn parsed(documents: &[crate::yaml::Node]) -> Outline {
         let mut outline = Outline::default();
         for (index, document) in documents.iter().enumerate() {

@@ -1,7 +1,7 @@
-//! The scenario as a tree of values, each with its origin, and its layout as RON.
+//! Represents the scenario as a tree of values, each with its origin, and formats that tree as RON.
 //!
 //! Values that fit stay on one line, and comments go above the value that they describe. An entry without an origin
-//! has that of its parent.
+//! inherits its parent's.
 
 use crate::ledger::Citations;
 use crate::origin::{DraftValue, Origin, Sourced};
@@ -41,8 +41,8 @@ enum Presence {
     Optional,
     /// Equal to the scenario language's default, and so written only if it is a guess.
     Implied,
-    /// The entry is never written. It only records, for the import report, that its source settings are modelled or, if
-    /// it holds a reason, omitted.
+    /// The entry is never written. It only tells the import report what became of its source settings: they are
+    /// modelled (`None`), or omitted for the given reason.
     Ledger(Option<String>),
 }
 
@@ -55,7 +55,7 @@ pub(crate) fn plain(value: impl ToString) -> Ron {
     Ron::Plain(value.to_string())
 }
 
-/// `Name(…)`, or `(…)` without a name.
+/// Builds a RON struct: `Name(…)`, or `(…)` if `name` is empty.
 pub(crate) fn fields(name: &'static str, entries: Vec<Entry>) -> Ron {
     Ron::Group(name, '(', entries)
 }
@@ -206,8 +206,8 @@ impl Entry {
         self.children().iter().filter(|entry| entry.is_value()).for_each(|entry| entry.log_guesses(path, is_workload));
     }
 
-    /// Flattens this entry into `values`. A group is split only if its children have their own origins, and a guessed
-    /// group is also listed as a whole.
+    /// Appends this entry's settings to `values` as a flat list. A group is listed child by child only if its children
+    /// have their own origins. A guessed group is always listed as a whole too.
     pub(crate) fn values(&self, path: &str, inherited: &[Origin], is_written: bool, values: &mut Vec<DraftValue>) {
         let origins = if self.origins.is_empty() { inherited } else { &self.origins };
         let is_mixed = self.children().iter().any(Entry::has_origins);

@@ -1,7 +1,9 @@
-//! Reads Prometheus rules from rule files, PrometheusRule objects and ConfigMaps, and generates those of SLOs.
+//! Reads Prometheus rules from rule files, PrometheusRule objects and ConfigMaps, and generates rules from SLO
+//! specifications.
 //!
-//! The scenario refers to a file that contains nothing but rules. Rules from anywhere else are copied into it, without
-//! the objects around them. Rules that Prometheus would reject are reported, by file or object.
+//! If a file contains nothing but rules, the scenario refers to it by path. Rules from anywhere else are copied into
+//! the scenario, without the objects around them. If Prometheus would reject the rules, their file or object is
+//! reported.
 
 mod slo;
 
@@ -87,8 +89,8 @@ fn config_map(object: &Node, system: &mut System) {
     }
 }
 
-/// Copies the rules in `text`, which come from `node`, into the scenario. `first_line` is the line of the file at which
-/// the text starts, unless it is generated.
+/// Copies the rules in `text`, which come from `node`, into the scenario. `first_line` is the line of the source file
+/// at which `text` starts, or `None` if `text` was generated.
 fn embed(text: &str, node: &Node, first_line: Option<u64>, system: &mut System) {
     match Rules::parse(text, Settings::default()) {
         Ok(_) => system.embedded_rules.push(EmbeddedRules { text: rules::extract(text), origin: node.place() }),

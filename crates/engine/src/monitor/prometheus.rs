@@ -1,8 +1,9 @@
 //! Stores scraped samples after the ingestion delay, and evaluates the rules on them.
 //!
-//! By default, requests that got no response are counted by an assumed proxy, under the application's job. An
-//! application that instruments itself would not count them. Once such a request occurs, the rules are also evaluated
-//! without these counts, to find the alerts that depend on the proxy.
+//! By default, monitoring assumes a proxy in front of each service. The proxy counts requests that got no response, and
+//! reports them with the application's `job` label. An application that instruments itself would not count them. Once
+//! such a request occurs, the rules are also evaluated without these counts, to find the alerts that depend on the
+//! proxy.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -24,7 +25,7 @@ pub(super) struct Prometheus {
     delay: SimDuration,
     /// The scrapes that rules do not see yet, with their times.
     pending: VecDeque<(Time, Samples)>,
-    /// The time of the latest scrape, until the rules have been evaluated up to it.
+    /// The time of the latest scrape. It is reset to `None` once the rules have been evaluated up to that time.
     scraped: Option<Time>,
     /// The samples of each series of each group, if they are recorded.
     pub(super) recording: Option<Vec<Vec<Recorded>>>,
@@ -82,7 +83,7 @@ impl Prometheus {
         self.scraped = Some(now);
     }
 
-    /// The number of values in the latest scrape, if that still has to be stored and evaluated.
+    /// The number of values in the latest scrape, or 0 if the rules have already been evaluated up to that scrape.
     pub(super) fn backlog(&self) -> usize {
         self.pending.back().filter(|_| self.scraped.is_some()).map_or(0, |(_, samples)| samples.len())
     }

@@ -1,7 +1,8 @@
-//! The proxy that is assumed in front of each service: it counts every call as its caller sees it.
+//! Counts every call as its caller sees it, as a proxy in front of each service would.
 //!
-//! A response is attributed to the process that sent it. A call without one is counted by the proxy alone. A call that
-//! never reaches the proxy, because of a DNS failure or an expired certificate, appears only as missing traffic.
+//! A response is attributed to the process that sent it. A call without a response is counted by the proxy alone. A
+//! call that never reaches the proxy, because of a DNS failure or an expired certificate, appears only as missing
+//! traffic.
 
 use std::collections::BTreeMap;
 
@@ -28,7 +29,7 @@ pub(super) struct Proxy {
     services: Vec<(u64, BTreeMap<ReplicaSetId, u32>)>,
     /// The service of each replica set.
     owners: Vec<ServiceId>,
-    /// For each fault, whether it expires a certificate. `expired` counts the active faults of that kind.
+    /// For each fault, whether it makes a certificate expire. `expired` counts the active faults of that kind.
     certificates: Vec<bool>,
     expired: usize,
 }
@@ -101,8 +102,8 @@ impl Proxy {
                 let is_seen = match outcome {
                     // If pods are running, `NoBackend` means a DNS failure, so the call never reached the proxy.
                     Outcome::NoBackend => *running == 0,
-                    // If all pods are running, the refusal means that the client rejected the certificate, so the proxy
-                    // saw no request.
+                    // A certificate has expired. If all pods are running, the client must have rejected the
+                    // certificate, so the proxy saw no request.
                     Outcome::Refused if customer.is_some() && self.expired > 0 => {
                         *running < pods.values().map(|count| u64::from(*count)).sum()
                     }

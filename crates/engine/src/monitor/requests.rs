@@ -1,7 +1,8 @@
 //! Exports request counters and latency histograms, with the status codes that each kind of exporter reports.
 //!
-//! As with real counters, a series appears with its first request. The series of a process restart from zero with it,
-//! and end while it cannot be scraped. Those of meshes, ingress proxies and span metrics are summed over all pods.
+//! As with real counters, a series appears with its first request. When a process restarts, its series restart from
+//! zero. They are absent while the process cannot be scraped. The series of meshes, ingress proxies and span metrics
+//! are summed over all pods.
 
 use language::layout::{Caller, Layout};
 use language::schema::{HttpMetrics, Monitoring};
@@ -16,7 +17,7 @@ use super::pods::Pod;
 use super::proxy::Proxy;
 use super::scrape::{Key, Observations, Scrape, Subject, Targets};
 
-/// The metric sources that require the simulated world to count requests with a `RequestMeter`.
+/// The exporters whose metrics need a `RequestMeter`, which counts requests inside the simulation.
 const METERED: [Source; 5] = [Source::Server, Source::Client, Source::Spans, Source::Mesh, Source::Edge];
 /// The workload, application and namespace labels of the ingress gateway through which client traffic enters a mesh.
 const GATEWAY: (&str, &str, &str) = ("istio-ingressgateway", "istio-ingressgateway", "istio-system");
@@ -77,7 +78,7 @@ pub(super) struct RequestScrape<'a> {
     requests: &'a Requests,
     demand: &'a Demand,
     names: &'a [ServiceNames],
-    /// The pods that respond to the scrape, by the number of their replica.
+    /// The pods that respond to the scrape, indexed by replica number.
     up: Vec<Option<&'a Pod<'a>>>,
     responds: &'a dyn Fn(&str) -> bool,
 }
@@ -215,7 +216,7 @@ impl RequestScrape<'_> {
         scrape.resolve(own, Subject::new(Source::Client, Some(pod.service), &fields))
     }
 
-    /// The series of a counter as the caller's or the callee's Envoy reports it.
+    /// Finds the service mesh series for a request counter, as reported by the caller's or the callee's Envoy sidecar.
     fn mesh(&self, scrape: &mut Scrape, site: u16, key: &MeterKey) -> Option<Targets> {
         let mut own = scrape_key(Source::Mesh, None, key);
         let is_source = !matches!(key.viewpoint, Viewpoint::Attempt(_));

@@ -17,7 +17,8 @@ use crate::event_loop::{MonitoredSim, run_until};
 /// costs more than it saves.
 const PARALLEL_VALUES_MIN: usize = 2_000;
 
-/// Runs until `end`, calling `report` now and then. Returns false if `stop` or the world itself ended the run before.
+/// Runs the simulation until `end`, calling `report` periodically. Returns false if the run ended early, because `stop`
+/// was set or the simulation halted.
 pub(crate) fn run_watched<O: Observer<World>>(
     sim: &mut MonitoredSim<O>,
     end: Time,
@@ -28,7 +29,7 @@ pub(crate) fn run_watched<O: Observer<World>>(
         let Some(monitor) = &mut sim.look().1.1 else { return run_until(sim, end, stop, report) };
         let pause = monitor.next();
         let mut server = monitor.server.take().expect("the monitor is restored after each use");
-        // Rules that are due at the time of the pause must wait for that scrape.
+        // Exclude rule evaluations that are due exactly at `pause`, because they must see the scrape at that time.
         let limit = |now: Time| pause.min(now + SimDuration::from_nanos(1));
         let mut is_reached = false;
         server.evaluate_beside(limit(sim.now()), &mut || is_reached = run_until(sim, pause.min(end), stop, report));

@@ -17,8 +17,8 @@ struct Entry {
     group: usize,
     /// The range of the group's values in `Samples::values`.
     values: Range<usize>,
-    /// The offset in `Samples::values` of the group's values without the requests that only a proxy counted. `None` if
-    /// the group has no other requests.
+    /// The offset in `Samples::values` of a second set of the group's values, which excludes the requests that only a
+    /// proxy counted. `None` if only a proxy counted any of the group's requests.
     without_proxy: Option<usize>,
 }
 
@@ -26,7 +26,7 @@ struct Entry {
 pub(super) struct Sample<'a> {
     pub(super) group: usize,
     pub(super) values: &'a [f64],
-    /// The values excluding requests that only a proxy counted. `None` if there are no other requests.
+    /// The values excluding requests that only a proxy counted. `None` if that excludes all requests.
     pub(super) without_proxy: Option<&'a [f64]>,
 }
 

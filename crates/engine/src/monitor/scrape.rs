@@ -33,14 +33,14 @@ impl<'a> Subject<'a> {
     }
 }
 
-/// A compact cache key that determines all fields of a [`Subject`].
+/// A compact cache key for a [`Subject`]. Subjects with the same key have the same fields.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Hash)]
 pub(super) struct Key {
     source: u8,
     pod: Option<PodKey>,
-    /// The endpoint, outcome and status of requests.
+    /// For request metrics, the (endpoint, outcome, status code) of the counted requests.
     pub(super) requests: (u16, u8, Option<u16>),
-    /// The call site of requests in a mesh, and whether their caller reports them.
+    /// For service mesh metrics, the call site and whether the reporter is the caller rather than the callee.
     pub(super) site: Option<(u16, bool)>,
 }
 
@@ -50,19 +50,19 @@ impl Key {
     }
 }
 
-/// The series to which the samples of a subject go.
+/// The time series that receive the samples of one monitored object, as a range in `Registry::targets`.
 #[derive(Clone)]
 pub(super) struct Targets(Range<usize>);
 
 /// The observations of a histogram.
 pub(super) struct Observations<F> {
-    /// Returns the number of observations up to a bucket bound, given the indices of the exported metric and of the
-    /// bound.
+    /// A function from (index of the exported metric, index of a bucket) to the number of observations at or below that
+    /// bucket's upper bound.
     pub(super) within: F,
     pub(super) count: u64,
     pub(super) sum_s: f64,
-    /// Whether only the assumed proxy counted these requests, under the application's job. The process itself would not
-    /// count them.
+    /// Whether only the proxy in front of the service counted these requests. They have the application's `job` label,
+    /// although the process itself would not count them.
     pub(super) is_proxy: bool,
 }
 
@@ -149,7 +149,8 @@ impl Scrape {
         }
     }
 
-    /// Records one series for each of the `values` of the field `name`: 1 for `current`, and 0 for the others.
+    /// Exports a state with one series per possible value, as kube-state-metrics does for a pod's phase. The field
+    /// `name` takes each of `values`. The series for `current` is 1, and the others are 0.
     #[inline(never)]
     pub(super) fn one_of(
         &mut self,

@@ -60,8 +60,8 @@ pub(super) struct Registry {
     /// first entry in `targets`.
     groups: IndexMap<PackedNames, Option<usize>, Mixed>,
     pub(super) targets: Vec<Target>,
-    /// For each exported metric, whether its histogram buckets form one group. They do not if a mapping gives another
-    /// metric family the same name.
+    /// For each exported metric, whether its histogram buckets form one group of series. This is false if another
+    /// metric family is exported under the same name.
     is_grouped: Vec<bool>,
 }
 

@@ -18,7 +18,7 @@ pub(super) struct Workloads {
     owners: Vec<usize>,
     /// The rollout strategy of each service.
     rollouts: Vec<Rollout>,
-    /// The minimum and maximum of each group's autoscaler, by the group's replica set.
+    /// The minimum and maximum replica count of each replica group's autoscaler, indexed by the group's replica set.
     bounds: Vec<Option<(u32, u32)>>,
 }
 

@@ -87,7 +87,8 @@ impl<'a> Counterfactuals<'a> {
         let scenario = events::remove(self.scenario, &self.timings, &removed);
         let index = self.replication.wrapping_add(trial.offset);
         let replication = replay(&scenario, self.inputs, index, self.progress, self.stop)?;
-        // Count time-shifted incidents only in the original replication: other seeds shift random faults too.
+        // In the original replication, also count an incident that has moved to another time. In other replications, do
+        // not, because random faults also occur at other times there.
         Some(extent::for_incidents(&Layout::of(&scenario), &replication, self.incidents, trial.offset == 0))
     }
 

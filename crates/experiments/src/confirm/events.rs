@@ -48,7 +48,8 @@ impl Removable {
     }
 }
 
-/// The index of `event` in `events`. A measured traffic increase is matched to the last surge that began by then.
+/// The index of `event` in `events`. A workload can have several traffic surges, so a measured traffic increase is
+/// matched to the last surge that began at or before its time.
 pub(super) fn position(events: &[Removable], event: &Event) -> Option<usize> {
     let same = || events.iter().enumerate().filter(|(_, known)| known.event.path == event.path);
     // Allow 1 ms of slack, because times in the table of triggers are rounded to milliseconds.
@@ -141,10 +142,10 @@ fn remove_defects(version: &mut Version) {
     };
 }
 
-/// Pins faults that are triggered or ended by a removed event to their times in the original run. Otherwise removing a
-/// harmless event would also remove the fault that follows it, and the event would be blamed.
+/// Keeps a fault at its times from the original run if a removed event would have started or ended it. Otherwise,
+/// removing a harmless event would also remove the fault that follows it, and the harmless event would be blamed.
 ///
-/// An operator action that starts on a removed event is a response to it, and disappears with it.
+/// An operator action that a removed event starts is a response to that event, so it disappears with the event.
 fn keep_timing(scenario: &mut Scenario, original: &Scenario, timings: &Timings, removed: &[&Removable]) {
     let layout = Layout::of(original);
     let specs: Vec<_> = original.injections().collect();

@@ -44,7 +44,8 @@ struct Search<'a, 'b> {
     /// The events whose removal prevents the incident only by chance: without them, it still occurs in another
     /// replication.
     by_chance: Vec<usize>,
-    /// The events whose removal prevents the incident, but for which the run budget did not allow ruling out chance.
+    /// The events whose removal prevented the incident, but which could not be retested in other replications because
+    /// the run budget was spent.
     unverified: Vec<usize>,
 }
 
@@ -107,8 +108,9 @@ impl Search<'_, '_> {
 
     /// The events without which the incident does not occur.
     ///
-    /// A harmless event also shifts the timing of later requests, which can decide whether a marginal incident occurs.
-    /// Such an event is recognised by the incident occurring without it in another replication.
+    /// Removing even a harmless event shifts the timing of later requests, which can prevent a marginal incident by
+    /// chance. Each event is therefore also removed in other replications. If the incident still occurs in one of them,
+    /// the event is not a cause.
     fn necessary(&mut self) -> Vec<usize> {
         let events = self.most_precise(self.leaving_at_most(GONE));
         let repeats = |event: usize| {
@@ -128,10 +130,11 @@ impl Search<'_, '_> {
         necessary
     }
 
-    /// A minimal set of events without which at most `target` of the incident remains. `None` if the budget runs out.
+    /// Finds a minimal set of events whose removal leaves at most the fraction `target` of the incident. Returns `None`
+    /// if the run budget is exhausted.
     ///
-    /// Each round bisects for the shortest prefix of the candidates that suffices together with the set so far, and
-    /// adds that prefix's last event to the set.
+    /// Each round uses bisection to find the shortest prefix of the candidates that reaches `target` when it is removed
+    /// together with the set so far. The last event of that prefix joins the set.
     fn minimal_set(&mut self, target: f64) -> Option<Vec<usize>> {
         let mut set = Vec::new();
         let mut rest = self.candidates.clone();

@@ -65,8 +65,8 @@ fn describe(layout: &Layout<'_>, incident: &DegradedPeriod) -> Value {
     })
 }
 
-/// The scenario path of `name` in the first of the sections `maps`, such as "services", that contains it. A release
-/// name gives the path of its service.
+/// Returns the scenario path of `name`, such as `services.shop`. `maps` lists the scenario sections to search, in
+/// order. For the name of a release, returns the path of the released service.
 fn path(layout: &Layout<'_>, maps: &[&str], name: &str) -> Option<String> {
     let scenario = layout.scenario;
     let has = |map: &&&str| match **map {

@@ -63,7 +63,7 @@ struct Branch {
     name: String,
     source: Source,
     loaded: Loaded,
-    /// The latest simulated time. `samples` holds the chart data up to it.
+    /// The furthest time to which this branch has been simulated. `samples` holds the chart data up to that time.
     reached: Time,
     samples: Vec<Sample>,
 }

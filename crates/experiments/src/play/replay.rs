@@ -23,8 +23,8 @@ use super::Branch;
 
 /// The minimum and maximum number of checkpoints per run, in addition to the one at time zero.
 const CHECKPOINTS: (usize, usize) = (4, 16);
-/// The maximum number of service copies over all checkpoints, each of which takes about 100 kB. The minimum number of
-/// checkpoints takes precedence.
+/// Limits the memory for checkpoints: the number of checkpoints times the number of services is at most this. Each
+/// service takes about 100 kB per checkpoint. The minimum number of checkpoints takes precedence.
 const CLONED_SERVICES: usize = 4_000;
 /// A world with more calls or events than this is not checkpointed: 16 copies of an overload would exhaust memory.
 const CLONED_MAX: usize = 100_000;
@@ -78,7 +78,8 @@ impl Replay {
         let stop = AtomicBool::new(false);
         let checkpoints = (CLONED_SERVICES / scenario.services.len().max(1)).clamp(CHECKPOINTS.0, CHECKPOINTS.1) as u64;
         let is_reached = loop {
-            // Stopping at the end of each step makes the samples and thresholds independent of earlier seeks.
+            // Stop at the end of each sampling interval, so that the samples and thresholds do not depend on earlier
+            // seeks.
             let step_end = (self.now().as_nanos() + 1).next_multiple_of(scenario.step().as_nanos());
             let next = to.min(Time::from_nanos(step_end));
             let has_arrived = self.advance(next, &stop, should_yield);

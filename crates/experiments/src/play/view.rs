@@ -23,8 +23,9 @@ use super::{Branch, Session};
 const JOURNAL_MAX: usize = 200;
 
 impl Session {
-    /// The session state for the page. `seen` is the `stamps` value of an earlier view; an unchanged plan or charts are
-    /// omitted. During a seek, only the progress (`replayed` and `of`) is returned.
+    /// Returns the session state for the web page. `seen` is the `stamps` value of an earlier view. The `plan` and the
+    /// charts are omitted if they have not changed since that view. During a seek, only the progress (`replayed` and
+    /// `of`) is returned.
     pub fn view(&self, seen: &Value) -> Value {
         let branch = self.branch();
         let present = self.present.as_secs_f64();

@@ -30,8 +30,7 @@ impl Trials<'_> {
         (0..self.sites.len()).filter(is_client).filter(are_many)
     }
 
-    /// Returns the fault-injection runs whose fault `select` maps to `Some`, each with the mapped value, the fault and
-    /// the run's statistics.
+    /// Returns the fault-injection runs for which `select(fault)` is `Some(value)`, as (value, fault, statistics).
     pub(super) fn select<T>(
         &self,
         select: impl Fn(&TrialFault) -> Option<T>,
@@ -46,7 +45,7 @@ impl Trials<'_> {
         if baseline > 0.0 { 100.0 * (1.0 - good(stats) / baseline).max(0.0) } else { 0.0 }
     }
 
-    /// The largest goodput loss among the pairs of fault and call site that `counts` accepts.
+    /// The largest goodput loss over all faults and client call sites for which `counts(fault, site)` is true.
     pub(super) fn worst(
         &self,
         phase: TrialPhase,

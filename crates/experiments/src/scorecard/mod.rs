@@ -31,7 +31,7 @@ use crate::study::Progress;
 const SERVICES: u64 = 6;
 /// The maximum number of trials per service.
 const TRIALS_PER_SERVICE: u64 = 3;
-/// The total number of simulation events that the scorecard's trials may use, which takes a few minutes on two cores.
+/// The budget for all of the scorecard's trials, in simulation events. It takes a few minutes on two cores.
 const EVENTS: u64 = 1_000_000_000;
 
 /// Runs the trials and scores each principle. `run` holds the results of the unmodified scenario. Returns `None` if
@@ -48,7 +48,7 @@ pub fn score(loaded: &Loaded, run: &Results, progress: &dyn Progress, stop: &Ato
     (!stop.load(Ordering::Relaxed)).then(|| principles::scores(&trials, run))
 }
 
-/// Adds a scorecard to the results of its run, with the metric `resilience_score` and the check of
+/// Adds the scorecard to `results`, along with the metric `resilience_score`. Also adds a check if the scenario sets
 /// `min_resilience_score`.
 pub fn attach(loaded: &Loaded, results: &mut Results, scores: Vec<Score>) {
     let score = Score::overall(&scores);

@@ -22,8 +22,8 @@ const WAIT_LIMITS: [f64; 2] = [1.0, 10.0];
 /// Goodput counts as fully maintained at this fraction of the expected value, because some requests are always slow
 /// under high load.
 const ALL_SERVED: f64 = 0.95;
-/// The highest load amplification factors at which the retry budget principle counts as fully met and as partly met.
-/// The first accommodates a 20% retry budget, and the second one retry per request.
+/// The highest load amplification factors at which the retry budget principle is `[fully met, partly met]`. A factor of
+/// 1.25 allows for a 20% retry budget, and 2 allows for one retry per request.
 const AMPLIFIED: [f64; 2] = [1.25, 2.0];
 /// Retries count as having no backoff if the mean gap between two attempts is below this many seconds.
 const NO_WAIT: f64 = 0.01;
@@ -126,8 +126,8 @@ fn plural(count: u64, what: &str) -> String {
     if count == 1 { format!("one {what}") } else { format!("{count} {what}s") }
 }
 
-/// Whether the fault leaves the service that call site `site` calls directly running, so that only its dependencies can
-/// be lost. No client could tolerate losing the called service itself.
+/// Whether the fault spares the service that `site` calls directly, and so can only affect that service's dependencies.
+/// No client could tolerate losing the called service itself.
 fn is_dependency(trials: &Trials<'_>, fault: &TrialFault, site: usize) -> bool {
     !matches!(fault, TrialFault::Down(service) | TrialFault::Paused(service) if *service == trials.called(site))
 }
@@ -490,8 +490,8 @@ fn rate_limiting(trials: &Trials<'_>, _: &Results) -> PrincipleResult {
             "",
         );
     };
-    // Multiply by the overload factor, because the extra load consists of copies of these workloads with the same
-    // goodput.
+    // The overload comes from adding copies of each workload. The copies have the same goodput as the original, so
+    // multiply its goodput by the overload factor.
     let served = OVERLOAD_FACTOR as f64 * good(stats) as f64 / good(&trials.baseline).max(1) as f64;
     if served >= ALL_SERVED * OVERLOAD_FACTOR as f64 {
         return PrincipleResult::not_applicable(&format!(

@@ -35,7 +35,7 @@ pub(super) enum TrialFault {
     OnePaused(usize),
     /// One zone is down.
     Zone,
-    /// A replicated store loses its leader, or another component is flushed.
+    /// The component with this index loses its leader if it is a replicated store. Otherwise it is flushed.
     Component(usize),
 }
 
@@ -145,8 +145,8 @@ impl TrialFault {
         TrialObserver::new(variant, injected_at, self.service().map(|index| ServiceId(index as u16)))
     }
 
-    /// Lists the faults to test. Service faults are limited to the `most` services with the most `attempts` in the
-    /// baseline.
+    /// Lists the faults to test. Service faults target only the busiest services, ranked by their `attempts` in the
+    /// baseline. `most` is the maximum number of such services.
     pub(super) fn all(scenario: &Scenario, attempts: &[u64], most: usize) -> Vec<TrialFault> {
         let mut busiest: Vec<usize> = (0..attempts.len()).filter(|service| attempts[*service] > 0).collect();
         busiest.order_by_key(|service| std::cmp::Reverse(attempts[*service]));

@@ -69,8 +69,8 @@ impl Request {
         Ok(Study { plan: candidates.configs.plan, configurations: candidates.configs.configurations }.into())
     }
 
-    /// Tests and ranks the candidates like [`recommend`](Request::recommend), but calls `runs` only once for the budget
-    /// and returns only the ranking.
+    /// Tests and ranks the candidates like [`recommend`](Request::recommend), but with a fixed budget, and returns only
+    /// the ranking. `runs` is called once with the default number of runs, and returns the budget.
     ///
     /// # Errors
     ///
@@ -83,11 +83,13 @@ impl Request {
             .map(|recommendation| recommendation.advice))
     }
 
-    /// Diagnoses the scenario, tests the candidates and ranks those that are safe and help.
+    /// Diagnoses the scenario, tests the candidates and ranks those that are safe and help. Returns `None` if `work`
+    /// was stopped before the baseline was complete.
     ///
-    /// `work` supplies everything but the plan and its scenarios. After the first run, and then from time to time,
-    /// `runs` receives the default number of runs and the number so far. It returns the total budget, which excludes
-    /// the diagnosis. Returns `None` if `work` was stopped before the baseline was complete.
+    /// `work` supplies the store, the progress receiver and the stop flag. Its plan and scenarios are ignored.
+    ///
+    /// The callback `runs(default, spent)` returns the total budget in runs, excluding the diagnosis. It receives the
+    /// default budget and the number of runs so far. It is called after the first run, and then periodically.
     ///
     /// # Errors
     ///

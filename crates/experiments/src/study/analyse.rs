@@ -31,8 +31,8 @@ pub fn analyse(plan: &Plan, samples: &[Vec<Sample>]) -> StudyResults {
     analyse_with_summaries(plan, samples, &[])
 }
 
-/// Computes a study's results like [`analyse`], using a [`Summary`] in place of samples for the points at the given
-/// indices.
+/// Computes a study's results like [`analyse`]. Each point whose index is in `summaries` uses its [`Summary`] in place
+/// of samples.
 ///
 /// # Panics
 ///
@@ -141,8 +141,8 @@ pub fn across_metrics(
             |error| format!("sweeps are compared by the metrics that all of them recorded: {}", String::from(error));
         metrics = names.iter().map(|name| shared.find(name).cloned().map_err(missing)).collect::<Result<_, _>>()?;
     }
-    // Take a missing direction from another study: an older gameday version may not have recorded whether higher or
-    // lower is better, which would hide regressions.
+    // If a metric does not say whether higher or lower is better, take that from another study. An older gameday
+    // version may not have recorded it, which would hide regressions.
     for metric in metrics.iter_mut().filter(|metric| metric.better == Better::Neither) {
         let same = studies.iter().flat_map(|(_, study)| &study.metrics).filter(|known| known.measures_same(metric));
         let direction = same.map(|known| known.better).find(|better| *better != Better::Neither);
@@ -367,8 +367,9 @@ impl Comparator<'_> {
     }
 }
 
-/// Chooses one metric with a preferred direction for each of the [trade-off units](TRADED). The last match is used,
-/// because tail latency and cost are listed after means and hours.
+/// Chooses the axes of the Pareto frontier: one metric for each of the [trade-off units](TRADED). It must be a metric
+/// for which higher or lower is better. If several match, the last is used, because the plan lists tail latency after
+/// mean latency, and cost after hours.
 fn frontier_metrics(plan: &Plan) -> Vec<usize> {
     let is_traded = |metric: &Metric| metric.subject.is_empty() && metric.better != Better::Neither;
     let of = |units: &&[&str]| {

@@ -25,7 +25,7 @@ const FILE_BYTES: usize = 64 << 10;
 #[derive(Clone, Debug, Default)]
 pub struct Configurations {
     points: Vec<Configuration>,
-    /// The files that [`add_file`](Self::add_file) has read, by their paths and common overrides.
+    /// The files that [`add_file`](Self::add_file) has read, keyed by path and by the `common` overrides.
     templates: BTreeMap<(String, Vec<String>), Arc<Template>>,
     /// Replaces the warm-up of every scenario.
     warm_up: Option<SimDuration>,
@@ -79,8 +79,8 @@ impl Configurations {
         Ok(Some(Configurations { points, ..Configurations::default() }))
     }
 
-    /// Adds the scenario in `file` with the overrides `common` and then `own`. Points that differ only in `own` share
-    /// one reading of the file.
+    /// Adds the scenario in `file`, applying the overrides in `common` and then those in `own`. The file is read only
+    /// once for all points that differ only in `own`.
     ///
     /// # Errors
     ///

@@ -68,7 +68,7 @@ pub struct Sample {
 pub enum Finished {
     /// The study is complete. Holds each configuration's results per replication, in the plan's order.
     Whole(Vec<Vec<Sample>>),
-    /// This many replications are missing, and another process must run them.
+    /// The study is incomplete. Holds the number of replications that another process must still run.
     Missing(usize),
     /// The stop flag was set before the study was complete.
     Stopped,

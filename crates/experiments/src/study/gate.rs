@@ -86,7 +86,8 @@ impl Observed {
         Observed { checks, cells }
     }
 
-    /// Simulates `loaded`, whose fingerprint is `point`, with `checks` in place of its own. `None` if it was stopped.
+    /// Simulates the scenario `loaded`, replacing its checks with `checks`. `point` is the scenario's fingerprint.
+    /// Returns `None` if the run was stopped.
     ///
     /// If `checks` equals the scenario's own checks, the replications are shared with `store`, so that a study does not
     /// simulate them again.
@@ -106,8 +107,8 @@ impl Observed {
             Scenario { expect: applicable_with(&loaded.scenario, &loaded.inputs, checks), ..loaded.scenario.clone() };
         let layout = Layout::of(&scenario);
         let store = if scenario.expect == loaded.scenario.expect { store } else { &() };
-        // Reuse stored replications only if the scenario has no checks, because they lack the data that checks need.
-        // The automatic checks of consensus guarantees count too.
+        // Stored replications lack the data that checks need, so reuse them only if the scenario has no checks. This
+        // includes the automatic checks of consensus guarantees.
         let has_consensus = scenario.components.values().any(|component| component.group().is_some());
         let has_checks = !scenario.expect.is_empty() || has_consensus || scenario.raft_group().is_some();
         let replications = replications.min(REPLICATIONS_MAX);
@@ -192,7 +193,8 @@ pub enum Change {
     Unchanged,
 }
 
-/// A check in the baseline and in a variant. It is `None` where it could not be evaluated.
+/// The results of one check in the baseline and in a variant. A result is `None` if the check could not be evaluated
+/// there.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct CheckChange {

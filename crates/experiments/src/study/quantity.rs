@@ -33,7 +33,7 @@ pub(crate) struct Range {
 enum Unit {
     /// Whole numbers without a unit.
     Whole,
-    /// Numbers followed by this text.
+    /// Numbers with a unit suffix, such as `/s`.
     Suffix(String),
     /// Nanoseconds, formatted as durations. Used if the two bounds have different units.
     Span,

@@ -97,7 +97,8 @@ mod tests {
 
     #[test]
     fn an_unpaired_comparison_of_recorded_means_matches_the_t_table() {
-        // Six replications each with a standard error of 1. From tables, t(5) = 2.5706 and t(10) = 2.2281.
+        // Each of the two points has six replications and a standard error of 1. The tabulated two-sided 95% critical
+        // values of Student's t are 2.5706 for 5 degrees of freedom and 2.2281 for 10.
         let half_width = 2.2281 * 2_f64.sqrt();
         let points = [10.0, 10.0 + half_width].map(|mean| {
             let mut point =

@@ -6,10 +6,11 @@
 //!
 //! Not implemented: scrambling, and more than 21 dimensions.
 
-/// Bits of a coordinate.
+/// The number of bits in a coordinate.
 const BITS: usize = 32;
 
-/// Primitive polynomials (their inner coefficients) and first direction numbers, from dimension 2 on.
+/// For each dimension from the second on, (the inner coefficients of its primitive polynomial, its first direction
+/// numbers).
 const DIRECTIONS: &[(u32, &[u32])] = &[
     (0, &[1]),
     (1, &[1, 3]),

@@ -1,9 +1,9 @@
 //! Shares work between processes that communicate only through a common store.
 //!
-//! Every process iterates over the same named records, and a record is identical whichever process computes it. A
-//! stored record is read. A record that another process has claimed is skipped and awaited at the end. If that process
-//! dies, its claim is released and another takes over. Processes can therefore start late, run twice or crash. A
-//! process that hangs while holding a claim is not handled.
+//! Every process iterates over the same named records, and a record is identical whichever process computes it. If a
+//! record is already stored, the process reads it. If another process has claimed it, the process skips it and waits
+//! for it at the end. If the claiming process dies, its claim is released and another process takes over. Processes can
+//! therefore start late, run twice or crash. A process that hangs while holding a claim is not handled.
 
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};

@@ -54,7 +54,7 @@ pub struct Tuned {
     /// The finalists that were still statistically indistinguishable from the best after the maximum number of
     /// replications.
     pub rivals: Vec<usize>,
-    /// Candidates and replications in each round of halving.
+    /// For each round of successive halving, (the number of candidates, the number of replications of each).
     pub rounds: Vec<(usize, u32)>,
     /// The total number of runs.
     pub runs: u64,
@@ -155,8 +155,8 @@ impl Race<'_> {
         if unknown { f64::INFINITY } else { sum }
     }
 
-    /// The sort key of a candidate. Those that meet the limits come first, by score, and the others follow by
-    /// violation.
+    /// The sort key of a candidate. Candidates that meet the limits come first, ordered by score. The others follow,
+    /// ordered by how far they exceed the limits.
     pub(super) fn rank(&self, point: usize) -> f64 {
         let scores = self.scores(point);
         let score = scores.iter().sum::<f64>() / scores.len() as f64;

@@ -1,4 +1,5 @@
-//! Counterfactual confirmation of triggers. The submodules test inferred triggers and release verdicts.
+//! Tests that `--confirm-cause` confirms an incident's trigger by running again without it. The submodules test
+//! inferred triggers and which harm is attributed to a release.
 #![expect(clippy::print_stderr, reason = "the measurements are read with --nocapture")]
 
 mod inferred_triggers;
@@ -95,7 +96,7 @@ fn events_contribute_in_proportion_to_their_effect() {
     let both = [fault("a", "Errors(\"20%\")", "store", 60), fault("b", "Errors(\"10%\")", "shop", 60)];
     let results = confirmed(&shop(&faults(&both)));
     assert_causes(&results, Status::Contributes, &["fault a", "fault b"], "% smaller without it) contribute");
-    // The two faults together fail 28% of requests, so each expected reduction is a fraction of 0.28.
+    // The two faults together fail 28% of requests. Removing one leaves 10% or 20%, a reduction by 18/28 or 8/28.
     for (event, expected) in worst(&results).events.iter().zip([0.18 / 0.28, 0.08 / 0.28]) {
         assert!((event.reduction.unwrap() - expected).abs() < 0.06, "{event:?}");
     }
@@ -175,7 +176,8 @@ fn triggers_of_blocked_drains_and_redeliveries_are_confirmed() {
     }
 }
 
-/// Hashes the events before `until`, and separately the arrivals of the whole run.
+/// An observer that computes two hashes: one of all simulation events before `until`, and one of the request arrivals
+/// of the whole run.
 #[derive(Default)]
 struct Fingerprint {
     until: f64,
@@ -201,7 +203,7 @@ impl Observer<World> for Fingerprint {
     }
 }
 
-/// Returns the fingerprints of the runs with and without `event`.
+/// Asserts that the runs with and without `event` are identical until it occurs, and returns their fingerprints.
 #[track_caller]
 fn assert_identical_until_removed(loaded: &Loaded, event: &trigger::Event) -> [Fingerprint; 2] {
     let changed = without(&loaded.scenario, &loaded.inputs, 0, event).expect("the event can be removed");
@@ -318,8 +320,8 @@ fn confirmation_reruns_the_replication_that_had_the_incident() {
     assert_causes(&results, Status::Confirmed, &["fault rare"], "fault rare (confirmed)");
 }
 
-/// The scenario path of a generated system's harmless decoy event. The decoy is the only event in the healthy version,
-/// and the last of its list in the harmed one.
+/// Returns the scenario path of the decoy, a harmless event that a generated test case contains. It is the only event
+/// in the `healthy` scenario, and the last entry of its list in the `harmed` scenario.
 fn decoy(case: &Case) -> String {
     let [harmed, healthy] = [&case.harmed, &case.healthy].map(|text| case.load(text).scenario);
     match (healthy.faults.len(), healthy.releases.len()) {

@@ -1,4 +1,4 @@
-//! Studies, scorecards, trigger confirmation and interactive sessions.
+//! Integration tests of studies, scorecards, trigger confirmation and interactive sessions.
 
 mod confirmation;
 mod scorecard;

@@ -1,4 +1,4 @@
-//! The scorecard of a brittle system and of a resilient one.
+//! Tests the resilience scorecard on a brittle system and on a resilient one.
 
 use std::path::Path;
 

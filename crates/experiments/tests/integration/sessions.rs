@@ -1,4 +1,4 @@
-//! How interactive sessions show requests that hang.
+//! Tests how interactive sessions show requests that hang.
 
 use gameday_experiments::play::{Command, Session};
 use serde_json::Value;

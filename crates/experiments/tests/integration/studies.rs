@@ -221,8 +221,9 @@ fn errors_point_to_their_line_in_the_study_file() {
 
 #[test]
 fn tuning_finds_the_fastest_mmc_configuration() {
-    // M/M/c at one load: more servers at lower speed wait less but serve longer; by Erlang C the mean
-    // time in the system at 100/s is 20, 24.0 and 34.2 ms for 1, 2 and 4 servers of 150/s in all.
+    // Compare M/M/c queues with the same total capacity of 150 req/s, at a load of 100 req/s. With more but slower
+    // servers, requests wait less but take longer to serve. By the Erlang C formula, the mean latency is 20.0, 24.0 and
+    // 34.2 ms for 1, 2 and 4 servers.
     let more = r#"set: ["duration=30s", "warm_up=5s", "services.web.replicas=1"], metrics: ["latency.mean"], goal: "min latency.mean",
     factors: { "fleet": {
         "four": ["services.web.workers=4", "services.web.endpoints.page=[Work(Exponential(mean: \"26.667ms\"))]"],
@@ -248,7 +249,8 @@ fn tuning_finds_the_fastest_mmc_configuration() {
 
 #[test]
 fn tuning_finds_a_configuration_within_the_latency_limit_in_few_runs() {
-    // Finds the smallest fleet with a p99 below 60 ms, by maximising mean latency, which falls with more servers.
+    // Find the fewest replicas that keep p99 latency below 60 ms. Mean latency falls as replicas are added, so
+    // maximising it selects the fewest.
     let more = r#"set: ["duration=5s", "warm_up=1s", "workloads.crowd.rate=250/s", "services.web.balancer=LeastConnections()"],
     metrics: ["p99"], goal: "max latency.mean", subject_to: ["p99 < 60ms"],
     factors: { "services.web.replicas": "1..32" }, design: LatinHypercube(points: 32),"#;

@@ -1,7 +1,9 @@
-//! Reads the timeouts, retries and pools of an application's clients from the names of its variables.
+//! Reads the timeouts, retries and pool sizes of an application's clients from its environment variables, which it
+//! recognises by name.
 //!
-//! No standard defines these names, so only those that clearly belong to a client are read. `REQUEST_TIMEOUT` can be
-//! the server's own limit and `MAX_RETRIES` can count redeliveries, so they are reported instead.
+//! No standard defines these names, so only those that clearly belong to a client are read. Ambiguous names are
+//! reported to the user instead. For example, `REQUEST_TIMEOUT` can be the server's own limit, and `MAX_RETRIES` can
+//! count redeliveries.
 
 use std::collections::BTreeSet;
 use std::sync::LazyLock;

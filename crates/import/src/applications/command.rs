@@ -116,8 +116,8 @@ pub(super) fn split(script: &str, origin: &Origin) -> Vec<Command> {
     commands
 }
 
-/// Returns the source position `lines` lines below and `index` columns to the right of `origin`. The import ledger
-/// identifies settings by position, so settings on the same line need different columns.
+/// Returns the source position that is `lines` lines below `origin` and `index` columns to its right. The importer
+/// tracks which settings it has used by their position, so settings on the same line need different columns.
 pub(super) fn part(origin: &Origin, lines: u32, index: u32) -> Origin {
     match origin.location() {
         Some(start) => Origin::File(start.at(start.line().max(1) + lines, start.column() + index)),

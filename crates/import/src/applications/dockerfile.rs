@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use super::command::{Word, part, split};
 use crate::origin::Origin;
 
-/// What a build stage inherits and declares.
+/// A Dockerfile build stage, with the settings that it inherits or declares.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Stage {
     /// The image that the stage is based on.

@@ -1,7 +1,9 @@
-//! Records in the import ledger whether each environment variable, command-line option and configuration key was used.
+//! Records whether each environment variable, command-line option and configuration key was used. The record goes to
+//! the import ledger, which lists the settings that the import omits.
 //!
-//! The file readers cannot do this: one shell command holds many options, and which are used depends on the product.
-//! `fields/process.txt` lists the names that look like resilience settings. All others are treated as harmless.
+//! The file readers cannot do this, because one shell command holds many options, and the product determines which of
+//! them are used. `fields/process.txt` lists the names that look like resilience settings. All others are treated as
+//! harmless.
 
 use std::collections::BTreeMap;
 

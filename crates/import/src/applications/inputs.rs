@@ -21,14 +21,14 @@ pub(super) struct Input {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Kind {
-    /// `--workers 4`, `--workers=4` or `-w4`.
+    /// A command-line option: `--workers 4`, `--workers=4` or `-w4`.
     Option,
-    /// `-c max_connections=200` or `-Dserver.tomcat.threads.max=50`.
+    /// A property on the command line: `-c max_connections=200` or `-Dserver.tomcat.threads.max=50`.
     Property,
-    /// A key of the file with this name. Nested YAML keys are joined by dots.
+    /// A key in a configuration file. Holds the file's name. Nested YAML keys are joined by dots.
     Key(String),
     Variable,
-    /// A parameter of the connection string in the variable with this name.
+    /// A parameter of a connection string. Holds the name of the environment variable that contains the string.
     Parameter(String),
 }
 

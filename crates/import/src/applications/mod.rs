@@ -1,8 +1,8 @@
-//! Recognises what each workload runs, from the table in `products.txt`.
+//! Recognises the product that each workload runs, such as gunicorn or Redis, from the table in `products.txt`.
 //!
-//! `product_detection` finds the product, `settings` looks up its settings among the `inputs` of the process, and `capacity`,
-//! `clients` and `stores` interpret them. `input_usage` accounts for the inputs that no product reads. Images are never
-//! opened, so a setting in application code or in a file of the image is unknown, and becomes a guess.
+//! `product_detection` finds the product, and `settings` looks up its settings among the `inputs` of the process.
+//! `capacity`, `clients` and `stores` interpret those settings. `input_usage` reports the inputs that no product reads.
+//! Images are never opened, so a setting in application code or in a file of the image is unknown, and is guessed.
 
 mod capacity;
 mod clients;

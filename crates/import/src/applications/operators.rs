@@ -1,9 +1,9 @@
-//! Expands the resources of database and broker operators into a StatefulSet, its Services and a Secret with its
-//! address, which are then read like any others.
+//! Expands each custom resource of a database or broker operator into a StatefulSet, its Services and a Secret that
+//! holds its address. These objects are then imported like any others.
 //!
-//! `operators.yaml` has an entry for each resource. In its values, `NAME` is the resource's name, and `$a/b $c` is the
-//! first of these fields that the resource has. The operators' own probes, disruption budgets, anti-affinity and default
-//! resources are not modelled.
+//! `operators.yaml` has an entry for each kind of resource. In its values, `NAME` stands for the resource's name. `$a/b
+//! $c` stands for the resource's field `a.b` or, if that is missing, its field `c`. The operators' own probes,
+//! disruption budgets, anti-affinity and default resources are not modelled.
 
 use std::collections::{BTreeMap, BTreeSet};
 

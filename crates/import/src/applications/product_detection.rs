@@ -32,7 +32,7 @@ pub(super) struct Match {
     pub(super) product: &'static Product,
     /// The index of the container's command that runs the product.
     pub(super) command: Option<usize>,
-    /// The source of the match. It is a guess unless the command or the image identifies the product.
+    /// The evidence for the match. It is marked as a guess unless the command or the image identifies the product.
     pub(super) origin: Origin,
 }
 
@@ -96,8 +96,9 @@ impl<'a> Launch<'a> {
         let shared = || self.program.lists.iter().flat_map(|list| list.iter()).map(|variable| &variable.name);
         let matching = |product: &'static Product| {
             let is_identifying = |name: &&String| product.matches("variables", name);
-            // Accept a variable from a shared list as evidence only for a runtime or an application server. Other
-            // products, such as databases, share their variables with their clients, which would be misidentified.
+            // A variable from `envFrom` or `env_file` may be shared between workloads, so accept it as evidence only
+            // for a runtime or an application server. Other products, such as databases, share their variables with
+            // their clients, which would be misidentified.
             let is_runtime = product.role().is_none_or(|role| role == Role::Server);
             let name = own().find(is_identifying).or_else(|| shared().filter(|_| is_runtime).find(is_identifying))?;
             Some(weak(product, &format!("its variable {name}")))
@@ -155,7 +156,7 @@ pub(super) fn product_for_name(name: &str) -> Option<&'static Product> {
     let before = words.next();
     let specific =
         before.filter(|_| GENERIC.contains(&last)).and_then(named).filter(|product| product.engine().is_some());
-    // Look for a worker word anywhere in the name, because `worker-mail` is as common as `mail-worker`.
+    // Look for a word such as `worker` anywhere in the name, because `worker-mail` is as common as `mail-worker`.
     let worker =
         || before.into_iter().chain(words).filter_map(named).find(|product| product.role() == Some(Role::Worker));
     specific.or_else(|| named(&format!("{}-{last}", before?))).or_else(|| named(last)).or_else(worker)
@@ -205,7 +206,8 @@ pub(super) fn identify(workload: &Workload, launch: &Launch<'_>) -> (Option<Matc
         let Some(found) = found else { continue };
         let rule = match &found.origin {
             _ if found.command.is_some() => "its command",
-            // The reason is safe to log: `weak` builds it from names, never from values.
+            // The reason is safe to log, because the function `weak` builds it only from names, never from values that
+            // could be secret.
             Origin::Guess(reason) => reason.as_str(),
             _ => "its image",
         };

@@ -115,8 +115,8 @@ impl Patterns {
     }
 }
 
-/// Returns, in table order, the products with a pattern under `key` that matches one of `names`. For images and
-/// commands only the name is compared, so the caller must still match the rest of the pattern.
+/// Returns the products, in table order, that have a pattern under `key` matching one of `names`. For `images` and
+/// `commands`, only the image or program name is compared, so the caller must still match the rest of the pattern.
 pub(super) fn candidates(key: &str, names: &[&str]) -> Vec<&'static Product> {
     let Patterns { exact, wild } = &INDEX[key];
     let mut found: BTreeSet<usize> = BTreeSet::new();

@@ -26,8 +26,8 @@ impl Settings {
     pub(super) fn new(launch: &Launch<'_>, runtime: Option<&Match>) -> Settings {
         let product = runtime.map_or(unknown(), |found| found.product);
         let variables = inputs::variables(launch);
-        // Collect inputs in rising order of precedence, because the last value of a name wins. The command line
-        // overrides files and variables that contain options.
+        // Collect the inputs from lowest to highest precedence, because the last value of a name wins. The command line
+        // comes last, so it overrides options that are set in files or in variables.
         let mut all: Vec<Input> = Vec::new();
         let is_read = |file: &&MountedFile| {
             let patterns = if product.has("files") { product.list("files") } else { &CONFIGURATION[..] };
@@ -84,7 +84,8 @@ impl Settings {
             match self.resolve(at).filter(|(_, value)| is_valid(value)) {
                 Some((holder, value)) => {
                     (self.inputs[at].is_used, self.inputs[holder].is_used) = (true, true);
-                    // An option that refers to a variable is recorded at the variable's position.
+                    // If an option takes its value from a variable, use the variable's source position as the option's
+                    // origin.
                     let origin = self.inputs[holder].origin.clone();
                     self.inputs[at].origin = origin.clone();
                     let doubt = unreadable.map(|name| Origin::guess(format!("{name} may override it")));
@@ -133,7 +134,8 @@ impl Settings {
     }
 }
 
-/// Whether `input` is what a source such as `--workers`, `@max_connections` or `$WEB_CONCURRENCY` names.
+/// Whether `input` matches `source`, an entry of `products.txt`. A source names an option (`--workers`), a property or
+/// configuration key (`@max_connections`), or an environment variable (`$WEB_CONCURRENCY`).
 fn is_source(source: &str, input: &Input) -> bool {
     let fold = |byte: u8| if byte == b'_' { b'-' } else { byte.to_ascii_lowercase() };
     let is_same = |left: &str, right: &str| left.bytes().map(fold).eq(right.bytes().map(fold));

@@ -1,7 +1,8 @@
-//! Reads the settings of data stores, and recognises stores outside the files by their addresses.
+//! Reads the settings of data stores. Also recognises, from their addresses, stores that the imported files do not
+//! define.
 //!
 //! The defaults in `products.txt` are those of PostgreSQL, MySQL, Redis, Memcached and Kafka. Replicas count as a
-//! cluster only if the files configure replication: Kubernetes and Compose copy a container, not its data.
+//! cluster only if the files configure replication, because Kubernetes and Compose copy a container, not its data.
 
 use super::product_detection::product_for_name;
 use super::product_table::{Product, products};
@@ -80,8 +81,8 @@ fn memory_bytes(engine: Engine, text: &str) -> Option<f64> {
 
 /// Registers a data store that runs outside the imported files, once per host, and returns its name in the scenario.
 ///
-/// Returns `None` if neither the scheme, the port, the host nor the name of the variable shows a store. The host must
-/// not come from a Secret, because the name is derived from it.
+/// Returns `None` unless the scheme, the port, the host or the variable's name identifies a store. The host must not
+/// come from a Secret, because the store's name is derived from the host.
 pub(crate) fn external_store(
     system: &mut System,
     variable: &str,

@@ -31,7 +31,8 @@ struct Candidate<'a> {
     file: String,
     /// The words in the file's folder path below `root`, and in its variant name, such as `api` in `Dockerfile.api`.
     words: Vec<String>,
-    /// How many of the trailing `words` form the candidate's own name.
+    /// The number of `words`, counted from the end, that must match the end of an image's name. They are the variant
+    /// name, or else the name of the project's folder.
     name_length: usize,
     /// Breaks ties between the files of one folder. The lowest rank wins.
     rank: u8,
@@ -43,9 +44,11 @@ pub(super) fn repository(image: &str) -> &str {
     image.rsplit_once(':').filter(|(_, tag)| !tag.contains('/')).map_or(image, |(name, _)| name)
 }
 
-/// Searches below `roots` for the file that builds each of `images`. Omits images without a single best match.
+/// Searches below `roots` for the file that builds each of `images`. An image is omitted unless one file matches it
+/// best.
 ///
-/// `has_builds` means that Compose builds some images itself. The root Dockerfile is then not matched to another image.
+/// `has_builds` is true if the Compose project has `build` sections. The Dockerfile in the repository's root is then
+/// not assumed to build one of `images`.
 pub(super) fn builds(
     images: &[&str],
     has_builds: bool,
@@ -184,8 +187,8 @@ fn build(image: &str, candidate: &Candidate<'_>, files: &dyn FileSystem, notes: 
     Some(Build { file, dockerfile: Some(dockerfile) })
 }
 
-/// Guesses the build context: of the Dockerfile's folder and its ancestors up to the root, the nearest one that
-/// contains the most of the copied files.
+/// Guesses the build context. The candidates are the Dockerfile's folder and its ancestors up to the repository's root.
+/// The one that contains the most files that the Dockerfile copies is chosen, and the nearest wins a tie.
 fn context(candidate: &Candidate<'_>, text: &str, files: &dyn FileSystem) -> String {
     let sources = copies(text);
     let exists = |path: String| {

@@ -34,7 +34,7 @@ pub(super) fn find<'a>(key: &'a str, text: &'a str) -> Vec<Address<'a>> {
     let mut key = key;
     let mut scheme = "";
     let mut previous = "";
-    // Whether the next name is in the position of `key`'s value, or of a list item in that value.
+    // Whether the next name would be the value of `key`, or an item of that value if it is a list.
     let mut is_value = true;
     let mut end = 0;
     while let Some(start) = text[end..].find(is_in_name).map(|offset| end + offset) {
@@ -123,10 +123,10 @@ pub(super) fn in_file(text: &str) -> Vec<Address<'_>> {
     found
 }
 
-/// The addresses in the strings of a line of source code, or in a line of a settings file.
+/// Finds the addresses in the string literals of a line of source code, or in a line of a settings file.
 ///
-/// A bare name in a string counts as an address if a host key precedes it on the line, as in `env.REDIS_HOST ||
-/// "redis"`.
+/// A string with only a name counts as an address if an identifier for a host precedes it on the line, as in
+/// `env.REDIS_HOST || "redis"`.
 pub(super) fn in_code(line: &str, is_settings: bool) -> Vec<Address<'_>> {
     if is_settings {
         // Also search the defaults of Spring placeholders, such as `db` in `${DB_HOST:db}`.

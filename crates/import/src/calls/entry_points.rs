@@ -14,8 +14,8 @@ pub(super) fn traffic(survey: &Survey<'_>, nodes: &[Node], clues: &[Vec<Clue>]) 
     let mut proxied = BTreeSet::new();
     for node in nodes {
         for link in &node.links {
-            // Count all backends of the Service as called, so that a version to which the route sends nothing is not
-            // mistaken for an entry point.
+            // Count all backends of the Service as called. Otherwise, a version that the route gives no traffic would
+            // be mistaken for an entry point.
             let Callee::Workloads(host, _) = &link.callee else { continue };
             let callees = || link.workloads().chain(survey.backends(host));
             called.extend(callees());
@@ -67,7 +67,7 @@ pub(super) fn traffic(survey: &Survey<'_>, nodes: &[Node], clues: &[Vec<Clue>]) 
     survey.serving().filter_map(|index| Some((index, arrival(index)?))).collect()
 }
 
-/// For each workload, a load generator that sends requests to it.
+/// For each workload, the index of a load generator that sends requests to it, if there is one.
 fn load_targets(survey: &Survey<'_>, clues: &[Vec<Clue>], called: &BTreeSet<usize>) -> Vec<Option<usize>> {
     let mut generators = vec![None; clues.len()];
     for generator in (0..clues.len()).filter(|index| survey.role(*index) == Role::LoadGenerator) {

@@ -26,7 +26,8 @@ pub(super) enum Strength {
     Routed,
     /// The address is in a variable or argument of the workload itself.
     Own,
-    /// The address is in an `envFrom` or `env_file` that only this workload reads, or in a short shared list.
+    /// The address is in an `envFrom` or `env_file` that only this workload reads, or in a shared one that names few
+    /// services.
     Listed,
     /// The address is in a mounted file, or in the source code.
     Mounted,
@@ -40,14 +41,14 @@ pub(super) enum Strength {
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Target {
-    /// A Service or a ServiceEntry in the files.
+    /// A Service or a ServiceEntry in the imported files.
     Service(String),
     /// A host that is not in the imported files. `is_internal` is true if its name belongs to the cluster or the
     /// Compose network.
     Outside { host: String, scheme: String, is_internal: bool },
     /// An address that is stored in a Secret and matches no service in the imported files.
     SecretHost,
-    /// The address of a store, in a Secret that is not in the files.
+    /// The address of a data store, held in a Secret that is not in the imported files.
     SecretStore,
 }
 
@@ -63,7 +64,8 @@ pub(super) struct Mention {
     pub(super) is_in_code: bool,
     /// Why the resolved target is uncertain, if it is.
     pub(super) doubt: Option<&'static str>,
-    /// Whether the host calls no other service in the files. Cached, because many workloads can share one mention.
+    /// Whether the service at this address calls no other imported service. It is cached, because many workloads can
+    /// share one `Mention`.
     pub(super) is_leaf: OnceCell<bool>,
 }
 
@@ -162,7 +164,7 @@ impl<'a> Scanner<'a> {
     }
 }
 
-/// The services in `depends_on` and `links`.
+/// The services that a Compose service names in `depends_on` and `links`.
 fn declared(workload: &Workload) -> Vec<Mention> {
     let after = workload.depends_on.iter().map(|dependency| {
         let key = format!("depends_on.{}", dependency.service);

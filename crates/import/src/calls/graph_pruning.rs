@@ -28,7 +28,8 @@ pub(super) fn break_cycles(survey: &Survey<'_>, nodes: &mut [Node], entries: &[u
             cyclic.extend((!inside.is_empty()).then_some((link.strength, from, at, inside)));
         }
     }
-    // Rank lists and mounted files like variables, so that distance from the entry points decides among them.
+    // Treat addresses from `envFrom`, `env_file` and mounted files as equally strong evidence as the workload's own
+    // variables, so that distance from the entry points decides among them.
     cyclic.sort_by_key(|(strength, ..)| match strength {
         Strength::Listed | Strength::Mounted => Strength::Own,
         other => *other,
@@ -77,7 +78,8 @@ pub(super) fn drop_shortcuts(survey: &Survey<'_>, nodes: &mut [Node]) {
     }
 }
 
-/// Removes calls to workloads, and returns the host and the evidence of each.
+/// Removes the calls to workloads for which `is_removed` is true. Returns a description of each, with its host and
+/// where its address was found.
 fn remove(node: &mut Node, is_removed: impl Fn(usize, &Link) -> bool) -> Vec<String> {
     let mut removed = Vec::new();
     for (at, link) in std::mem::take(&mut node.links).into_iter().enumerate() {

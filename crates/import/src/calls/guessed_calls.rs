@@ -1,4 +1,5 @@
-//! Guesses the calls whose addresses are in source code, in an image or in a Secret that is not in the files.
+//! Guesses the calls whose addresses the importer cannot see, because they are in source code, in an image or in a
+//! Secret that is not in the imported files.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -50,7 +51,7 @@ pub(super) fn secret_stores(survey: &Survey<'_>, nodes: &mut [Node]) {
     }
 }
 
-/// The stores in the files that no workload calls.
+/// The imported data stores that no workload calls.
 pub(super) fn unused_stores(survey: &Survey<'_>, nodes: &[Node]) -> Vec<usize> {
     let store_of = |link: &Link| if let Callee::Store(store) = link.callee { Some(store) } else { None };
     let routed = nodes.iter().flat_map(|node| &node.links).flat_map(|link| link.workloads().chain(store_of(link)));
@@ -77,8 +78,8 @@ pub(super) fn store_callers(survey: &Survey<'_>, nodes: &mut [Node]) -> Vec<usiz
         let callers = by_stem.get(&stem).filter(|_| !stem.is_empty()).map_or(&[][..], Vec::as_slice);
         link(nodes, callers, *store, "it is named after this workload")
     });
-    // A variable such as `REDIS_PASSWORD` shows only the store's engine, so use such hints for just the first unused
-    // store of each engine.
+    // A variable such as `REDIS_PASSWORD` suggests that a workload uses Redis, but not which instance. Apply such hints
+    // only to the first unused store of each engine.
     let mut tried = Vec::new();
     unused.retain(|store| {
         let Some(engine) = engine(survey.workload(*store)).filter(|engine| !tried.contains(engine)) else {

@@ -75,8 +75,8 @@ impl<'a> Hosts<'a> {
         all.get(namespace).or_else(|| all.get("")).or_else(any).copied()
     }
 
-    /// Resolves `host` for a pod in `namespace`: `stock`, `stock.shop`, `stock.shop.svc.cluster.local`, or
-    /// `stock-0.stock`, one of its pods.
+    /// Resolves `host` for a pod in `namespace`. It accepts the forms `stock`, `stock.shop` and
+    /// `stock.shop.svc.cluster.local`, and the name of a single pod, such as `stock-0.stock`.
     pub(crate) fn resolve(&self, host: &str, namespace: &str) -> Host<'a> {
         let host = host.to_ascii_lowercase();
         if let Some(service) = self.service(&host, namespace) {

@@ -118,7 +118,8 @@ struct Builder<'a> {
     survey: &'a Survey<'a>,
     index: usize,
     node: Node,
-    /// The callees added so far, identified by their workloads or, without workloads, by their address.
+    /// The callees added so far. `Ok` holds the indices of a callee's workloads. `Err` holds the address of a callee
+    /// that has no imported workload.
     seen: BTreeSet<Result<Vec<usize>, Target>>,
     sinks: &'a mut Vec<usize>,
 }

@@ -35,7 +35,8 @@ use crate::origin::Origin;
 use crate::system::{Call, CallGraph, Edge, EntryPoint, Outgoing, Role, StoreUse, System, UsedAddress, default_port};
 use crate::yaml::shown_key;
 
-/// Caps the entries of [`System::calls`] that come from variable lists. A shared list of N services gives N² calls.
+/// The maximum number of entries in [`System::calls`] that come from `envFrom` or `env_file` variables. A list of N
+/// addresses that all N services share gives N² calls.
 const POSSIBLE_CALLS_MAX: usize = 20_000;
 
 /// The scheme and the host of each address in `text`, which is the value of `key`.

@@ -1,4 +1,4 @@
-//! What the name of a variable, flag or configuration key says about the address in it.
+//! Interprets the name of a variable, flag or configuration key, to tell what kind of address it holds.
 
 use crate::system::{Engine, is_one_of};
 
@@ -63,7 +63,7 @@ impl Name {
         Name { words }
     }
 
-    /// Whether the name contains one of `terms`, each a word or two words joined by `_`.
+    /// Whether the name contains one of the space-separated `terms`. A term is one word, or two words joined by `_`.
     pub(super) fn has(&self, terms: &str) -> bool {
         terms.split(' ').any(|term| match term.split_once('_') {
             Some((first, second)) => self.words.windows(2).any(|pair| pair[0] == first && pair[1] == second),
@@ -118,7 +118,7 @@ impl Name {
         !self.has(NOT_A_DEPENDENCY) && (self.subject().next().is_some() || !self.engines().is_empty())
     }
 
-    /// Whether the variable holds the address of `workload` itself, as `GITEA_URL` does in `gitea`.
+    /// Whether the variable holds the address of `workload` itself, such as `GITEA_URL` in a workload named `gitea`.
     pub(super) fn is_about(&self, workload: &Name) -> bool {
         self.subject().all(|word| workload.words.contains(word))
     }

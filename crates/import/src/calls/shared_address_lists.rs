@@ -1,4 +1,4 @@
-//! Address lists that several workloads share.
+//! Infers calls from address lists that several workloads share, such as a ConfigMap with the URL of every service.
 //!
 //! Such a list names possible callees, but not their callers. If every holder (a workload that has the list) called
 //! every address, requests would fan out exponentially. A listed service is therefore called only by the holders
@@ -12,8 +12,8 @@ use super::{Exposure, Survey};
 use crate::origin::Location;
 use crate::system::Role;
 
-/// If a shared address list names at most this many services, each workload that has the list but is not in it is
-/// assumed to call them all.
+/// A shared address list is short if it names at most this many services. Any other workload that has a short list is
+/// assumed to call all the listed services.
 const SHORT_LIST: usize = 2;
 /// The maximum number of callers inferred for each service in a shared address list longer than `SHORT_LIST`.
 const CALLERS_MAX: usize = 4;
@@ -67,8 +67,8 @@ pub(super) fn mark(survey: &Survey<'_>, clues: &mut [Vec<Clue>]) {
         let is_shared = |clue: &Clue| {
             let Mention { origin, by, .. } = &*clue.mention;
             let holders = clue.mention.service().and_then(|to| Some((to, variables.get(&(by.as_str(), to))?)));
-            // Treat an address variable as shared if the service that it points to has the variable too. A service is
-            // given its own address only when all services get the same variables.
+            // Treat an address variable as shared if its target has the variable too, such as `CART_URL` in `cart`
+            // itself. That normally happens only when all services get the same variables.
             let is_copied = holders
                 .is_some_and(|(to, all)| is_identical || (all.len() > COINCIDENT_HOLDERS_MAX && all.contains(to)));
             let has_others = origin.location().and_then(|place| places.get(place)).is_some_and(|all| all.len() > 1);
@@ -177,8 +177,8 @@ pub(super) fn prune(survey: &Survey<'_>, clues: &mut [Vec<Clue>]) -> Vec<usize> 
     lost
 }
 
-/// For each workload, returns how likely it is to call the services in a shared address list, and whether no shared
-/// list names it.
+/// For each workload, returns (how likely it is to call the services in a shared address list, whether it is absent
+/// from all shared lists).
 fn ranks(survey: &Survey<'_>, clues: &[Vec<Clue>]) -> Vec<(Rank, bool)> {
     let mut members = BTreeSet::new();
     let mut called = BTreeSet::new();

@@ -6,7 +6,7 @@ use crate::system::{Role, Service, System, Workload};
 /// How clients can reach a workload.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Exposure {
-    /// Through an Ingress, a gateway, a load balancer or the port of HTTP or HTTPS.
+    /// Through an Ingress, a gateway, a load balancer or a published HTTP or HTTPS port.
     Public,
     /// Through a NodePort or another published port, which is often meant only for developers.
     Port,

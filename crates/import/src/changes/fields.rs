@@ -5,11 +5,11 @@ use std::collections::BTreeMap;
 use crate::units;
 use crate::yaml::{Node, Value, shown_key};
 
-/// A step from a node to one of its children.
+/// One segment of a path in a YAML tree, from a node to one of its children.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Step {
     Key(String),
-    /// The element with this `name`, and its position in the list.
+    /// A list element, given as (the value of its `name` field, its index in the list).
     Named(String, usize),
     Index(usize),
     /// A Compose service, as a whole, with its old and its new name.
@@ -122,7 +122,7 @@ fn pair_renamed_services<'a>(services: &mut Pairs<'a>) -> Pairs<'a> {
     renamings
 }
 
-/// Whether two requests or limits of Kubernetes differ only in their units, as `500m` and `0.5` do.
+/// Whether two Kubernetes resource requests or limits differ only in their units, as `500m` and `0.5` do.
 fn is_same_quantity(old: &Node, new: &Node, path: &[Step]) -> bool {
     let is_resource = matches!(path, [.., Step::Key(outer), Step::Key(inner), _]
         if outer == "resources" && ["requests", "limits"].contains(&inner.as_str()));

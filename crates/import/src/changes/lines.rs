@@ -11,7 +11,7 @@ use crate::ledger::Omission;
 /// The maximum length of a word that is shown as a setting's name.
 const NAME_MAX: usize = 40;
 
-/// The changes from the file `old` to `new`, each given by its name and text.
+/// Lists the changes from the file `old` to the file `new`. Each file is given as (name, text).
 pub(super) fn changes(old: (&str, &str), new: (&str, &str)) -> Vec<(Change, Edit)> {
     if old.1 == new.1 {
         return Vec::new();

@@ -39,8 +39,8 @@ pub struct Change {
     pub before: Option<String>,
     /// The new value, without anything that could be a secret.
     pub after: Option<String>,
-    /// If the change is in rendered Helm or Kustomize output whose template is unchanged, the position of the edited
-    /// value or patch that most likely caused it.
+    /// For a change in rendered Helm or Kustomize output, the position of the edited value or patch that most likely
+    /// caused it. It is set only if the template itself is unchanged.
     pub set_by: Option<Position>,
     /// Why the import omits all or part of the change, if the omission can affect traffic.
     pub omitted: Option<String>,
@@ -60,7 +60,7 @@ pub enum Action {
 }
 
 impl Change {
-    /// A change without values, at `line` of `file`. Line 0 stands for the whole file.
+    /// Creates a change at `line` of `file`, with no old or new value. Line 0 stands for the whole file.
     pub fn new(file: &str, line: u64, action: Action) -> Change {
         Change {
             position: Position::new(file, line, &[]),
@@ -144,7 +144,7 @@ impl Snapshot {
     }
 }
 
-/// The name and the text of files, by their path from the root of their snapshot.
+/// The (name, text) of each file, keyed by its path relative to the snapshot's root.
 type Texts<'a> = BTreeMap<PathBuf, (&'a str, &'a str)>;
 
 fn by_key<'a>(side: &'a Snapshot, texts: &'a BTreeMap<String, String>) -> Texts<'a> {

@@ -10,7 +10,8 @@ use crate::{File, kubernetes, ledger, pipeline};
 
 /// The maximum number of (removed, added) object pairs compared during rename detection.
 const RENAMES_MAX: usize = 40_000;
-/// A removed and an added object count as a rename only if at most one in this many of their values differs.
+/// The minimum number of values per difference for a removed and an added object to count as a rename. With 3, at most
+/// a third of their values may differ.
 const RENAME_VALUES_PER_DIFFERENCE: usize = 3;
 
 /// The documents of all YAML files, each with the index of its file. Lists of objects are replaced by their items.
@@ -33,7 +34,7 @@ impl Documents {
     }
 }
 
-/// The kind, name and namespace of a Kubernetes object. Other documents are known by the name of their file.
+/// The kind, name and namespace of a Kubernetes object. Any other YAML document is identified by the name of its file.
 type Identity<'a> = [&'a str; 3];
 
 fn identity(node: &Node) -> Identity<'_> {

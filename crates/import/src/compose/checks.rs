@@ -32,7 +32,7 @@ enum Health {
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Tool {
     Compose,
-    /// The project has Swarm settings, which `docker compose up` ignores.
+    /// The project may be for Compose or for Swarm. It has Swarm settings, but `docker compose up` ignores them.
     Either,
     /// The project has a network that only Swarm services can join.
     Swarm,
@@ -98,8 +98,8 @@ fn health(service: &Node, workload: &Workload) -> Health {
     if workload.containers.iter().any(|container| !container.probes.is_empty()) {
         Health::Checked
     } else if !service.key("healthcheck").is_null() {
-        // Treat the service as unchecked, because a `healthcheck` that yields no probe disables the image's own health
-        // check.
+        // The service has a `healthcheck` that defines no test. It disables the image's own health check, so the
+        // service has none.
         Health::Unchecked
     } else if check.is_some_and(|rest| rest.trim() != "NONE") {
         Health::Checked

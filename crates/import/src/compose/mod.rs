@@ -1,9 +1,9 @@
 //! Reads Docker Compose projects, as the Compose specification and compose-go 2 define them.
 //!
-//! [`project`] loads and merges the files, [`service`] makes a workload of each service that its profiles enable, and
-//! [`process`] collects what its container is started with. [`checks`] reports what Compose would refuse. Variables
-//! come from files only, never from the environment of the process, so that an import gives the same result on every
-//! machine.
+//! [`project`] loads and merges the files. [`service`] converts each service in the active profiles to a workload, and
+//! [`process`] collects its container's command, variables and ports. [`checks`] reports what Compose would reject.
+//! Variables come only from files, never from gameday's own environment, so that an import gives the same result on
+//! every machine.
 
 mod checks;
 mod merge;

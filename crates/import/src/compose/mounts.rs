@@ -34,8 +34,8 @@ pub(super) fn files(
 ) -> Vec<MountedFile> {
     let mut found = Mounts::from_image(dockerfile, files);
     for volume in service.key("volumes").items().unwrap_or_default() {
-        // Skip an absolute path, which refers to the Docker host, unless it starts with the same folders as the Compose
-        // file's path.
+        // An absolute path is usually outside the project, on the Docker host. Skip it unless it starts with the same
+        // two folders as the Compose file's path.
         let is_local =
             |source: &&str| !source.starts_with('/') || volume.location.file().starts_with(first_folders(source));
         let source = volume.key("source").peek().filter(|_| volume.key("type").peek() == Some("bind")).filter(is_local);

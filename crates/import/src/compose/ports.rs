@@ -1,4 +1,4 @@
-//! Reads the `ports` of a service, and finds the host ports that several containers would need.
+//! Reads the `ports` of a Compose service, and finds conflicts in which several containers need the same host port.
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;

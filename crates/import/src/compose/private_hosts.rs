@@ -1,7 +1,8 @@
-//! Replaces the host names that come from `.env` files, which are as private as a Secret.
+//! Hides the host names that come from `.env` files, because those files are as private as a Secret.
 //!
-//! A host is kept if it is a service of the project or appears literally in a Compose file. Any other host is renamed
-//! after the variable in which it first occurs, before anything else reads the value.
+//! A host name is kept if it is a service of the project or appears literally in a Compose file. Any other host is
+//! renamed after the first variable that contains it. This happens before any other part of the importer reads the
+//! value.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +10,7 @@ use crate::calls::{Host, Hosts, hosts_in};
 
 pub(super) struct PrivateHosts<'a> {
     hosts: Hosts<'a>,
-    /// The Compose values that refer to variables, before interpolation.
+    /// The original text of the Compose values that refer to variables. A host name that appears here is not private.
     templates: &'a str,
     /// Maps each private host name to the name that replaces it.
     names: BTreeMap<String, String>,

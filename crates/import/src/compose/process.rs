@@ -1,4 +1,4 @@
-//! Collects what the container of a Compose service is started with: variables, command, ports and host names.
+//! Collects the start-up settings of a Compose service's container: variables, command, ports and host names.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -44,7 +44,7 @@ enum LoadError {
 pub(super) struct Project {
     pub(super) root: Node,
     pub(super) variables: Variables,
-    /// The values that refer to variables, before interpolation, one per line.
+    /// The original text of the values that refer to variables, before interpolation, with one value per line.
     pub(super) templates: String,
 }
 
@@ -113,7 +113,7 @@ struct Loader<'a, 'b> {
     open: Vec<String>,
     /// The files included so far, so that each is loaded only once, as in Compose.
     included: BTreeSet<String>,
-    /// The files that services extend, by path, interpolated with the variables of the current project.
+    /// The files that `extends` refers to, keyed by path. They are interpolated with the current project's variables.
     bases: BTreeMap<String, Rc<Node>>,
     templates: String,
 }

@@ -1,7 +1,7 @@
 //! Converts a Compose service to a workload: replicas, resources, health check, restart policy and startup order.
 //!
 //! A health check only delays the services that depend on it. An unhealthy container keeps running, and still receives
-//! requests. Swarm replaces such a container, which is reported.
+//! requests. Swarm would replace such a container, and the importer reports that difference.
 
 use super::one_or_more;
 use super::process::{self, Shared};
@@ -70,8 +70,8 @@ pub(super) fn read(
     Ok(())
 }
 
-/// Reads the first setting in `nodes` that is present; they are alternative spellings of one setting. Reports any that
-/// is empty because it refers to an unset variable.
+/// Reads a setting that can be written in several ways, from the first of `nodes` that is present. Reports any node
+/// that is empty because it refers to an unset variable.
 fn first<T, const N: usize>(
     nodes: [&Node; N],
     read: impl Fn(&Node) -> Result<Option<Sourced<T>>, ParseError>,

@@ -53,8 +53,8 @@ pub(super) fn define(path: &str, text: &str, variables: &mut Variables, ledger: 
     variables.extend(defined.into_iter().map(|(_, name, value)| (name, value)));
 }
 
-/// The line, name and value of each variable of a `.env` file. Values can refer to earlier lines and to `outer`.
-/// The lines that Compose would refuse are reported.
+/// Parses a `.env` file into (line number, name, value) for each variable. Values can refer to variables on earlier
+/// lines and in `outer`. Lines that Compose would reject are reported.
 pub(super) fn parse(path: &str, text: &str, outer: &Variables, ledger: &mut Ledger) -> Vec<(u32, String, String)> {
     let mut all = Vec::new();
     let mut known = Scope::new(outer);

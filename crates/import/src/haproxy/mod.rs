@@ -18,8 +18,8 @@ use crate::proxy::servers::{self, Resolver};
 use crate::system::{Allowance, Product, Proxy, ProxyEndpoint, ProxyLimit, System, name_and_tag};
 use crate::{File, Reading};
 
-/// The supported directives and parameters. These are never reported as unsupported: if the importer does not read an
-/// occurrence, that occurrence is overridden or has no effect.
+/// The supported directives and parameters, which are never reported as unsupported. If the importer does not read one
+/// of them, it is because it is overridden or has no effect.
 const INHERITED: &str = "balance retries retry-on maxconn default_backend default-server timeout.connect \
     timeout.server timeout.queue option.redispatch option.allbackups weight inter fall rise check no-check backup \
     no-backup disabled enabled";
@@ -41,7 +41,8 @@ fn default<T>(value: T) -> Sourced<T> {
 /// The longest chain of `defaults` sections that inherit from each other.
 const DEFAULTS_MAX: usize = 64;
 
-/// The number of arguments before the parameters of a directive that describes servers.
+/// The number of positional arguments that a server directive takes before its parameters. For example, `server` takes
+/// a name and an address.
 fn positional_arguments(name: &str) -> Option<usize> {
     [("default-server", 0), ("server", 2), ("server-template", 3)]
         .into_iter()

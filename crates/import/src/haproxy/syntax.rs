@@ -11,7 +11,7 @@ use crate::proxy::image::Environment;
 
 const SECTIONS: &str = "global defaults frontend backend listen resolvers peers userlist mailers cache program \
     http-errors ring log-forward fcgi-app crt-store traces acme";
-/// Keywords whose first argument selects the setting.
+/// Keywords that name a setting together with their first argument, as in `timeout server`.
 const COMPOUND: &str = "timeout option http-request http-response http-after-response tcp-request tcp-response";
 /// The parameters of a server that take a value.
 const VALUED: &str = "addr agent-addr agent-inter agent-port agent-send alpn ca-file check-alpn check-proto check-sni \

@@ -1,6 +1,6 @@
 //! Reads the canary and blue-green strategies of an Argo Rollout.
 //!
-//! Source: Argo Rollouts 1.10. Experiments, header routes, mirror routes and plug-ins are reported.
+//! Source: Argo Rollouts 1.10. Experiments, header routes, mirror routes and plug-ins are reported as not modelled.
 
 use super::argo_analysis::analysis;
 use super::field_values::{OrDefault, count, from, only, unmodelled};

@@ -1,7 +1,8 @@
 //! Reads the AnalysisTemplates of Argo Rollouts, and the analyses that refer to them.
 //!
 //! Source: Argo Rollouts 1.10. Queries are not evaluated. A query that looks like a success rate, an error rate or a
-//! latency percentile is imported as the matching check, and marked as a guess. Other metrics are reported.
+//! latency percentile is imported as the matching check, and marked as a guess. Other metrics are reported as not
+//! modelled.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,7 +17,7 @@ use crate::yaml::{Node, ParseError};
 /// The pseudo-namespace under which ClusterAnalysisTemplates are stored. No real namespace can have this name.
 const CLUSTER_SCOPE: &str = "*";
 
-/// The templates by name and namespace, and those of them that a Rollout uses.
+/// All AnalysisTemplates, keyed by name and namespace, and a record of which ones a Rollout uses.
 #[derive(Debug, Default)]
 pub(super) struct Templates {
     all: BTreeMap<String, BTreeMap<String, Template>>,
@@ -128,8 +129,8 @@ fn metric(node: &Node) -> Result<Metric, ParseError> {
     })
 }
 
-/// Reads an analysis of a Rollout. Returns `None` if none of its metrics can be imported. With `must_end`, an unbounded
-/// analysis gets a guessed measurement count.
+/// Reads an analysis of a Rollout. Returns `None` if none of its metrics can be imported. If `must_end` is set and the
+/// analysis has no limit on its number of measurements, a limit is guessed.
 pub(super) fn analysis(
     node: &Node,
     must_end: bool,

@@ -12,7 +12,7 @@ use crate::Reading;
 use crate::system::{Disruption, Experiment, Injection, Selection};
 use crate::yaml::{Node, ParseError};
 
-/// The kinds of experiments, each with its field in a Schedule and a Workflow.
+/// Each kind of Chaos Mesh experiment, with the name of the field that holds it in a Schedule or a Workflow.
 const KINDS: [(&str, &str); 3] =
     [("PodChaos", "podChaos"), ("NetworkChaos", "networkChaos"), ("StressChaos", "stressChaos")];
 /// The maximum number of Workflow steps to follow. Templates can refer to each other in a cycle.

@@ -64,8 +64,8 @@ impl Member {
     }
 }
 
-/// Reads the init containers and then the regular containers of a pod `template`. At this stage, only the fields that
-/// identify `workload` are filled in.
+/// Reads the init containers and then the regular containers of a pod `template`. `workload` is still incomplete at
+/// this stage, and has only the fields that identify it.
 pub(super) fn members(
     template: &Node,
     workload: &Workload,

@@ -1,4 +1,5 @@
-//! Reads the kinds of values that many objects have: counts, durations and amounts of pods, with their defaults.
+//! Reads field types that many Kubernetes objects share, and applies their defaults: counts, durations, and numbers or
+//! percentages of pods.
 //!
 //! A value of the wrong type is an error. A value that the API server rejects as out of range is reported, and the
 //! default applies.
@@ -25,7 +26,7 @@ impl<T> OrDefault<T> for Option<Sourced<T>> {
     }
 }
 
-/// Keeps the setting of `node` if it is in `range`, and otherwise reports it.
+/// Returns `setting`, which was read from `node`, if it is in `range`. Otherwise, reports it and returns `None`.
 pub(super) fn within<T>(node: &Node, setting: Option<Sourced<T>>, range: RangeInclusive<f64>) -> Option<Sourced<T>>
 where
     T: Copy + Into<f64>,

@@ -1,6 +1,6 @@
 //! Reads a Flagger Canary, which sets the release strategy of its target and creates a Service for it.
 //!
-//! Source: Flagger 1.44. Of its metrics, the two built-in ones are modelled. Webhooks are reported.
+//! Source: Flagger 1.44. Flagger's two built-in metrics are modelled. Webhooks are reported as not modelled.
 
 use super::field_values::{OrDefault, count, from, number, only, unmodelled};
 use super::workload::{MissingTarget, target};
@@ -14,7 +14,8 @@ use crate::yaml::{Node, ParseError};
 const FLAGGER: &str = "Flagger";
 /// Flagger's minimum analysis interval, in seconds.
 const INTERVAL_MIN: f64 = 10.0;
-/// The fields whose origins are kept when a workload's release strategy is replaced.
+/// The workload fields that keep their source positions when a Canary replaces the release strategy. The empty name
+/// stands for the workload as a whole.
 const POD_FIELDS: [&str; 3] = ["", "replicas", "termination_grace_period_seconds"];
 
 pub(super) fn canary(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(), ParseError> {

@@ -1,7 +1,7 @@
 //! Reads HorizontalPodAutoscalers.
 //!
-//! Source: Kubernetes 1.33, `autoscaling/v1`, `v2beta1` and `v2`. What a custom metric measures is guessed from its
-//! name. An autoscaler without a metric that can be imported still keeps its minimum.
+//! Source: Kubernetes 1.33, `autoscaling/v1`, `v2beta1` and `v2`. The meaning of a custom metric is guessed from its
+//! name. If none of an autoscaler's metrics can be imported, its minimum replica count still applies.
 
 use super::Object;
 use super::field_values::{KUBERNETES, OrDefault, choice, count, from, seconds};

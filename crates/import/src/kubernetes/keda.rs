@@ -1,7 +1,7 @@
-//! Reads a ScaledObject of KEDA as the autoscaler that KEDA creates for it.
+//! Reads a KEDA ScaledObject as the autoscaler that KEDA creates for it.
 //!
-//! Source: KEDA 2.20. CPU, memory and queue triggers are modelled. What a Prometheus query measures is guessed from its
-//! text. Other triggers, `fallback` and `scalingModifiers` are reported.
+//! Source: KEDA 2.20. CPU, memory and queue triggers are modelled. The meaning of a Prometheus query is guessed from
+//! its text. Other triggers, `fallback` and `scalingModifiers` are reported as not modelled.
 
 use super::Object;
 use super::field_values::{OrDefault, choice, count, from, number, only, seconds, unmodelled};
@@ -15,7 +15,7 @@ use crate::yaml::{Node, ParseError};
 
 const KEDA: &str = "KEDA";
 
-/// The triggers that measure a backlog: their type, the key of their target, and its default.
+/// The KEDA triggers that measure a backlog, as (trigger type, key that sets the target value, default target value).
 const QUEUES: &[(&str, &str, u32)] = &[
     ("kafka", "lagThreshold", 10),
     ("apache-kafka", "lagThreshold", 10),

@@ -6,7 +6,8 @@ use crate::Reading;
 use crate::ledger::Omission;
 use crate::yaml::Node;
 
-/// The owner kinds whose generated objects contain no information beyond the owner's spec.
+/// The kinds of controllers whose generated objects, such as a Deployment's ReplicaSets, contain nothing beyond the
+/// controller's own spec.
 const CONTROLLERS: &[&str] = &[
     "Deployment",
     "StatefulSet",

@@ -1,7 +1,8 @@
 //! Reads where pods may run: node selectors, affinity, tolerations, topology spread and priority.
 //!
-//! Source: Kubernetes 1.33. In a scenario, a spread constraint counts the pods of its own service, and an affinity rule
-//! selects pods by equal labels. Selectors are therefore resolved here, against the workloads in the files.
+//! Source: Kubernetes 1.33. A scenario has no general label selectors. Its spread constraints count the pods of their
+//! own service, and its affinity rules match labels only by equality. Selectors are therefore resolved here, against
+//! the workloads in the files.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -27,7 +28,7 @@ const NOT_READY: &str = "node.kubernetes.io/not-ready";
 /// The default `tolerationSeconds` that the API server gives each pod for the `unreachable` and `not-ready` taints.
 pub(super) const EVICTION_SECONDS: f64 = 300.0;
 
-/// The values of the PriorityClasses by name; the global default also has the name "".
+/// The priority value of each PriorityClass, keyed by name. The global default is also stored under the key "".
 pub(super) type PriorityClasses = BTreeMap<String, Sourced<i32>>;
 
 /// Translates the key of a Kubernetes node label to the key used in the scenario.

@@ -16,7 +16,8 @@ const KINDS: [(&str, &str); 3] =
 /// An exec probe that runs one of these programs is assumed to send a request.
 const CLIENTS: &[&str] = &["curl", "wget", "grpc_health_probe", "grpc-health-probe"];
 
-/// Reads the probes of `container` by their kind. Their origins are recorded as `KIND.FIELD`.
+/// Reads the probes of `container`, keyed by the kind of probe. The source position of each setting is recorded in
+/// `origins` under the key `KIND.FIELD`.
 pub(super) fn probes(
     container: &Node,
     origins: &mut Origins,

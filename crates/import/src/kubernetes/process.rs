@@ -1,8 +1,9 @@
-//! Reads what the containers of a pod are started with: `env`, `envFrom`, `command`, `args`, `ports`, and the files of
+//! Reads the start-up settings of a pod's containers: `env`, `envFrom`, `command`, `args`, `ports`, and the files of
 //! mounted ConfigMaps and Secrets.
 //!
 //! Precedence and `$(NAME)` expansion follow `Container` and `EnvVar` in the core/v1 API. The value of a Secret is kept
-//! only as a [`Secret`], which cannot be printed. Not read: `binaryData`, and the downward API except the namespace.
+//! only as a [`Secret`], which cannot be printed. `binaryData` is not read, and only the namespace is read from the
+//! downward API.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -63,7 +64,7 @@ pub(super) fn source(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(
     Ok(())
 }
 
-/// Reads the containers of the pod `spec` into `workload`, which has its namespace and members.
+/// Reads the containers of the pod `spec` into `workload`, whose `namespace` and `members` must already be set.
 pub(super) fn read(spec: &Node, workload: &mut Workload, reading: &Reading<'_>) -> Result<(), ParseError> {
     let pod = Pod { spec, namespace: &workload.namespace, sources: &reading.kubernetes.sources };
     let main = workload.main_member().map_or("", |main| &main.container.name);

@@ -1,7 +1,7 @@
 //! Label selectors, and an index that finds the workloads which they select.
 //!
-//! Source: Kubernetes 1.33, `metav1.LabelSelector`. An object without a namespace can be applied to any, so it selects
-//! and is selected in all of them.
+//! Source: Kubernetes 1.33, `metav1.LabelSelector`. An object without a namespace could be deployed to any namespace,
+//! so it is treated as being in all of them.
 
 use std::collections::BTreeMap;
 
@@ -103,7 +103,8 @@ impl Reading<'_> {
         if labels.is_empty() { Vec::new() } else { self.matching(namespace, &equal(labels)) }
     }
 
-    /// The names of the StatefulSets in `namespace` with a pod that `labels` single out by its name or index.
+    /// Returns the names of the StatefulSets in `namespace` in which `labels` select a single pod, by its name or its
+    /// ordinal.
     pub(super) fn select_by_ordinal(&self, namespace: &str, labels: &BTreeMap<String, String>) -> Vec<String> {
         let mut others = labels.clone();
         let name = others.remove(POD_NAME);

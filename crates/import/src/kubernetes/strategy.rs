@@ -20,7 +20,8 @@ pub(super) fn read(spec: &Node, workload: &mut Workload, reading: &mut Reading<'
             .find(|node| !node.is_null()),
         _ => None,
     };
-    // Leave room for the progress deadline, which must exceed `minReadySeconds` but not the maximum duration.
+    // Cap `minReadySeconds` to leave room for the progress deadline, which must be longer but cannot exceed the
+    // importer's maximum duration.
     workload.min_ready_seconds = workload.min_ready_seconds.min(crate::units::SECONDS_MAX - 600.0);
     let earliest = workload.min_ready_seconds + 1.0;
     let deadline = seconds(deadline.unwrap_or(spec.key("progressDeadlineSeconds")), from(earliest))?;
@@ -84,7 +85,8 @@ fn rolling_update(node: &Node, defaults: [&str; 2], origins: &mut Origins) -> Re
     Ok(Strategy::RollingUpdate { max_surge, max_unavailable })
 }
 
-/// Reads `maxSurge` and `maxUnavailable`, which have these `defaults` in `product`.
+/// Reads `maxSurge` and `maxUnavailable`. A missing field takes its value from `defaults`, and is marked as the default
+/// of `product`, such as Kubernetes.
 pub(super) fn bounds(
     node: &Node,
     defaults: [&str; 2],

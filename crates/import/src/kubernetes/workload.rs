@@ -1,7 +1,7 @@
 //! Reads the objects that run pods, and their pod templates.
 //!
 //! Sources: Kubernetes 1.33 (`apps/v1`, `core/v1`) and OpenShift's `DeploymentConfig`. Jobs, and pods that run to
-//! completion, are one-shot work: they are reported, and get no traffic.
+//! completion, are one-shot work. They get no traffic, and are listed in the import report.
 
 use super::containers::members;
 use super::field_values::{KUBERNETES, OrDefault, count, only, unmodelled};
@@ -81,7 +81,7 @@ pub(super) fn pod(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(), 
     Ok(())
 }
 
-/// A workload of `kind` with the pods of `template`, and without replicas or a strategy.
+/// Creates a workload of `kind` from the pod `template`. Its replica count and rollout strategy are not set yet.
 pub(super) fn with_pods(
     object: &Object<'_>,
     kind: &str,
@@ -170,7 +170,7 @@ pub(super) struct MissingTarget {
     pub(super) name: String,
 }
 
-/// The index of the workload that a `name` and `kind` reference points to.
+/// Finds the index of the workload that `reference`, such as a `scaleTargetRef`, identifies by its `name` and `kind`.
 pub(super) fn target(reference: &Node, namespace: &str, reading: &Reading<'_>) -> Result<usize, MissingTarget> {
     let name = reading.qualified_name(&reference.key("name").text_or(""), namespace);
     let kind = reference.key("kind").text();

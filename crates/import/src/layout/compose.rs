@@ -23,11 +23,11 @@ const REPLACEMENT_PERCENT_MIN: usize = 75;
 struct Summary<'a> {
     found: &'a Found,
     services: BTreeSet<String>,
-    /// The services that have an image, a build or a service to extend.
+    /// The services that this file defines in full, because they have `image`, `build` or `extends`.
     complete: BTreeSet<String>,
     /// The image of each service that has one, and is not built from source.
     images: BTreeMap<String, String>,
-    /// Each service with each of its profiles.
+    /// A (service, profile) pair for each profile of each service.
     profiles: Vec<(String, String)>,
     /// The canonical paths of the files that this Compose file includes or extends.
     uses: Vec<PathBuf>,
@@ -118,7 +118,7 @@ pub(super) fn projects(files: &[&Found], disk: &Disk) -> Vec<Project> {
     projects
 }
 
-/// `layers`, and the files that they include or extend, directly or not.
+/// Returns the Compose files in `layers`, and all files that they include or extend, directly or indirectly.
 fn with_included<'a>(layers: &[&'a Summary<'a>], by_path: &BTreeMap<PathBuf, &'a Summary<'a>>) -> Vec<&'a Summary<'a>> {
     let mut all = layers.to_vec();
     let mut next = 0;

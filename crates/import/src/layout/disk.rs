@@ -45,7 +45,7 @@ pub fn read_to_end(input: &mut dyn Read, bytes: &mut Vec<u8>) -> io::Result<()> 
 }
 
 impl DiskError {
-    /// Adds the path that could not be read.
+    /// Adds the path that could not be read to this error.
     pub(super) fn at(self, path: &Path) -> DiskError {
         DiskError::At { path: path.to_owned(), cause: Box::new(self) }
     }
@@ -91,8 +91,9 @@ impl Disk {
         Ok(read.and_then(|()| decode(bytes))?)
     }
 
-    /// Returns the folders in which to search for the Dockerfiles of the input `path`. These are the root of its Git
-    /// repository, and `path` itself if a search from the root would skip it, as it skips `examples/`.
+    /// Returns the folders in which to search for the Dockerfiles of the input `path`. One is the root of its Git
+    /// repository. `path` itself is added if a search from the root would skip it, for example because it is below
+    /// `examples/`.
     pub(super) fn build_roots(&self, path: &Path) -> Vec<String> {
         if !path.is_dir() && !path.is_file() {
             return Vec::new();

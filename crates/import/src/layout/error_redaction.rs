@@ -1,7 +1,8 @@
 //! Redacts values from the error messages of Helm and Kustomize.
 //!
-//! The tools print values and whole objects, and a chart can print a value in any encoding. So a word is quoted only if
-//! it is known from elsewhere: the tools' own messages, a chart's messages, or the keys and names of the files.
+//! The tools print values and whole objects, and a chart can print a value in any encoding. So a word is shown only if
+//! it is known to be safe. It must occur in the tools' standard messages, in a chart's own messages, or among the keys
+//! and names in the input files.
 
 use std::collections::BTreeSet;
 use std::path::Path;

@@ -1,7 +1,7 @@
-//! Helm charts: their values files and dependencies, and rendering them with `helm template` (Helm 3 or 4).
+//! Finds the values files and dependencies of Helm charts, and renders the charts with `helm template` (Helm 3 or 4).
 //!
-//! Helm needs every dependency in the chart's `charts` folder. Where one is only elsewhere in the repository, the chart
-//! is assembled in a temporary folder, so that the repository is never modified.
+//! Helm needs every dependency in the chart's `charts` folder. If a dependency is elsewhere in the repository instead,
+//! the chart is assembled in a temporary folder, so that the repository is never modified.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
@@ -29,8 +29,8 @@ const RELEASE_NAME_LENGTH_MAX: usize = 53;
 /// A file inside a chart's folder is treated as a values file if more than this percentage of its top-level keys are
 /// values of the chart.
 const INSIDE_KEYS_PERCENT: usize = 50;
-/// A file outside a chart's folder is treated as its values file only if this percentage of its top-level keys are
-/// values of the chart.
+/// A file outside a chart's folder is treated as its values file only if at least this percentage of its top-level keys
+/// are values of the chart.
 const OUTSIDE_KEYS_PERCENT: usize = 75;
 
 /// Why a chart cannot be rendered.
@@ -314,7 +314,8 @@ fn source_folders(chart: &Chart, prefix: String, disk: &Disk, depth: usize, fold
     folders.insert(prefix, chart.folder.clone());
 }
 
-/// The option that stops Helm from downloading remote schemas, if a schema among the chart's `files` may refer to one.
+/// Returns the Helm option that prevents schema downloads, if a schema among the chart's `files` may refer to a remote
+/// one.
 fn schema_option(
     helm: &Tool,
     files: &[PathBuf],

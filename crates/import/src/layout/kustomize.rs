@@ -1,7 +1,8 @@
-//! Kustomize overlays: what each one refers to, and rendering it with `kustomize build` or `kubectl kustomize`.
+//! Follows the references of Kustomize overlays, and renders the overlays with `kustomize build` or `kubectl
+//! kustomize`.
 //!
-//! The fields are those of `kustomize.config.k8s.io/v1beta1`, as of Kustomize 5.8. Kustomize downloads any of them that
-//! is a URL, so all references are followed here first.
+//! The fields are those of `kustomize.config.k8s.io/v1beta1`, as of Kustomize 5.8. Kustomize would download any
+//! reference that is a URL, so all references are checked here before it runs.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
@@ -187,7 +188,8 @@ impl Closure {
     }
 }
 
-/// Maps each patch's canonical path to the folder of the kustomization that uses it. Searches `folder` and two parents.
+/// Maps each patch's canonical path to the folder of the kustomization that uses it. Looks for kustomizations in
+/// `folder`, its parent and its grandparent.
 pub(super) fn patches_near(folder: &Path, disk: &Disk) -> BTreeMap<PathBuf, PathBuf> {
     let mut patches = BTreeMap::new();
     for overlay in ["../..", "..", "."].map(|up| join(folder, up)) {

@@ -1,6 +1,7 @@
-//! Groups plain Kubernetes manifests into projects.
+//! Groups plain Kubernetes manifests into projects, which are sets of files that are deployed together.
 //!
-//! Files belong together, folder by folder, unless they define the same object or are for different environments.
+//! Files are merged into one project folder by folder, unless they define the same object or are for different
+//! environments.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -79,8 +80,9 @@ fn is_deployment_folder(folder: &Path, root: &Path) -> bool {
 
 /// One project for each file of a folder.
 fn single_files(files: &[&Found]) -> Vec<Project> {
-    // Trust an environment word in a file name only if sibling files differ by it. `api-local.yaml` beside `api.yaml`
-    // is for an environment, but `local-storage.yaml` is not.
+    // A word such as `local` in a file name marks an environment only if two files in the folder differ just by such a
+    // word. For example, `api-local.yaml` beside `api.yaml` is for an environment, but `local-storage.yaml` alone is
+    // not.
     let names: Vec<_> = files.iter().map(|file| environment_of_file(&file.path)).collect();
     let mut counts = BTreeMap::<&str, usize>::new();
     for (_, rest) in &names {
@@ -105,7 +107,8 @@ fn single_files(files: &[&Found]) -> Vec<Project> {
     files.iter().zip(&names).map(project).collect()
 }
 
-/// Merges `members` into maximal sets without conflicts, so that each member is in at least one set.
+/// Merges `members` into projects that are as large as possible without containing conflicting members. Each member
+/// ends up in at least one project.
 fn combine(mut members: Vec<Project>) -> Vec<Project> {
     if members.len() < 2 {
         return members;

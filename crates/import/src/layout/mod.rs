@@ -1,9 +1,10 @@
 //! Imports files, charts, overlays and whole repositories from disk. This is the only module that does I/O.
 //!
-//! A folder is split into projects, each in one environment: a Helm chart with a values file, a Kustomize overlay, a
-//! stack of Compose files, or a set of plain manifests. Alternatives are never merged. The best project is imported and
-//! the others are named, or the error lists them if none is clearly best. Charts and overlays are rendered by the real
-//! `helm` and `kustomize` or `kubectl`, without a cluster, plug-ins or downloads.
+//! A folder is split into projects. A project is a set of files that are deployed together in one environment: a Helm
+//! chart with a values file, a Kustomize overlay, a stack of Compose files, or a set of plain manifests. Alternative
+//! projects are never merged. The best project is imported, and the others are listed. If none is clearly best, the
+//! import fails with an error that lists them. Charts and overlays are rendered by the real `helm` and `kustomize` or
+//! `kubectl`, without a cluster, plug-ins or downloads.
 //!
 //! # Example
 //!
@@ -274,7 +275,8 @@ impl Inputs {
     }
 }
 
-/// An imported system, with an account of its inputs. [`Summary`](crate::summary::Summary) presents it.
+/// An imported system, with a record of the files that were used or skipped. [`Summary`](crate::summary::Summary)
+/// formats it for the user.
 #[derive(Debug)]
 pub struct Imported {
     /// The description of the system.
@@ -299,8 +301,8 @@ fn failure(message: String) -> ImportError {
 ///
 /// # Errors
 ///
-/// If a named file cannot be read, a folder has no clearly best project or that cannot be rendered, or the inputs have
-/// neither a workload nor an alert rule. The message gives the commands to run instead.
+/// If a named file cannot be read, if a folder has no clearly best project, if the best project cannot be rendered, or
+/// if the inputs have neither a workload nor an alert rule. The message gives the commands to run instead.
 pub fn import(mut request: Request) -> Result<Imported, ImportError> {
     let (inputs, files) = gather(&mut request)?;
     let options = inputs.options(&request);

@@ -1,4 +1,4 @@
-//! Paths: joining and quoting them, and what their names say about an environment.
+//! Joins and quotes paths, and infers environments such as production from the names of files and folders.
 
 use std::path::{Component, Path, PathBuf};
 
@@ -55,7 +55,7 @@ pub(super) fn quoted(path: &Path) -> String {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Stage {
     Production,
-    /// A name such as `prod-eu`.
+    /// A variant of production, with a name such as `prod-eu`.
     ProductionVariant,
     /// The project has no environment.
     Default,

@@ -70,7 +70,7 @@ pub(super) struct Project {
     pub(super) workloads: usize,
     /// The workloads that are neither stores nor tools.
     pub(super) applications: Applications,
-    /// (Application, Compose profile) pairs. Empty unless every application needs a profile to start.
+    /// Pairs of (application, Compose profile that starts it). Empty unless every application needs a profile to start.
     pub(super) profiles: Vec<(String, String)>,
     /// The objects that the project defines. Projects that define the same object are alternatives.
     pub(super) definitions: Definitions,
@@ -153,7 +153,7 @@ impl Project {
     }
 }
 
-/// The namespaces of each object, by kind and name.
+/// The namespaces in which each object is defined, keyed by `kind/name`.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Definitions(BTreeMap<String, Vec<String>>);
 

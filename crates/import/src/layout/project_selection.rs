@@ -250,7 +250,7 @@ fn render(project: &Project, request: &Request, inputs: &mut Inputs) -> Result<V
     Ok(used)
 }
 
-/// The dependencies of a chart that `--skip-missing-charts` leaves out.
+/// Builds the report of the chart's dependencies that `--skip-missing-charts` leaves out, if there are any.
 fn missing_charts(folder: &Path, request: &Request) -> Option<Skipped> {
     let names = Some(helm::missing_dependencies(folder, &request.disk)).filter(|names| !names.is_empty())?.join(", ");
     let reason =

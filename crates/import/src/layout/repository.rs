@@ -146,8 +146,8 @@ impl Repository {
             && !others.iter().any(is_other_system)
     }
 
-    /// Returns a phrase for the user if the top-ranked project `best` is only an example or has no application. Returns
-    /// `None` otherwise, or if `best` is the whole folder or has no workloads.
+    /// Returns a warning phrase if the top-ranked project `best` may not be what the user wants, because it is only an
+    /// example or has no application. There is no warning if `best` is the whole folder or has no workloads.
     pub(super) fn doubt(&self, best: &Project) -> Option<&'static str> {
         let is_whole = self.is_root(best) || self.paths(best) == [self.root.as_path()];
         if is_whole || best.workloads == 0 {
@@ -169,8 +169,8 @@ impl Repository {
         }
     }
 
-    /// Returns a short list of paths that selects exactly the files of `project`. A folder replaces its files if it
-    /// contains no other configuration.
+    /// Returns a short list of paths that selects exactly the files of `project`. If all the configuration in a folder
+    /// belongs to the project, the folder is listed instead of its files.
     pub(super) fn paths<'a>(&'a self, project: &'a Project) -> Vec<&'a Path> {
         if project.kind != Kind::Manifests {
             return project.parts.iter().map(Part::path).collect();
@@ -246,7 +246,7 @@ impl Repository {
         })
     }
 
-    /// Lists the Prometheus rule files for `project`, except files that a chart or overlay renders or that are in
+    /// Lists the Prometheus rule files for `project`. It omits files that are part of a chart or overlay, and files in
     /// another project's manifest folder.
     fn rule_files<'a>(&'a self, project: &'a Project) -> impl Iterator<Item = &'a Found> {
         let manifest_folders = |project: &'a Project| {
@@ -378,7 +378,8 @@ fn group(members: &[Project]) -> Option<Project> {
     })
 }
 
-/// One project per main proxy configuration, with the files beside and below it. Other files are grouped by folder.
+/// Creates a project for each main proxy configuration, such as `nginx.conf`, with the files in its folder and
+/// subfolders. The remaining files form one project per folder.
 fn proxies(files: &[&Found]) -> Vec<Project> {
     let (mains, others): (Vec<&Found>, Vec<&Found>) =
         files.iter().copied().partition(|file| is_main_configuration(file));

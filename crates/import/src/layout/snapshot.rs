@@ -32,7 +32,8 @@ pub struct Snapshot {
 }
 
 impl Snapshot {
-    /// Imports `request`. The files of two snapshots correspond if they have the same path from `root`.
+    /// Imports `request` and records its files. When two snapshots are compared, their files are matched by their paths
+    /// relative to `root`.
     ///
     /// # Errors
     ///

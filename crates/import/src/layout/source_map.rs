@@ -13,7 +13,7 @@ use crate::outline::{Object, Outline, scan};
 /// Keys repeated more often than this in one document are not matched, because matching takes quadratic time.
 const MAX_REPEATS: usize = 200;
 
-/// A key's line number and value, by its path.
+/// Maps each YAML key path to the (line number, value) of each of its occurrences.
 type Keys<'a> = BTreeMap<Vec<&'a str>, Vec<(u64, &'a str)>>;
 
 /// The keys of each document of `text`, by the document's index.
@@ -57,7 +57,7 @@ fn sources(file: usize, text: &str) -> Vec<Source<'_>> {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct SourceMap {
     files: Vec<String>,
-    /// The file of each document, by the document's first line.
+    /// The index in `files` of each rendered document's source, keyed by the document's first line number.
     documents: BTreeMap<u64, Option<usize>>,
     /// The file and line of each rendered line that could be matched.
     lines: BTreeMap<u64, (usize, u64)>,
@@ -126,8 +126,8 @@ impl Rendered {
         Rendered { file: File { name: format!("{} (rendered)", shown(folder)), text }, command, map }
     }
 
-    /// Builds the source map for Helm's output `text`. `template` looks up the name and text of the file in a `#
-    /// Source:` comment.
+    /// Builds the source map for Helm's output `text`. Helm names the source of each document in a `# Source:` comment.
+    /// The callback `template` takes that path, and returns the file's name and text.
     pub(super) fn from_chart(
         folder: &Path,
         command: String,

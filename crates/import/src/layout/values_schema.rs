@@ -1,6 +1,6 @@
 //! Decides whether Helm can validate a chart's values without a download.
 //!
-//! Helm loads whatever the `values.schema.json` of a chart or of a subchart refers to.
+//! Helm fetches any remote schema that the `values.schema.json` of a chart or subchart refers to.
 
 use std::path::PathBuf;
 

@@ -109,8 +109,8 @@ impl Walk<'_> {
         if path.is_symlink() && path.exists() {
             let target = real(path);
             let is_loop = self.real_root.starts_with(&target);
-            // Environments share manifests through links to files, so treat such a link as a duplicate only if its
-            // target is in the same folder.
+            // Environments often share a manifest through symbolic links. So treat a link to a file as a duplicate only
+            // if its target is in the same folder.
             let is_duplicate = match is_folder {
                 true => target.starts_with(&self.real_root) || !self.followed.insert(target),
                 false => parent(&target) == real(parent(path)) && format::is_candidate(&target),

@@ -1,8 +1,8 @@
-//! Decides whether a field that is not modelled matters, from the tables in `fields/`.
+//! Decides from the tables in `fields/` how much an unmodelled field matters.
 //!
 //! A row is `CLASS KINDS FIELD...`. The class is `harmless` (not reported), `minor` (reported) or `traffic` (reported,
-//! and fails `--strict`). Kinds are separated by commas. `*` matches any text, case is ignored, and a field covers all
-//! that is below it. The first matching row applies; a field without one affects traffic.
+//! and fails `--strict`). Kinds are separated by commas. `*` matches any text, case is ignored, and a field also covers
+//! the fields nested in it. The first matching row applies. A field that matches no row is assumed to affect traffic.
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;

@@ -1,8 +1,8 @@
 //! Formats the name and value of an omitted field, redacting anything that could be a secret.
 //!
-//! A secret can be short, and under any key, so everything is hidden that is not known to be a setting. Shown are
-//! amounts with a unit, numbers below 100, larger numbers in a field that is named after a quantity, and the keywords
-//! of the imported formats. A field whose name suggests a credential shows nothing.
+//! A secret can be short and can be under any key, so a value is hidden unless it is known to be a setting. The safe
+//! values are amounts with a unit, numbers below 100, larger numbers in a field that is named after a quantity, and the
+//! keywords of the imported formats. No value is shown for a field whose name suggests a credential.
 
 use std::sync::LazyLock;
 

@@ -5,7 +5,7 @@ use crate::proxy::directive::{Directive, Recorder, Usage, Word, printable};
 
 /// Blocks that only group other directives.
 const STRUCTURE: [&str; 6] = ["events", "http", "stream", "upstream", "server", "location"];
-/// Directives whose further arguments are named parameters.
+/// Directives that take named parameters, such as `weight=5` in `server`.
 const PARAMETERISED: [&str; 7] =
     ["server", "listen", "keepalive", "limit_req", "limit_req_zone", "limit_conn_zone", "random"];
 /// The supported nginx directives that nested blocks inherit. If the importer never reads one, it is overridden or

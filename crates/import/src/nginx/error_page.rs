@@ -1,7 +1,8 @@
-//! Reads `error_page`: the errors that a location replaces with a successful response.
+//! Reads `error_page` directives, to find the errors that a location replaces with a successful response.
 //!
-//! nginx's own errors are 502 (no connection or no server) and 504 (timeout). A server's response is replaced only with
-//! `proxy_intercept_errors`. An error stays an error unless the page has `=`, or `=CODE` with a 2xx status.
+//! nginx's own errors are 502 (no connection or no server) and 504 (timeout). An upstream server's response is replaced
+//! only if `proxy_intercept_errors` is on. The client still gets an error unless the directive has `=`, or `=CODE` with
+//! a 2xx status.
 //!
 //! Source: nginx 1.31, `ngx_http_send_error_page` and `ngx_http_upstream_intercept_errors`.
 

@@ -1,7 +1,8 @@
-//! Loads a configuration: substitutes environment variables in templates, and replaces `include` with its files.
+//! Loads an nginx configuration: substitutes environment variables in templates, and replaces each `include` with the
+//! files that it names.
 //!
-//! A path is looked up among the files of the container, and then beside the main file. Absolute paths are paths in
-//! the container, so they are never opened as they stand.
+//! A path is looked up among the container's files, and then beside the main configuration file. An absolute path
+//! refers to the container's file system, so it is never opened directly on the local disk.
 //!
 //! Sources: nginx 1.31, `ngx_conf_include`; the official image's `20-envsubst-on-templates.sh`.
 
@@ -144,8 +145,8 @@ impl<'a> Loader<'a> {
     /// The files that match a path, in the order of their names.
     fn find(&self, pattern: &str) -> Vec<Source> {
         let main = &self.open[0];
-        // nginx resolves a relative path from the folder of nginx.conf. If the main file is only a fragment, that is
-        // usually its parent folder, so try both.
+        // nginx resolves a relative path from the folder of nginx.conf. If the main file is only a fragment, nginx.conf
+        // is usually one folder above it, so try both folders.
         let prefixes = |path: &str| [folder(path).to_owned(), join(folder(path), "..")];
         for prefix in prefixes(&main.path).iter().map(String::as_str).chain(["/etc/nginx"]) {
             let Some(glob) = glob(&join(prefix, pattern)).filter(|_| !self.mounted.is_empty()) else { break };
@@ -187,7 +188,8 @@ impl<'a> Loader<'a> {
 
     /// Substitutes the container's environment variables in a configuration file, as `envsubst` does.
     ///
-    /// Outside a template only `${NAME}` is replaced: nginx would reject it, so a script must substitute it.
+    /// In a file that is not a template, only the form `${NAME}` is replaced. nginx would reject such a reference, so a
+    /// start-up script is assumed to substitute it.
     fn substitute(&mut self, source: &Source) -> String {
         let mut parts = source.text.split('$');
         let mut text = parts.next().unwrap_or_default().to_owned();

@@ -1,7 +1,8 @@
 //! Groups configuration files into instances of nginx, and finds the workload that runs each.
 //!
-//! A container runs the files that it mounts or is built with. Other input files belong to the main file beside or
-//! above them, and their workload is found by its image or name.
+//! A container uses the files that it mounts or that are built into its image. Any other input file is grouped with the
+//! main configuration file in its own folder or a parent folder. The workload for such a group is found by its image or
+//! name.
 //!
 //! Source: the entry point and `nginx.conf` of the official image (1.29).
 
@@ -18,7 +19,7 @@ use crate::{File, Reading};
 /// The template suffixes of the official nginx image, each with the folder into which it renders such templates.
 const RENDERED: [(&str, &str); 2] =
     [(".template", "/etc/nginx/conf.d/"), (".stream-template", "/etc/nginx/stream-conf.d/")];
-/// The number of parent folders of a configuration file that can name its workload.
+/// The number of a configuration file's parent folders whose names are matched against workload names.
 const NAMING_FOLDERS_MAX: usize = 3;
 
 /// One configuration of nginx.
@@ -123,8 +124,8 @@ fn from_container(
     let mains = contents.iter().filter(|(_, content)| *content == Content::Main).map(|(source, _)| *source);
     let main =
         mains.min_by_key(|source| (Some(source.path.as_str()) != chosen, file_name(&source.path) != "nginx.conf"));
-    // Without a main file, load conf.d as the image's nginx.conf does. Also load every file with `server` blocks, since
-    // a script may copy it there.
+    // If there is no main configuration file, load `conf.d/*.conf`, as the official image's nginx.conf does. Also load
+    // every file with `server` blocks, because a script may copy it into that folder.
     let is_loaded = |(source, content): &&(&Source, Content)| match main {
         Some(_) => source.is_template && *content == Content::Servers,
         None if file_name(&source.path) == "nginx.conf" => true,
@@ -132,7 +133,7 @@ fn from_container(
     };
     let fragments = contents.iter().filter(is_loaded).map(|(source, _)| *source);
     let mut roots: Vec<Source> = main.into_iter().chain(fragments).cloned().collect();
-    // A file that is copied both as it is and as a template is replaced by the rendered template.
+    // If a file is present both as a plain copy and as a template, keep only the rendered template.
     let templates: BTreeSet<_> = roots.iter().filter(|source| source.is_template).map(Source::identity).collect();
     let mut seen = BTreeSet::new();
     roots.retain(|source| {
@@ -232,7 +233,8 @@ fn host_of(group: &[Source], system: &System, taken: &BTreeSet<usize>) -> Option
     Some((at, container(workload).unwrap_or(0)))
 }
 
-/// Loads `roots` as one configuration. Fragments that no other file includes are added to its `http` or `stream`.
+/// Loads the files in `roots` as one configuration. A fragment that no other file includes is added to the
+/// configuration's `http` or `stream` block.
 fn load(
     roots: &[Source],
     mounted: &[Source],

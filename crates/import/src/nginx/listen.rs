@@ -10,8 +10,8 @@ use crate::system::Program;
 /// The ports of the `default.conf` in the official images.
 const DEFAULT_SITE: [u16; 2] = [80, 8080];
 
-/// Returns the ports on which nginx listens, attributed to the first `listen` directive. Returns `None` if any port is
-/// unknown or a script may edit the directives.
+/// Returns the ports on which nginx listens, with the first `listen` directive as their origin. Returns `None` if any
+/// port is unknown, or if a script may edit the directives.
 pub(super) fn ports(root: &Directive, program: &Program) -> Option<Sourced<BTreeSet<u16>>> {
     let scripts = program.arguments().map(|word| word.value.as_str());
     let mut scripts = scripts.chain(program.dockerfile.iter().map(|file| &*file.text));

@@ -163,8 +163,8 @@ impl<'a> Context<'a, '_> {
                 endpoint.origins.push(Origin::guess("no request is assumed to find a file in `try_files`"));
             }
         }
-        // Take the limits from the first location that has any and does not rewrite: nginx checks limits once per
-        // request, after rewrites and before `try_files`.
+        // nginx checks limits once per request, after rewrites and before `try_files`. So use the first location in the
+        // chain that has limits, skipping those that rewrite the request.
         let checked = chain
             .iter()
             .filter(|scope| redirect(scope.block()).is_none_or(|(directive, _)| directive.name() != "rewrite"));

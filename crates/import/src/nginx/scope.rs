@@ -1,4 +1,4 @@
-//! The inheritance of directives between blocks, and the formats of their values.
+//! Looks up nginx directives, including those inherited from enclosing blocks, and parses their values.
 
 use crate::origin::Sourced;
 use crate::proxy::directive::{Directive, Format, Usage};

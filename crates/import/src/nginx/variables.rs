@@ -1,6 +1,7 @@
-//! Expands the variables whose values the configuration gives: those of `set`, `map`, `geo` and `split_clients`.
+//! Expands the nginx variables that the configuration itself defines, with `set`, `map`, `geo` or `split_clients`.
 //!
-//! Requests have no headers or addresses, so each value of a `map` is taken to be equally likely, as a guess.
+//! Simulated requests have no headers or addresses, so each value of a `map` is assumed to be equally likely. This is
+//! marked as a guess.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +10,8 @@ use super::scope::Scope;
 use crate::origin::Origin;
 use crate::proxy::directive::Directive;
 
-/// Limits on the alternatives and the substitutions in one expansion. They stop cycles among variables.
+/// The maximum number of possible values in one expansion. `STEPS_MAX` limits the number of substitutions. Both guard
+/// against variables that refer to each other in a cycle.
 const VALUES_MAX: usize = 64;
 const STEPS_MAX: usize = 1_024;
 
@@ -33,8 +35,8 @@ impl<'a> Variables<'a> {
         Variables(blocks.map(|block| (block.last().trim_start_matches('$').to_ascii_lowercase(), block)).collect())
     }
 
-    /// Expands the variables in `text` to all their possible values. Expansion stops at a variable if `is_needed` is
-    /// false for the text before it.
+    /// Expands the variables in `text` to all their possible values. Before each variable, `is_needed` is called with
+    /// the text that precedes it. If it returns false, the rest of the text is left unexpanded.
     pub(super) fn expand(&self, text: &str, scope: &Scope<'a>, is_needed: fn(&str) -> bool) -> Vec<Value> {
         let whole = Value { text: text.to_owned(), share: 1.0, origins: Vec::new() };
         let mut open = vec![(whole.clone(), 0)];

@@ -18,7 +18,7 @@ pub(crate) enum Usage {
     Unread,
     /// The word has no effect on the scenario.
     Accepted,
-    /// The word applies only to a part that is not imported. Holds the reason.
+    /// The word applies only to a part of the configuration that is not imported. Holds the reason.
     Unreached(&'static str),
     /// The word is a setting, and is reported as omitted unless a scenario value is derived from it.
     Setting,

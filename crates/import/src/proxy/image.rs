@@ -1,4 +1,5 @@
-//! What a proxy's container gets from its image: the program, the variables of its Dockerfile, and mounted files.
+//! Looks up a proxy container's image, its variables (including those of its Dockerfile) and the source positions of
+//! its mounted files.
 
 use crate::applications::role_of_image;
 use crate::origin::{Location, Origin};

@@ -1,8 +1,9 @@
 //! Resolves a proxy's upstream servers to workloads. Creates stub workloads for servers that the imported files do not
 //! define.
 //!
-//! A name stands for one address per replica in Compose and for a headless Service, but for a single address if it has
-//! a ClusterIP. The proxy can fail over and eject only between addresses.
+//! The name of a Compose service or a headless Service resolves to one address per replica. The name of a Service with
+//! a ClusterIP resolves to a single address. This matters because a proxy fails over between addresses and ejects
+//! addresses, so it cannot avoid one bad pod behind a ClusterIP.
 
 use std::collections::{BTreeMap, BTreeSet};
 

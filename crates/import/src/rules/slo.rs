@@ -136,8 +136,8 @@ fn open_slo(specification: &Node, objective: &Node, name: &str, index: usize) ->
     Ok(Some(Objective { id, error_ratio, target, period_seconds: period.unwrap_or(THIRTY_DAYS), alert, labels }))
 }
 
-/// Builds a PromQL rate over [`WINDOW`] for an OpenSLO metric. Returns `None` unless its query already uses the window
-/// variable, or is a plain or summed counter selector.
+/// Builds a PromQL rate over [`WINDOW`] for an OpenSLO metric. The metric's query must already use the window variable,
+/// or be a counter selector, optionally inside `sum()`. Otherwise, returns `None`.
 fn rate(metric: &Node) -> Option<String> {
     let source = metric.at("metricSource.type").peek().or(metric.key("source").peek()).unwrap_or("prometheus");
     let query = either(metric, "query", "metricSource.spec.query").peek()?.trim();

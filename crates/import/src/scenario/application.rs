@@ -1,5 +1,5 @@
-//! Writes a workload's concurrency, cores and queue. Each is a guess with a reason unless the files or
-//! the defaults of a recognised server decide it.
+//! Writes a workload's concurrency, cores and queue length. Each value comes from the imported files or from the
+//! defaults of a recognised server. Failing that, it is marked as a guess, with a reason.
 
 use super::span;
 use super::stores::Stores;

@@ -1,7 +1,7 @@
 //! Writes how calls are spread over the replicas of a service: its balancer, outlier detection and routing.
 //!
-//! A service of the scenario has one balancer for all callers. Where proxies differ, the one that the files configure
-//! decides, and the settings of the others are reported.
+//! In a scenario, a service has one balancer for all callers. If several proxies balance it differently, a proxy whose
+//! balancing the files configure explicitly takes precedence. The other proxies' settings are reported as omitted.
 
 use std::collections::BTreeSet;
 
@@ -70,7 +70,8 @@ impl System {
         }
     }
 
-    /// The fields `balancer`, `health`, `outliers` and `routing`. `is_zonal` says that calls prefer their own zone.
+    /// Builds the fields `balancer`, `health`, `outliers` and `routing`. `is_zonal` is true if callers prefer pods in
+    /// their own zone.
     pub(super) fn balancing(&self, workload: &Workload, is_zonal: bool, comments: &mut Vec<String>) -> Vec<Entry> {
         let name = &workload.name;
         let has_several = self.has_several(workload);
@@ -125,8 +126,8 @@ impl System {
     fn cluster_fields(&self, cluster: &Cluster, has_several: bool) -> (Vec<Entry>, Vec<Entry>) {
         let balancing = cluster.policy.balancing.clone().unwrap_or_default();
         let algorithm = balancing.algorithm.clone().unwrap_or_else(|| default_algorithm(cluster.router.value));
-        // Mark locality balancing as handled if it has no effect, because it is off or outlier detection is missing.
-        // Otherwise, `locality` writes it.
+        // If locality balancing is off or lacks outlier detection, it has no effect, so only mark the setting as
+        // handled. Otherwise, the method `locality` writes it.
         let is_moot = |locality: &&Sourced<bool>| !locality.value || cluster.policy.outliers.is_none();
         let mut all = Vec::from_iter(balancing.locality.iter().filter(is_moot).map(|locality| cite(&locality.origin)));
         let mut balancer = balancer(algorithm.value, &balancing);

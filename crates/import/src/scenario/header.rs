@@ -1,12 +1,12 @@
-//! Writes what the scenario says about its own import: the comment at its top, and the list `not_modelled`.
+//! Writes the notes about the import into the scenario: the header comment and the `not_modelled` list.
 
 use crate::ImportError;
 use crate::ledger::Omission;
 use crate::ron::{Entry, element, field, list, text};
 use crate::system::System;
 
-/// The maximum number of items in each list of import notes in the scenario file, whose size is limited. `--format
-/// json` lists all items.
+/// The maximum number of items in each list of import notes, because a scenario file has a size limit. With `--format
+/// json`, all items are listed.
 const ITEMS_MAX: usize = 200;
 const FILES_MAX: usize = 10;
 

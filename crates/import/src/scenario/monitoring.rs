@@ -1,4 +1,5 @@
-//! Writes what alert rules need: the `monitoring` section, and the names under which each workload runs.
+//! Writes the settings that alert rules need: the `monitoring` section, and the Kubernetes names that appear in each
+//! workload's metric labels.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! Writes the probes of containers, and the endpoint that those of the main container call.
+//! Writes the probes of containers, and the health endpoint that the main container's probes call.
 
 use super::span;
 use super::values::given;
@@ -9,7 +9,8 @@ use crate::system::{Member, Probe, ProbeDetails, Role, System, Workload};
 const HEALTH: &str = "health";
 
 impl System {
-    /// Whether the probes of a workload wait for the workers that serve its requests.
+    /// Whether a workload needs a health endpoint, because its probes send requests that compete with other traffic for
+    /// its workers.
     pub(super) fn has_health_endpoint(&self, workload: &Workload) -> bool {
         let mut probes = workload.main_member().into_iter().flat_map(|main| main.probes.values());
         probes.any(|probe| probe.is_request.value)
@@ -17,7 +18,8 @@ impl System {
             && !self.is_proxy(&workload.name)
     }
 
-    /// The endpoint that a workload's probes call. An explicit `Answer(Ok)` keeps it healthy while requests fail.
+    /// Builds the endpoint that a workload's probes call. It has an explicit `Answer(Ok)` step, so that the probes
+    /// still pass while ordinary requests fail.
     pub(super) fn health_endpoint(&self, workload: &Workload) -> Option<Entry> {
         self.has_health_endpoint(workload).then(|| {
             let answer = element(fields("Answer", vec![element(plain("Ok"))]));

@@ -61,8 +61,8 @@ fn canary(strategy: &Strategy, release: &Release, origins: &Origins) -> Vec<Entr
         given("scale_down_delay", &release.scale_down_delay_seconds, 30.0, span),
         given("abort_scale_down_delay", &release.abort_delay_seconds, 30.0, span),
     ];
-    // Write only the settings that apply: Argo Rollouts ignores `maxSurge` and `maxUnavailable` with a traffic router,
-    // and the routing settings without one.
+    // Write only the settings that apply. With a traffic router, Argo Rollouts ignores `maxSurge` and `maxUnavailable`.
+    // Without one, it ignores the routing settings.
     all.extend(routed.into_iter().flatten().map(|entry| entry.implied(!is_routed)));
     all.extend(bounds([max_surge, max_unavailable], origins).into_iter().map(|entry| entry.implied(is_routed)));
     all.extend(release.background.as_ref().map(|background| field("analysis", analysis("", background))));

@@ -1,9 +1,9 @@
 //! Orders the candidate changes of `gameday advise`, so that a small simulation budget is spent on those most likely to
 //! help.
 //!
-//! The user's own candidates come first. Then come the changes at the root cause, the limits along the causal chain,
-//! the limits that the baseline reached elsewhere, and the other changes along the chain. The rest are unrelated to the
-//! incident.
+//! The user's own candidates come first, and then changes at the root cause. Next come changes that raise a limit,
+//! first along the causal chain and then wherever else the baseline reached a limit. Other changes along the chain
+//! follow. The rest are unrelated to the incident.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -30,7 +30,8 @@ const BUSY: f64 = 60.0;
 pub(super) struct Ordered {
     pub(super) related: Vec<usize>,
     pub(super) unrelated: Vec<usize>,
-    /// The same candidates as `unrelated`, most promising first, for a budget that cannot cover them all.
+    /// The same candidates as `unrelated`, with the most promising first. This order is used if the budget is too small
+    /// to test them all.
     pub(super) by_suspicion: Vec<usize>,
 }
 
@@ -111,8 +112,9 @@ fn involved(scenario: &Scenario, baseline: &Results) -> Vec<String> {
     chain
 }
 
-/// For a service, returns the components that it uses or that call it. For a component, returns the services that it
-/// calls, connects to or is used by.
+/// Returns the components that are directly linked to the service `name`, or the services that are directly linked to
+/// the component `name`. A link means that the service uses the component, or that the component calls or connects to
+/// the service.
 fn neighbours<'a>(scenario: &'a Scenario, name: &str) -> Vec<&'a str> {
     let mut links: Vec<(&str, &str)> = Vec::new();
     for (component, settings) in &scenario.components {

@@ -22,7 +22,7 @@ use super::runner::{Runner, path, same_paths};
 use crate::study::tune::FIRST_STAGE;
 use crate::study::{Level, Search};
 
-/// This many of the best candidate changes are also tested in pairs.
+/// The number of top candidate changes that are also tested in pairs.
 const PAIRED: usize = 4;
 /// The number of candidates that go on to the final statistical selection.
 const FINALISTS: usize = 8;
@@ -193,7 +193,7 @@ impl<'a> CandidateSearch<'a> {
         Ok((field, each))
     }
 
-    /// Adds and runs those of the `changes` that are valid and new, with a third of the remaining budget at most.
+    /// Adds and runs the `changes` that are valid and new. Uses at most a third of the remaining run budget.
     fn admit(&mut self, changes: Vec<Level>, each: u32) -> io::Result<Vec<usize>> {
         let mut added = Vec::new();
         let room = (self.left() / 3).min(self.spare()) / u64::from(each);
@@ -262,11 +262,11 @@ impl<'a> CandidateSearch<'a> {
             .collect()
     }
 
-    /// Statistically selects the best of the `finalists` that have the fewest failed checks and least harm, if the run
-    /// budget allows. Returns the probability that the selection is correct.
+    /// Selects the best finalist by statistical ranking and selection, if the run budget allows. Only the `finalists`
+    /// with the fewest failed checks and the least harm compete. Returns the probability that the selection is correct.
     fn select(&mut self, finalists: &[usize]) -> io::Result<Option<f64>> {
-        // Budget for the recommended changes and the baseline too, because they later need as many replications as the
-        // winner.
+        // Also reserve runs for the recommended changes and the baseline, because they later need as many replications
+        // as the winner.
         let all = (finalists.len() + LISTED + 1) as u64;
         if self.left() < all * u64::from(FIRST_STAGE) || !self.extend(finalists, FIRST_STAGE)? {
             return Ok(None);

@@ -1,7 +1,7 @@
 //! Records the value of each of the scenario's checks as a metric, and judges those values.
 //!
-//! A check is judged by its mean twice: over all replications that were run, and over only as many as the scenario's
-//! `replications` setting. The second mean is what `gameday run` reports once the change is applied.
+//! A check must pass on two means: the mean of all replications that were run, and the mean of the first N, where N is
+//! the scenario's `replications` setting. The second mean is what `gameday run` reports once the change is applied.
 
 use gameday_analysis::derived_metrics::Row;
 use gameday_analysis::metrics::{self, Replication};
@@ -84,8 +84,9 @@ impl CheckRule {
         }
     }
 
-    /// Returns the mean of a check's per-replication `values`, and its verdict. If the check fails over the first `own`
-    /// values (the replications that `gameday run` uses) but not over all of them, returns that failing result.
+    /// Returns the mean of a check's per-replication `values`, and its verdict. `gameday run` uses only the first `own`
+    /// replications. If the check fails on those but not on all `values`, the mean and verdict of those first
+    /// replications are returned.
     pub(super) fn judge(&self, values: &[f64], own: usize) -> (f64, Verdict) {
         let first = &values[..own.min(values.len())];
         let only_first_fail = self.verdict(values) != Verdict::Fail && self.verdict(first) == Verdict::Fail;

@@ -18,11 +18,12 @@ use crate::study::{Limit, Plan};
 /// A metric that rises by this fraction of its baseline counts as worse, even if there are too few replications for
 /// statistical significance.
 const LARGE: f64 = 0.25;
-/// When candidates are ranked by several kinds of remaining harm, the kind that the goal measures gets this weight, so
-/// that it dominates the others.
+/// The ranking weight of the kind of harm that the goal measures. It is large so that it outweighs all other kinds of
+/// harm that a candidate leaves.
 const GOAL_WEIGHT: u32 = 100;
 
-/// The checks and the kinds of harm that every candidate is judged by. Metrics are indices into the plan.
+/// The checks and the kinds of harm by which every candidate is judged. Each metric is given by its index in the plan's
+/// `metrics`.
 pub(super) struct Criteria {
     /// The scenario's checks, followed by the implicit check that no store violates its consistency guarantees.
     checks: Vec<CheckRule>,
@@ -32,9 +33,9 @@ pub(super) struct Criteria {
     /// incident.
     invariants: Vec<usize>,
     incidents: usize,
-    /// The number of replications that the scenario itself asks for.
+    /// The scenario's `replications` setting.
     own: usize,
-    /// The kinds of harm that most replications of the baseline have.
+    /// The kinds of harm that occur in most replications of the baseline.
     present: Vec<Harm>,
     /// The kind of harm that the goal measures.
     target: Option<Harm>,
@@ -220,8 +221,8 @@ impl Criteria {
                 reasons.push(Reason::WorsensCheck(of_first(after.len())));
             }
         }
-        // If the goal metric improved, do not check the kind of harm that it measures for a regression. The goal metric
-        // is more precise than the incident sizes compared here.
+        // If the goal metric improved, skip the regression test for the kind of harm that the goal measures. The goal
+        // metric is more precise than the incident sizes compared here.
         let guarded = Harm::ALL.iter().filter(|harm| gain <= 0.0 || Some(**harm) != self.target);
         let harms = guarded.map(|harm| (harm.label(), self.metric_of(*harm), harm.is_permanent()));
         let invariants = self.invariants.iter().map(|metric| (metrics[*metric].label(), *metric, true));
@@ -240,8 +241,8 @@ impl Criteria {
     }
 
     /// Whether a rise in `metric` only means that an existing fallback catches more failures, which is an improvement.
-    /// This holds if `metric` counts degraded responses, the baseline also serves some, and the candidate `point` adds
-    /// no more of them than it removes failed or slow requests.
+    /// This holds if `metric` counts degraded responses and the baseline already serves some. In addition, their
+    /// increase under the candidate `point` must not exceed the decrease in failed or slow requests.
     fn replaces_bad_requests(&self, runner: &Runner<'_>, point: usize, metric: usize) -> bool {
         let increase = |harm: Harm| {
             let (before, after) = runner.paired(point, self.metric_of(harm));
@@ -253,8 +254,10 @@ impl Criteria {
     }
 
     /// Whether a rise in the backlog `metric` under the candidate `point` only reveals a backlog that the baseline
-    /// already had. Constant redeliveries raise a queue's normal delay, so the baseline can have more unprocessed
-    /// messages than the candidate and yet no backlog incident.
+    /// already had.
+    ///
+    /// A backlog incident is detected relative to the queue's normal delay, and constant redeliveries raise that delay.
+    /// The baseline can therefore have more unprocessed messages than the candidate without having a backlog incident.
     fn uncovers_backlog(&self, runner: &Runner<'_>, point: usize, metric: usize) -> bool {
         let levels = || runner.configs.plan.metrics.iter().enumerate().filter(|(_, level)| is_unprocessed(level));
         let increase = |(index, _): (usize, &Metric)| {
@@ -291,7 +294,8 @@ impl Criteria {
     }
 }
 
-/// Whether `metric` is the mean number of messages or records at one stage between publication and acknowledgement.
+/// Whether `metric` measures a component's unprocessed messages or records: those that are waiting, buffered or
+/// unacknowledged, or the consumer lag.
 fn is_unprocessed(metric: &Metric) -> bool {
     metric.kind == "component"
         && metric.unit != "requests"

@@ -42,8 +42,8 @@ pub(super) fn reasons(runner: &Runner<'_>, point: usize) -> Vec<Reason> {
             let lost = shift(metric, DEAD_LETTERS)?;
             let held = shift(metric, HELD)?;
             let saved = lost.before - lost.after;
-            // Check whether the messages saved from dead-lettering merely pile up unacknowledged. A steady pile-up
-            // raises the mean unacknowledged count by half their number, so treat a rise of over a quarter as postponed
+            // Check whether the messages saved from dead-lettering merely pile up unacknowledged. If N messages pile up
+            // at a steady rate, the mean unacknowledged count rises by N/2. Treat a rise of more than N/4 as postponed
             // harm.
             let is_postponed = saved > lost.before / 2.0 && held.after - held.before > (saved / 4.0).max(1.0);
             is_postponed.then_some(Reason::PostponesHarm(held))

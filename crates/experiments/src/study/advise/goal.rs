@@ -1,7 +1,8 @@
 //! Chooses the metric that `advise` optimises by default, from the runs of the unchanged scenario.
 //!
-//! The first that applies is taken: data loss, the harm of the worst incident, a failed check, bad requests, and p99
-//! latency. Data loss comes first because request metrics count a lost but acknowledged write as a success.
+//! The goal is the first of these that applies: data loss, the harm of the worst incident, a failed check, bad
+//! requests, and p99 latency. Data loss comes first because request metrics count a lost but acknowledged write as a
+//! success.
 
 use sim_core::harm::Harm;
 use sim_core::metric;
@@ -34,8 +35,8 @@ pub(super) fn choose(runner: &mut Runner<'_>, criteria: &Criteria, baseline: &Re
     let check = criteria.failed_check(runner).filter(|_| worst.is_none()).map(|index| &plan.metrics[index]);
     let p99 = plan.metrics.iter().find(|metric| metric.label() == metric::LATENCY_ALL_P99);
     let has_threshold = scenario.workloads.keys().any(|name| scenario.limit(name).is_some());
-    // Without a configured latency threshold, prefer the success rate as the goal if the system is slow by design or
-    // fails more often than it is slow.
+    // If no latency threshold is configured, the default threshold may not suit the system. Use the success rate as the
+    // goal instead if almost all successful requests are slow, or if most are slow and failures outnumber them.
     let is_slow = !has_threshold && ok >= 1.0 && (good < 1.0 || good < ok / 2.0 && ok - good < 100.0 - ok);
 
     let (metric, standing) = match (loss.or(harm).or(check), p99) {

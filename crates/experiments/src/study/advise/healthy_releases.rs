@@ -1,7 +1,8 @@
 //! Tests that a candidate change still allows healthy releases to be promoted.
 //!
-//! A rollout that never promotes anything avoids all the harm of a bad release, but is no fix. So a candidate that
-//! changes a rollout strategy, or promotes fewer releases, is also run with healthy versions: its control.
+//! A rollout that never promotes anything avoids all the harm of a bad release, but is not a fix. So if a candidate
+//! changes a rollout strategy or promotes fewer releases, it is also run with defect-free versions. That run is the
+//! candidate's control run.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -76,7 +77,7 @@ impl<'a> Controls<'a> {
             let rolled_back = means(rule.rolled_back);
             let release = &base.releases[rule.index];
             let has_new_strategy = traits.new_strategies[rule.index];
-            // Require only a scheduled release to finish, because one without a start time may never begin.
+            // Require a release to finish only if it has a start time, because it may otherwise never begin.
             let must_end = has_new_strategy && release.when.is_some();
             let expected = if must_end { 1.0 } else { promoted.0 + rolled_back.0 };
             Effect {
@@ -90,8 +91,8 @@ impl<'a> Controls<'a> {
         all.filter(|effect| effect.has_new_strategy || effect.is_held_back || effect.is_stalled).collect()
     }
 
-    /// Runs the candidate at `point` with healthy releases, if that is needed, up to `replications` and within `budget`
-    /// runs.
+    /// Reruns the candidate at `point` with defect-free releases, if it needs that test. The rerun gets up to
+    /// `replications` replications, and uses at most `budget` runs.
     pub(super) fn test(
         &mut self,
         (candidates, point): (&Runner<'_>, usize),
@@ -115,8 +116,8 @@ impl<'a> Controls<'a> {
         self.runner.extend(&[control], affordable.unwrap_or(0)).map(drop)
     }
 
-    /// The reasons to reject the candidate at `point` for its effect on releases. Its run with healthy releases is
-    /// considered once it has been [tested](Self::test).
+    /// The reasons to reject the candidate at `point` because of its effect on releases. They take account of its rerun
+    /// with defect-free releases only after that has been [tested](Self::test).
     pub(super) fn reasons(&self, candidates: &Runner<'_>, criteria: &Criteria, point: usize) -> Vec<Reason> {
         let reason = |effect: Effect<'_>| {
             let name = effect.rule.name.clone();

@@ -20,7 +20,7 @@ use crate::study::analyse::{against, analyse};
 use crate::study::tune::FIRST_STAGE;
 use crate::study::{Plan, Sample};
 
-/// The number of changes that are recommended at most.
+/// The maximum number of changes to recommend.
 pub(super) const LISTED: usize = 5;
 /// The minimum number of replications for each recommended change. Fewer changes are recommended if the run budget
 /// cannot cover this.
@@ -57,17 +57,18 @@ pub(super) fn replica_hours(service: &str) -> Metric {
 }
 
 impl CandidateSearch<'_> {
-    /// Runs more replications of the best changes, and ranks them on the replications that all of them have.
+    /// Runs more replications of the best changes, and ranks them on the replications that they have in common.
     ///
-    /// The results have the first `reported` metrics of the plan, and that of the goal.
+    /// `reported` is the number of the plan's metrics, from the start of its list, to include in the results. The
+    /// goal's metric is always included.
     pub(super) fn rank(&mut self, baseline: &Results, reported: usize) -> io::Result<Ranking> {
         let mut verified: Vec<usize> = Vec::new();
         for _ in 0..PASSES {
             let (_, _, best) = self.compare(&self.tested(), None, baseline, reported);
             let mut listed: Vec<usize> = best.iter().map(|mitigation| mitigation.point).collect();
             let needed = |points: &[usize], each: u32| self.runner.missing(&[&[0], points].concat(), each);
-            // Require a newly listed change to match the replication count of the verified ones, because the comparison
-            // uses the smallest count.
+            // A newly listed change needs as many replications as the changes that are already verified, because the
+            // final comparison uses only the replications that all changes have.
             let has_fix = verified.iter().any(|point| listed.contains(point));
             let least = if has_fix { self.most(&verified) } else { REPLICATIONS_MIN };
             while listed.len() > usize::from(!has_fix) && needed(&listed, least) > self.left() {
@@ -95,7 +96,8 @@ impl CandidateSearch<'_> {
     /// Compares the candidates at `points` over their first `replications`. Returns the results, the index of the
     /// goal's metric in them, and the best changes.
     ///
-    /// With `None`, it builds a shortlist from all replications, and a large effect need not be significant.
+    /// If `replications` is `None`, it builds a shortlist instead. All replications are then used, and a large effect
+    /// counts even if it is not statistically significant.
     fn compare(
         &self,
         points: &[usize],

@@ -16,8 +16,9 @@ pub struct Recommendation {
     pub advice: Advice,
     /// The run without a change, with its incidents, root causes and confirmed triggers.
     pub baseline: Results,
-    /// The faults and actions that hit nothing. The list is left empty if the baseline was diagnosed without running
-    /// all of the scenario's replications.
+    /// The faults and operator actions that had no effect in any replication of the baseline. `advise` may diagnose the
+    /// baseline from only its first replications. The list is then empty, because a fault could still have an effect in
+    /// a later replication.
     pub missed: Vec<Missed>,
     /// The error message if the baseline exceeded the simulator's size limit, in which case no candidate is tested.
     pub overload: Option<String>,
@@ -46,7 +47,7 @@ pub struct Advice {
     pub trouble: Option<DegradedPeriod>,
     /// The health of the baseline.
     pub standing: Standing,
-    /// The latency threshold of a good request, if all workloads have the same.
+    /// The latency threshold of a good request, if it is the same for all workloads.
     pub within: Option<SimDuration>,
     /// The number of candidates tested, and the total number of candidates. In a large scenario, the total includes
     /// untested ones that would turn out to be invalid or duplicates.
@@ -123,8 +124,8 @@ pub struct CheckResult {
     pub is_slo: bool,
     /// The unit of the value.
     pub unit: String,
-    /// The check's mean over all replications. If that passes but the mean over the replications that `gameday run`
-    /// uses fails, this is the failing mean. `None` if the metric has no observations.
+    /// The check's mean over all replications, or `None` if the metric has no observations. `gameday run` may use fewer
+    /// replications. If the check fails only on those, this is their mean instead.
     pub value: Option<f64>,
     /// Whether the value meets the limit. It is inconclusive only if there is no value.
     pub verdict: Verdict,
@@ -189,8 +190,8 @@ pub enum Reason {
     WorsensCheck(Shift),
     /// The candidate introduces or increases a kind of harm.
     IncreasesHarm(Shift),
-    /// The candidate avoids dead letters only by holding messages until after the run. Contains the change in the
-    /// number held.
+    /// The candidate avoids dead-lettering only because messages stay unacknowledged until the end of the run. Holds
+    /// the change in the number of unacknowledged messages.
     PostponesHarm(Shift),
     /// The candidate raises the memory limit of this leaking service, which only delays the OOM kills.
     PostponesLeak(String),
@@ -200,7 +201,8 @@ pub enum Reason {
     StallsRelease(String),
     /// The rollout strategy promotes this release, although it is harmful.
     PromotesHarmfulRelease(String),
-    /// A healthy version of this release could not be tested, for lack of runs or because that run failed.
+    /// The candidate could not be tested with a defect-free version of the named release, because the run budget was
+    /// spent or that run failed.
     UntestedRelease(String),
 }
 

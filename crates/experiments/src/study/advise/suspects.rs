@@ -37,8 +37,8 @@ pub(super) fn ranks<'a>(
     let mut named: Vec<&str> = Vec::new();
     for (expect, _) in failing {
         named.extend(expect.slo.as_deref());
-        // Find the service or workload that a metric name refers to by trying every prefix that ends at a dot. Its name
-        // may contain dots, and may follow a kind such as `services.`.
+        // Find the service or workload that a metric name refers to. Its name may itself contain dots, so try every
+        // prefix that ends at a dot. Also try without the first segment, which may be a kind such as `services.`.
         let texts =
             expect.metric.iter().flat_map(|text| [Some(text.as_str()), text.split_once('.').map(|(_, rest)| rest)]);
         named.extend(texts.flatten().flat_map(|text| text.match_indices('.').map(|(dot, _)| &text[..dot])));

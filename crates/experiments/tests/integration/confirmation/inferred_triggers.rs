@@ -1,4 +1,5 @@
-//! The inferred trigger fits the root cause in place and mechanism.
+//! Tests that an incident's inferred trigger matches its root cause, both in the affected part of the system and in the
+//! kind of effect.
 
 use rayon::prelude::*;
 use sim_core::harm::Harm;

@@ -1,4 +1,4 @@
-//! A release is blamed for what its version or its rollout caused, and for nothing else.
+//! Tests that a release is blamed for the harm that its version or its rollout caused, and for nothing else.
 
 use sim_core::results::Results;
 

@@ -28,9 +28,9 @@ impl Reader<'_, '_> {
         let is_part = |selection: &Option<Selection>| {
             selection.as_ref().is_some_and(|selection| selection.count.or(selection.percent).is_some())
         };
-        // A simulated network fault can target some of the receiving pods, but only all of the senders. If one side
-        // selects only some pods, make it the receiver: it matters little whether the request or the response is
-        // affected.
+        // A simulated network fault can be limited to some of the receiving pods, but always affects all senders. If
+        // one side of the experiment selects only some pods, make that side the receiver. It matters little whether the
+        // request or the response is affected.
         let is_reversed = match direction.text().unwrap_or("to") {
             _ if selected.iter().any(is_part) => true,
             _ if peers.iter().any(is_part) => false,

@@ -1,7 +1,7 @@
 //! Reads the Gateway API (`apis/v1`, main branch of August 2026): Gateways, and routes attached to them or to Services.
 //!
-//! Defaults depend on the implementation. Those of Istio and Envoy Gateway are applied, and the timeouts of Contour and
-//! GKE. For others, none are assumed.
+//! Defaults depend on the implementation. The importer applies the defaults of Istio and Envoy Gateway, and the default
+//! timeouts of Contour and GKE. It assumes no defaults for other implementations.
 
 mod envoy;
 mod rules;
@@ -19,7 +19,7 @@ use crate::yaml::{Node, ParseError};
 pub(super) struct State {
     /// The name of the controller of each GatewayClass.
     classes: BTreeMap<String, String>,
-    /// The Gateways, keyed by their name in the system description.
+    /// The Gateways, keyed by their imported name.
     gateways: BTreeMap<String, Gateway>,
     /// ReferenceGrants as (source namespace, target namespace, Service name). An empty name allows any Service.
     grants: BTreeSet<(String, String, String)>,

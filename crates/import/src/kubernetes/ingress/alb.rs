@@ -116,8 +116,8 @@ pub(super) fn apply(object: &Object<'_>, rule: &mut RouteRule, reading: &Reading
     Ok(())
 }
 
-/// Replaces the backend of `rule` with the action that it names. A missing action is assumed to be added at run time by
-/// a controller such as Argo Rollouts.
+/// Replaces the backend of `rule` with the `actions.NAME` annotation that the backend refers to. If the annotation is
+/// missing, a controller such as Argo Rollouts is assumed to add it at run time.
 fn action(object: &Object<'_>, rule: &mut RouteRule, reading: &Reading<'_>) -> Result<(), ParseError> {
     let own = rule.backends[0].host.as_str();
     let names = [own, own.strip_suffix(&format!("-{}", object.namespace())).unwrap_or(own)];

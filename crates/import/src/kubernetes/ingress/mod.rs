@@ -1,6 +1,7 @@
 //! Reads an Ingress with the annotations of its controller, and the route objects of other controllers.
 //!
-//! The controller's own pods are not on the path of requests. For an unknown controller, no defaults are assumed.
+//! In the scenario, requests do not pass through the controller's own pods. No defaults are assumed for an unknown
+//! controller.
 
 mod alb;
 mod nginx;
@@ -68,8 +69,8 @@ pub(super) fn config_map(object: &Object<'_>, reading: &mut Reading<'_>) -> Resu
     let data = object.node.key("data");
     let is_controller_config = name.ends_with("ingress-nginx-controller") || name == "nginx-configuration";
     if is_controller_config && !data.entries()?.is_empty() {
-        // Keep a copy of the data, so that unread keys are later reported as ingress-nginx settings. The keys of
-        // ordinary ConfigMaps have no defined meaning.
+        // Keep a copy of the data, so that any keys that are never read can be reported as unmodelled ingress-nginx
+        // settings. This is not done for ordinary ConfigMaps, whose keys have no defined meaning.
         data.accept();
         reading.kubernetes.routing.ingress.config = Some((name, Arc::new(data.clone())));
     }
@@ -186,7 +187,8 @@ pub(super) fn ingress(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<
     Ok(())
 }
 
-/// Reads a canary of ingress-nginx, which takes a part of the requests of the Ingress with the same host and path.
+/// Reads an ingress-nginx canary Ingress. It takes part of the traffic from the Ingress that has the same host and
+/// path.
 pub(super) fn canary(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(), ParseError> {
     let name = object.name(reading);
     let annotations = object.node.at("metadata.annotations");

@@ -1,7 +1,7 @@
 //! The defaults and annotations of ingress-nginx 1.15 (`config.go`, `template.go` and `balancer.lua`).
 //!
-//! Every request is taken to be idempotent, so any can go to the next upstream. The controller replaces an invalid
-//! annotation by its default; here it is also reported.
+//! Every request is assumed to be idempotent, so it can be retried on the next upstream. Like the controller, the
+//! importer replaces an invalid annotation with its default, but it also reports the annotation.
 
 use crate::origin::Sourced;
 use crate::system::{Algorithm, Backend, Balancing, ConnectionPool, RateLimit, RetryOn, RetryPolicy, RouteRule};

@@ -1,5 +1,5 @@
-//! The routes of OpenShift, Traefik and Contour as entry points, with their weights and timeouts. Their other
-//! policies are reported.
+//! Reads the routes of OpenShift, Traefik and Contour as entry points, with their weights and timeouts. Their other
+//! policies are reported as not modelled.
 
 use crate::Reading;
 use crate::kubernetes::{Object, mesh};

@@ -151,7 +151,7 @@ fn rule(node: &Node, object: &Object<'_>, reading: &Reading<'_>) -> Result<Route
     for route in node.key("route").items()? {
         rule.backends.push(backend(route.key("destination"), mesh::weight(route.key("weight"), "Istio", 0.0)?));
     }
-    // If all weights are zero, set them to 1: Istio ignores the weight of a single destination.
+    // If all weights are zero, set them to 1. A route with a single destination needs no weight in Istio.
     if rule.backends.iter().all(|backend| backend.weight.value == 0.0) {
         rule.backends.iter_mut().for_each(|backend| backend.weight.value = 1.0);
     }

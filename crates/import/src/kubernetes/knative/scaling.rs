@@ -16,7 +16,7 @@ const PREFIX: &str = "autoscaling.knative.dev/";
 const KPA: &str = "kpa.autoscaling.knative.dev";
 const HPA: &str = "hpa.autoscaling.knative.dev";
 const RETENTION: &str = "scale-to-zero-pod-retention-period";
-/// The replica count that represents no maximum, as in the scenario's `Kpa`.
+/// The maximum replica count to use if Knative sets none. The scenario's `Kpa` autoscaler uses the same number.
 const UNLIMITED: u32 = 1_000;
 
 /// The cluster's defaults for autoscaling, by their key in `config-autoscaler`.
@@ -37,7 +37,8 @@ pub(super) struct Settings<'a> {
 }
 
 impl<'a> Settings<'a> {
-    /// The annotation `name` in any of its spellings, or else the cluster's `default`.
+    /// Looks up the annotation `name` in any of its spellings. If it is missing, looks up the key `default` in the
+    /// cluster's `config-autoscaler` ConfigMap.
     pub(super) fn get(&self, name: &str, default: &str) -> &'a Node {
         let matches_name = |key: &str| key.replace('-', "").eq_ignore_ascii_case(&name.replace('-', ""));
         let mut annotations = self.annotations.entries().unwrap_or_default().iter();

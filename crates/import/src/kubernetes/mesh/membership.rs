@@ -1,4 +1,4 @@
-//! Finds out which pods are in a service mesh, from their containers and their labels and those of their Namespace.
+//! Determines which pods are in a service mesh, from their containers, their labels and their Namespace's labels.
 //!
 //! Sources: Istio 1.32's injection webhook and ambient labels; the injection annotations of Linkerd, Kuma and Consul.
 
@@ -58,7 +58,7 @@ pub(super) fn read(objects: &[Object<'_>], system: &mut System) {
     }
 }
 
-/// The label `key` of an object or a pod template, or else its annotation.
+/// Looks up `key` in the labels of an object or a pod template, and then in its annotations.
 fn label<'a>(node: &'a Node, key: &str) -> &'a Node {
     let label = node.at("metadata.labels").key(key);
     let annotation = node.at("metadata.annotations").key(key);

@@ -1,4 +1,4 @@
-//! Reads what routes requests to Services: Istio, the Gateway API, and Ingress with its controllers.
+//! Reads the objects that route requests to Services: Istio, the Gateway API, and Ingress with its controllers.
 
 mod membership;
 

@@ -56,7 +56,8 @@ fn paired_port(address: &UsedAddress, caller: &Workload) -> Option<u16> {
     caller.process.containers.iter().find_map(|program| program.variable(&name)?.value.value.parse().ok())
 }
 
-/// The default port of the URL in a variable or an argument, unless another variable may supply the port.
+/// The default port for the scheme of an address's URL, such as 80 for `http://`. The URL is in a variable or an
+/// argument. Returns `None` if another variable may supply the port.
 fn implied_port(address: &UsedAddress, caller: &Workload, service: &Service) -> Option<u16> {
     caller.process.containers.iter().find_map(|program| {
         let variable = program.variable(&address.by).map(|variable| &variable.value);

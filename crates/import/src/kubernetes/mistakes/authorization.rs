@@ -1,8 +1,8 @@
-//! Istio's AuthorizationPolicies that deny a call or an entry point.
+//! Finds the Istio AuthorizationPolicies that deny a call or an entry point.
 //!
 //! Source: `security/v1beta1` of Istio's API. A matching DENY rule denies a request. If a workload has an ALLOW policy,
-//! which is the default action, one of its rules must match. Only identities and ports are compared: the files do not
-//! say which paths, headers and claims a request has.
+//! which is the default action, one of its rules must match. Only identities and ports are compared, because the files
+//! do not say which paths, headers and claims a request has.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -36,7 +36,7 @@ enum Action {
     Deny,
 }
 
-/// An authorisation rule. A list matches if any of its items matches, or if it is empty.
+/// A rule of an AuthorizationPolicy. Each of its two lists matches a request if it is empty or if any item matches.
 #[derive(Debug)]
 struct Rule {
     sources: Vec<Conditions>,

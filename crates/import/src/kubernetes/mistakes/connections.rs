@@ -14,13 +14,13 @@ pub(super) enum Client<'a> {
     Pod(&'a Workload),
     /// The gateway or ingress controller that serves the named route object.
     Gateway(&'a str),
-    /// The clients of this LoadBalancer or NodePort.
+    /// Clients outside the cluster, which connect through this LoadBalancer or NodePort Service.
     Outside(&'a Service),
     /// Callers that the imported manifests do not define.
     Unknown,
 }
 
-/// Whether an ingress controller serves the route object `source`, and not the proxy of a Gateway.
+/// Whether the route object `source` is served by an ingress controller rather than by a Gateway's proxy.
 pub(super) fn has_controller(source: &str) -> bool {
     ["Ingress", "Route ", "HTTPProxy"].iter().any(|kind| source.starts_with(kind))
 }
@@ -148,7 +148,8 @@ fn entries(system: &System) -> Vec<Connection<'_>> {
     all
 }
 
-/// The ports of `server` behind a Service's `port`. If that is unknown, uses all Service ports that serve requests.
+/// The pod ports of `server` to which the Service's `port` forwards. If `port` is unknown, all of the Service's ports
+/// that serve requests are used.
 fn pod_ports(service: &Service, port: Option<&str>, server: &Workload) -> Vec<u16> {
     if let Some(number) = port.and_then(|port| port.parse().ok()).filter(|_| service.access.is_headless) {
         return vec![number];

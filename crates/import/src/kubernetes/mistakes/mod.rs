@@ -1,4 +1,4 @@
-//! Finds the mistakes in manifests that cause an outage in a cluster, although the scenario would run.
+//! Finds mistakes in manifests that would cause an outage in a real cluster, but do not affect the simulation.
 //!
 //! Each mistake is reported as an omission that affects traffic. A mistake that may be harmless, such as a wrong port
 //! that nothing is known to use, is reported as minor. Objects are checked while they are read. Checks that need the

@@ -1,7 +1,7 @@
-//! Istio's PeerAuthentications that refuse a caller from outside the mesh.
+//! Finds the Istio PeerAuthentications that refuse a caller from outside the mesh.
 //!
-//! Source: `security/v1beta1` of Istio's API. The narrowest setting applies: that of the port, of the workload, of its
-//! namespace, or else of the mesh.
+//! Source: `security/v1beta1` of Istio's API. The most specific setting applies, in the order port, workload, namespace
+//! and mesh.
 
 use std::collections::BTreeMap;
 
@@ -60,7 +60,7 @@ fn membership(workload: &str, system: &System) -> Option<Membership> {
     system.network.members.get(workload)?.as_ref().map(|membership| membership.value)
 }
 
-/// Whether the files show that a workload has no proxy of Istio.
+/// Whether the files show that a workload has no Istio proxy.
 pub(super) fn is_outside_mesh(workload: &str, system: &System) -> bool {
     !matches!(membership(workload, system), None | Some(Membership::Istio | Membership::Ambient))
 }

@@ -1,8 +1,9 @@
-//! NetworkPolicies that block a call, an entry point or DNS.
+//! Finds the NetworkPolicies that block a call, an entry point or DNS.
 //!
-//! Source: Kubernetes 1.33, `networking.k8s.io/v1`. Once a policy selects a pod for a direction, a connection needs at
-//! least one policy that allows it. Ports are the pod's, not its Service's. The files rarely contain pod IP addresses,
-//! or the labels of DNS servers and ingress controllers, so a rule that could match them is assumed to match.
+//! Source: Kubernetes 1.33, `networking.k8s.io/v1`. Once a policy selects a pod for ingress or egress, a connection in
+//! that direction needs at least one policy that allows it. Rules refer to the pod's ports, not to its Service's. The
+//! files rarely contain pod IP addresses, or the labels of DNS servers and ingress controllers, so a rule that could
+//! match them is assumed to match.
 
 use std::collections::BTreeMap;
 
@@ -21,7 +22,7 @@ const NAME_LABEL: &str = "kubernetes.io/metadata.name";
 /// Substrings that identify system namespaces, in which applications are assumed not to run.
 const SYSTEM_NAMESPACES: [&str; 7] =
     ["kube-", "-system", "openshift-", "ingress", "monitoring", "prometheus", "observ"];
-/// Parts of the names of the images of ingress controllers and gateways.
+/// Substrings that identify the image of an ingress controller or a gateway.
 const CONTROLLERS: [&str; 7] = ["ingress", "gateway", "traefik", "envoy", "proxyv2", "kong", "apisix"];
 /// Prefixes of in-cluster IP addresses: the private ranges, NodeLocal DNSCache, and GKE's Service range.
 const CLUSTER_RANGES: [&str; 9] =
@@ -45,12 +46,13 @@ struct Policy {
     place: Omission,
     namespace: String,
     rules: Vec<Rule>,
-    /// (rule index, peer index) pairs, indexed by pod label. A rule that allows all peers has no peer index.
+    /// An index from pod labels to the peers that may match them, as (index of the rule, index of the peer in that
+    /// rule). The peer index is `None` for a rule that allows all peers.
     peers: PeerIndex<(usize, Option<usize>)>,
     allows_dns: Match,
 }
 
-/// A NetworkPolicy rule. An empty list matches everything.
+/// A NetworkPolicy rule. An empty `peers` matches every peer, and an empty `ports` matches every port.
 #[derive(Debug)]
 struct Rule {
     peers: Vec<Peer>,

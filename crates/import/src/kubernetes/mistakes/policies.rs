@@ -1,4 +1,5 @@
-//! What NetworkPolicies and Istio's policies have in common: they select workloads, and can block connections.
+//! Shared code for NetworkPolicies and Istio's security policies, which both select workloads and can block
+//! connections.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -38,7 +39,8 @@ impl Match {
 /// The namespace and selector of a policy. A policy without a namespace applies in every namespace.
 pub(super) type Scope = (Option<String>, Vec<Requirement>);
 
-/// An index from workloads to the policies that select them. Grouped by scope, since a scope can cover all workloads.
+/// An index from workloads to the policies that select them. Policies with the same `Scope` are stored as one group,
+/// because a scope can cover all workloads.
 #[derive(Debug)]
 pub(super) struct ByWorkload<T> {
     groups: Vec<Vec<T>>,
@@ -82,7 +84,7 @@ impl<T> ByWorkload<T> {
     }
 }
 
-/// A policy that does not, or may not, let a connection through.
+/// A policy that blocks a connection, or may block it.
 pub(super) struct Obstacle<'a> {
     pub(super) policy: &'a Omission,
     pub(super) is_certain: bool,
@@ -92,9 +94,9 @@ pub(super) struct Obstacle<'a> {
 
 /// Builds one report for each policy that blocks any of `connections`, as determined by `obstacle`.
 ///
-/// A call that was inferred from a shared address, or without any address, may never really be made. Blocking it is
-/// reported as affecting traffic only if every caller with that address is blocked. Blocking a purely guessed call is
-/// never reported as affecting traffic.
+/// A call that was inferred from a shared address, or without any address, may never really be made. A policy that
+/// blocks such a call is reported as affecting traffic only if every caller with that address is blocked. A policy that
+/// blocks only purely guessed calls is never reported as affecting traffic.
 pub(super) fn report<'a>(
     connections: &[Connection<'_>],
     obstacle: impl Fn(&Connection<'_>) -> Option<Obstacle<'a>>,

@@ -1,7 +1,8 @@
 //! Determines the ports on which a pod listens, and reports probes that use other ports.
 //!
-//! A port name must be declared. A number need not be, because `ports` is only informational. A number therefore counts
-//! as wrong only if the pod declares others, and neither its settings nor its image suggest that it listens there.
+//! A named port must be declared in the container's `ports`. A port number need not be, because that list is only
+//! informational. A number therefore counts as wrong only if the pod declares other ports, and neither its settings nor
+//! its image suggest that it listens on that port.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -83,7 +84,8 @@ impl Evidence {
             || self.suggests(workload, number)
     }
 
-    /// The port that `PORT` or `SERVER_PORT` makes a single-container pod use instead of `number`, if any.
+    /// Returns the port on which a single-container pod listens instead of port `number`, if its `PORT` or
+    /// `SERVER_PORT` variable sets another one.
     pub(super) fn moved_port(&mut self, workload: &Workload, number: u16) -> Option<u16> {
         let [program] = &workload.process.containers[..] else { return None };
         let remote = remote_prefixes(&program.variables);
@@ -95,10 +97,10 @@ impl Evidence {
         (is_only && !self.suggests(workload, number)).then_some(other)
     }
 
-    /// Rechecks a report that none of `workloads` listens on a port, once their images are known.
+    /// Rechecks `report`, which says that none of `workloads` listens on port `number`, once their images are known.
     ///
-    /// The report is dropped if a Dockerfile mentions the port. It becomes minor if only a copied file does, because
-    /// that file may configure another program.
+    /// The report is dropped if a Dockerfile mentions the port. If the port appears only in a file that the Dockerfile
+    /// copies, the report becomes minor, because that file may configure another program.
     pub(super) fn review(
         &mut self,
         report: &Omission,
@@ -197,7 +199,8 @@ fn in_text(text: &str, is_port: bool) -> BTreeSet<u16> {
     found
 }
 
-/// Checks the ports of the probes of a pod, to which Services send traffic on the ports `targets`.
+/// Checks that a pod's probes use ports on which it listens. `targets` are the pod's ports to which Services send
+/// traffic.
 ///
 /// Returns the probed ports that do not appear to be open, each with its report, for [`Evidence::review`].
 pub(super) fn check_probes<'a>(

@@ -1,7 +1,8 @@
 //! Reports missing ConfigMaps, Secrets and ServiceAccounts, which prevent a pod from starting.
 //!
 //! Secrets and ServiceAccounts are often created by other means. A missing one is therefore reported only if the files
-//! have an unused one that was probably meant: in another namespace, or with a name that differs by one character.
+//! define an unused one that was probably intended. That is one in another namespace, or one whose name differs by one
+//! character.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -102,7 +103,8 @@ impl<'a> Index<'a> {
     }
 }
 
-/// A name and its single-character deletions. Two names that differ by one character share a variant.
+/// Returns `name` and each variant of it with one character deleted. Two names that differ by one character share a
+/// variant, which is how typos are found.
 fn variants(name: &str) -> impl Iterator<Item = String> {
     // Never delete digits: names that differ in a digit are usually distinct objects rather than typos.
     let letters = name.char_indices().take(253).filter(|(_, letter)| !letter.is_ascii_digit());

@@ -1,11 +1,11 @@
-//! Routes whose backend does not exist: its Service, its subset or its port.
+//! Reports routes whose backend refers to a Service, subset or port that does not exist.
 
 use super::Object;
 use super::services::{has_known_ports, is_port};
 use crate::Reading;
 use crate::system::{Backend, RouteRule, Router, Service, Strategy, System};
 
-/// Notes and reports the backends of `rule` that `router` cannot reach.
+/// Adds a note and a report entry for each backend of `rule` that `router` cannot reach.
 pub(in crate::kubernetes) fn check_backends(
     object: &Object<'_>,
     rule: &RouteRule,

@@ -20,7 +20,8 @@ const ADDED_LABELS: [&str; 6] = [
     "deploymentconfig",
 ];
 
-/// The defects of a Service. Here `affects_traffic` is set only if a defect matters even without a known caller.
+/// The defects of a Service. At this stage, callers are unknown, so a report's `affects_traffic` is set only if the
+/// defect matters even without a known caller.
 #[derive(Debug, Default)]
 pub(super) struct Defects {
     selector: Option<Omission>,
@@ -30,7 +31,7 @@ pub(super) struct Defects {
 
 /// Which pods the Services select.
 pub(super) struct Selection {
-    /// The numbers of the ports to which Services send requests, by the name of each selected workload.
+    /// For each selected workload's name, the port numbers to which Services send requests.
     targets: BTreeMap<String, Vec<u16>>,
     /// The names and label values of the workloads that no Service selects.
     unselected: BTreeSet<String>,
@@ -67,7 +68,7 @@ pub(super) fn is_port(service: &Service, position: usize, port: &str) -> bool {
     service.ports[position].port == port || service.access.ports.get(position).is_some_and(|(name, _)| name == port)
 }
 
-/// Whether the files give all ports of a Service, which they do not if Flagger or an operator creates it.
+/// Whether the files list all ports of a Service. They do not if Flagger or an operator creates the Service.
 pub(super) fn has_known_ports(service: &Service, system: &System) -> bool {
     let first = service.workloads.first().and_then(|name| system.workload(name));
     !service.access.is_external
@@ -94,8 +95,8 @@ pub(super) fn defects(
         ports
             .extend(reason.map(|(reason, number)| (at, number, object.field(&place.location, reading).reason(reason))));
     }
-    // Without a known caller, mark only a defect of the first application port as affecting traffic. Mark none for a
-    // headless Service, whose clients can pick any port.
+    // Callers are not known yet, so mark a defect as affecting traffic only if it is on the first application port.
+    // Mark none for a headless Service, whose clients can pick any port.
     let first = serving_ports(service).next().filter(|_| !service.access.is_headless);
     ports.iter_mut().for_each(|(at, _, omission)| omission.affects_traffic = Some(*at) == first);
     let selector = single_pod(object, service, &workloads, reading);
@@ -117,8 +118,8 @@ fn single_pod(
     Some(Omission { affects_traffic: is_exposed, ..object.field(&label.location, reading).reason(reason) })
 }
 
-/// Explains why connections to the `target` of a Service's `port` reach none of `workloads`, if so. Also returns the
-/// port number if it should be rechecked once the images are known.
+/// Checks that a Service's `port`, which forwards to the target port `target`, reaches one of `workloads`. If not,
+/// returns the reason. The second value is the port number if it should be rechecked once the images are known.
 fn target_port(
     target: &str,
     port: &Node,

@@ -1,4 +1,4 @@
-//! Services that forward only UDP, although their callers need TCP.
+//! Reports Services that forward only UDP, although their callers need TCP.
 
 use super::ports::protocol;
 use super::{Object, items};
@@ -14,8 +14,8 @@ pub(super) fn read(object: &Object<'_>, reading: &Reading<'_>) -> Option<Omissio
     Some(object.field(&first.key("protocol").location, reading).reason(reason))
 }
 
-/// Filters the warnings about UDP-only Services, keeping those for Services that need TCP because a route, an HTTP URL
-/// or a data store address uses them.
+/// Keeps only the warnings for UDP-only Services that need TCP. A Service needs TCP if a route, an HTTP URL or a data
+/// store address refers to it.
 pub(super) fn check(system: &System, mut services: Vec<Omission>) -> Vec<Omission> {
     let needs_tcp = |address: &UsedAddress| {
         let programs = system.workload(&address.caller).into_iter().flat_map(|caller| &caller.process.containers);

@@ -1,7 +1,7 @@
-//! The common reasons for which the API server rejects a workload or a Service.
+//! Checks for the common mistakes that make the API server reject a workload or a Service.
 //!
-//! Source: Kubernetes 1.33, `pkg/apis/core/validation` and `pkg/apis/apps/validation`. Values that are out of range are
-//! reported by their readers.
+//! Source: Kubernetes 1.33, `pkg/apis/core/validation` and `pkg/apis/apps/validation`. A value that is out of range is
+//! not checked here, but by the code that reads its field.
 
 use std::collections::BTreeSet;
 
@@ -31,7 +31,8 @@ impl Findings {
         }
     }
 
-    /// Rejects a name that is longer than `length_max`, or has other characters than those of a DNS label and `others`.
+    /// Rejects a name that is longer than `length_max` or has an invalid character. The valid characters are those of a
+    /// DNS label and those in `others`.
     fn name(&mut self, node: &Node, length_max: usize, others: &str) {
         let Some(name) = node.peek().filter(|name| !name.is_empty() && !is_placeholder(name)) else { return };
         let is_inner = |letter: char| letter == '-' || others.contains(letter);
@@ -52,7 +53,7 @@ impl Findings {
         }
     }
 
-    /// Rejects a number or a boolean of YAML 1.1 where a string is required.
+    /// Rejects an unquoted value that YAML 1.1 reads as a number or a boolean, where a string is required.
     fn string(&mut self, node: &Node) {
         let Some(text) = node.peek().filter(|_| node.is_bare) else { return };
         // Require a finite number: a commit hash such as `123e4567` overflows as a float, so it stays a string.

@@ -72,7 +72,7 @@ fn needs_nodes(workload: &Workload) -> bool {
 }
 
 /// Clears the placement constraints when the scenario has no nodes. Node selectors are dropped silently, and
-/// tolerations are reported.
+/// tolerations are reported as not modelled.
 fn without_nodes(system: &mut System) {
     for workload in &mut system.workloads {
         let placement = &mut workload.placement;

@@ -1,7 +1,8 @@
 //! Reads Node objects, and the NodePools from which Karpenter creates nodes.
 //!
 //! Sources: Kubernetes 1.33, and Karpenter's `NodePool` (v1) and `Provisioner` (v1alpha5). Karpenter chooses the size
-//! of each node, so that remains a guess. Its consolidation, node expiry and spot interruptions are reported.
+//! of each node at run time, so the importer guesses it. Consolidation, node expiry and spot interruptions are reported
+//! as not modelled.
 
 use std::collections::BTreeMap;
 
@@ -16,7 +17,7 @@ use crate::system::{Requirement, Taint};
 use crate::units::quantity;
 use crate::yaml::{Node, ParseError};
 
-/// The labels by which providers name the pool of a node.
+/// The node labels in which cloud providers store the name of a node's pool.
 const POOL_LABELS: [&str; 4] =
     ["karpenter.sh/nodepool", "eks.amazonaws.com/nodegroup", "cloud.google.com/gke-nodepool", "agentpool"];
 
@@ -43,7 +44,7 @@ pub(in crate::kubernetes) struct Blueprint {
     pub(super) taints: Vec<Taint>,
     /// The pool's total CPU limit in millicores, and its total memory limit in bytes.
     pub(super) limits: [Option<Sourced<f64>>; 2],
-    /// `None` for nodes that the files do not describe.
+    /// The source position of the Karpenter NodePool. `None` for a guessed pool, which the files do not describe.
     pub(super) origin: Option<Origin>,
 }
 

@@ -1,4 +1,4 @@
-//! Groups Node objects into pools, and adds a pool for each workload that none of them can run.
+//! Groups Node objects into node pools, and adds a pool for each workload that cannot run in any existing pool.
 
 use std::collections::{BTreeMap, BTreeSet};
 

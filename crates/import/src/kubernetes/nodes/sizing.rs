@@ -1,7 +1,7 @@
 //! Sizes a node pool that the files do not describe, so that it is not a bottleneck in a healthy system.
 //!
-//! The pool holds twice the resource requests of its workloads, with all of them at their autoscaler's maximum and in a
-//! rollout. The pods of a lost zone therefore fit into the other two.
+//! The pool holds twice the peak resource requests of its workloads. The peak assumes that every workload is at its
+//! autoscaler's maximum and in a rollout. If one of three zones is lost, its pods therefore fit into the other two.
 
 use super::Blueprint;
 use crate::origin::Sourced;
@@ -26,7 +26,7 @@ const GROWTH: u32 = 10;
 /// The resources that a workload's pods need from a node pool.
 #[derive(Clone, Debug)]
 pub(super) struct Demand {
-    /// The millicores, bytes and pod slots of one pod.
+    /// The resources that one pod needs, as `[CPU in millicores, memory in bytes, pod slots]`.
     pod: [f64; 3],
     /// The peak number of pods.
     pods: f64,

@@ -1,4 +1,4 @@
-//! Approximates the PersistentVolumeClaim of a Deployment by scheduling constraints, since only StatefulSets have
+//! Approximates a Deployment's PersistentVolumeClaim with scheduling constraints, because only StatefulSets have
 //! volumes in a scenario.
 
 use super::super::placement::{HOST, ZONE};
@@ -11,8 +11,8 @@ fn is_exclusive(workload: &Workload) -> bool {
     let placement = &workload.placement;
     let Some(Sourced { value: volume, .. }) = &placement.claim else { return false };
     let mut rules = placement.neighbours.iter().map(|rule| &rule.value);
-    // Pods on the same node can share the volume. A local volume guarantees that, because the scheduler puts its pods
-    // on its node.
+    // Pods on the same node can share the volume. With a local volume they are always on the same node, because the
+    // scheduler places them where the volume is.
     let is_on_one_node = volume.reach == Reach::Node
         || placement
             .terms()
@@ -55,7 +55,8 @@ pub(super) fn report(system: &mut System) {
     }
 }
 
-/// Keeps each Deployment with a zonal volume in one zone, unless it has rules of its own for zones or other pods.
+/// Pins each Deployment that has a zonal volume to one zone. Skips a Deployment that already selects zones or hosts, or
+/// has a required pod affinity or anti-affinity rule.
 pub(super) fn pin(workloads: &mut [Workload], zones: usize) {
     let mut turns = (0..zones).cycle();
     for workload in workloads.iter_mut().filter(|workload| workload.stateful.is_none() && workload.kind != "DaemonSet")

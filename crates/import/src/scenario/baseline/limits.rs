@@ -58,8 +58,8 @@ impl LoadLimits {
     }
 }
 
-/// The utilisation of a limit at which only about 0.2% of Poisson arrivals are rejected. `spare` is the number of extra
-/// requests that the limit admits at once.
+/// The fraction of a limit that Poisson traffic can use while only about 0.2% of its requests are rejected. `spare` is
+/// the number of requests that the limit admits at once beyond the first.
 fn safe_share(spare: u32) -> f64 {
     match spare {
         0 => 0.002,
@@ -147,8 +147,8 @@ fn proxy_limits(system: &System, workload: &Workload) -> LoadLimits {
         all = all.and(match &limit.allowance {
             Allowance::Rate { rate, burst, no_delay, .. } => {
                 let rate = f64::from(rate.value.count) / if rate.value.is_per_minute { 60.0 } else { 1.0 };
-                // Without `nodelay`, burst requests queue. Count only as many as drain in half a second, since longer
-                // waits would miss the SLO.
+                // Without `nodelay`, the requests of a burst wait in a queue. Count only as many as can be served in
+                // half a second, because longer waits would miss the SLO.
                 let burst = if no_delay.is_some() { burst.value } else { burst.value.min((rate / 2.0) as u32) };
                 let parts = proxy.endpoints.iter().filter(|endpoint| !endpoint.limits.is_empty()).count() as u32;
                 let mut limits = LoadLimits::bucket(rate, burst.div_ceil(parts), limit.per_key);

@@ -1,8 +1,8 @@
 //! Chooses the guessed request rates and service times so that the imported system is healthy.
 //!
-//! Each stream starts at 10 req/s and each service at 2 ms. Service times shrink until every CPU limit, autoscaler
-//! target, timeout and concurrency limit has headroom, and rates shrink for the limits that remain. Each step is one
-//! pass over the acyclic call graph.
+//! Each traffic source (a stream) starts at 10 req/s, and each service time at 2 ms. Service times are reduced until
+//! every CPU limit, autoscaler target, timeout and concurrency limit has headroom. Rates are then reduced to meet the
+//! remaining limits. Each stage is one pass over the acyclic call graph.
 
 mod limits;
 
@@ -30,7 +30,7 @@ const SLO_LATENCY_FACTOR: f64 = 2.0;
 
 /// An edge of the call graph: the calls from one workload or client traffic stream to one host.
 pub(super) struct Path {
-    /// (Calls per request, workload index) for each workload behind the host.
+    /// For each workload behind the host, (the calls to it per request, its index).
     pub(super) callees: Vec<(f64, usize)>,
     /// The mean number of calls to the host per request.
     pub(super) share: f64,
@@ -193,8 +193,8 @@ impl<'a> Model<'a> {
         self.external_seconds = round_down(EXTERNAL_SECONDS * external).max(WORK_SECONDS_MIN);
     }
 
-    /// Guesses each traffic stream's rate, capped by the tightest downstream limit. Without `has_times`, service times
-    /// are unknown and only rate limits apply.
+    /// Guesses each traffic stream's rate, capped by the tightest downstream limit. If `has_times` is false, service
+    /// times are not known yet, so only rate limits apply.
     fn guesses(&self, has_times: bool) -> Vec<StreamGuess> {
         let allowed = |limits: &LoadLimits, load: f64, seconds: f64| {
             let in_progress =

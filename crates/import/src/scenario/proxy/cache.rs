@@ -7,7 +7,7 @@ use crate::scenario::span;
 use crate::system::{ProxyCache, ProxyEndpoint, System};
 
 fn name(proxy: &str, endpoint: &ProxyEndpoint) -> String {
-    // Endpoint names contain neither `+` nor `:`, so the result is unique.
+    // Endpoint names contain neither `+` nor `:`, so these replacements cannot make two names equal.
     format!("{proxy}-{}-cache", endpoint.name.replace('/', "+").replace('.', ":"))
 }
 

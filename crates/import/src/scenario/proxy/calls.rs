@@ -1,7 +1,7 @@
 //! Writes the steps of a proxy's endpoint.
 //!
-//! A pool of one service is a `Call` that retries among its replicas. A pool of several services, or with connection
-//! limits, is a `Balance` step.
+//! An upstream pool with one service becomes a `Call` step that retries among the service's replicas. A pool with
+//! several services, or with connection limits, becomes a `Balance` step.
 
 use super::backends::{balancer, health, whole_weights};
 use super::limits::Zones;
@@ -26,7 +26,7 @@ pub(super) struct Writer<'a> {
     zones: Zones<'a>,
 }
 
-/// The limits around a call, and the fraction of its endpoint's requests that the call gets.
+/// The proxy limits that apply to a call, and the fraction of the endpoint's requests that make this call.
 #[derive(Clone, Copy)]
 struct Limited<'a>(&'a [ProxyLimit], f64);
 
@@ -231,7 +231,7 @@ fn share(pool: &ServerPool, target: &PoolTarget) -> f64 {
     target.weight / peers.map(|other| other.weight).sum::<f64>()
 }
 
-/// The concurrent requests that a target may have, or 0 if one of its servers has no limit.
+/// The maximum number of concurrent requests to `target`, or 0 (unlimited) if one of its servers has no limit.
 pub(super) fn connection_limit(pool: &ServerPool, target: &PoolTarget) -> u32 {
     let limits = || target.servers.iter().map(|index| pool.servers[*index].max_conns.value);
     let addresses_per_server = target.addresses / target.servers.len().max(1) as u32;

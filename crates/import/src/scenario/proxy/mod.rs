@@ -13,7 +13,7 @@ use crate::origin::{Origin, Sourced};
 use crate::ron::{Entry, element, entry, field, fields, list, map, plain, text};
 use crate::system::{Failure, Method, Product, Proxy, ProxyEndpoint, System, Workload};
 
-/// The CPU time per request, which is written only if a limit or an autoscaler depends on it.
+/// The proxy's CPU time per request. It is written only if a limit or an autoscaler depends on it.
 const WORK: &str = "200us";
 
 /// Builds nginx's capacity fields. nginx is event-driven, so `worker_connections` rather than a worker count limits

@@ -15,7 +15,7 @@ pub(super) struct Retries {
     pub(super) attempts: u32,
     pub(super) on: Vec<Failure>,
     pub(super) origins: Vec<Origin>,
-    /// The wait before each retry, if they all go to the same server.
+    /// The wait before each retry, in seconds, if all retries go to the same server.
     same_server_seconds: Option<f64>,
     is_idempotent_only: bool,
 }

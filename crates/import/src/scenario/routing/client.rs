@@ -1,7 +1,8 @@
-//! Writes the connections of a caller or its proxy: an entry of `upstreams`, or the `connection` of a workload.
+//! Writes the connection settings of a caller or its proxy. They go in a service's `upstreams` field, or in a traffic
+//! source's `connection` field.
 //!
-//! If neither the files nor the proxy's defaults configure connections, none are written and calls are balanced per
-//! request.
+//! If neither the files nor the proxy's defaults configure connections, no settings are written and calls are balanced
+//! per request.
 
 use crate::origin::Origin;
 use crate::ron::{Entry, cite, field, plain, setting};
