@@ -15,7 +15,7 @@ use language::text::Diagnostics;
 use language::validate::{calibration_caveats, caveats, load_factor};
 
 use crate::args::{Global, When};
-use crate::importable;
+use crate::import_hints;
 
 /// The output streams of a subcommand.
 #[derive(Debug)]
@@ -134,7 +134,7 @@ impl Console {
 
     /// Prints the errors and warnings of a scenario.
     pub(crate) fn diagnostics(&self, diagnostics: &Diagnostics) {
-        print_stderr(&importable::with_hints(diagnostics.clone()).render(self.colors_errors()));
+        print_stderr(&import_hints::with_hints(diagnostics.clone()).render(self.colors_errors()));
     }
 
     /// Prints an error with its causes.

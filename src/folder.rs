@@ -4,7 +4,7 @@
 //! A folder is replaced only if it has a gameday manifest, and then only the files that the manifest lists. Files that
 //! the user added are kept. Any other existing folder is rejected before the simulation starts.
 
-mod partial;
+mod partial_results;
 
 use std::collections::BTreeSet;
 use std::ffi::OsStr;
@@ -13,7 +13,7 @@ use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail};
-use partial::Partial;
+use partial_results::Partial;
 use serde_json::{Value, json};
 use sim_core::rng::hash_name;
 

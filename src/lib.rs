@@ -41,7 +41,7 @@ mod console;
 mod exit;
 mod export;
 mod folder;
-mod importable;
+mod import_hints;
 mod interrupt;
 mod logging;
 mod progress;

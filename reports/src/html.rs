@@ -13,7 +13,7 @@ mod capacity;
 mod causes;
 mod checks;
 mod cluster;
-mod frame;
+mod page_layout;
 mod health;
 mod scorecard;
 mod study;
@@ -62,15 +62,15 @@ pub fn report(results: &Results, written: &str, resolved: &str, command: &str) -
 /// Renders a run's report like [`report`], reusing `charts` that were already drawn for these results.
 pub fn report_with(results: &Results, charts: &RunCharts, written: &str, resolved: &str, command: &str) -> String {
     let mut page = String::new();
-    frame::begin(&mut page, &results.scenario);
+    page_layout::begin(&mut page, &results.scenario);
     let summary = summarise(results);
     let (plots, cut) = charts.for_page();
     let (first, others) = plots.split_at(plots.len().min(1));
     let (above, below) = summary.details.split_at(summary.details.len().min(SENTENCES_ABOVE));
-    frame::opening(&mut page, &results.scenario, "", (&summary.headline, summary.verdict), above);
+    page_layout::opening(&mut page, &results.scenario, "", (&summary.headline, summary.verdict), above);
     page.push_str("<main>\n");
-    page.extend(first.iter().map(frame::chart));
-    frame::sentences(&mut page, &results.description, below);
+    page.extend(first.iter().map(page_layout::chart));
+    page_layout::sentences(&mut page, &results.description, below);
     let contents = page.len();
     checks::section(&mut page, results);
     causes::section(&mut page, results);
@@ -80,18 +80,18 @@ pub fn report_with(results: &Results, charts: &RunCharts, written: &str, resolve
     let charts = page.len();
     health::section(&mut page, results);
     cluster::section(&mut page, results);
-    frame::reproduction(&mut page, "Reproduce this run", command, &facts(results));
+    page_layout::reproduction(&mut page, "Reproduce this run", command, &facts(results));
     let rest = "\n… truncated; see scenario.ron for the full text";
-    frame::file(&mut page, "Scenario", written, SCENARIO_MAX, "\n… truncated");
+    page_layout::file(&mut page, "Scenario", written, SCENARIO_MAX, "\n… truncated");
     if !resolved.is_empty() {
         page.push_str("<details>\n<summary>Scenario with defaults filled in</summary>\n");
-        frame::text(&mut page, "Scenario with defaults filled in", resolved, SCENARIO_MAX, rest);
+        page_layout::text(&mut page, "Scenario with defaults filled in", resolved, SCENARIO_MAX, rest);
         page.push_str("</details>\n");
     }
     all_metrics(&mut page, results);
-    frame::end(&mut page);
-    frame::charts(&mut page, charts, others, cut);
-    frame::contents(&mut page, contents);
+    page_layout::end(&mut page);
+    page_layout::charts(&mut page, charts, others, cut);
+    page_layout::contents(&mut page, contents);
     page
 }
 
@@ -320,7 +320,7 @@ mod tests {
 
     /// Converts the page to XML by removing the doctype and the script, and closing the `meta` elements.
     fn elements(page: &str) -> String {
-        let page = page.replace("<!DOCTYPE html>\n", "").replace(frame::SCRIPT, "");
+        let page = page.replace("<!DOCTYPE html>\n", "").replace(page_layout::SCRIPT, "");
         page.lines()
             .map(|line| if line.starts_with("<meta") { line.replace("\">", "\"/>") } else { line.to_owned() })
             .collect::<Vec<_>>()

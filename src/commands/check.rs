@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use crate::args::{CheckArgs, Format};
 use crate::console::Console;
 use crate::exit::Exit;
-use crate::importable;
+use crate::import_hints;
 
 pub(crate) fn check(args: &CheckArgs, console: &Console) -> anyhow::Result<Exit> {
     let mut exit = Exit::Pass;
@@ -23,7 +23,7 @@ pub(crate) fn check(args: &CheckArgs, console: &Console) -> anyhow::Result<Exit>
             exit = Exit::Invalid;
         }
         if args.format == Format::Json {
-            objects.push(json!({ "file": file, "ok": ok, "diagnostics": importable::with_hints(found) }));
+            objects.push(json!({ "file": file, "ok": ok, "diagnostics": import_hints::with_hints(found) }));
             continue;
         }
         let count = |what: &str| format!("{} {what}{}", found.0.len(), if found.0.len() == 1 { "" } else { "s" });

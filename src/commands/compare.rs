@@ -3,7 +3,7 @@
 //! With `--fail-on-regression` it is a CI gate. See docs/guides/ci.md.
 
 mod gate;
-mod recorded;
+mod stored_results;
 mod resilience;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -17,7 +17,7 @@ use gameday_experiments::study::{
 };
 use gate::Gate;
 use language::text::Diagnostics;
-use recorded::Recordings;
+use stored_results::Recordings;
 use serde_json::json;
 use sim_core::metric_value::Metric;
 use sim_core::results;
@@ -30,7 +30,7 @@ use crate::folder::{self, Kind};
 use crate::stored::sweep::{self, StoredPlan};
 use crate::stored::{Simulator, marked};
 use crate::study::{Addition, Ended, Session, StudyFolder, cell_files, save_and_print, summary};
-use crate::{importable, shell_command};
+use crate::{import_hints, shell_command};
 
 pub(crate) fn compare(args: &CompareArgs, console: &Console) -> anyhow::Result<Exit> {
     let places: Vec<PathBuf> = args.files.iter().map(PathBuf::from).collect();
@@ -45,7 +45,7 @@ pub(crate) fn compare(args: &CompareArgs, console: &Console) -> anyhow::Result<E
         bail!("{} contains a review; compare its finding-N-old.ron and finding-N-new.ron instead", review.display());
     }
     let folders = args.files.iter().filter(|file| is_folder(file) && folder::kind(Path::new(file)).is_none());
-    let manifests = Diagnostics(folders.filter_map(|folder| importable::hint(folder)).collect());
+    let manifests = Diagnostics(folders.filter_map(|folder| import_hints::hint(folder)).collect());
     if !manifests.0.is_empty() {
         console.diagnostics(&manifests);
         return Ok(Exit::Invalid);

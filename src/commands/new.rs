@@ -12,7 +12,7 @@ use crate::args::NewArgs;
 use crate::console::Console;
 use crate::exit::Exit;
 use crate::shell_command;
-use crate::stored::data;
+use crate::stored::data_files;
 
 /// The name, description and text of each template.
 const TEMPLATES: &[(&str, &str, &str)] = &[
@@ -52,13 +52,13 @@ pub(crate) fn new(args: &NewArgs, console: &Console) -> anyhow::Result<Exit> {
         let known = TEMPLATES.iter().map(|(name, ..)| *name).chain(built_in::all().into_iter().map(|(name, _)| name));
         bail!("unknown template `{}`: {}", args.template, did_you_mean(&args.template, known));
     };
-    let data = data::built_in_files(text);
+    let data = data_files::built_in_files(text);
     match &args.out {
         // If the output file already exists, do not extract the data files, because `write` will fail below and report
         // the error.
         Some(path) if path.exists() => {}
         Some(path) => {
-            for file in data::extract(&data, path)? {
+            for file in data_files::extract(&data, path)? {
                 console.note(&format!("wrote {}", file.display()));
             }
         }

@@ -23,7 +23,7 @@ use crate::args::PlayArgs;
 use crate::browser;
 use crate::console::Console;
 use crate::exit::Exit;
-use crate::stored::data;
+use crate::stored::data_files;
 
 /// The wall-clock time spent simulating before the page gets a response.
 const SLICE: Duration = Duration::from_millis(100);
@@ -118,9 +118,9 @@ fn save(text: &str, original: &Path) -> anyhow::Result<PathBuf> {
     if gameday_analysis::built_in::provides(&original.to_string_lossy()) {
         // Extract only the built-in data files that have no local copy. If a local copy exists, the session used it, so
         // it must be kept.
-        let mut missing = data::built_in_files(text);
+        let mut missing = data_files::built_in_files(text);
         missing.retain(|(name, _)| !original.with_file_name(name).exists());
-        data::extract(&missing, original)?;
+        data_files::extract(&missing, original)?;
     }
     let stem = original.file_stem().unwrap_or_default().to_string_lossy();
     let mut number = 1;

@@ -21,7 +21,7 @@ use crate::folder::{self, Folder, Kind};
 use crate::interrupt::{self, Budget};
 use crate::progress::StudyReporter;
 use crate::shell_command::quoted_path;
-use crate::stored::{Simulator, data, marked};
+use crate::stored::{Simulator, data_files, marked};
 use crate::study::{Cells, threads};
 
 /// The part of the wall-clock budget that is reserved for writing the results.
@@ -135,5 +135,5 @@ fn with_data_files(side: &Side, text: &str, folder: &mut Folder) -> anyhow::Resu
     let Ok(loaded) = gameday_analysis::parse(&language::text::Source::new(source.name(), text), place) else {
         return Ok(text.to_owned());
     };
-    data::copy(&data::read(source.name(), &loaded)?, text.to_owned(), |name, bytes| folder.write_new(name, bytes))
+    data_files::copy(&data_files::read(source.name(), &loaded)?, text.to_owned(), |name, bytes| folder.write_new(name, bytes))
 }

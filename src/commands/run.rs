@@ -27,7 +27,7 @@ use crate::console::Console;
 use crate::exit::Exit;
 use crate::folder::{Folder, Kind};
 use crate::progress::{Reporter, StudyReporter};
-use crate::stored::data;
+use crate::stored::data_files;
 use crate::{browser, export, interrupt, shell_command, study};
 
 pub(crate) fn run(args: &RunArgs, console: &Console) -> anyhow::Result<Exit> {
@@ -50,7 +50,7 @@ pub(crate) fn run(args: &RunArgs, console: &Console) -> anyhow::Result<Exit> {
     }
     note_local_files(&args.file, &loaded, console);
     // Read the scenario's data files before simulating, because they may be edited during a long run.
-    let data = data::read(&args.file, &loaded)?;
+    let data = data_files::read(&args.file, &loaded)?;
     let stop = interrupt::listen()?;
     // Check the output paths first, so that a long run does not end in a write error.
     let place = args.out.clone().unwrap_or_else(|| default_folder(&args.file));

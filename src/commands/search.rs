@@ -25,7 +25,7 @@ use crate::folder::{self, Folder, Kind};
 use crate::interrupt::{self, Budget};
 use crate::progress::StudyReporter;
 use crate::shell_command;
-use crate::stored::{Simulator, data, marked};
+use crate::stored::{Simulator, data_files, marked};
 use crate::study::{Cells, threads};
 
 /// The default limits on runs and wall-clock time, used if neither `--runs` nor `--budget` is given. The search ends at
@@ -193,10 +193,10 @@ fn save(cells: Cells, report: &mut SearchReport<'_>, args: &SearchArgs) -> anyho
     if let Some(finding) = finding {
         // Copy the data files without overwriting any, because an earlier finding may use different data under the same
         // name.
-        let files = data::read(&args.file, &report.subject.given)?;
-        let text = data::copy(&files, scenario(report, finding, args), |name, content| match name {
+        let files = data_files::read(&args.file, &report.subject.given)?;
+        let text = data_files::copy(&files, scenario(report, finding, args), |name, content| match name {
             "manifest.json" | "search.json" => Ok(None),
-            name if data::is_unfiltered_copy(&folder.place().join(name), content, &files) => {
+            name if data_files::is_unfiltered_copy(&folder.place().join(name), content, &files) => {
                 folder.write_now(name, content).with_context(|| format!("cannot replace {name}"))?;
                 Ok(Some(name.to_owned()))
             }

@@ -1,6 +1,6 @@
 //! Stored data: format markers, and readers for what earlier releases wrote. See docs/compatibility.md.
 
-pub(crate) mod data;
+pub(crate) mod data_files;
 pub(crate) mod legacy_sweep;
 pub(crate) mod run;
 mod simulator_version;

@@ -12,9 +12,9 @@ use serde_json::json;
 use sim_core::{Draw, Keys, Rng, Seed, SimDuration, Time};
 
 use crate::case::Case;
-use crate::estimate::Estimate;
+use crate::control_variates::Estimate;
 use crate::inputs;
-use crate::table::Row;
+use crate::csv_table::Row;
 
 /// Parses cache settings with the field names of a scenario file.
 pub(crate) fn cache(settings: serde_json::Value) -> Cache {

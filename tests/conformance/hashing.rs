@@ -13,7 +13,7 @@ use sim_core::{RequestRng, SimDuration, Time};
 
 use crate::case::Case;
 use crate::json::{flat, parameters};
-use crate::table::Row;
+use crate::csv_table::Row;
 
 /// Servers behind a consistent hash table. Each `seed` gives them different identities, and so a different ring.
 struct Servers {

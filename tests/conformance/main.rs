@@ -17,13 +17,13 @@ mod balance;
 mod burn_rate;
 mod caches;
 mod case;
-mod check;
-mod constants;
+mod metric_comparison;
+mod upstream_defaults;
 mod database_replication;
 mod durability;
 mod elections;
 mod envoy;
-mod estimate;
+mod control_variates;
 mod experiment;
 mod exposition;
 mod failover;
@@ -34,14 +34,14 @@ mod http_cache;
 mod imports;
 mod inputs;
 mod json;
-mod limits;
+mod breakers_and_rate_limits;
 mod llm_serving;
 mod messages;
 mod metastable_failure;
 mod node_scaling;
 mod optimistic_concurrency;
 mod pipelines;
-mod plan;
+mod experiment_plan;
 mod pods;
 mod pools;
 mod probes;
@@ -57,7 +57,7 @@ mod settings;
 mod sharding;
 mod slo_burn;
 mod strict_json;
-mod table;
+mod csv_table;
 mod traces;
 
 use std::collections::BTreeMap;
@@ -67,7 +67,7 @@ use std::process::ExitCode;
 
 use case::Case;
 use gameday_test_support::skip;
-use plan::Plan;
+use experiment_plan::Plan;
 
 /// How a family of conformance cases (all the cases on one topic) is run.
 #[derive(Clone, Copy)]
@@ -89,32 +89,32 @@ fn family(name: &str) -> Option<Family> {
         "leastconn" => Cases(balance::leastconn),
         "consistent-hash" => Cases(hashing::consistent_hash),
         "ring-balance-ensemble" => Cases(hashing::ring_balance_ensemble),
-        "queue-mm1" => Plans(|file| plan::rows(file, &["lambda", "mu"], queues::mm1)),
-        "queue-mmc" => Plans(|file| plan::rows(file, &["c", "rho"], queues::mmc)),
-        "queue-mmck" => Plans(|file| plan::rows(file, &["c", "K_total", "rho_offered"], queues::mmck)),
-        "erlang-b" => Plans(|file| plan::rows(file, &["c", "offered_erlangs"], queues::erlang_b)),
-        "queue-mg1" => Plans(|file| plan::rows(file, &["service", "rho"], queues::mg1)),
-        "routing-exact" => Plans(|file| plan::rows(file, &["servers", "rho"], routing::exact)),
-        "jsq-p2c-exact-small" => Plans(|file| plan::rows(file, &["servers", "rho", "policy"], routing::small)),
-        "lb-policies" => Plans(|file| plan::rows(file, &["servers", "rho", "policy"], routing::policies)),
-        "scatter-gather" => Plans(|file| plan::rows(file, &["n"], fork_join::scatter)),
-        "fork-join-queues" => Plans(|file| plan::rows(file, &["n", "rho"], fork_join::join)),
+        "queue-mm1" => Plans(|file| experiment_plan::rows(file, &["lambda", "mu"], queues::mm1)),
+        "queue-mmc" => Plans(|file| experiment_plan::rows(file, &["c", "rho"], queues::mmc)),
+        "queue-mmck" => Plans(|file| experiment_plan::rows(file, &["c", "K_total", "rho_offered"], queues::mmck)),
+        "erlang-b" => Plans(|file| experiment_plan::rows(file, &["c", "offered_erlangs"], queues::erlang_b)),
+        "queue-mg1" => Plans(|file| experiment_plan::rows(file, &["service", "rho"], queues::mg1)),
+        "routing-exact" => Plans(|file| experiment_plan::rows(file, &["servers", "rho"], routing::exact)),
+        "jsq-p2c-exact-small" => Plans(|file| experiment_plan::rows(file, &["servers", "rho", "policy"], routing::small)),
+        "lb-policies" => Plans(|file| experiment_plan::rows(file, &["servers", "rho", "policy"], routing::policies)),
+        "scatter-gather" => Plans(|file| experiment_plan::rows(file, &["n"], fork_join::scatter)),
+        "fork-join-queues" => Plans(|file| experiment_plan::rows(file, &["n", "rho"], fork_join::join)),
         "retry-amplification" => {
-            Plans(|file| plan::rows(file, &["p_fail_per_attempt", "max_attempts"], retries::amplification))
+            Plans(|file| experiment_plan::rows(file, &["p_fail_per_attempt", "max_attempts"], retries::amplification))
         }
         "retry-layers" => Plans(retries::layers),
-        "circuit-breaker-timelines" => Cases(limits::breakers),
-        "rate-limiter-cycles" => Cases(limits::cycles),
-        "adaptive-limits" => Cases(limits::concurrency),
+        "circuit-breaker-timelines" => Cases(breakers_and_rate_limits::breakers),
+        "rate-limiter-cycles" => Cases(breakers_and_rate_limits::cycles),
+        "adaptive-limits" => Cases(breakers_and_rate_limits::concurrency),
         "envoy-circuit-breakers" => Cases(envoy::limits),
         "envoy-outlier" => Cases(envoy::outliers),
         "envoy-priority-panic" => Cases(envoy::priorities),
-        "leaky-bucket-nginx" => Cases(limits::leaky),
+        "leaky-bucket-nginx" => Cases(breakers_and_rate_limits::leaky),
         "token-bucket-poisson" => Plans(|file| {
-            plan::rows(file, &["bucket_size_tokens", "arrivals_per_token (lambda/r)"], limits::token_bucket)
+            experiment_plan::rows(file, &["bucket_size_tokens", "arrivals_per_token (lambda/r)"], breakers_and_rate_limits::token_bucket)
         }),
         "window-limiters-poisson" => {
-            Plans(|file| plan::rows(file, &["limiter", "limit", "offered/limit"], limits::window))
+            Plans(|file| experiment_plan::rows(file, &["limiter", "limit", "offered/limit"], breakers_and_rate_limits::window))
         }
         "retry-strategies-brooker" => Cases(retries::strategies),
         "backoff-occ-aws" => Cases(optimistic_concurrency::backoff),
@@ -123,7 +123,7 @@ fn family(name: &str) -> Option<Family> {
         "hpa-controller" => Cases(hpa::controller),
         "hpa-behavior" => Cases(hpa::behavior),
         "hpa-stabilization" => Cases(hpa::stabilization),
-        "constants" => Cases(constants::constants),
+        "constants" => Cases(upstream_defaults::constants),
         "probes" => Cases(probes::probes),
         "backoff" => Cases(pods::backoff),
         "endpoints" => Cases(pods::endpoints),
@@ -241,7 +241,7 @@ fn main() -> ExitCode {
             cases.extend(Case::unreadable("it has no cases"));
         }
     }
-    for (name, case) in planned_by.into_iter().zip(plan::execute(&plans)) {
+    for (name, case) in planned_by.into_iter().zip(experiment_plan::execute(&plans)) {
         cases.entry(name).or_default().push(case);
     }
     let mut passed = 0;

@@ -12,7 +12,7 @@ use sim_core::stats::Welford;
 use sim_core::{Rng, Seed, SimDuration, Time, rng, ziggurat};
 
 use crate::case::Case;
-use crate::table::Row;
+use crate::csv_table::Row;
 
 const RUNS: u32 = 400;
 

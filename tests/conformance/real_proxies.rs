@@ -23,7 +23,7 @@ use sim_core::sim::Observer;
 use sim_core::{Ratio, SimDuration, Time};
 
 use crate::case::Case;
-use crate::table::Row as Line;
+use crate::csv_table::Row as Line;
 
 /// The relative tolerance for latencies without overload.
 const STEADY_TOLERANCE: f64 = 0.05;

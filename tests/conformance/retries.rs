@@ -10,10 +10,10 @@ use serde::Deserialize;
 use sim_core::{Observer, Seed, Sim, Time};
 
 use crate::case::Case;
-use crate::check::{Check, Expected};
+use crate::metric_comparison::{Check, Expected};
 use crate::experiment::{Experiment, Metric};
-use crate::plan::{Part, Plan};
-use crate::table::Row;
+use crate::experiment_plan::{Part, Plan};
+use crate::csv_table::Row;
 
 fn failing(services: String, attempts: u32) -> Experiment {
     Experiment {

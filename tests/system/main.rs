@@ -29,5 +29,5 @@ mod strategies;
 mod studies;
 mod support;
 mod upgrade;
-mod variants;
+mod large_studies;
 mod warnings;

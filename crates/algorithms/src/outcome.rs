@@ -1,8 +1,8 @@
 //! The outcomes of a call.
 
-mod detail;
+mod failure_detail;
 
-pub use detail::{DependencyStatus, ErrorClass, ErrorDetail, ErrorStatuses, validate_status};
+pub use failure_detail::{DependencyStatus, ErrorClass, ErrorDetail, ErrorStatuses, validate_status};
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 

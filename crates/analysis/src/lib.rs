@@ -11,12 +11,12 @@ mod loading;
 pub mod metrics;
 mod progress;
 pub mod run;
-mod scraped;
+mod prometheus_series;
 mod template;
 
 pub use loading::{explain, folder_of, known_metrics, load, load_from, parse, warnings, warnings_of};
 pub use progress::Progress;
-pub use scraped::scraped_series;
+pub use prometheus_series::scraped_series;
 pub use template::Template;
 
 /// A hash of the sources of this crate that affect simulation results.

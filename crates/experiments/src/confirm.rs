@@ -8,8 +8,8 @@
 //! bursty traffic are not tested either, nor are the system's own actions, such as scaling in.
 
 mod counterfactuals;
-mod events;
-mod search;
+mod removable_events;
+mod trigger_search;
 
 use std::sync::atomic::AtomicBool;
 
@@ -22,7 +22,7 @@ use sim_core::results::Results;
 use sim_core::trigger::{Attribution, Event};
 
 use self::counterfactuals::Counterfactuals;
-use self::events::Removable;
+use self::removable_events::Removable;
 use crate::study::Progress;
 
 /// The maximum number of runs that [`confirm`] adds, including one replay of the original.
@@ -47,12 +47,12 @@ pub fn confirm(
     progress.planned(1);
     let Some(original) = replay(scenario, inputs, replication, progress, stop) else { return false };
     let layout = Layout::of(scenario);
-    let mut events = events::occurred(&layout, &original);
+    let mut events = removable_events::occurred(&layout, &original);
     prioritise(&mut events, &inferred, results);
     let incidents = &results.troubles;
     let mut trials =
         Counterfactuals::new((scenario, inputs), (replication, &original), &events, incidents, progress, stop);
-    let conclude = |inferred: &Attribution| search::conclude(&mut trials, inferred, &incidents[inferred.incident]);
+    let conclude = |inferred: &Attribution| trigger_search::conclude(&mut trials, inferred, &incidents[inferred.incident]);
     let confirmed: Vec<Attribution> = inferred.iter().map(conclude).collect();
     if trials.was_interrupted() {
         return false;
@@ -66,9 +66,9 @@ pub fn confirm(
 /// `event` comes from [`Results::triggers`], and `replication` is the replication in which its incident occurred.
 pub fn without(scenario: &Scenario, inputs: &Inputs, replication: u32, event: &Event) -> Option<Scenario> {
     let original = replay(scenario, inputs, replication, &(), &AtomicBool::new(false))?;
-    let events = events::occurred(&Layout::of(scenario), &original);
-    let found = &events[events::position(&events, event)?];
-    Some(events::remove(scenario, &events::timings(scenario, &original), &[found]))
+    let events = removable_events::occurred(&Layout::of(scenario), &original);
+    let found = &events[removable_events::position(&events, event)?];
+    Some(removable_events::remove(scenario, &removable_events::timings(scenario, &original), &[found]))
 }
 
 /// Sorts the events into testing order: first the inferred triggers, then events that began shortly before the worst
@@ -82,7 +82,7 @@ fn prioritise(events: &mut [Removable], inferred: &[Attribution], results: &Resu
         a.0.cmp(&b.0).then(a.1.total_cmp(&b.1))
     });
     for suspect in inferred.iter().rev().flat_map(|attribution| &attribution.events) {
-        if let Some(index) = events::position(events, suspect) {
+        if let Some(index) = removable_events::position(events, suspect) {
             events[..=index].rotate_right(1);
         }
     }

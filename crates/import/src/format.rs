@@ -3,8 +3,8 @@
 use std::path::Path;
 
 use crate::compose::is_top_level;
-use crate::misspelt;
-use crate::outline::{Object, Outline, outline};
+use crate::typo_detection;
+use crate::yaml_outline::{Object, Outline, outline};
 
 /// The file names that Kustomize looks for.
 pub(crate) const KUSTOMIZATIONS: [&str; 3] = ["kustomization.yaml", "kustomization.yml", "Kustomization"];
@@ -144,14 +144,14 @@ fn objects(outline: Outline, text: &str) -> Format {
         Some((.., what, remedy)) if objects.iter().all(|object| reference(object).is_some() || is_support(object)) => {
             unsupported(what, remedy)
         }
-        _ if objects.iter().all(|object| misspelt::is_other_format(&object.api_version, &object.kind)) => {
+        _ if objects.iter().all(|object| typo_detection::is_other_format(&object.api_version, &object.kind)) => {
             Format::Other(Vec::new())
         }
         // Treat the file as a template only if it has `{{ ... }}` actions outside strings, because alert annotations
         // and dashboards have them inside strings.
         _ if has_actions(text) => Format::Template,
-        _ if objects.iter().all(|object| misspelt::kind(&object.kind).is_some()) => {
-            Format::Misspelt(misspelt::kind(&objects[0].kind).unwrap_or_default())
+        _ if objects.iter().all(|object| typo_detection::kind(&object.kind).is_some()) => {
+            Format::Misspelt(typo_detection::kind(&objects[0].kind).unwrap_or_default())
         }
         _ if objects.iter().all(is_rules) => Format::Rules,
         _ if objects.iter().all(|object| object.api_version.starts_with("kustomize.config.k8s.io")) => {
@@ -166,7 +166,7 @@ fn has_actions(text: &str) -> bool {
         return false;
     }
     let mut has_value = false;
-    crate::outline::scan(text, &mut |key| {
+    crate::yaml_outline::scan(text, &mut |key| {
         has_value |= key.value.contains("{{") && matches!(key.path.last(), Some(&("replicas" | "image" | "namespace")));
         has_value |= key.value.contains("{{") && key.path == ["metadata", "name"];
     });
@@ -189,8 +189,8 @@ fn by_keys(outline: Outline, name: &str, text: &str) -> Format {
         None if outline.has("slos") && text.contains("prometheus/v1") => Format::Rules,
         None => {
             let keys: Vec<&str> = outline.keys.iter().map(String::as_str).collect();
-            let rules = || misspelt::key(&keys, "groups").filter(|_| text.contains("expr:"));
-            let mistake = misspelt::object(&keys).or_else(rules).filter(|_| !has_actions(text));
+            let rules = || typo_detection::key(&keys, "groups").filter(|_| text.contains("expr:"));
+            let mistake = typo_detection::object(&keys).or_else(rules).filter(|_| !has_actions(text));
             mistake.map_or(Format::Other(outline.keys), Format::Misspelt)
         }
     }
@@ -202,7 +202,7 @@ fn by_keys(outline: Outline, name: &str, text: &str) -> Format {
 /// A malformed file that was clearly intended for Compose also counts, so that its error is reported.
 fn is_compose(outline: &Outline, name: &str, text: &str) -> bool {
     let is_named = name.contains("compose") && !name.contains("composer");
-    let is_services = |key: &String| misspelt::resembles(key, "services");
+    let is_services = |key: &String| typo_detection::resembles(key, "services");
     let is_valid = outline.keys.iter().all(|key| is_top_level(key) || is_services(key));
     let has_image = text.contains("image:") || text.contains("build:");
     // Trust a standard Compose file name unless the file is a top-level list, as Ansible task files with such names

@@ -6,7 +6,7 @@ use crate::files::{FileSystem, file_name};
 use crate::ledger::Omission;
 use crate::system::System;
 use crate::yaml::{Node, ParseError};
-use crate::{File, ImportError, Options, Reading, builds, calls, compose, haproxy, kubernetes, misspelt, nginx, rules};
+use crate::{File, ImportError, Options, Reading, builds, calls, compose, haproxy, kubernetes, typo_detection, nginx, rules};
 
 /// The YAML documents of the input by format, each with the name of its file.
 #[derive(Default)]
@@ -103,7 +103,7 @@ fn sort<'a>(parsed: &'a [(&File, Vec<Node>)]) -> Documents<'a> {
         for document in documents {
             let (reader, list) = if rules::is_document(document) {
                 ("rules", &mut sorted.rules)
-            } else if is_other_format(document) || document.key("kind").peek().and_then(misspelt::kind).is_some() {
+            } else if is_other_format(document) || document.key("kind").peek().and_then(typo_detection::kind).is_some() {
                 ("none: foreign or misspelt kind", &mut sorted.unknown)
             } else if kubernetes::is_object(document) {
                 ("Kubernetes", &mut sorted.objects)
@@ -121,20 +121,20 @@ fn sort<'a>(parsed: &'a [(&File, Vec<Node>)]) -> Documents<'a> {
 
 fn is_other_format(document: &Node) -> bool {
     let text = |key| document.key(key).peek().unwrap_or_default();
-    misspelt::is_other_format(text("apiVersion"), text("kind"))
+    typo_detection::is_other_format(text("apiVersion"), text("kind"))
 }
 
 fn is_nameless(object: &Node) -> bool {
-    object.key("kind").peek().is_some_and(misspelt::describes_traffic)
+    object.key("kind").peek().is_some_and(typo_detection::describes_traffic)
         && ["metadata.name", "metadata.generateName"].iter().all(|path| object.at(path).is_null())
 }
 
 /// Explains why a YAML document matches no supported format, pointing out a likely misspelling if there is one.
 fn why_unknown(document: &Node) -> String {
     let keys: Vec<&str> = document.entries().unwrap_or_default().iter().map(|(key, _)| key.as_str()).collect();
-    let kind = document.key("kind").peek().and_then(misspelt::kind);
-    kind.or_else(|| misspelt::object(&keys))
-        .or_else(|| ["services", "groups"].iter().find_map(|key| misspelt::key(&keys, key)))
+    let kind = document.key("kind").peek().and_then(typo_detection::kind);
+    kind.or_else(|| typo_detection::object(&keys))
+        .or_else(|| ["services", "groups"].iter().find_map(|key| typo_detection::key(&keys, key)))
         .filter(|_| !is_other_format(document))
         .unwrap_or_else(|| "it is not a Kubernetes manifest, Compose file or Prometheus rule file".to_owned())
 }

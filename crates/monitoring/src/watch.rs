@@ -11,10 +11,10 @@ use crate::alertmanager::{self, Alertmanager, Notification};
 use crate::anomaly::Anomalies;
 use crate::limits;
 use crate::matcher::{Comparison, Matcher};
-use crate::promql::coverage::{Coverage, Data};
+use crate::promql::data_availability::{Coverage, Data};
 use crate::promql::{Query, Selector, Settings};
 use crate::rules::evaluability::{self, Recordings, Resolver};
-use crate::rules::history::Timings;
+use crate::rules::required_history::Timings;
 use crate::rules::{Alert, Evaluability, Exported, Firings, History, Problem, Rules, Status};
 use crate::series::{Retention, Store};
 

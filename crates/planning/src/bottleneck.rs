@@ -11,7 +11,7 @@ use models::policy::CallPolicy;
 use crate::load_limit_search::Limit;
 use crate::results::Bottleneck;
 use crate::runner::Halt;
-use crate::sizing::knobs::Knobs;
+use crate::sizing::size_settings::Knobs;
 use crate::system_under_test::{INITIAL_REPLICATIONS, Point, System};
 
 /// Root causes are analysed in a run at this multiple of the maximum sustainable load.
@@ -77,7 +77,7 @@ pub(crate) fn find(
     let cause = |name: &str| if is_idle(name) { causes().next() } else { causes().find(|(at, _)| at == name) };
     Ok(name.map(|name| Bottleneck {
         name: (*name).to_owned(),
-        rate: crate::load::rounded(factor * rate),
+        rate: crate::load_scaling::rounded(factor * rate),
         cause: cause(name).map(|(_, claim)| claim.clone()),
         utilisation: limit.below.trial.utilisation(name),
         is_idle: is_idle(name),

@@ -4,12 +4,12 @@ use std::cell::RefCell;
 use std::rc::Rc;
 
 use crate::capacity_settings::{Question, Target};
-use crate::load::{Load, rounded};
+use crate::load_scaling::{Load, rounded};
 use crate::load_limit_search::{Found, Grid, Limit, Search};
-use crate::loss::{Loss, MEASURED_MAX, SETTLING};
+use crate::capacity_loss::{Loss, MEASURED_MAX, SETTLING};
 use crate::results::{Capacity, CurvePoint, Guesses, Status};
 use crate::runner::{Error, Halt, Runner, TrialRunner};
-use crate::sizing::knobs::Knobs;
+use crate::sizing::size_settings::Knobs;
 use crate::system_under_test::{INITIAL_REPLICATIONS, Point, PointOutcome, System};
 use crate::trial::Trial;
 use crate::{bottleneck, guess_sensitivity, recovery, sizing};

@@ -6,7 +6,7 @@
 
 use std::ops::RangeInclusive;
 
-use crate::load::rounded;
+use crate::load_scaling::rounded;
 use crate::runner::Halt;
 use crate::system_under_test::{INITIAL_REPLICATIONS, Point, PointOutcome, REPLICATION_GROWTH, System};
 

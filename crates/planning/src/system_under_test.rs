@@ -11,8 +11,8 @@ use gameday_analysis::Template;
 use language::schema::Scenario;
 
 use crate::capacity_settings::Question;
-use crate::load::Load;
-use crate::loss::{self, Loss};
+use crate::load_scaling::Load;
+use crate::capacity_loss::{self, Loss};
 use crate::runner::{Halt, TrialRunner};
 use crate::trial::Trial;
 
@@ -67,7 +67,7 @@ impl<'a> System<'a> {
     /// at its peak rate.
     pub(crate) fn settles(&self) -> bool {
         self.losses.iter().any(Loss::is_fault)
-            && loss::can_settle(self.scenario())
+            && capacity_loss::can_settle(self.scenario())
             && self.load.held(1.0, None).is_some()
     }
 
@@ -84,7 +84,7 @@ impl<'a> System<'a> {
     /// Returns the scenario overrides for the load and settings of `point`, combined with a pod, node or zone `loss`.
     pub(crate) fn overrides(&self, point: &Point, loss: &Loss) -> Vec<String> {
         let mut all = match self.load.held(point.factor, None).filter(|_| self.settles()) {
-            Some(held) => [held, loss::settling(self.scenario())].concat(),
+            Some(held) => [held, capacity_loss::settling(self.scenario())].concat(),
             None => self.load.scaled(point.factor),
         };
         all.extend(point.set.iter().cloned());

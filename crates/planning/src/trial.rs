@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use sim_core::metric_value::{Metric, MetricValue};
 use sim_core::results::{Check, Results, Verdict};
 
-use crate::load;
+use crate::load_scaling;
 use crate::results::CheckValue;
 
 /// The metrics that a trial stores for the run, each workload, each service and the cluster. The run's harm metrics are
@@ -62,7 +62,7 @@ impl Trial {
         let causes = chain.map(|cause| (cause.at.clone(), cause.claim.clone())).collect();
         let mut trial = Trial { checks, error: None, causes, metrics: metrics(&results) };
         let is_saturated = trial.busiest().first().is_some_and(|(_, percent)| *percent >= SATURATED);
-        if load::is_constant(scenario) && (is_saturated || piles_up(&results)) {
+        if load_scaling::is_constant(scenario) && (is_saturated || piles_up(&results)) {
             trial.checks.extend(trial.growing_backlog());
         }
         trial

@@ -9,7 +9,7 @@ use models::script::ScriptedAutoscaler;
 use sim_core::{RequestRng, SimDuration, Time};
 
 use crate::engine::{Named, number};
-use crate::instance::Instance;
+use crate::running_script::Instance;
 
 pub(crate) const INPUTS: [&str; 9] = ["now", "replicas", "ready", "cpu", "memory", "rate", "in_flight", "min", "max"];
 

@@ -12,7 +12,7 @@ use rhai::{Array, Engine};
 use sim_core::{Draw, Time};
 
 use crate::engine::{Fallible, Named, draw};
-use crate::instance::Instance;
+use crate::running_script::Instance;
 
 pub(crate) const INPUTS: [&str; 2] = ["now", "key"];
 

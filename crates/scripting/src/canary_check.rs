@@ -9,7 +9,7 @@ use models::rollout::Observed;
 use models::script::{SavedState, State};
 use rhai::{Array, Dynamic, Map};
 
-use crate::instance::{Instance, STATE};
+use crate::running_script::{Instance, STATE};
 
 pub(crate) const INPUTS: [&str; 2] = ["stable", "canary"];
 

@@ -40,8 +40,8 @@ pub(crate) type Named<A, B> = (&'static str, fn(A) -> B);
 thread_local! {
     /// Rhai's values are not `Send`, so each thread has its own interpreter.
     pub(crate) static ENGINE: Engine = engine();
-    /// A slower interpreter with [strict comparison operators](crate::operators).
-    pub(crate) static STRICT_ENGINE: Engine = crate::operators::strict(engine());
+    /// A slower interpreter with [strict comparison operators](crate::strict_comparisons).
+    pub(crate) static STRICT_ENGINE: Engine = crate::strict_comparisons::strict(engine());
     /// The random number generator of the running script, if it has one.
     pub(crate) static DRAWS: Cell<Option<RequestRng>> = const { Cell::new(None) };
 }

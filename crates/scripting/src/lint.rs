@@ -8,8 +8,8 @@ use rhai::{AST, ASTNode, Dynamic, Expr, FnCallExpr, Position, Scope, Stmt};
 
 use crate::balancer;
 use crate::engine::ENGINE;
-use crate::instance::FIRST;
-use crate::operators::COMPARISONS;
+use crate::running_script::FIRST;
+use crate::strict_comparisons::COMPARISONS;
 use crate::program::Text;
 
 /// A mistake in a script that compiles. [`Text::describe`] formats it.

@@ -11,7 +11,7 @@ use models::script::{Parameter, Program, Role, SavedState, Script, ScriptedAutos
 use rhai::{AST, Dynamic, ParseError, ParseErrorType, Position, Scope};
 
 use crate::engine::{DISABLED, ENGINE};
-use crate::instance::{COMMON, Instance, STATE, constant};
+use crate::running_script::{COMMON, Instance, STATE, constant};
 use crate::lint::{LintError, ScriptAnalysis};
 use crate::return_value_check::check_result;
 use crate::{autoscaler, balancer, canary_check, retry};
@@ -76,7 +76,7 @@ pub(crate) struct Checked {
     pub(crate) used: Vec<String>,
     /// The functions that the script calls.
     called: Vec<String>,
-    /// Whether the script runs with [strict comparisons](crate::operators).
+    /// Whether the script runs with [strict comparisons](crate::strict_comparisons).
     pub(crate) needs_strict_operators: bool,
 }
 

@@ -6,7 +6,7 @@ use models::script::ScriptedRetry;
 use sim_core::{SimDuration, Time};
 
 use crate::engine::number;
-use crate::instance::Instance;
+use crate::running_script::Instance;
 
 pub(crate) const INPUTS: [&str; 8] = ["now", "attempt", "outcome", "status", "elapsed", "priority", "calls", "retries"];
 /// The longest delay, in seconds.

@@ -20,7 +20,7 @@ use crate::coverage::magnitude;
 use crate::fault::ScheduledFault;
 use crate::goal::{Goal, Measured};
 use crate::outcome::{Finding, Missed, Outcome};
-use crate::scope::Scope;
+use crate::tested_scope::Scope;
 use crate::searched_scenario::{Case, Edits, Subject};
 use crate::trial::{CompletedRun, SearchTrial};
 

@@ -42,7 +42,7 @@ mod outcome;
 mod redundancy;
 mod run_summary;
 mod schedule_space;
-mod scope;
+mod tested_scope;
 mod searched_scenario;
 mod trial;
 
@@ -52,7 +52,7 @@ pub use fault::ScheduledFault;
 pub use goal::{Goal, Measured};
 pub use harm::Incident;
 pub use outcome::{Finding, Missed, Outcome};
-pub use scope::{Scope, Untested};
+pub use tested_scope::{Scope, Untested};
 pub use searched_scenario::Subject;
 
 #[doc(hidden)]

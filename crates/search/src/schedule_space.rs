@@ -13,7 +13,7 @@ use crate::fault::{Effect, Extent, KINDS, Kind, ScheduledFault, Strength};
 use crate::fault_validation::Validator;
 use crate::goal::Goal;
 use crate::redundancy::{Redundancy, dependencies};
-use crate::scope::Untested;
+use crate::tested_scope::Untested;
 
 /// The round numbers that shrinking prefers for a fault's strength (`ROUND`) and duration (`ROUND_SECONDS`).
 const ROUND: [u64; 14] = [1, 2, 3, 5, 10, 20, 30, 50, 100, 200, 500, 1_000, 2_000, 5_000];

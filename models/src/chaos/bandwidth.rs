@@ -5,7 +5,7 @@
 //!
 //! Not modelled: TCP congestion control, which slows senders before the link saturates.
 
-use gameday_algorithms::support::refuse::refuse;
+use gameday_algorithms::support::validation::refuse;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;

@@ -6,7 +6,7 @@
 //! Source: OpenAI's outage of 11 December 2024.
 
 use gameday_algorithms::api::Level;
-use gameday_algorithms::support::refuse::refuse;
+use gameday_algorithms::support::validation::refuse;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;

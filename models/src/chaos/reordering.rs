@@ -1,6 +1,6 @@
 //! Message reordering: a percentage of messages is delayed, so that later ones overtake them.
 
-use gameday_algorithms::support::refuse::refuse;
+use gameday_algorithms::support::validation::refuse;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;

@@ -10,7 +10,7 @@
 //! Not modelled: capacity per zone, and other tenants taking and releasing capacity, which
 //! [`CapacityLoss`](crate::chaos::CapacityLoss) can approximate.
 
-use gameday_algorithms::support::refuse::refuse;
+use gameday_algorithms::support::validation::refuse;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Rate, SettingsError, SimDuration, Time, forward_check};

@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use gameday_algorithms::ids::{ReplicaId, TaskId};
 use gameday_algorithms::outcome::Outcome;
-use gameday_algorithms::support::refuse::refuse;
+use gameday_algorithms::support::validation::refuse;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::metric_value::Better;

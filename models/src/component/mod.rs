@@ -106,7 +106,7 @@ pub trait Settings {
 
     /// Validates the settings. The default calls [`check`](Self::check) and returns its text without a field path.
     fn validate(&self) -> Result<(), SettingsError> {
-        gameday_algorithms::support::refuse::from_check(self.check())
+        gameday_algorithms::support::validation::from_check(self.check())
     }
 
     /// Returns the operations that steps can perform on the component. The first is the default.

@@ -6,7 +6,7 @@
 
 use std::collections::VecDeque;
 
-use gameday_algorithms::support::refuse::refuse;
+use gameday_algorithms::support::validation::refuse;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{SettingsError, forward_check};

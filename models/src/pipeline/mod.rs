@@ -27,7 +27,7 @@ pub use condition::Condition;
 pub(crate) use delivery::Pipelines;
 pub use delivery::{Change, Pipeline, PipelineEvent, Team};
 pub use gameday_algorithms::ids::{JobId, PipelineId};
-use gameday_algorithms::support::refuse::refuse;
+use gameday_algorithms::support::validation::refuse;
 pub use rework::Reworked;
 pub use run::{Conclusion, Graph, Run};
 use schema_derive::JsonSchema;

@@ -14,7 +14,7 @@ mod packed_cause;
 mod record;
 mod replica_states;
 mod resource_holders;
-mod trail;
+mod call_history;
 
 use gameday_algorithms::ids::{ComponentId, ReplicaSetId, ServiceId, SiteId};
 use gameday_algorithms::support::labelled::labelled;
@@ -23,7 +23,7 @@ pub(super) use record::WaitOrFailure;
 pub(super) use replica_states::StateLog;
 pub use replica_states::{DeclinedFailover, ReplicaStates};
 pub use resource_holders::{Held, Holder, QueuedReplicas};
-pub(super) use trail::Trail;
+pub(super) use call_history::Trail;
 
 labelled! {
     /// The kind of cause that made a request fail or slowed it down.

@@ -1,6 +1,6 @@
 //! The caller's side of a call: passing it through its policies, sending it to a backend and handling the response.
 
-mod fork;
+mod parallel_attempts;
 mod pending_queue;
 mod upstream;
 

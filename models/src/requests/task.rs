@@ -3,7 +3,7 @@
 mod calls;
 mod components;
 mod cpu;
-mod end;
+mod completion;
 mod fast_path;
 mod responses;
 mod steps;

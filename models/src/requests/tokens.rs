@@ -3,7 +3,7 @@
 //! Lengths are drawn from the request's own random number generator, so every replica sees the same length for a
 //! request.
 
-use gameday_algorithms::support::refuse::refuse;
+use gameday_algorithms::support::validation::refuse;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::dist::{Distribution, Recordings, Sampler};

@@ -5,7 +5,7 @@
 //! is harmless, but if even the shortest wait in an interval exceeds the target, requests are dropped at an increasing
 //! rate. Facebook's "Fail at Scale" (2015) applies a similar rule to requests.
 
-use gameday_algorithms::support::refuse::refuse;
+use gameday_algorithms::support::validation::refuse;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{SettingsError, SimDuration, Time, forward_check};

@@ -1,4 +1,4 @@
-//! Regression tests for bugs found by randomly generated clusters (`crates/analysis/tests/integration/swarm`), each reduced to a minimal world.
+//! Regression tests for bugs found by randomly generated clusters (`crates/analysis/tests/integration/random_scenarios`), each reduced to a minimal world.
 
 use models::amount::Amount;
 use models::balance::{Balancer, BuildContext, Pool};

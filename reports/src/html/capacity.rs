@@ -2,7 +2,7 @@
 
 use sim_core::results::Verdict;
 
-use super::frame;
+use super::page_layout;
 use super::table::{Column, table};
 use crate::capacity::{Curve, LoadPoint};
 use crate::format;
@@ -12,8 +12,8 @@ use crate::plot::capacity_for_page;
 /// results. All text is escaped.
 pub fn capacity(name: &str, headline: (&str, Verdict), details: &[String], curve: &Curve, command: &str) -> String {
     let mut page = String::new();
-    frame::begin(&mut page, name);
-    frame::opening(&mut page, name, "", headline, details);
+    page_layout::begin(&mut page, name);
+    page_layout::opening(&mut page, name, "", headline, details);
     page.push_str("<main>\n");
     let charts = page.len();
     if !curve.points.is_empty() {
@@ -30,8 +30,8 @@ pub fn capacity(name: &str, headline: (&str, Verdict), details: &[String], curve
         table(&mut page, "Requests at each load", &columns);
         page.push_str("</section>\n");
     }
-    frame::reproduction(&mut page, "Reproduce this search", command, &[]);
-    frame::end(&mut page);
-    frame::charts(&mut page, charts, &capacity_for_page(curve), 0);
+    page_layout::reproduction(&mut page, "Reproduce this search", command, &[]);
+    page_layout::end(&mut page);
+    page_layout::charts(&mut page, charts, &capacity_for_page(curve), 0);
     page
 }

@@ -10,7 +10,7 @@ use super::{SUBJECTS_MAX, escape, shown_of, unbroken};
 use crate::cluster::{self, FLEET, Fleet, HealingOutcomes};
 use crate::format;
 use crate::metrics::ranking::Ranking;
-use crate::plot::display;
+use crate::plot::display_names;
 use crate::release::{self, Release};
 
 /// The maximum number of entries shown per log. The CSV file has all of them.
@@ -261,7 +261,7 @@ impl Log {
                 }
                 Cell::Details(event) => {
                     let field = |at: Option<usize>| at.and_then(|at| row.get(at)).map_or("", String::as_str);
-                    cell.shown(&display::event_details(field(column(event)), field(Some(at))))
+                    cell.shown(&display_names::event_details(field(column(event)), field(Some(at))))
                 }
                 _ => cell.shown(row.get(at).map_or("", String::as_str)),
             };
@@ -297,7 +297,7 @@ impl Cell {
             (Cell::Instant, Some(seconds)) => format::clock(seconds),
             (Cell::Duration, Some(seconds)) => format::measured_duration(seconds),
             (Cell::Number, Some(number)) => format::count(number),
-            (Cell::Event, _) => display::event(text).to_owned(),
+            (Cell::Event, _) => display_names::event(text).to_owned(),
             (Cell::Label, _) => cluster::spaced(text),
             _ => text.to_owned(),
         }

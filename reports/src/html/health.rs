@@ -6,7 +6,7 @@ use sim_core::results::Results;
 use super::table::{Column, table};
 use crate::format;
 use crate::metrics::ranking::{HealthPeriod, Ranking};
-use crate::plot::display;
+use crate::plot::display_names;
 
 /// The maximum number of rows in the Service health table. health.csv has all periods.
 const PERIODS_MAX: usize = 50;
@@ -24,7 +24,7 @@ pub(super) fn section(page: &mut String, results: &Results) {
     let column =
         |cell_text: &dyn Fn(&HealthPeriod<'_>) -> String| periods.iter().map(cell_text).collect::<Vec<String>>();
     let clock = |text: &str| text.parse().map_or_else(|_| text.to_owned(), format::clock);
-    let name = |name: &str| if name.is_empty() { display::ALL_REQUESTS } else { name }.to_owned();
+    let name = |name: &str| if name.is_empty() { display_names::ALL_REQUESTS } else { name }.to_owned();
     let mut columns = vec![Column::names("subject", column(&|period| name(period[1])))];
     columns.extend(super::role_column(periods.iter().map(|period| ranking.role((period[0], period[1]))).collect()));
     columns.extend([

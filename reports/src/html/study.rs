@@ -5,7 +5,7 @@ use sim_core::digest::Digest;
 use sim_core::results::{Series, Verdict};
 use sim_core::study::{Comparison, StudyResults, Winner};
 
-use super::frame;
+use super::page_layout;
 use super::table::{Column, table};
 use crate::format;
 use crate::plot::{misses_constraint, study_plots_for_page};
@@ -41,7 +41,7 @@ pub fn study_with_findings(
     findings: &[String],
 ) -> String {
     let mut page = String::new();
-    frame::begin(&mut page, &results.study);
+    page_layout::begin(&mut page, &results.study);
     let mut details: Vec<String> = match results.winners.len() {
         0 | 1 => Vec::new(),
         _ => {
@@ -52,17 +52,17 @@ pub fn study_with_findings(
     let headline = headline(results);
     let details = Vec::from_iter(verdict.map(|_| headline.clone()).into_iter().chain(findings.to_vec()).chain(details));
     let verdict = verdict.unwrap_or((&headline, Verdict::Pass));
-    frame::opening(&mut page, &results.study, &results.description, verdict, &details);
+    page_layout::opening(&mut page, &results.study, &results.description, verdict, &details);
     page.push_str("<main>\n");
     section(&mut page, "winners", "Best configurations", &[&winners(results)]);
     let charts = page.len();
     section(&mut page, "differences", "Differences", &[&differences(results)]);
     section(&mut page, "frontier", "Pareto frontier", &[&frontier(results)]);
     section(&mut page, "figures", "All configurations", &[&points(results)]);
-    frame::reproduction(&mut page, "Reproduce this study", command, &facts(results));
-    frame::file(&mut page, "Study file", file, FILE_MAX, "\n… truncated");
-    frame::end(&mut page);
-    frame::charts(&mut page, charts, &study_plots_for_page(results, variants), 0);
+    page_layout::reproduction(&mut page, "Reproduce this study", command, &facts(results));
+    page_layout::file(&mut page, "Study file", file, FILE_MAX, "\n… truncated");
+    page_layout::end(&mut page);
+    page_layout::charts(&mut page, charts, &study_plots_for_page(results, variants), 0);
     page
 }
 

@@ -2,8 +2,8 @@
 
 use super::axis::Axis;
 use super::chart::{Bar, BarChart};
-use super::frame::{Header, small};
-use super::paint::{Area, Sheet};
+use super::titles_and_axes::{Header, small};
+use super::primitives::{Area, Sheet};
 use super::style::{AXIS, Anchor, BLUE, Canvas, Font, GRID, INK};
 use crate::format;
 

@@ -9,13 +9,13 @@ mod component_impact;
 mod files;
 mod graph;
 mod health_timeline;
-mod heat;
+mod heat_map;
 pub(super) mod mitigation;
-pub(super) mod overlay;
+pub(super) mod run_overlay;
 mod release;
-mod spread;
+mod replication_spread;
 mod subjects;
-mod tail;
+mod latency_distribution;
 
 use plotters::style::RGBColor;
 use sim_core::metric;
@@ -23,7 +23,7 @@ use sim_core::results::{Distribution, Group, Results, Series};
 
 use super::axis::Axis;
 use super::chart::{Bar, BarChart, Caption, Chart, Line, LineChart, LineStyle, Panel, XAxis};
-use super::display;
+use super::display_names;
 use super::event_periods::{Window, kinds, windows};
 use super::shaded_periods::split;
 use super::style::{AXIS, BLUE, GREEN, LINES, SKY, VERMILION};
@@ -275,7 +275,7 @@ impl<'a> Chooser<'a> {
         let (shown, notes) = self.lines_of(series, column);
         let label = |group: &Group| match group.subject.as_str() {
             "" => column.to_owned(),
-            subject if series.name == CAUSES.series => display::located_cause(subject),
+            subject if series.name == CAUSES.series => display_names::located_cause(subject),
             subject => self.label((&series.kind, subject)),
         };
         let lines = shown
@@ -296,14 +296,14 @@ impl<'a> Chooser<'a> {
     fn generic_charts(&self) -> Vec<Chart> {
         let has_recipe = |name: &str| {
             cluster::SERIES.contains(&name)
-                || [release::SERIES, spread::SERIES, overlay::SERIES, CAUSES.series].contains(&name)
+                || [release::SERIES, replication_spread::SERIES, run_overlay::SERIES, CAUSES.series].contains(&name)
                 || RECIPES.iter().any(|recipe| recipe.series == name)
         };
         let mut charts = Vec::new();
         for series in self.results.series.iter().filter(|series| !has_recipe(&series.name)) {
             for column in &series.columns {
                 let suffix = if series.kind == "run" { String::new() } else { format!(" by {}", series.kind) };
-                let what = display::series_title(&series.name)
+                let what = display_names::series_title(&series.name)
                     .map_or_else(|| format::capitalised(&series.name.replace('_', " ")), str::to_owned);
                 let title = match column.name == series.name {
                     true => format!("{what}{suffix}"),
@@ -545,7 +545,7 @@ fn axis_label(unit: &str, noun: &str, axis: &Axis) -> String {
     let label = match unit {
         "1/s" => format!("{noun} per second"),
         "" => "count".to_owned(),
-        unit => display::unit(unit).to_owned(),
+        unit => display_names::unit(unit).to_owned(),
     };
     if axis.logarithmic { format!("{label} (log scale)") } else { label }
 }

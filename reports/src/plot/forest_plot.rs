@@ -5,8 +5,8 @@
 
 use super::axis::Axis;
 use super::chart::{Dot, DotChart, DotGroup};
-use super::frame::{Header, small};
-use super::paint::{Area, Sheet};
+use super::titles_and_axes::{Header, small};
+use super::primitives::{Area, Sheet};
 use super::style::{AXIS, Anchor, Canvas, Font, GRID, INK};
 
 const ROW: f64 = 25.0;

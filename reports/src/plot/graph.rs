@@ -10,8 +10,8 @@ use std::collections::VecDeque;
 use sim_core::order::Order;
 
 use super::chart::{GraphChart, GraphEdge, GraphNode, NodeStyle};
-use super::frame::{Header, small};
-use super::paint::{Area, Sheet, svg as sheet};
+use super::titles_and_axes::{Header, small};
+use super::primitives::{Area, Sheet, svg as sheet};
 use super::style::{AXIS, Anchor, BLUE, Canvas, Font, INK, PAPER, QUIET_LANE, VERMILION};
 use crate::format;
 

@@ -4,8 +4,8 @@
 
 use super::axis::{Axis, clock_unit};
 use super::chart::{Health, HealthChart};
-use super::frame::{Header, paint_x_ticks, small};
-use super::paint::Area;
+use super::titles_and_axes::{Header, paint_x_ticks, small};
+use super::primitives::Area;
 use super::style::{Anchor, Canvas, Font, INK};
 
 /// The height of a row in pixels, and of the space below it.

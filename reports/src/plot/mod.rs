@@ -15,18 +15,18 @@ mod bars;
 mod capacity;
 mod chart;
 mod choose;
-mod data;
-pub(crate) mod display;
+mod json_data;
+pub(crate) mod display_names;
 mod downsample;
-mod draw;
+mod line_chart;
 pub(crate) mod event_periods;
 mod forest_plot;
-mod frame;
+mod titles_and_axes;
 mod graph;
 mod health_timeline;
-mod heat;
+mod heat_map;
 mod labels;
-mod paint;
+mod primitives;
 mod png;
 mod scatter;
 mod shaded_periods;
@@ -125,7 +125,7 @@ pub(crate) fn capacity_for_page(curve: &crate::capacity::Curve) -> Vec<PagePlot>
 /// Combines the `wide` plots of `charts` with their phone versions and JSON data.
 fn for_page(charts: &[Chart], wide: Vec<Plot>) -> Vec<PagePlot> {
     let pictures = wide.into_iter().zip(drawn(charts, &PHONE));
-    pictures.zip(charts).map(|((wide, phone), chart)| PagePlot { wide, phone, data: data::to_json(chart) }).collect()
+    pictures.zip(charts).map(|((wide, phone), chart)| PagePlot { wide, phone, data: json_data::to_json(chart) }).collect()
 }
 
 fn drawn(charts: &[Chart], canvas: &Canvas) -> Vec<Plot> {
@@ -133,7 +133,7 @@ fn drawn(charts: &[Chart], canvas: &Canvas) -> Vec<Plot> {
         name: file_name(charts, chart.caption()),
         title: chart.caption().title.clone(),
         alt: chart.alt(),
-        svg: draw::svg(chart, canvas),
+        svg: line_chart::svg(chart, canvas),
     };
     charts.iter().map(plot).collect()
 }

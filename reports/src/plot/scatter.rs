@@ -4,8 +4,8 @@ use sim_core::order::Order;
 
 use super::axis::Axis;
 use super::chart::{Mark, ScatterChart};
-use super::frame::{Header, paint_x_ticks, paint_y_grid, small};
-use super::paint::{Area, Sheet};
+use super::titles_and_axes::{Header, paint_x_ticks, paint_y_grid, small};
+use super::primitives::{Area, Sheet};
 use super::style::{AXIS, Anchor, BLUE, Canvas, Font, GRID, INK, PAPER, SKY};
 
 /// The radii in pixels of a highlighted point and of an ordinary one.

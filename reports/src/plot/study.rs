@@ -8,8 +8,8 @@
 //! axis. It is shown as "n/a" or as a gap.
 
 mod differences;
-mod effects;
-mod frontier;
+mod main_effects;
+mod pareto_frontier;
 mod grid;
 #[cfg(test)]
 mod tests;
@@ -21,7 +21,7 @@ use sim_core::study::{Factor, StudyResults, Winner};
 
 use super::axis::Axis;
 use super::chart::{Caption, Chart, LineChart, XAxis};
-use super::choose::overlay;
+use super::choose::run_overlay;
 use crate::{format, placeholder_latency, study};
 
 /// The maximum number of charts in a report, which limits its length and file size.
@@ -100,7 +100,7 @@ impl Chooser<'_> {
             }
         }
         let panels =
-            Some(overlay::panels(&series, |group| group.subject.clone())).filter(|panels| !panels.is_empty())?;
+            Some(run_overlay::panels(&series, |group| group.subject.clone())).filter(|panels| !panels.is_empty())?;
         let to = series.groups.iter().filter_map(|group| group.t_s.last().copied()).reduce(f64::max)?;
         let shown = series.groups.len();
         let all = self.results.points.len();

@@ -15,7 +15,7 @@ use serde_json::json;
 use crate::args::{Export, RunArgs};
 use crate::export::{self, Files};
 use crate::folder::Folder;
-use crate::stored::data::{self, DataFile};
+use crate::stored::data_files::{self, DataFile};
 use crate::{interrupt, stored, study};
 
 /// The name of the HTML report in the folder.
@@ -67,7 +67,7 @@ pub(super) fn write(
     let skipped = export::write(&mut folder, args, loaded, run, stop)?;
     let timing = json!({ "seconds": seconds, "events_per_second": results.events as f64 / seconds });
     folder.write("timing.json", format!("{timing:#}\n"))?;
-    let scenario = data::copy(data, scenario, |name, content| match name {
+    let scenario = data_files::copy(data, scenario, |name, content| match name {
         // Reserve these file names for the scenario and the HTML report, so that a copied data file never takes them,
         // even if no report is written.
         "scenario.ron" | REPORT => Ok(None),

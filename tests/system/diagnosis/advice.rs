@@ -1,7 +1,7 @@
 //! Tests that `gameday advise` addresses every kind of harm, finds the limit that causes an incident, and recommends
 //! nothing unsafe.
 
-mod generated;
+mod generated_systems;
 mod robustness;
 mod usual_fixes;
 

@@ -24,14 +24,14 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Draw, SettingsError, SimDuration, Time, forward_check};
 
-use super::decay::decay_factor;
+use super::exponential_decay::decay_factor;
 use super::peak_ewma::check_tau;
 use super::power_of_choices::{Sample, check_choices};
 use super::regional_stats::RegionalStats;
 use super::{BackendId, Backends, Balance, BuildContext, Choice, Picked, Sampling, Settings, Settled};
 use crate::outcome::Outcome;
 use crate::place::RegionId;
-use crate::support::refuse::refuse;
+use crate::support::validation::refuse;
 
 /// Load balancing by the lowest weighted score over CPU, memory, latency, errors and connections.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]

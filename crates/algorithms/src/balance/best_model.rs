@@ -19,7 +19,7 @@ use sim_core::{Ratio, SettingsError, SimDuration, Time, forward_check};
 use super::{BackendId, Backends, Balance, BuildContext, Choice, Picked, Settings, Settled};
 use crate::delivery::rollout::bandit::{Arm, Bandit, Thompson};
 use crate::outcome::Outcome;
-use crate::support::refuse::refuse;
+use crate::support::validation::refuse;
 
 const WINDOW_MAX: u32 = 1_000_000;
 

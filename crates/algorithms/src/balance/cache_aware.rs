@@ -16,7 +16,7 @@ use sim_core::rng::hash_words;
 use sim_core::{Ratio, SettingsError, Time, forward_check};
 
 use super::{BackendId, Backends, Balance, BuildContext, Choice, Settings};
-use crate::support::refuse::refuse;
+use crate::support::validation::refuse;
 
 /// Prefix-cache-aware routing: picks the replica with the longest matching prompt prefix, unless load is unbalanced.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]

@@ -25,7 +25,7 @@ use sim_core::{SettingsError, Time, forward_check};
 
 use super::hash_table::HashTable;
 use super::{BackendId, Backends, Balance, BuildContext, Choice, Settings, WhenFull};
-use crate::support::refuse::refuse;
+use crate::support::validation::refuse;
 
 /// Consistent hashing: requests with the same key go to the same replica.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]

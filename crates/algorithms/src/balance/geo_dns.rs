@@ -20,7 +20,7 @@ use sim_core::{Ratio, SettingsError, SimDuration, forward_check};
 use super::geographic::{ByRegion, above_regions};
 use super::region_routing::StaleRegionRouter;
 use super::{Balance, Balancer, BuildContext, Regions, RoundRobin, Settings};
-use crate::support::refuse::refuse;
+use crate::support::validation::refuse;
 
 /// A region counts as healthy while more than this fraction of the health checkers report it healthy.
 const HEALTHY_FRACTION: f64 = 0.18;

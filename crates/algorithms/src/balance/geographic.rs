@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use sim_core::order::Order;
 use sim_core::{Draw, RequestRng, SettingsError, SimDuration, Time, forward_check};
 
-use super::tree::Tree;
+use super::balancer_tree::Tree;
 use super::{BackendId, Backends, Balance, Balancer, BuildContext, Choice, Follows, RoundRobin, Settings, Split};
 use crate::place::RegionId;
 

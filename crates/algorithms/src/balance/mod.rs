@@ -13,7 +13,7 @@ mod cache_aware;
 mod consistent_hash;
 mod deadline_round_robin;
 mod deadlines;
-mod decay;
+mod exponential_decay;
 mod fast_weighted_round_robin;
 mod geo_dns;
 mod geographic;
@@ -42,7 +42,7 @@ mod smooth_round_robin;
 #[cfg(test)]
 mod tests;
 mod tiers;
-mod tree;
+mod balancer_tree;
 
 pub use adaptive::Adaptive;
 pub use anycast::Anycast;
@@ -295,7 +295,7 @@ pub trait Settings {
 
     /// Validates the settings. The default calls [`check`](Self::check) and returns its text without a field path.
     fn validate(&self) -> Result<(), SettingsError> {
-        crate::support::refuse::from_check(self.check())
+        crate::support::validation::from_check(self.check())
     }
 
     /// Returns the region names that the settings refer to, so that the scenario can check that they exist.

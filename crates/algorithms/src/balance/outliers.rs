@@ -13,7 +13,7 @@ use sim_core::{Ratio, SettingsError, SimDuration, Time, forward_check};
 
 use super::BackendId;
 use crate::outcome::{ErrorClass, ErrorDetail, Outcome};
-use crate::support::refuse::refuse;
+use crate::support::validation::refuse;
 
 /// Envoy outlier detection: temporarily ejects replicas that perform far worse than the rest.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]

@@ -16,7 +16,7 @@ use sim_core::{SettingsError, SimDuration, Time};
 
 use super::BackendId;
 use crate::outcome::{ErrorDetail, Outcome, validate_status};
-use crate::support::refuse::refuse;
+use crate::support::validation::refuse;
 
 /// Passive health checks, as in nginx: temporarily ejects replicas whose calls fail.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]

@@ -14,7 +14,7 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{SettingsError, SimDuration, Time, forward_check};
 
-use super::decay::decay_factor;
+use super::exponential_decay::decay_factor;
 use super::power_of_choices::{Sample, check_choices};
 use super::regional_stats::RegionalStats;
 use super::{BackendId, Backends, Balance, BuildContext, Choice, Picked, Sampling, Settings, Settled};

@@ -17,9 +17,9 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Draw, Ratio, SettingsError, Time, forward_check};
 
-use super::tree::Tree;
+use super::balancer_tree::Tree;
 use super::{BackendId, Backends, Balance, Balancer, BuildContext, Choice, Follows, RoundRobin, Settings, Split};
-use crate::support::refuse::refuse;
+use crate::support::validation::refuse;
 
 /// Envoy priority levels: fails over between regions in priority order. A second balancer picks the replica.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]

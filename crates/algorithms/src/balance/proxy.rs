@@ -17,7 +17,7 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Draw, SettingsError, SimDuration, forward_check};
 
-use crate::support::refuse::refuse;
+use crate::support::validation::refuse;
 
 /// A proxy in front of a service, with connection limits, a request queue and active health checks as in HAProxy 2.6.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]

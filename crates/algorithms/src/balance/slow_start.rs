@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use sim_core::{Ratio, SettingsError, SimDuration, Time};
 
 use super::{BackendId, Balancer, DeadlineRoundRobin, Sampling};
-use crate::support::refuse::refuse;
+use crate::support::validation::refuse;
 
 /// A backend's weight is raised in this many steps over the slow start window.
 const STEPS: u32 = 100;

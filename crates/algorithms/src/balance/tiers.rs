@@ -17,9 +17,9 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{SettingsError, forward_check};
 
-use super::tree::Tree;
+use super::balancer_tree::Tree;
 use super::{Balance, Balancer, BuildContext, PowerOfChoices, RoundRobin, Settings};
-use crate::support::refuse::refuse;
+use crate::support::validation::refuse;
 
 /// Multi-tier load balancing, such as DNS, then global balancers, then regional balancers.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]

@@ -10,7 +10,7 @@
 //!
 //! Not modelled: the CPU cost of TLS, flow control, head-of-line blocking, the accept queue and port exhaustion.
 
-mod attempts;
+mod tried_addresses;
 mod groups;
 mod leases;
 mod resolver;
@@ -20,7 +20,7 @@ mod stats;
 mod table;
 
 #[doc(hidden)]
-pub use attempts::Attempts;
+pub use tried_addresses::Attempts;
 #[doc(hidden)]
 pub use groups::{ConnectError, Groups, Slot};
 #[doc(hidden)]

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use sim_core::{SettingsError, SimDuration};
 
 use crate::ids::{ServiceId, WorkloadId};
-use crate::support::refuse::refuse;
+use crate::support::validation::refuse;
 
 /// The time after which Linux stops retransmitting a SYN, with the default `tcp_syn_retries` of 6 and no
 /// `tcp_syn_linear_timeouts`.

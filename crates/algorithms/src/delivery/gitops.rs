@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 use sim_core::{SettingsError, SimDuration, Time};
 
 use crate::ids::{FaultId, ReleaseId, ServiceId};
-use crate::support::refuse::refuse;
+use crate::support::validation::refuse;
 
 const BACKOFF_FIRST: SimDuration = SimDuration::from_secs(2);
 const BACKOFF_FACTOR: u64 = 3;

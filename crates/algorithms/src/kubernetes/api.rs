@@ -21,7 +21,7 @@ use serde::{Deserialize, Serialize};
 use sim_core::strategy::CandidateChange;
 use sim_core::{Draw, SettingsError, SimDuration, Time, forward_check};
 
-use crate::support::refuse::refuse;
+use crate::support::validation::refuse;
 
 /// A list request occupies one seat (a unit of the API server's concurrency limit) per `OBJECTS_PER_SEAT` objects, up
 /// to `SEATS_MAX` seats.

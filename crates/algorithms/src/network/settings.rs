@@ -16,7 +16,7 @@ use sim_core::units::Ratio;
 use sim_core::{SettingsError, SimDuration, forward_check};
 
 use super::City;
-use crate::support::refuse::refuse;
+use crate::support::validation::refuse;
 
 /// A region: a group of nearby availability zones.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]

@@ -4,8 +4,8 @@
 //! looks up any name that is not built in among the [registered](Registration::register) strategies. The registry is
 //! global, because serde passes no context. Programs usually fill it through `gameday::Registry`.
 
-mod custom;
-mod family;
+mod custom_settings;
+mod strategy_family;
 
 use std::any::{Any, TypeId};
 use std::collections::BTreeMap;
@@ -18,10 +18,10 @@ use schemars::{JsonSchema, Schema};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-pub use self::custom::Custom;
-pub use self::family::Family;
+pub use self::custom_settings::Custom;
+pub use self::strategy_family::Family;
 #[doc(hidden)]
-pub use self::family::{Name, open_strategies};
+pub use self::strategy_family::{Name, open_strategies};
 
 /// The traits that every plug-in's settings type needs, in addition to the settings trait for its kind of strategy.
 /// Derive `Debug`, `PartialEq`, `Serialize`, `Deserialize` and `JsonSchema`. The doc comments of the type and its

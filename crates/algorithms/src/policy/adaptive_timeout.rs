@@ -17,7 +17,7 @@ use sim_core::{Ratio, SettingsError, SimDuration, Time, forward_check};
 use super::{Admit, CallContext, Policy, Report, Settings, Settle, Wake, check_limit};
 use crate::metric_spec::{Kind, Reading};
 use crate::outcome::Outcome;
-use crate::support::refuse::refuse;
+use crate::support::validation::refuse;
 
 /// Adaptive timeout: a multiple of a recent latency percentile.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]

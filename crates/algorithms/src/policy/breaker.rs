@@ -29,7 +29,7 @@ use sim_core::{Ratio, SettingsError, SimDuration, Time, forward_check};
 use super::{Admit, CallContext, Effect, Policy, Report, Settings, Settle, Turn};
 use crate::metric_spec::{Kind, Reading};
 use crate::outcome::{ErrorClass, ErrorDetail, Outcome};
-use crate::support::refuse::refuse;
+use crate::support::validation::refuse;
 
 /// Circuit breaker, as in resilience4j: fails calls immediately while a service has too many failed or slow calls.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]

@@ -21,7 +21,7 @@ use super::{Admit, CallContext, Effect, Policy, Report, Settings, Settle, Wake};
 use crate::ids::CallId;
 use crate::metric_spec::{Kind, Reading};
 use crate::outcome::Outcome;
-use crate::support::refuse::refuse;
+use crate::support::validation::refuse;
 
 /// Bulkhead: limits concurrent calls, and queues or rejects the rest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]

@@ -17,7 +17,7 @@ use sim_core::{Ratio, SettingsError, SimDuration, Time, forward_check};
 use super::{Admit, CallContext, Policy, Report, Settings, Settle, To, Wake, check_limit};
 use crate::metric_spec::{Kind, Reading};
 use crate::outcome::Outcome;
-use crate::support::refuse::refuse;
+use crate::support::validation::refuse;
 
 /// Hedged requests: sends further attempts of a slow call, and uses the first successful response.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]

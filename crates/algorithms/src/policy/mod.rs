@@ -285,7 +285,7 @@ pub trait Settings {
 
     /// Validates the settings. The default calls [`check`](Self::check) and returns its text without a field path.
     fn validate(&self) -> Result<(), SettingsError> {
-        crate::support::refuse::from_check(self.check())
+        crate::support::validation::from_check(self.check())
     }
 
     /// Returns the maximum number of attempts that this layer makes per call. The default is 1.

@@ -21,7 +21,7 @@ use super::retry_budget::{Budget, BudgetBalance};
 use super::{Admit, CallContext, FastPathHint, Policy, Report, Settings, Settle, To};
 use crate::metric_spec::{Kind, Reading};
 use crate::outcome::{ErrorClass, ErrorDetail, Outcome};
-use crate::support::refuse::refuse;
+use crate::support::validation::refuse;
 
 /// Retries failed calls, with exponential backoff and jitter.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]

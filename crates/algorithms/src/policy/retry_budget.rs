@@ -11,7 +11,7 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Ratio, SettingsError, SimDuration, Time, forward_check};
 
-use crate::support::refuse::refuse;
+use crate::support::validation::refuse;
 
 /// A retry budget, which limits the number of retries.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]

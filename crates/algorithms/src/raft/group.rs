@@ -35,7 +35,7 @@
 use sim_core::queue::Queue;
 use sim_core::{Distribution, Draw, EventHandle, Recordings, RequestRng, Sampler, Seed, SimDuration, Time};
 
-use super::blocking::MainLoop;
+use super::blocking_disk_sync::MainLoop;
 use super::configuration::{Configuration, MemberId, Members};
 use super::journal::{Loss, WriteId};
 use super::member::{Input, Member, Output, Role};
@@ -376,7 +376,7 @@ impl<W: Watch> Group<W> {
         self.watch
     }
 
-    /// Makes each member's main loop wait for its syncs from now on, as in etcd (see `blocking.rs`).
+    /// Makes each member's main loop wait for its syncs from now on, as in etcd (see `blocking_disk_sync.rs`).
     #[doc(hidden)]
     pub fn block_on_sync(&mut self) {
         self.blocks_on_sync = true;

@@ -4,7 +4,7 @@
 //! simulated time, and [`check`] verifies the safety properties. Query a member's state with [`Member::role`],
 //! [`Member::term`] and [`Member::commit`]. `docs/raft.md` lists the bugs that the checks detect.
 
-mod blocking;
+mod blocking_disk_sync;
 pub mod check;
 pub mod configuration;
 pub mod group;

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use sim_core::{SettingsError, SimDuration, forward_check};
 
 use super::mutant::Mutant;
-use crate::support::refuse::refuse;
+use crate::support::validation::refuse;
 
 /// How a Raft group serves linearizable reads without writing to the log.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]

@@ -20,7 +20,7 @@ use crate::balance::Balance;
 use crate::delivery::rollout::Observed;
 use crate::kubernetes::scale::Scale;
 use crate::policy::Policy;
-use crate::support::refuse::refuse;
+use crate::support::validation::refuse;
 
 /// A script that has been compiled. It builds the strategy of its [`Role`].
 pub trait Program: Send + Sync + RefUnwindSafe {

@@ -12,7 +12,7 @@ use crate::balance::{self, Balance, Balancer, BuildContext};
 use crate::kubernetes::scale::{self, Bounds, Limits, Need, Scale, ScaleContext, Signal};
 use crate::metric_spec::{Kind, Reading};
 use crate::policy::{self, Policy};
-use crate::support::refuse::refuse;
+use crate::support::validation::refuse;
 
 /// The upper limit on `attempts`, the same as for `Retry`.
 const ATTEMPTS_MAX: u32 = 1_000;

@@ -15,7 +15,7 @@ use sim_core::{Draw, Rng, SettingsError, SimDuration, Time, forward_check};
 
 use super::rate_curve::Clock;
 use super::{Arrive, BuildContext, Settings, clock};
-use crate::support::refuse::refuse;
+use crate::support::validation::refuse;
 
 /// Bursty arrivals: a Markov-modulated Poisson process with the workload's rate as its mean.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]

@@ -10,7 +10,7 @@ use sim_core::strategy::CandidateChange;
 use sim_core::{SettingsError, SimDuration, forward_check};
 
 use crate::metric_spec::{Kind, Reading};
-use crate::support::refuse::refuse;
+use crate::support::validation::refuse;
 
 /// Persistent connections: each client stays connected to one replica, and reconnects if it is disconnected.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]

@@ -22,7 +22,7 @@ use sim_core::{Rng, SettingsError, SimDuration, Time, forward_check};
 use super::rate_curve::Slope;
 use super::traces::CountTrace;
 use super::{Arrive, BuildContext, Settings};
-use crate::support::refuse::refuse;
+use crate::support::validation::refuse;
 
 /// The maximum total number of requests. Above 2^53, an `f64` cannot represent every integer.
 const REQUESTS_MAX: f64 = (1_u64 << 53) as f64;

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use sim_core::{Draw, Rng, SettingsError, SimDuration, Time, forward_check};
 
 use super::{Arrive, BuildContext, Settings};
-use crate::support::refuse::refuse;
+use crate::support::validation::refuse;
 
 /// The maximum requests per burst, and the maximum number of bursts. They are generous, and only catch typing errors.
 const COUNT_MAX: u32 = 10_000_000;

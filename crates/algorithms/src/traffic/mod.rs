@@ -34,7 +34,7 @@ use sim_core::{Rng, SettingsError, Time, forward_check, strategies};
 pub use times::Times;
 pub use traces::{CountTrace, TimeTrace, Traces, Works};
 
-use crate::support::refuse::refuse;
+use crate::support::validation::refuse;
 
 /// An arrival process, which generates the arrival times of an open workload.
 ///
@@ -76,7 +76,7 @@ pub trait Settings {
 
     /// Validates the settings. The default calls [`check`](Self::check) and returns its text without a field path.
     fn validate(&self, context: &BuildContext) -> Result<(), SettingsError> {
-        crate::support::refuse::from_check(self.check(context))
+        crate::support::validation::from_check(self.check(context))
     }
 
     /// Returns whether the process generates arrival times without a rate, as a replay does. If so, the workload must

@@ -20,7 +20,7 @@ use sim_core::units::{Rate, Ratio};
 use sim_core::{SettingsError, SimDuration, Time, forward_check};
 
 use super::rate_curve::{Curve, Factor, Knot, Term};
-use crate::support::refuse::refuse;
+use crate::support::validation::refuse;
 
 /// A rate profile: the request rate over time.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]

@@ -13,7 +13,7 @@ use sim_core::{Rng, SettingsError, SimDuration, Time, forward_check};
 use super::rate_curve::Clock;
 use super::traces::{TimeTrace, Works};
 use super::{Arrive, BuildContext, Settings, clock};
-use crate::support::refuse::refuse;
+use crate::support::validation::refuse;
 
 /// Replay of recorded arrival times.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]

@@ -4,7 +4,7 @@
 //! have fired anyway](gameday_engine::alerting). An alert that fires in those ten minutes is late, but not a false
 //! alarm.
 
-mod check_objections;
+mod check_reliability;
 mod detections;
 mod outcomes;
 mod paging;
@@ -21,7 +21,7 @@ use sim_core::order::Order;
 use sim_core::results::{Alarm, DegradedPeriod, Group, Notice, Series, Table};
 use sim_core::{Time, metric};
 
-pub(super) use self::check_objections::objection;
+pub(super) use self::check_reliability::objection;
 use self::detections::Detections;
 use super::Replication;
 

@@ -10,7 +10,7 @@ use sim_core::order::Order;
 use sim_core::results::{DegradedPeriod, Table};
 use sim_core::{SimDuration, Time, metric};
 
-use super::{Replication, mean, missed_faults};
+use super::{Replication, mean, faults_without_effect};
 
 /// The maximum number of targets per injection that a table names.
 const NAMED: usize = 5;
@@ -24,7 +24,7 @@ pub(super) fn metrics(
     let chaos = &replication.measure.chaos;
     let mut list = Vec::new();
     for (index, (title, spec)) in layout.faults.iter().zip(layout.scenario.injections()).enumerate() {
-        list.extend(missed_faults::metrics(layout, replication, incidents, (index, &spec)));
+        list.extend(faults_without_effect::metrics(layout, replication, incidents, (index, &spec)));
         if spec.people.is_some() {
             continue;
         }

@@ -31,7 +31,7 @@ use sim_core::results::Table;
 use sim_core::{SimDuration, Time};
 
 use self::incidents::Incidents;
-use super::incidents::requests::rates::{self, Count, Tolerance};
+use super::incidents::requests::elevated_rates::{self, Count, Tolerance};
 use super::incidents::requests::{BAD, Stream};
 use super::{Replication, component_readings};
 
@@ -175,7 +175,7 @@ fn bad(what: &str, stream: &Stream<'_>) -> Track {
 /// Marks each sampling interval of an incident as degraded or down. The incident is split into segments with a constant
 /// rate of failed or slow requests, and each segment's rate decides its state.
 fn mark_bad(what: &str, counts: &[Count], track: &mut [Option<Finding>]) {
-    for segment in rates::segments(counts) {
+    for segment in elevated_rates::segments(counts) {
         let share = segment.count.rate();
         let state = if share >= DOWN { State::Down } else { State::Degraded };
         let evidence = format!("{}% of {what} failed or were slow", short(100.0 * share));
@@ -205,7 +205,7 @@ fn significant(track: Track, is_observed: &dyn Fn(usize) -> bool, is_certain: &d
     let count = |at: usize| Count { bad: f64::from(track[at].is_some()), all: f64::from(is_observed(at)) };
     let counts: Vec<Count> = (0..track.len()).map(count).collect();
     let mut kept: Track = (0..track.len()).map(|at| track[at].clone().filter(|_| is_certain(at))).collect();
-    for segment in rates::elevated(&counts, PERSISTENT).into_iter().filter(|segment| segment.count.bad >= STEPS_MIN) {
+    for segment in elevated_rates::elevated(&counts, PERSISTENT).into_iter().filter(|segment| segment.count.bad >= STEPS_MIN) {
         // Fill gaps with the previous finding, so that sampling intervals without events do not split the unhealthy
         // period.
         let last = segment.steps.clone().rfind(|at| track[*at].is_some()).unwrap_or(segment.steps.start);

@@ -1,13 +1,13 @@
 //! Detects the incidents of a replication, for every kind of [harm](sim_core::harm). docs/harm.md gives the rules.
 
 mod backlog;
-pub(super) mod blocked;
+pub(super) mod blocked_operations;
 pub(super) mod call_paths;
 mod cold_starts;
-mod counts;
+mod counted_harm;
 pub(super) mod queues;
 pub(super) mod requests;
-pub(super) mod signals;
+pub(super) mod component_signals;
 
 use language::layout::Layout;
 use sim_core::harm::Harm;
@@ -31,9 +31,9 @@ fn detect(layout: &Layout<'_>, replication: &Replication) -> Vec<DegradedPeriod>
     let major =
         incidents.iter().take(MAJOR_MAX).rposition(|incident| incident.share() >= MAJOR).map_or(0, |last| last + 1);
     let minor = incidents.split_off(major);
-    let mut others = signals::incidents(layout, &replication.measure);
-    others.extend(blocked::drains(layout, replication).into_iter().map(|(incident, _)| incident));
-    others.extend(blocked::rollouts(layout, replication).into_iter().map(|(incident, _)| incident));
+    let mut others = component_signals::incidents(layout, &replication.measure);
+    others.extend(blocked_operations::drains(layout, replication).into_iter().map(|(incident, _)| incident));
+    others.extend(blocked_operations::rollouts(layout, replication).into_iter().map(|(incident, _)| incident));
     // Both sorts are stable, so incidents of failed or slow requests stay in their worst-first order.
     others.order_by(|a, b| b.size().cmp(&a.size()));
     others.extend(minor);

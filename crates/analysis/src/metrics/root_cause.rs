@@ -21,7 +21,7 @@
 //! from measurements and settings, never from the injected faults.
 
 mod availability;
-mod background;
+mod non_request_harm;
 mod baseline;
 mod caches;
 mod call_graph;
@@ -34,14 +34,14 @@ mod containers;
 mod cpu;
 mod evidence;
 mod imbalance;
-mod limits;
+mod capacity_limits;
 mod load;
 mod load_sources;
 mod overload;
 mod slowness;
 mod stateful;
 mod summary;
-mod waits;
+mod resource_waits;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -64,7 +64,7 @@ use self::call_graph::SitePlace;
 pub(super) use self::call_graph::lease_store;
 pub(super) use self::summary::{series, table};
 use super::{Replication, triggers};
-use crate::metrics::incidents::requests::pools::Pool;
+use crate::metrics::incidents::requests::pooled_workloads::Pool;
 
 /// The minimum fraction of the observations that a cause must explain to count as certain. The next two constants are
 /// the minimums for a likely cause and for a secondary one.
@@ -103,7 +103,7 @@ pub fn explain(
         let analysis = Analysis::new(layout, &topology, &places, replication, incident);
         let (why, _) = match incident.harm() {
             Harm::Requests => analysis.explain_requests(incident),
-            _ => background::explain(analysis, replication, incident),
+            _ => non_request_harm::explain(analysis, replication, incident),
         };
         for (depth, cause) in why.chain.iter().enumerate() {
             tracing::debug!(depth, rule = cause.kind, is_certain = cause.is_certain, "final chain: {}", cause.claim);

@@ -5,10 +5,10 @@
 //! repeatedly without an incident. The result is a correlation, which `gameday_experiments::confirm` can test.
 
 mod candidates;
-mod context;
-pub mod extent;
+mod measurement_index;
+pub mod incident_overlap;
 mod mechanism;
-mod scope;
+mod search_scope;
 pub mod surges;
 
 use std::collections::BTreeMap;
@@ -23,11 +23,11 @@ use sim_core::Time;
 use sim_core::results::DegradedPeriod;
 use sim_core::trigger::{Attribution, Event};
 
-use self::context::Context;
-use self::scope::Scope;
-pub(crate) use self::scope::reached;
+use self::measurement_index::Context;
+use self::search_scope::Scope;
+pub(crate) use self::search_scope::reached;
 use super::Replication;
-use super::incidents::requests::pools::Pool;
+use super::incidents::requests::pooled_workloads::Pool;
 use super::incidents::requests::{PAUSE, StepCounts, step_counts};
 
 /// A fault is ruled out as a trigger if it was injected at least this many times without an incident.

@@ -1,13 +1,13 @@
 //! Builds a [`World`] from a validated scenario: resolves names to indices and instantiates models from their settings.
 
-mod changes;
+mod runtime_changes;
 mod chaos;
 mod cluster;
 mod components;
 mod connections;
 mod nodes;
 mod pipelines;
-mod plan;
+mod request_plan;
 mod releases;
 
 use language::inputs::Inputs;
@@ -27,7 +27,7 @@ use models::world::World;
 use sim_core::rng::hash_name;
 use sim_core::{Ratio, Seed, SimDuration};
 
-use self::plan::Planned;
+use self::request_plan::Planned;
 use crate::measure::objective::Objective;
 use crate::topology::Topology;
 

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use gameday_analysis::metrics::Replication;
-use gameday_analysis::metrics::triggers::extent::{self, Extent};
+use gameday_analysis::metrics::triggers::incident_overlap::{self, Extent};
 use gameday_analysis::run::replay;
 use language::inputs::Inputs;
 use language::layout::Layout;
@@ -13,7 +13,7 @@ use rayon::iter::{IntoParallelRefIterator, ParallelIterator};
 use sim_core::results::DegradedPeriod;
 
 use super::RUNS_MAX;
-use super::events::{self, Removable, Timings};
+use super::removable_events::{self, Removable, Timings};
 use crate::study::Progress;
 
 /// A counterfactual run: a replay of the scenario with some events, such as faults, removed.
@@ -57,8 +57,8 @@ impl<'a> Counterfactuals<'a> {
         progress: &'a dyn Progress,
         stop: &'a AtomicBool,
     ) -> Counterfactuals<'a> {
-        let timings = events::timings(scenario, original);
-        let original = extent::for_incidents(&Layout::of(scenario), original, incidents, false);
+        let timings = removable_events::timings(scenario, original);
+        let original = incident_overlap::for_incidents(&Layout::of(scenario), original, incidents, false);
         let done = BTreeMap::new();
         Counterfactuals { scenario, inputs, replication, events, timings, incidents, original, done, progress, stop }
     }
@@ -84,12 +84,12 @@ impl<'a> Counterfactuals<'a> {
 
     fn simulate(&self, trial: &Counterfactual) -> Option<Vec<Extent>> {
         let removed: Vec<&Removable> = trial.removed.iter().map(|index| &self.events[*index]).collect();
-        let scenario = events::remove(self.scenario, &self.timings, &removed);
+        let scenario = removable_events::remove(self.scenario, &self.timings, &removed);
         let index = self.replication.wrapping_add(trial.offset);
         let replication = replay(&scenario, self.inputs, index, self.progress, self.stop)?;
         // In the original replication, also count an incident that has moved to another time. In other replications, do
         // not, because random faults also occur at other times there.
-        Some(extent::for_incidents(&Layout::of(&scenario), &replication, self.incidents, trial.offset == 0))
+        Some(incident_overlap::for_incidents(&Layout::of(&scenario), &replication, self.incidents, trial.offset == 0))
     }
 
     fn extent(&self, trial: &Counterfactual, incident: usize) -> Option<&Extent> {

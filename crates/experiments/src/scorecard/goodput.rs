@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use language::layout::Caller;
 use language::schema::{Scenario, walk};
 
-use super::observer::{Calls, TrialPhase, TrialStats};
+use super::call_counter::{Calls, TrialPhase, TrialStats};
 use super::trial::{TrialFault, Trials};
 
 /// The minimum number of requests from a call site for a percentage to be meaningful.

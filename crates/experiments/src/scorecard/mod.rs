@@ -9,7 +9,7 @@
 
 mod advice;
 mod goodput;
-mod observer;
+mod call_counter;
 mod principles;
 mod trial;
 
@@ -23,7 +23,7 @@ use sim_core::metric_value::MetricValue;
 use sim_core::results::{Check, Results, Score, Verdict};
 use sim_core::{Ratio, metric};
 
-use self::observer::TrialStats;
+use self::call_counter::TrialStats;
 use self::trial::{TrialFault, Trials, sites};
 use crate::study::Progress;
 
@@ -87,7 +87,7 @@ pub fn check(least: Ratio, score: Option<f64>) -> Check {
 fn run_trial(fault: &TrialFault, loaded: &Loaded, progress: &dyn Progress, stop: &AtomicBool) -> Option<TrialStats> {
     let stats = fault.variant(loaded).and_then(|(variant, injected_at)| {
         observe(&variant, &loaded.inputs, fault.observer(&variant, injected_at), stop)
-            .map(observer::TrialObserver::finish)
+            .map(call_counter::TrialObserver::finish)
     });
     progress.advanced(1.0, stats.as_ref().map_or(0, |stats| stats.events));
     stats

@@ -9,7 +9,7 @@ use sim_core::{SimDuration, metric};
 
 use super::advice;
 use super::goodput::share;
-use super::observer::{TrialPhase, TrialStats};
+use super::call_counter::{TrialPhase, TrialStats};
 use super::trial::{OVERLOAD_FACTOR, TrialFault, Trials, pods};
 
 /// An impact on less than this percentage of requests is negligible.

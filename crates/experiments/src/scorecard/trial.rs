@@ -11,7 +11,7 @@ use models::service::ServiceId;
 use sim_core::SimDuration;
 use sim_core::order::Order;
 
-use super::observer::{FAULT_DURATION, OBSERVED_DURATION, TrialObserver, TrialStats};
+use super::call_counter::{FAULT_DURATION, OBSERVED_DURATION, TrialObserver, TrialStats};
 
 /// The longest warm-up of a trial. The system is assumed to be steady by then, whatever the scenario specifies.
 const WARM_UP_MAX: SimDuration = SimDuration::from_secs(300);

@@ -16,7 +16,7 @@ mod candidates;
 mod checks;
 mod configurations;
 mod criteria;
-mod evasion;
+mod evaded_faults;
 mod first_round;
 mod goal;
 mod healthy_releases;

@@ -3,7 +3,7 @@
 //! The defaults in `products.txt` are those of gunicorn 26, uvicorn 0.35, uWSGI 2.0, Puma 8.0, Sidekiq 8.1, Celery 5.4,
 //! Spring Boot's Tomcat, HikariCP and the sample configuration of PHP-FPM. Settings in application code are not seen.
 
-use super::inputs::Kind;
+use super::config_values::Kind;
 use super::product_table::unknown;
 use super::settings::{Settings, count};
 use crate::origin::Sourced;

@@ -8,7 +8,7 @@
 use std::collections::BTreeSet;
 use std::sync::LazyLock;
 
-use super::inputs::Kind;
+use super::config_values::Kind;
 use super::settings::Settings;
 use crate::origin::Origin;
 use crate::system::{ClientOption, ClientSetting, Clients, address_prefix, is_one_of, subject, words};

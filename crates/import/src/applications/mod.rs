@@ -8,8 +8,8 @@ mod capacity;
 mod clients;
 mod command;
 mod dockerfile;
-mod input_usage;
-mod inputs;
+mod config_value_usage;
+mod config_values;
 mod operators;
 mod product_detection;
 mod product_table;
@@ -18,7 +18,7 @@ mod stores;
 
 use std::collections::BTreeSet;
 
-use self::input_usage::Report;
+use self::config_value_usage::Report;
 pub(crate) use self::operators::operator_objects;
 use self::product_detection::Launch;
 use self::settings::Settings;

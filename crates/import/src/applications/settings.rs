@@ -1,7 +1,7 @@
 //! Looks up a product's settings among the inputs of a process, in the order that `products.txt` gives.
 
 use super::command::{base_name, split};
-use super::inputs::{self, Input, Kind};
+use super::config_values::{self, Input, Kind};
 use super::product_detection::{Launch, Match, is_image};
 use super::product_table::{Product, glob, unknown};
 use crate::origin::{Origin, Sourced};
@@ -25,7 +25,7 @@ pub(super) struct Settings {
 impl Settings {
     pub(super) fn new(launch: &Launch<'_>, runtime: Option<&Match>) -> Settings {
         let product = runtime.map_or(unknown(), |found| found.product);
-        let variables = inputs::variables(launch);
+        let variables = config_values::variables(launch);
         // Collect the inputs from lowest to highest precedence, because the last value of a name wins. The command line
         // comes last, so it overrides options that are set in files or in variables.
         let mut all: Vec<Input> = Vec::new();
@@ -36,7 +36,7 @@ impl Settings {
         };
         let own = runtime.and_then(|found| found.command);
         let commands = launch.commands.iter().enumerate().filter(|(at, _)| own.is_none_or(|own| own == *at));
-        let options: Vec<Input> = commands.flat_map(|(_, command)| inputs::options(command)).collect();
+        let options: Vec<Input> = commands.flat_map(|(_, command)| config_values::options(command)).collect();
         let config = options.iter().rfind(|input| product.list("config").contains(&input.name.as_str()));
         let config = config.and_then(|input| input.value.as_deref()).map(base_name);
         let words = own.map_or(&[][..], |own| &launch.commands[own][1..]);
@@ -45,11 +45,11 @@ impl Settings {
             config == Some(base_name(&file.path)) || (file.path.ends_with(".ini") && is_argument(base_name(&file.path)))
         };
         let files = || launch.program.files.iter().filter(|file| is_read(file) || is_named(file));
-        all.extend(files().flat_map(inputs::keys));
+        all.extend(files().flat_map(config_values::keys));
         let holds_options = |input: &&Input| product.list("options").iter().any(|source| source[1..] == input.name);
         for Input { value, origin, .. } in variables.iter().filter(holds_options) {
             all.extend(
-                split(value.as_deref().unwrap_or_default(), origin).iter().flat_map(|words| inputs::options(words)),
+                split(value.as_deref().unwrap_or_default(), origin).iter().flat_map(|words| config_values::options(words)),
             );
         }
         let is_hidden = (config.is_some() && !files().any(|file| is_named(&file)))

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use super::code::{FOLDERS_MAX, is_skipped};
+use super::source_addresses::{FOLDERS_MAX, is_skipped};
 use crate::applications::role_of_image;
 use crate::files::{FileSystem, file_name, folder, join, read_bounded};
 use crate::mounts::{copies, mounted};

@@ -3,13 +3,13 @@
 //! A manifest names only the image. The routes of a proxy, the command and the default addresses are often in the same
 //! repository, in a folder that is named like the image.
 
-mod code;
+mod source_addresses;
 mod dockerfile_search;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-pub(crate) use self::code::is_auxiliary;
+pub(crate) use self::source_addresses::is_auxiliary;
 use self::dockerfile_search::Build;
 use crate::applications::role_of_image;
 use crate::files::FileSystem;
@@ -51,7 +51,7 @@ pub(crate) fn attach(system: &mut System, repositories: &[String], files: &dyn F
                 continue;
             };
             let lines = code.entry(folder).or_insert_with_key(|folder| {
-                let found = code::read(folder, files);
+                let found = source_addresses::read(folder, files);
                 notes.extend(found.notes.into_iter().map(|text| (workload.name.clone(), text)));
                 found.lines.into()
             });

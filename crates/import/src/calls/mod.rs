@@ -12,12 +12,12 @@
 mod addresses;
 mod bad_addresses;
 mod entry_points;
-mod evidence;
+mod dependency_evidence;
 mod graph_algorithms;
 mod graph_pruning;
 mod guessed_calls;
 mod hosts;
-mod links;
+mod address_resolution;
 mod setting_names;
 mod shared_address_lists;
 mod workload_index;
@@ -25,9 +25,9 @@ mod workload_index;
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
-use self::evidence::{Clue, Mention, Scanner, Strength, Target};
+use self::dependency_evidence::{Clue, Mention, Scanner, Strength, Target};
 pub(crate) use self::hosts::{Host, Hosts, Known};
-use self::links::{Callee, Link, Node};
+use self::address_resolution::{Callee, Link, Node};
 use self::workload_index::{Exposure, Survey};
 use crate::applications::external_store;
 use crate::ledger::Omission;
@@ -55,7 +55,7 @@ pub(crate) fn infer(system: &mut System, known: &[Known]) {
     shared_address_lists::mark(&survey, &mut clues);
     shared_address_lists::check_against_code(&survey, &mut clues);
     let unused_addresses = shared_address_lists::prune(&survey, &mut clues);
-    let mut nodes = links::nodes(&survey, &clues);
+    let mut nodes = address_resolution::nodes(&survey, &clues);
     guessed_calls::secret_stores(&survey, &mut nodes);
     bad_addresses::unknown_hosts(&survey, &mut nodes);
     bad_addresses::local_stores(&survey, &mut nodes);

@@ -6,7 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::evidence::{Clue, Mention, Strength, Target};
+use super::dependency_evidence::{Clue, Mention, Strength, Target};
 use super::setting_names::Name;
 use super::{Exposure, Survey};
 use crate::origin::Location;

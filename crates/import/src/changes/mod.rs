@@ -4,9 +4,9 @@
 //! files are compared line by line. Charts and overlays are compared as they are rendered.
 
 mod fields;
-mod lines;
-mod objects;
-mod rendered_attribution;
+mod line_diff;
+mod object_diff;
+mod source_lines;
 mod revert;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -14,7 +14,7 @@ use std::path::PathBuf;
 
 use serde::Serialize;
 
-use self::objects::Documents;
+use self::object_diff::Documents;
 use self::revert::Edit;
 use crate::layout::Snapshot;
 use crate::summary::Position;
@@ -101,7 +101,7 @@ impl<'a> Comparison<'a> {
     /// Compares the new version `head` with the old one, `base`.
     pub fn new(base: &'a Snapshot, head: &'a Snapshot) -> Comparison<'a> {
         let documents = Documents::from_files(&head.files);
-        let mut found = objects::changes(&Documents::from_files(&base.files), &documents);
+        let mut found = object_diff::changes(&Documents::from_files(&base.files), &documents);
         found.extend(text_changes(base, head));
         let (mut changes, edits): (Vec<Change>, _) = found.into_iter().unzip();
         let drafts = [base, head].map(|side| side.imported.system.draft("", &[]));
@@ -112,7 +112,7 @@ impl<'a> Comparison<'a> {
             change.position = Position::new(&change.position.file, change.position.line.unwrap_or(0), renderings);
             change.end_line = change.end_line.filter(|_| change.position.rendered_line.is_none());
         }
-        rendered_attribution::attribute(&mut changes, base, head);
+        source_lines::attribute(&mut changes, base, head);
         Comparison { base, head, documents, changes, edits }
     }
 
@@ -168,7 +168,7 @@ fn text_changes(base: &Snapshot, head: &Snapshot) -> Vec<(Change, Edit)> {
         let is_opened = class == 2;
         for (key, file) in new {
             match old.get(key) {
-                Some(before) => found.extend(lines::changes(*before, *file)),
+                Some(before) => found.extend(line_diff::changes(*before, *file)),
                 // Skip a newly referenced file: the line that refers to it is already reported as a change.
                 None if is_opened => {}
                 None => found.push((Change::new(file.0, 0, Action::Added), Edit::RemoveFile(file.0.to_owned()))),

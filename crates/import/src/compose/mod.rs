@@ -1,17 +1,17 @@
 //! Reads Docker Compose projects, as the Compose specification and compose-go 2 define them.
 //!
 //! [`project`] loads and merges the files. [`service`] converts each service in the active profiles to a workload, and
-//! [`process`] collects its container's command, variables and ports. [`checks`] reports what Compose would reject.
+//! [`command_and_environment`] collects its container's command, variables and ports. [`configuration_errors`] reports what Compose would reject.
 //! Variables come only from files, never from gameday's own environment, so that an import gives the same result on
 //! every machine.
 
-mod checks;
+mod configuration_errors;
 mod merge;
 mod mounts;
 mod networks;
 mod ports;
 mod private_hosts;
-mod process;
+mod command_and_environment;
 mod project;
 mod service;
 mod variables;
@@ -56,7 +56,7 @@ pub(crate) fn read(documents: &[(&str, &Node)], env_files: &[&File], reading: &m
     let known = host_names(services, &reading.known);
     let empty = System::default();
     let private = PrivateHosts::new(Hosts::new(&known, &empty), &project.templates);
-    let mut shared = process::Shared { lists: Default::default(), private };
+    let mut shared = command_and_environment::Shared { lists: Default::default(), private };
     for (name, node) in services {
         let is_on =
             |profile: &Node| profile.peek().is_some_and(|name| profiles.contains("*") || profiles.contains(name));
@@ -73,10 +73,10 @@ pub(crate) fn read(documents: &[(&str, &Node)], env_files: &[&File], reading: &m
         }
         reading.system.ledger.audit(KIND, name, node);
     }
-    process::link_aliases(services, &mut reading.system);
+    command_and_environment::link_aliases(services, &mut reading.system);
     project.root.key("services").accept();
     reading.system.ledger.audit("compose-file", "", &project.root);
-    checks::report(&project.root, &mut reading.system);
+    configuration_errors::report(&project.root, &mut reading.system);
     Networks::from_project(&project.root)
 }
 
@@ -86,7 +86,7 @@ fn host_names(services: &[(String, Node)], others: &[Known]) -> Vec<Known> {
     for (name, node) in services {
         let links = one_or_more(node.key("links")).unwrap_or_default().iter();
         let linked = links.filter_map(|link| Some(link.peek()?.split_once(':')?.1.to_owned()));
-        let hosts = process::aliases(node).unwrap_or_default().into_iter().chain(linked).chain([name.clone()]);
+        let hosts = command_and_environment::aliases(node).unwrap_or_default().into_iter().chain(linked).chain([name.clone()]);
         all.extend(hosts.map(|host| Known { host, namespace: String::new(), service: name.clone() }));
     }
     all

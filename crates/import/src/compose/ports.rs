@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
-use super::checks::Started;
+use super::configuration_errors::Started;
 use crate::ledger::Omission;
 use crate::yaml::Node;
 

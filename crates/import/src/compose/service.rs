@@ -4,7 +4,7 @@
 //! requests. Swarm would replace such a container, and the importer reports that difference.
 
 use super::one_or_more;
-use super::process::{self, Shared};
+use super::command_and_environment::{self, Shared};
 use super::project::Project;
 use crate::Reading;
 use crate::origin::{Origins, Sourced};
@@ -37,7 +37,7 @@ pub(super) fn read(
     }
     let (requests, limits) = resources(node, &mut origins)?;
     let probes = health.into_iter().map(|probe| ("health", probe)).collect();
-    let process = process::read(name, node, project, shared, reading)?;
+    let process = command_and_environment::read(name, node, project, shared, reading)?;
     let workload = Workload {
         name: name.to_owned(),
         kind: "Container".to_owned(),

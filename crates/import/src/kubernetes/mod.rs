@@ -22,7 +22,7 @@ mod nodes;
 mod objects;
 mod placement;
 mod probes;
-mod process;
+mod command_and_environment;
 mod resources;
 mod selectors;
 mod service;
@@ -48,7 +48,7 @@ use crate::yaml::{Node, ParseError};
 pub(crate) struct State {
     labels: LabelIndex,
     routing: mesh::State,
-    sources: process::Sources,
+    sources: command_and_environment::Sources,
     storage_classes: Vec<stateful::StorageClass>,
     claims: stateful::Claims,
     priority_classes: placement::PriorityClasses,
@@ -83,7 +83,7 @@ const WORKLOADS: &[Kinds] = &[
     // Operator resources need no reader: they have already been expanded into the objects that their operators create.
     (&["postgresql.cnpg.io", "acid.zalan.do"], &["Cluster", "postgresql"], |_, _| Ok(())),
     (&["kafka.strimzi.io", "rabbitmq.com"], &["Kafka", "KafkaNodePool", "RabbitmqCluster"], |_, _| Ok(())),
-    (CORE, &["ConfigMap", "Secret"], process::source),
+    (CORE, &["ConfigMap", "Secret"], command_and_environment::source),
     (&["apps", "extensions"], &["Deployment", "StatefulSet", "DaemonSet", "ReplicaSet"], workload::workload),
     (CORE, &["ReplicationController"], workload::workload),
     (&["apps.openshift.io", ""], &["DeploymentConfig"], workload::workload),

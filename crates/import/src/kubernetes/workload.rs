@@ -114,7 +114,7 @@ pub(super) fn with_pods(
         workload.pre_stop_seconds = member.pre_stop_seconds.max(workload.pre_stop_seconds);
     }
     workload.image = workload.main_member().map_or_else(String::new, |main| main.image.clone());
-    super::process::read(pod, &mut workload, reading)?;
+    super::command_and_environment::read(pod, &mut workload, reading)?;
     if workload.main().is_some_and(|main| !main.has_request("cpu")) {
         reading.system.note(&workload.name, "no CPU request is set");
     }

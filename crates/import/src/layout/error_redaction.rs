@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use super::paths::{file_name, real, shown};
-use crate::outline::scan;
+use crate::yaml_outline::scan;
 
 const HIDDEN: &str = "[hidden]";
 const MAX_CHARS: usize = 400;

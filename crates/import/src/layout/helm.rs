@@ -14,12 +14,12 @@ use super::error_redaction::Vocabulary;
 use super::paths::{environment_name, file_name, is_within, join, parent, quoted, real, shown};
 use super::project::{Kind, Part, Project, Role};
 use super::source_map::Rendered;
-use super::temporary::PrivateFolder;
-use super::tool::{Tool, ToolError};
-use super::walk::Found;
+use super::temporary_folder::PrivateFolder;
+use super::external_tools::{Tool, ToolError};
+use super::file_discovery::Found;
 use super::{Disk, Request, values_schema};
 use crate::format::{CHART, Format};
-use crate::outline::{Outline, outline};
+use crate::yaml_outline::{Outline, outline};
 use crate::yaml;
 
 /// The maximum nesting depth of local chart dependencies. Deeper nesting is assumed to be a cycle.

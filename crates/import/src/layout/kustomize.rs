@@ -12,11 +12,11 @@ use super::error_redaction::Vocabulary;
 use super::paths::{Stage, is_within, join, parent, quoted, real, shown, stage};
 use super::project::{Kind, Part, Project, Role};
 use super::source_map::Rendered;
-use super::tool::{Tool, ToolError};
-use super::walk::Found;
+use super::external_tools::{Tool, ToolError};
+use super::file_discovery::Found;
 use super::{Disk, Request};
 use crate::format::KUSTOMIZATIONS;
-use crate::outline::{Object, outline};
+use crate::yaml_outline::{Object, outline};
 use crate::yaml::{self, Node};
 
 /// Why a kustomization cannot be rendered.

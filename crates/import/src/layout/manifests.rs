@@ -10,7 +10,7 @@ use sim_core::order::Order;
 
 use super::paths::{Position, Stage, environment_of_file, file_name, holds_examples, parent, real, shown, stage};
 use super::project::{Kind, Part, Project};
-use super::walk::Found;
+use super::file_discovery::Found;
 use crate::format::Format;
 
 /// The maximum number of alternative projects built by merging the manifests of one folder. Any remaining alternatives

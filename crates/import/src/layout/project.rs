@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use super::application_names::{Applications, is_application, role};
 use super::paths::{Position, quoted};
-use crate::outline::Object;
+use crate::yaml_outline::Object;
 
 /// How a project is deployed. In a tie, the earlier variant is preferred as the description of production.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -6,9 +6,9 @@ use std::path::{Path, PathBuf};
 use super::paths::{is_within, quoted, real, shown};
 use super::project::{Kind, Part, Project, Role};
 use super::repository::Repository;
-use super::walk::Found;
+use super::file_discovery::Found;
 use super::{Deployment, Inputs, Request, SkipKind, Skipped, failure, helm, kustomize};
-use crate::outline::{Outline, missing_config_maps};
+use crate::yaml_outline::{Outline, missing_config_maps};
 use crate::{File, ImportError};
 
 /// The maximum number of projects tried per folder, and of values files tried when suggesting a working Helm command.

@@ -8,7 +8,7 @@ use std::path::Path;
 
 use super::paths::shown;
 use crate::File;
-use crate::outline::{Object, Outline, scan};
+use crate::yaml_outline::{Object, Outline, scan};
 
 /// Keys repeated more often than this in one document are not matched, because matching takes quadratic time.
 const MAX_REPEATS: usize = 200;

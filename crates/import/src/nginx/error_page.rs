@@ -6,9 +6,9 @@
 //!
 //! Source: nginx 1.31, `ngx_http_send_error_page` and `ngx_http_upstream_intercept_errors`.
 
-use super::forward::Context;
+use super::proxy_pass::Context;
 use super::locations::{Site, returned};
-use super::scope::Scope;
+use super::inheritance::Scope;
 use crate::proxy::directive::Directive;
 use crate::system::{Failure, Recovery};
 

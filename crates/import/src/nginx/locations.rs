@@ -6,9 +6,9 @@
 
 use regex_lite::Regex;
 
-use super::audit::is_pass;
-use super::forward::{Context, pass};
-use super::scope::Scope;
+use super::directive_usage::is_pass;
+use super::proxy_pass::{Context, pass};
+use super::inheritance::Scope;
 use crate::origin::{Origin, Sourced};
 use crate::proxy::directive::{Directive, Usage};
 use crate::system::ProxyEndpoint;

@@ -7,27 +7,27 @@
 //! Source: nginx 1.31. The defaults of 1.29.7, which keep upstream connections open, apply only if the image is at
 //! least that new. `docs/import/nginx.md` lists what is modelled and what is reported.
 
-mod audit;
+mod directive_usage;
 mod cache;
 mod error_page;
-mod forward;
+mod proxy_pass;
 mod include;
 mod instances;
 mod limits;
 mod listen;
 mod locations;
 mod routes;
-mod scope;
+mod inheritance;
 mod syntax;
 mod upstream;
 mod variables;
 
 use std::collections::BTreeSet;
 
-use self::forward::Context;
+use self::proxy_pass::Context;
 use self::instances::Instance;
 use self::locations::{Site, port};
-use self::scope::{Scope, default};
+use self::inheritance::{Scope, default};
 use crate::origin::Sourced;
 use crate::proxy::directive::{COUNT, Directive, Recorder};
 use crate::proxy::image::Environment;
@@ -117,7 +117,7 @@ fn add(instance: &Instance, (mut proxy, ports): (Proxy, BTreeSet<u32>), resolver
         note_mistakes(&instance.root, &name, system);
         system.proxies.insert(&name, proxy);
     }
-    audit::block(&instance.root, &mut Recorder { system, kind: "nginx", name: &name, rejection });
+    directive_usage::block(&instance.root, &mut Recorder { system, kind: "nginx", name: &name, rejection });
 }
 
 /// Builds the `Proxy` for a parsed configuration, and returns it with the ports on which it listens.

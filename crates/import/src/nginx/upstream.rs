@@ -2,7 +2,7 @@
 //!
 //! Sources: nginx 1.31, `ngx_http_upstream.c` and the `ngx_http_upstream_*_module.c` files.
 
-use super::scope::{TIME, default};
+use super::inheritance::{TIME, default};
 use crate::origin::{Origin, Sourced};
 use crate::proxy::directive::{COUNT, Directive, Usage};
 use crate::system::{Keepalive, Method, PoolServer, Server, ServerPool, Upstream};

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use super::include::name_length;
-use super::scope::Scope;
+use super::inheritance::Scope;
 use crate::origin::Origin;
 use crate::proxy::directive::Directive;
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::span;
-use super::values::{bytes, cores, given};
+use super::quantities::{bytes, cores, given};
 use crate::origin::Sourced;
 use crate::ron::{Entry, Ron, element, entry, field, fields, list, map, plain, setting, text};
 use crate::system::{

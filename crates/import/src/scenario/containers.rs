@@ -1,6 +1,6 @@
 //! Writes the sidecars and init containers of a pod template.
 
-use super::values::{bytes, cores};
+use super::quantities::{bytes, cores};
 use super::{probes, span};
 use crate::ron::{Entry, Ron, cite, element, field, fields, list, plain, text};
 use crate::system::{ContainerRole, Member, Workload};

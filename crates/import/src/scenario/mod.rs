@@ -28,7 +28,7 @@ mod startup;
 mod stateful;
 mod stores;
 mod traffic;
-mod values;
+mod quantities;
 
 use std::collections::BTreeMap;
 

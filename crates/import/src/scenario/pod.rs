@@ -1,6 +1,6 @@
 //! Writes the pod template of a service: its resources, start-up, termination and placement.
 
-use super::values::{bytes, cores};
+use super::quantities::{bytes, cores};
 use super::{cluster, containers, span, startup};
 use crate::origin::Origin;
 use crate::ron::{Entry, cite, element, field, fields, list, plain, text};

@@ -3,7 +3,7 @@
 use super::containers::name;
 use super::span;
 use super::stores::{MeasuredQueue, Stores};
-use super::values::{amount, bytes, cores, given, percent};
+use super::quantities::{amount, bytes, cores, given, percent};
 use crate::origin::{Origin, Origins};
 use crate::ron::{Entry, Ron, cite, element, field, fields, left_out, list, plain, text};
 use crate::system::{

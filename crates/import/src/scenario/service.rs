@@ -1,6 +1,6 @@
 //! Writes a workload as a service.
 
-use super::values::bytes;
+use super::quantities::bytes;
 use super::{Plan, application, probes, release, span, stateful};
 use crate::ron::{Entry, entry, field, fields, plain, setting, text};
 use crate::system::{Controller, Knative, System, Workload};

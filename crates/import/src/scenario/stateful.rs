@@ -1,6 +1,6 @@
 //! Writes the `stateful` field of a StatefulSet. Values that equal the scenario's defaults are left out of the file.
 
-use super::values::given;
+use super::quantities::given;
 use crate::ron::{Entry, field, fields, plain, text};
 use crate::system::{Reach, Strategy, Volume, Workload};
 

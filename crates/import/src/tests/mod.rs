@@ -1,6 +1,6 @@
 //! End-to-end tests: input files of each format, and the scenarios generated from them.
 
-mod layers;
+mod module_dependencies;
 
 use crate::{File, read};
 

@@ -16,7 +16,7 @@ use indexmap::IndexSet;
 use models::traffic::Arrivals;
 use sim_core::{Distribution, SimDuration, Time};
 
-use super::cycles::{Endpoint, calls};
+use super::dependency_cycles::{Endpoint, calls};
 use super::poll_loops;
 use super::rollout_analyses::rounded;
 use super::targets::replicas_max;

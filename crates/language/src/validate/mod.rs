@@ -14,7 +14,7 @@ mod cluster;
 mod components;
 mod connections;
 mod containers;
-mod cycles;
+mod dependency_cycles;
 mod disruption_budgets;
 mod expect;
 mod faults;
@@ -31,7 +31,7 @@ mod recorded_work;
 mod releases;
 mod rollout_analyses;
 mod routing;
-mod run;
+mod run_settings;
 mod scaling;
 mod search;
 mod series;
@@ -56,7 +56,7 @@ pub use capacity::overloads;
 pub use caveats::{RECORDED_INJECTIONS_MAX, assumed_holds, caveats, ignored_weights, not_modelled};
 pub use connections::connection_hazards;
 pub use containers::undeclared_egress;
-pub use cycles::deadlocks;
+pub use dependency_cycles::deadlocks;
 pub use disruption_budgets::strict_budgets;
 pub use gitops::unapplied_releases;
 use indexmap::IndexMap;
@@ -100,7 +100,7 @@ pub fn validate(scenario: &Scenario, inputs: &Inputs) -> Vec<Problem> {
     check.releases();
     check.pipelines();
     if check.problems.is_empty() {
-        check.problems.extend(cycles::find(scenario));
+        check.problems.extend(dependency_cycles::find(scenario));
     }
     if check.problems.is_empty() {
         check.analyses();

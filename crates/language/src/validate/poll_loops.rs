@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use models::component::{Component, Stream};
 
-use super::cycles::Endpoint;
+use super::dependency_cycles::Endpoint;
 use super::rollout_analyses::rounded;
 use super::targets::replicas_max;
 use crate::schema::{Scenario, Service};

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use super::Check;
-use super::cycles::{self, Endpoint};
+use super::dependency_cycles::{self, Endpoint};
 use crate::schema::{Scenario, Step, walk};
 use crate::text::{Code, key};
 
@@ -69,7 +69,7 @@ impl Search<'_> {
         let (name, service) = self.scenario.services.get_index(at.0).expect("resolved names exist");
         let (endpoint, steps) = service.endpoints.get_index(at.1).expect("resolved names exist");
         let own = recorded_work_in(&format!("services.{}.endpoints.{}", key(name), key(endpoint)), steps);
-        let mut calls = cycles::calls(self.scenario, at).into_iter();
+        let mut calls = dependency_cycles::calls(self.scenario, at).into_iter();
         let found = own.or_else(|| calls.find_map(|(called, _)| self.at(called)));
         self.known.insert(at, found.clone());
         found

@@ -129,7 +129,7 @@ impl Check<'_> {
     /// Checks that a service has traffic to itself: it either calls itself or replicates a database.
     pub(super) fn calls_itself(&mut self, path: &str, from: &str, to: &str) {
         let keeps_data = self.scenario.services.get(from).is_some_and(|service| self.scenario.keeps_data(service));
-        if from == to && !keeps_data && !super::cycles::calls_between(self.scenario, from, to) {
+        if from == to && !keeps_data && !super::dependency_cycles::calls_between(self.scenario, from, to) {
             let message = format!("{from:?} never calls itself, so no traffic matches");
             let help = "put the caller in `from`, or the called service in `target`";
             self.advise(Code::InvalidValue, format!("{path}.service"), message, help);

@@ -4,8 +4,8 @@
 //! line is marked `// guess` or `// measured:`.
 
 mod endpoints;
-mod names;
-mod shared_line_markers;
+mod service_matching;
+mod guess_comment_scope;
 
 use std::ops::Range;
 
@@ -14,8 +14,8 @@ use language::text::{Diagnostics, GUESS, Outline, Source, key};
 use models::component::Component;
 
 pub(crate) use self::endpoints::{BaseEndpoint, Role, Site};
-pub(crate) use self::names::{Names, is_anonymous, words};
-use self::shared_line_markers::SharedLines;
+pub(crate) use self::service_matching::{Names, is_anonymous, words};
+use self::guess_comment_scope::SharedLines;
 
 /// The start of the comment that gives the source of a measured value.
 pub(crate) const MEASURED: &str = "// measured: ";

@@ -6,7 +6,7 @@
 
 mod cpu;
 mod simulate;
-mod times;
+mod endpoint_times;
 
 use std::path::Path;
 
@@ -43,7 +43,7 @@ pub(crate) fn fit(
     on_run: &dyn Fn(),
 ) -> Result<(language::Loaded, Option<Simulation>), Diagnostics> {
     let is_loaded = model.workloads.iter().any(|workload| workload.profile.is_some());
-    let mut steps = vec![times::Step::default(); model.endpoints.len()];
+    let mut steps = vec![endpoint_times::Step::default(); model.endpoints.len()];
     let rates: Vec<f64> = model.endpoints.iter().map(|endpoint| endpoint.observed.rate.unwrap_or(0.0)).collect();
     cpu::allocate(model, &rates, is_loaded);
     for run in 1.. {
@@ -69,11 +69,11 @@ pub(crate) fn fit(
 }
 
 /// Moves the model towards the measurements, and returns the largest relative change.
-fn adjust(model: &mut Model, simulation: &Simulation, steps: &mut [times::Step], is_loaded: bool) -> f64 {
+fn adjust(model: &mut Model, simulation: &Simulation, steps: &mut [endpoint_times::Step], is_loaded: bool) -> f64 {
     let runs: Vec<Option<&Simulated>> =
         (0..model.endpoints.len()).map(|endpoint| simulation.endpoints.get(&model.reference(endpoint))).collect();
     let rates: Vec<f64> = runs.iter().map(|run| run.map_or(0.0, |run| run.attempts / simulation.seconds)).collect();
-    let mut change = times::adjust(model, &runs, steps, is_loaded);
+    let mut change = endpoint_times::adjust(model, &runs, steps, is_loaded);
     change = change.max(adjust_failures(model, &runs));
     if is_loaded {
         change = change.max(adjust_calls(model, &rates));

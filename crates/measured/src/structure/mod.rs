@@ -4,7 +4,7 @@
 
 mod caches;
 mod call_sequences;
-mod counted;
+mod logs_and_metrics;
 mod endpoints;
 mod proxies;
 mod queues;
@@ -157,11 +157,11 @@ pub(crate) fn infer(base: &Base<'_>, evidence: Evidence<'_>, part: Part) -> Mode
     let timelines = timing::measure(&traced, &targets, &mut model);
     caches::infer(&traced, base, &mut model);
     let publishers = queues::infer(&traced, (base, &mut names), &mut model);
-    let mut counted = counted::place(evidence.telemetry, part, &traced, (&proxies, &mut names), &mut model);
+    let mut counted = logs_and_metrics::place(evidence.telemetry, part, &traced, (&proxies, &mut names), &mut model);
     sampling::infer(evidence, &traced, &mut counted, &mut model);
-    counted::apply(&counted, &traced, base, &mut model);
+    logs_and_metrics::apply(&counted, &traced, base, &mut model);
     let factor = traffic::infer((&traced, &counted), &publishers, evidence.has_one_entry, &mut proxies, &mut model);
-    counted::mark_callees(&counted, factor, base, &mut model);
+    logs_and_metrics::mark_callees(&counted, factor, base, &mut model);
     caches::count_keys(base, &mut model);
     let resolve = |name: &str| names.find(name).map(|service| names.all()[service].clone());
     // Find the period that the request counts cover. CPU usage is divided by the request rate, so it must be measured

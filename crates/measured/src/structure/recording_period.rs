@@ -8,7 +8,7 @@ use sim_core::SimDuration;
 use telemetry::Interval;
 
 use super::Traced;
-use super::counted::Counted;
+use super::logs_and_metrics::Counted;
 use crate::load_profile::gaps;
 use crate::model::Model;
 use crate::normalise::Request;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use sim_core::SimDuration;
 
-use super::counted::{Counted, combined};
+use super::logs_and_metrics::{Counted, combined};
 use super::recording_period::TRACES_MIN;
 use super::{Evidence, Traced};
 use crate::formatting::{percent, time};

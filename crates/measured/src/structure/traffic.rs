@@ -9,7 +9,7 @@ use sim_core::SimDuration;
 use telemetry::Interval;
 use telemetry::traces::Kind;
 
-use super::counted::{Counted, combined};
+use super::logs_and_metrics::{Counted, combined};
 use super::proxies::Proxies;
 use super::recording_period::{Coverage, arrival};
 use super::{SAMPLED_SHARE, Traced};

@@ -4,7 +4,7 @@
 //! simulated percentile must be within a tolerance of that range.
 
 use super::comparison_rows::{self, range};
-use super::{Comparison, ERRORS, LATENCY_FLOOR, Miss, PERCENTILES, diagnose};
+use super::{Comparison, ERRORS, LATENCY_FLOOR, Miss, PERCENTILES, mismatch_causes};
 use crate::Row;
 use crate::fit::{Simulated, Simulation};
 use crate::formatting::{percent, time};
@@ -76,7 +76,7 @@ impl Comparison {
         let scale = comparison.scale();
         comparison.check_routes(&endpoints, scale);
         let workload = comparison.worst().and_then(|miss| miss.workload.clone());
-        comparison.suspect = diagnose::suspect(fitted, simulation, (&endpoints, scale), workload.as_deref());
+        comparison.suspect = mismatch_causes::suspect(fitted, simulation, (&endpoints, scale), workload.as_deref());
         comparison.endpoints = endpoints.into_iter().map(|(row, _)| row).collect();
         comparison
     }

@@ -3,7 +3,7 @@
 
 mod compare;
 mod comparison_rows;
-mod diagnose;
+mod mismatch_causes;
 
 use crate::formatting::{count, listed};
 use crate::model::Objection;

@@ -65,7 +65,7 @@ fn no_lock_is_inferred_from_a_slight_slowdown_of_concurrent_requests() {
 }
 
 #[test]
-fn calibration_reports_no_match_if_a_delay_before_server_spans_is_unexplained() {
+fn an_unexplained_gap_between_client_and_server_spans_is_reported_as_a_mismatch() {
     let recording = traces(10, 60, |trace, start| {
         let gap = 1.0 - 40.0 * libm::log(trace.uniform());
         let length = trace.about(80.0);

@@ -4,7 +4,7 @@ use std::cmp::Ordering;
 
 use sim_core::order::Order;
 
-use super::state::Groups;
+use super::query_cache::Groups;
 use super::{Item, functions};
 
 /// A PromQL aggregation operator, such as `sum` or `topk`.

@@ -5,7 +5,7 @@
 //! threshold at or above that bound never fires.
 
 use super::Item;
-use super::state::Groups;
+use super::query_cache::Groups;
 use crate::memo::Memo;
 use crate::series::{Identity, Symbol, Symbols};
 

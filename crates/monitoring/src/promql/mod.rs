@@ -12,7 +12,7 @@ mod aggregate;
 mod binary;
 mod calendar;
 mod cost;
-pub(crate) mod coverage;
+pub(crate) mod data_availability;
 pub(crate) mod empty_result_causes;
 mod evaluate;
 mod expression;
@@ -21,10 +21,10 @@ mod histogram;
 pub(crate) mod lex;
 mod parse;
 mod selector;
-mod state;
+mod query_cache;
 #[cfg(test)]
 mod tests;
-pub(crate) mod timing;
+pub(crate) mod time_dependence;
 
 use std::fmt;
 use std::sync::Arc;
@@ -33,7 +33,7 @@ use sim_core::{SimDuration, Time};
 
 use self::expression::Expression;
 pub use self::selector::{NoSeries, Selector};
-pub(crate) use self::state::QueryState;
+pub(crate) use self::query_cache::QueryState;
 use crate::limits::{self, LimitExceeded};
 use crate::series::{Identity, Labels, Store, millis};
 

@@ -6,12 +6,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use sim_core::SimDuration;
 
-use super::history::{History, Timings};
+use super::required_history::{History, Timings};
 use super::rule_index::Writers;
 use super::{Kind, Rule, Rules};
 use crate::matcher::{Comparison, Matcher};
-use crate::promql::coverage::{Coverage, Data};
-use crate::promql::timing::Timing;
+use crate::promql::data_availability::{Coverage, Data};
+use crate::promql::time_dependence::Timing;
 use crate::promql::{Query, Selector};
 
 /// `DEPTH_MAX` limits how many levels of recording rules are followed, and `SELECTORS_MAX` limits the number of cached

@@ -7,7 +7,7 @@
 //! staleness marker; without one, its last value remains visible for five minutes. Samples are kept for ever, unless
 //! [`Watch::limit_retention`](crate::watch::Watch::limit_retention) is called.
 
-mod block;
+mod sample_block;
 mod labels;
 mod select;
 
@@ -16,7 +16,7 @@ use std::collections::BTreeMap;
 use indexmap::IndexMap;
 use sim_core::Time;
 
-use self::block::Block;
+use self::sample_block::Block;
 pub(crate) use self::labels::{Identity, Symbols};
 pub use self::labels::{Labels, Symbol};
 use self::select::{BOUND, Selections};

@@ -8,7 +8,7 @@ use std::rc::Rc;
 use sim_core::stats::{Interval, mean};
 
 use super::comparison::{Difference, DrillComparison};
-use super::conditions::{Candidate, Conditions};
+use super::shared_conditions::{Candidate, Conditions};
 use super::results::Confirmation;
 use super::scope::Scope;
 use super::versions::{Versions, new_flaws};

@@ -6,7 +6,7 @@ use std::rc::Rc;
 use sim_core::rng::mix;
 use sim_core::stats::mean;
 
-use super::conditions::Candidate;
+use super::shared_conditions::Candidate;
 use super::drill::{Drill, Kind};
 use super::harm_metrics::{Judgement, Measure, judge};
 use super::results::{Effect, Finding};
@@ -182,8 +182,8 @@ impl DrillComparison<'_> {
             description: drill.describe(),
             measure: measure.label(),
             is_share: measure.is_share(),
-            base: crate::load::rounded(mean(base.iter().copied())),
-            head: crate::load::rounded(mean(head.iter().copied())),
+            base: crate::load_scaling::rounded(mean(base.iter().copied())),
+            head: crate::load_scaling::rounded(mean(head.iter().copied())),
             effect: *effect,
             seeds,
             changes: Vec::new(),

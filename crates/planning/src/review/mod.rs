@@ -8,7 +8,7 @@
 mod blame;
 mod blind_spots;
 mod comparison;
-mod conditions;
+mod shared_conditions;
 mod drill;
 mod harm_metrics;
 mod renames;
@@ -25,7 +25,7 @@ use std::collections::BTreeSet;
 use language::text::Diagnostics;
 
 use self::blame::IntermediateVersions;
-use self::conditions::{Candidate, Conditions};
+use self::shared_conditions::{Candidate, Conditions};
 use self::renames::Rename;
 pub use self::results::{
     Confirmation, DecisiveGuess, DrillName, Effect, Finding, GuessReport, Mistake, Resources, Review, ReviewedChange,

@@ -6,7 +6,7 @@ use language::layout::{Caller, each_call};
 use language::schema::{Scenario, Service, Step, split_reference, walk};
 use language::text;
 
-use super::conditions::Candidate;
+use super::shared_conditions::Candidate;
 
 /// A service, a workload or a component.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -6,7 +6,7 @@ use language::text::GUESS;
 use sim_core::{Bytes, Rate, SimDuration};
 
 use super::comparison::DrillComparison;
-use super::conditions::Candidate;
+use super::shared_conditions::Candidate;
 use super::drill::{Drill, Kind};
 use super::results::{DecisiveGuess, Effect, GuessReport};
 use crate::guess_sensitivity::{has_word, scaled};

@@ -8,10 +8,10 @@ use language::Loaded;
 use language::schema::{Scenario, Step, walk};
 use language::text::{GUESS, Outline, key};
 
-use super::conditions::Candidate;
+use super::shared_conditions::Candidate;
 use super::drill::{baseline_overrides, mean_rates};
 use crate::guess_sensitivity::{has_guessed_rate, scaled};
-use crate::load::rounded;
+use crate::load_scaling::rounded;
 use crate::runner::{Halt, TrialRunner};
 use crate::trial::Trial;
 

@@ -9,7 +9,7 @@ use language::text;
 use models::component::Component;
 use models::policy::CallPolicy;
 
-use super::conditions::Candidate;
+use super::shared_conditions::Candidate;
 use crate::guess_sensitivity::has_guessed_rate;
 use crate::ron_tree::Item;
 

@@ -2,7 +2,7 @@
 
 use language::schema::Scenario;
 
-use super::knobs::{Kind, Knob, Knobs};
+use super::size_settings::{Kind, Knob, Knobs};
 use crate::capacity_settings::Question;
 use crate::trial::Trial;
 

@@ -7,7 +7,7 @@
 use language::text::key;
 use sim_core::Cores;
 
-use super::knobs::{Knobs, TARGET_MAX};
+use super::size_settings::{Knobs, TARGET_MAX};
 use crate::results::Change;
 use crate::runner::Halt;
 use crate::system_under_test::{INITIAL_REPLICATIONS, Point, System};

@@ -5,12 +5,12 @@
 
 mod cost;
 mod cpu_requests;
-pub(crate) mod knobs;
+pub(crate) mod size_settings;
 mod optimise;
 
-use self::knobs::Knobs;
+use self::size_settings::Knobs;
 use self::optimise::{Optimiser, REPLICATIONS_MAX, Tried};
-use crate::load::rounded;
+use crate::load_scaling::rounded;
 use crate::results::{Change, Cost, Sizing};
 use crate::runner::Halt;
 use crate::system_under_test::{INITIAL_REPLICATIONS, Point, PointOutcome, System};

@@ -5,7 +5,7 @@
 //! allocation; Fox, Management Science 13, 1966). Finally, the search tries lowering each knob by one step, alone or
 //! while raising another.
 
-use super::knobs::Knobs;
+use super::size_settings::Knobs;
 use crate::runner::Halt;
 use crate::system_under_test::{INITIAL_REPLICATIONS, Point, PointOutcome, System};
 

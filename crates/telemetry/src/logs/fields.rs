@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::backend::Candidate;
+use super::backend_names::Candidate;
 use super::record::{self, Duration, Format, Parsed, Record};
 use crate::time;
 

@@ -2,7 +2,7 @@
 
 use super::fields::{Fields, Name, Role};
 use super::record::Parsed;
-use super::tokens;
+use super::tokeniser;
 use crate::error::OptionError;
 
 /// A variable and the literal text after it.
@@ -106,8 +106,8 @@ impl Segment {
         match literal.as_bytes().first() {
             None if is_last => Some(rest.len()),
             None => rest.find('/'),
-            Some(b'"') => Some(tokens::quoted_length(rest)),
-            Some(b' ') if self.is_list => find_after(tokens::plain_length(rest)),
+            Some(b'"') => Some(tokeniser::quoted_length(rest)),
+            Some(b' ') if self.is_list => find_after(tokeniser::plain_length(rest)),
             Some(b' ') if self.has(Role::Request) => find_after(rest.find(" HTTP/").map_or(0, |at| at + 1)),
             Some(_) if is_local_time => find_after(21),
             Some(_) if has_space => find_after(19),
@@ -125,7 +125,7 @@ fn format_string(text: &str) -> String {
         while let Some(at) = rest.find(['\'', '"']) {
             let inner = &rest[at + 1..];
             let is_double = rest[at..].starts_with('"');
-            let length = if is_double { tokens::quoted_length(inner) } else { inner.find('\'').unwrap_or(inner.len()) };
+            let length = if is_double { tokeniser::quoted_length(inner) } else { inner.find('\'').unwrap_or(inner.len()) };
             format.push_str(&inner[..length]);
             rest = inner.get(length + 1..).unwrap_or_default();
         }

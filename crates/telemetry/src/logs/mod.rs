@@ -1,11 +1,11 @@
 //! Reads access logs. `docs/import/logs.md` lists the formats, and the field and unit that each value comes from.
 
-mod backend;
+mod backend_names;
 mod duplicates;
 mod durations;
 mod fields;
 mod log_format;
-mod notes;
+mod user_notes;
 mod period;
 mod reader;
 mod record;
@@ -14,8 +14,8 @@ mod store;
 mod summary;
 #[cfg(test)]
 mod tests;
-mod text;
-mod tokens;
+mod text_formats;
+mod tokeniser;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;

@@ -5,12 +5,12 @@ use std::sync::Arc;
 
 use serde_json::Value;
 
-use super::backend::{self, Candidate};
+use super::backend_names::{self, Candidate};
 use super::durations::Decision;
 use super::log_format::Layout;
 use super::record::{Format, Parsed, Record, Timing};
 use super::store::{self, Entry, METHODS, Recent};
-use super::{Logs, Stream, fields, text, tokens};
+use super::{Logs, Stream, fields, text_formats, tokeniser};
 use crate::error::OptionError;
 use crate::{ReadOptions, route};
 
@@ -82,10 +82,10 @@ impl Logs {
     /// Reads a line of text, and returns whether it is an entry of an access log.
     pub(crate) fn line(&mut self, text: &str) -> bool {
         self.file.line += 1;
-        let (container, text) = tokens::container(text);
+        let (container, text) = tokeniser::container(text);
         // Parse the line without a leading timestamp, then with it: in a Classic Load Balancer log, it is part of the
         // entry.
-        tokens::after_timestamp(text).is_some_and(|rest| self.payload(container, rest)) || self.payload(container, text)
+        tokeniser::after_timestamp(text).is_some_and(|rest| self.payload(container, rest)) || self.payload(container, text)
     }
 
     /// Reads a JSON line, and returns whether it is an entry of an access log.
@@ -113,7 +113,7 @@ impl Logs {
         let parsed = match &self.file.layout {
             Some(layout) => layout.parse(text),
             None if text.starts_with('{') => None,
-            None => text::parse(text),
+            None => text_formats::parse(text),
         };
         match parsed {
             Some(parsed) => self.add(parsed, container, store::hash_text(text), false),
@@ -221,9 +221,9 @@ impl Logs {
         entry.route = self.store.routes.number(scratch, u16::MAX).unwrap_or(0);
         scratch.clear();
         for (kind, name) in record.backends {
-            backend::append(scratch, kind, name);
+            backend_names::append(scratch, kind, name);
         }
-        backend::append(scratch, Candidate::Container, container);
+        backend_names::append(scratch, Candidate::Container, container);
         let backends = &mut self.store.backends;
         entry.backend = backends.number(scratch, MAX_BACKENDS).unwrap_or_else(|| {
             self.unnamed += 1 << self.store.level.min(32);

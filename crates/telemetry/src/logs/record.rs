@@ -1,6 +1,6 @@
 //! The format-independent representation of a parsed access log line.
 
-use super::backend::Candidate;
+use super::backend_names::Candidate;
 
 /// The proxy or server that wrote a log line. Variants are ordered by their usual distance from the client, nearest
 /// first.

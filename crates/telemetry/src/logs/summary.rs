@@ -8,7 +8,7 @@ use super::durations::{quantile, unit_name};
 use super::period::{Period, ascending};
 use super::routes::{self, Collapsed};
 use super::store::{Entry, METHODS};
-use super::{Logs, backend};
+use super::{Logs, backend_names};
 use crate::{Interval, Latency, RequestStats, Resolver, ServiceName, Vantage};
 
 /// The maximum number of distinct routes.
@@ -46,7 +46,7 @@ impl Logs {
 
     /// Maps each backend to its service, and marks the log entries that are duplicates.
     pub(super) fn resolve(&self, resolve: Resolver<'_>) -> (Vec<Option<ServiceName>>, Marks) {
-        let services: Vec<_> = self.store.backends.texts().iter().map(|list| backend::service(list, resolve)).collect();
+        let services: Vec<_> = self.store.backends.texts().iter().map(|list| backend_names::service(list, resolve)).collect();
         let analysis = self.analysis();
         let mut marks = analysis.copies.clone();
         let hops = Hops {

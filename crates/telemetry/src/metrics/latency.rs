@@ -5,8 +5,8 @@ use std::ops::Range;
 
 use super::classify::Part;
 use super::distribution::{self, Bucket, QUANTILES};
-use super::group::{Group, Member};
-use super::select::{self, Detail};
+use super::group_by_service::{Group, Member};
+use super::family_selection::{self, Detail};
 use super::series::{Form, Timeline};
 use crate::Latency;
 
@@ -29,7 +29,7 @@ pub(super) fn of_members(group: &Group<'_>, members: &[&Member<'_>], window: Opt
     let active = members.iter().zip(&counts).filter(|(_, count)| **count > 0.0);
     let sum: Option<f64> = active.map(|(member, _)| reader.amount(member, Part::Sum)).sum();
     let mean = sum.map(|sum| sum * reader.unit / count).filter(|mean| *mean > 0.0 && mean.is_finite());
-    let mut latency = match select::detail(group)? {
+    let mut latency = match family_selection::detail(group)? {
         Detail::Buckets => distribution::from_buckets(&reader.buckets(members, &counts), mean),
         Detail::Quantiles => reader.quantiles(members, &counts, window, mean),
         Detail::Mean => None,

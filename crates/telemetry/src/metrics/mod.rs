@@ -11,13 +11,13 @@ mod cpu;
 mod csv;
 mod distribution;
 mod exposition;
-mod group;
+mod group_by_service;
 mod known_families;
 mod labels;
 mod latency;
-mod notes;
-mod reply;
-mod select;
+mod user_notes;
+mod prometheus_api;
+mod family_selection;
 mod series;
 mod service_names;
 mod stats;
@@ -32,7 +32,7 @@ use classify::Unused;
 pub(crate) use csv::is_csv_header;
 pub(crate) use exposition::is_line;
 use known_families::{Origin, Role};
-use select::Choice;
+use family_selection::Choice;
 use series::Series;
 use store::{Name, Store};
 
@@ -96,7 +96,7 @@ impl Metrics {
     ///
     /// A family with a single sample of each series gives the same result in every window.
     pub fn requests(&self, window: Option<&Range<f64>>, resolve: Resolver<'_>) -> Vec<RequestStats> {
-        let choices = select::choices(&self.store, resolve, &mut BTreeSet::new());
+        let choices = family_selection::choices(&self.store, resolve, &mut BTreeSet::new());
         let of_service = |choice| stats::of_service(choice, window, self.has_no_errors(choice, &choices, resolve));
         choices.iter().flat_map(of_service).collect()
     }
@@ -111,7 +111,7 @@ impl Metrics {
         if chosen.len() == 1
             && chosen.contains_key(&unnamed)
             && let [Choice { service: Some(only), .. }] =
-                &select::choices(&self.store, resolve, &mut BTreeSet::new())[..]
+                &family_selection::choices(&self.store, resolve, &mut BTreeSet::new())[..]
         {
             chosen = chosen.into_values().map(|group| (only.clone(), group)).collect();
         }
@@ -121,7 +121,7 @@ impl Metrics {
     /// Returns notes for the user on what was assumed and which metrics were ignored. Each is a sentence without its
     /// full stop.
     pub fn notes(&self, resolve: Resolver<'_>) -> Vec<String> {
-        notes::all(self, resolve)
+        user_notes::all(self, resolve)
     }
 
     /// Whether a service is known to have had no errors, because a query for errors covers it but returned no series
@@ -131,7 +131,7 @@ impl Metrics {
             let named = Some(subject).filter(|subject| !subject.is_empty()).and_then(resolve);
             named.is_none_or(|name| choice.service == Some(ServiceName::Known(name)))
         };
-        let is_query = |group: &&group::Group<'_>| group.family.kind.origin == Origin::Expression;
+        let is_query = |group: &&group_by_service::Group<'_>| group.family.kind.origin == Origin::Expression;
         let mut others = all.iter().filter_map(Choice::errors).filter(is_query).flat_map(|group| &group.members);
         self.without_errors.values().any(|subject| covers(subject))
             || choice.rate().as_ref().is_some_and(is_query)

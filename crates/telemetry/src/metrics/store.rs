@@ -49,7 +49,7 @@ impl Family {
 
     /// Describes where the data came from, as "name (unit) in files". An empty name or unit is left out.
     pub(super) fn source(&self, unit: &str) -> String {
-        let files = super::notes::list(&self.files, 3);
+        let files = super::user_notes::list(&self.files, 3);
         let unit = if unit.is_empty() { String::new() } else { format!(" ({unit})") };
         if self.name.is_empty() { format!("{files}{unit}") } else { format!("{}{unit} in {files}", self.name) }
     }

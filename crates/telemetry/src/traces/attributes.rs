@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 
 use super::Process;
-use super::names::shorten;
+use super::span_names::shorten;
 use crate::input::Node;
 
 #[derive(Debug, Default)]

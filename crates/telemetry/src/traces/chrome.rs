@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 use sim_core::rng::hash_words;
 
-use super::names::shorten;
+use super::span_names::shorten;
 use super::store::MAX_TRACE_SPANS;
 use super::{Kind, Operation, Process, Relation, Span, Status, Tally, Traces, ids};
 use crate::input::{Fault, Node, Stream};

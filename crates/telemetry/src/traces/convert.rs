@@ -9,7 +9,7 @@ use sim_core::rng::{hash_name, hash_words};
 
 use super::attributes::Attributes;
 use super::cleaned_spans::YEAR;
-use super::names::{self, shorten};
+use super::span_names::{self, shorten};
 use super::store::PENDING;
 use super::{Kind, Link, Operation, Protocol, Relation, Span, Traces, database, ids, messaging, peer, status};
 use crate::input::Node;
@@ -141,7 +141,7 @@ fn with_scope(mut operation: Operation, scope: &str) -> Operation {
 fn operation(raw: &RawSpan<'_>) -> Operation {
     let attributes = &raw.attributes;
     let scope = shorten(&attributes.text(&["otel.scope.name", "otel.library.name", "component"]));
-    let mut operation = Operation { kind: raw.kind, name: names::template(&raw.name), scope, ..Operation::default() };
+    let mut operation = Operation { kind: raw.kind, name: span_names::template(&raw.name), scope, ..Operation::default() };
     if database::is_result_iteration(&raw.name) {
         return Operation { kind: Kind::Internal, ..operation };
     }
@@ -172,7 +172,7 @@ fn operation(raw: &RawSpan<'_>) -> Operation {
 }
 
 fn path_in(name: &str) -> Option<&str> {
-    name.split(' ').find(|word| names::is_path(word))
+    name.split(' ').find(|word| span_names::is_path(word))
 }
 
 fn http(raw: &RawSpan<'_>) -> Option<Protocol> {
@@ -208,7 +208,7 @@ fn rpc(raw: &RawSpan<'_>) -> Option<Protocol> {
         || attributes.get(&["component"]).scalar().windows(4).any(|word| word.eq_ignore_ascii_case(b"grpc"));
     let method = match (&*service, &*method) {
         _ if !is_rpc => return None,
-        (_, "") => names::template(&raw.name),
+        (_, "") => span_names::template(&raw.name),
         (service, method) if service.is_empty() || method.contains('/') => method.to_owned(),
         (service, method) => format!("{service}/{method}"),
     };

@@ -3,7 +3,7 @@
 use sim_core::rng::{hash_name, hash_words};
 
 use super::convert::RawSpan;
-use super::names::shorten;
+use super::span_names::shorten;
 use super::{DatabaseAction, Kind, Protocol, StoreKind};
 
 const CACHES: [&str; 8] = ["redis", "valkey", "memcached", "memcache", "keydb", "dragonfly", "hazelcast", "ehcache"];

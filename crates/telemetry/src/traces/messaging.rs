@@ -2,7 +2,7 @@
 
 use super::attributes::Attributes;
 use super::convert::RawSpan;
-use super::names::{self, shorten};
+use super::span_names::{self, shorten};
 use super::{Kind, MessageAction, Operation, Protocol};
 
 /// Span attributes that identify the messaging system if `messaging.system` is missing, each with that system's name.
@@ -67,7 +67,7 @@ fn destination_template(name: &str) -> String {
     if name.starts_with("amq.gen-") {
         "amq.gen-*".to_owned()
     } else if name.bytes().filter(u8::is_ascii_digit).count() > 3 && !name.contains('/') {
-        names::template(name)
+        span_names::template(name)
     } else {
         shorten(name)
     }

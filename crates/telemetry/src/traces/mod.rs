@@ -11,14 +11,14 @@ mod database;
 mod ids;
 pub(crate) mod jaeger;
 mod messaging;
-mod names;
+mod span_names;
 pub(crate) mod otlp;
 mod peer;
 mod sampling;
 mod span;
 mod status;
 mod store;
-mod tables;
+mod interning;
 #[cfg(test)]
 mod tests;
 pub(crate) mod zipkin;
@@ -35,10 +35,10 @@ pub use span::{
 #[derive(Debug, Default)]
 pub struct Traces {
     store: store::Store,
-    processes: tables::Processes,
-    operations: tables::Operations,
+    processes: interning::Processes,
+    operations: interning::Operations,
     /// The operations of spans whose instrumentation scope comes later in the file.
-    unscoped: tables::Operations,
+    unscoped: interning::Operations,
     sampling: sampling::Evidence,
     /// The spans that lack a start or an end.
     unfinished: Dropped,
@@ -70,7 +70,7 @@ struct Dropped {
 impl Dropped {
     fn add(&mut self, name: &str) {
         if self.example.is_empty() {
-            self.example = names::shorten(name);
+            self.example = span_names::shorten(name);
         }
         self.count += 1;
     }

@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 
 use super::attributes::Attributes;
-use super::names::shorten;
+use super::span_names::shorten;
 
 /// The attributes that hold a host, an address with a port, a URL or a connection string, best first.
 const ADDRESS_KEYS: [&str; 22] = [

@@ -9,7 +9,7 @@
 //! arrivals, it would only double.
 
 use gameday_algorithms::ids::WorkloadId;
-use gameday_algorithms::support::refuse::refuse;
+use gameday_algorithms::support::validation::refuse;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;

@@ -14,7 +14,7 @@ use gameday_algorithms::ids::{CallId, ReplicaId, ReplicaSetId, ServiceId, SiteId
 use gameday_algorithms::outcome::{ErrorDetail, Outcome};
 use gameday_algorithms::policy::{Admit, CallContext, CallState, FastPathHint, Policy, Report, Settle, Wake};
 use gameday_algorithms::scale::Scale;
-use gameday_algorithms::support::refuse::refuse;
+use gameday_algorithms::support::validation::refuse;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;

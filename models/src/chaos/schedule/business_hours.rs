@@ -3,7 +3,7 @@
 //! The run starts on a given day and hour. Intervals between injections are exponentially distributed and count only
 //! business hours, so the time left at closing carries over to the next working day.
 
-use gameday_algorithms::support::refuse::refuse;
+use gameday_algorithms::support::validation::refuse;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Rng, SettingsError, SimDuration, Time, forward_check};

@@ -16,7 +16,7 @@ pub use at::At;
 pub use business_hours::{BusinessHours, Day};
 use dyn_clone::DynClone;
 pub use every::Every;
-use gameday_algorithms::support::refuse::refuse;
+use gameday_algorithms::support::validation::refuse;
 pub use monkey::Monkey;
 pub use on_trigger::On;
 pub use random::Random;
@@ -57,7 +57,7 @@ pub trait Settings: Build<dyn Recur> {
 
     /// Validates the settings. The default calls [`check`](Self::check) and returns its text without a field path.
     fn validate(&self, duration: SimDuration) -> Result<(), SettingsError> {
-        gameday_algorithms::support::refuse::from_check(self.check(duration))
+        gameday_algorithms::support::validation::from_check(self.check(duration))
     }
 
     /// Returns the mean interval between injections, for a recurring time-based schedule.

@@ -2,7 +2,7 @@
 //!
 //! At 1% per minute with 1,000 replicas, 10 ± 3 are affected per minute, and a replica's mean lifetime is 100 minutes.
 
-use gameday_algorithms::support::refuse::refuse;
+use gameday_algorithms::support::validation::refuse;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Rng, SettingsError, SimDuration, Time, forward_check};

@@ -1,6 +1,6 @@
 //! A schedule with injections at an explicit list of times.
 
-use gameday_algorithms::support::refuse::refuse;
+use gameday_algorithms::support::validation::refuse;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Rng, SettingsError, SimDuration, Time, forward_check};

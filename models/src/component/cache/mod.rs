@@ -25,7 +25,7 @@ pub use evict::{
 };
 use gameday_algorithms::ids::{ReplicaId, ServiceId, TaskId};
 use gameday_algorithms::outcome::Outcome;
-use gameday_algorithms::support::refuse::refuse;
+use gameday_algorithms::support::validation::refuse;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::harm::Harm;

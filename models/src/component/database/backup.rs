@@ -16,7 +16,7 @@
 //!
 //! Not modelled: incremental backups, and backups in which only some records are corrupt.
 
-use gameday_algorithms::support::refuse::refuse;
+use gameday_algorithms::support::validation::refuse;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::strategy::CandidateChange;

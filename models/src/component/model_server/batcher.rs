@@ -10,7 +10,7 @@
 
 use std::collections::VecDeque;
 
-use gameday_algorithms::support::refuse::refuse;
+use gameday_algorithms::support::validation::refuse;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::metric_value::Better;

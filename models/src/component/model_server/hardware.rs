@@ -16,7 +16,7 @@
 //!
 //! Not modelled: the remaining overhead between steps. To use measured times instead, set [`StepTime`].
 
-use gameday_algorithms::support::refuse::refuse;
+use gameday_algorithms::support::validation::refuse;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{SettingsError, SimDuration};

@@ -1,6 +1,6 @@
 //! The LLM component: a language model served on the GPUs of each replica. Behaviour and field names follow vLLM.
 
-use gameday_algorithms::support::refuse::refuse;
+use gameday_algorithms::support::validation::refuse;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::metric_value::Better;

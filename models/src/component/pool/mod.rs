@@ -18,7 +18,7 @@ mod state;
 #[cfg(test)]
 mod tests;
 
-use gameday_algorithms::support::refuse::refuse;
+use gameday_algorithms::support::validation::refuse;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::metric_value::Better;

@@ -13,7 +13,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use sim_core::{SimDuration, Time};
 
-use super::groups::Groups;
+use super::message_groups::Groups;
 use super::{Overflow, Queue, QueueType};
 
 /// The highest priority that a quorum queue treats as normal.

@@ -10,13 +10,13 @@
 
 mod broker;
 mod defaults;
-mod groups;
+mod message_groups;
 pub(super) mod publisher;
 mod runtime;
 #[cfg(test)]
 mod tests;
 
-use gameday_algorithms::support::refuse::refuse;
+use gameday_algorithms::support::validation::refuse;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::harm::Harm;

@@ -12,7 +12,7 @@
 //! after 7 s and the client must decide whether a retry is safe. Reads follow the group's `reads` setting, except that
 //! `peek` returns the member's local state immediately (etcd's serializable reads).
 //!
-//! A member that waits for its disk sends and applies nothing (`raft/blocking.rs`), so a slow disk on the leader delays
+//! A member that waits for its disk sends and applies nothing (`raft/blocking_disk_sync.rs`), so a slow disk on the leader delays
 //! every operation and can cause an election. The writes that such a leader accepted are not retried, and time out.
 //!
 //! A value is the index of the write that produced it, which is enough to detect stale reads.
@@ -29,7 +29,7 @@ use gameday_algorithms::ids::{ReplicaId, ServiceId, TaskId};
 use gameday_algorithms::outcome::Outcome;
 use gameday_algorithms::raft::check::Rule;
 use gameday_algorithms::raft::{Index, Input, MemberId, Output, Payload, Role, Term};
-use gameday_algorithms::support::refuse::refuse;
+use gameday_algorithms::support::validation::refuse;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::harm::Harm;

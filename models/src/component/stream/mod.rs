@@ -17,13 +17,13 @@ pub mod assign;
 mod batch;
 mod consumers;
 pub mod group;
-mod lags;
+mod consumer_lag;
 pub mod log;
 #[cfg(test)]
 mod tests;
 mod topic;
 
-use gameday_algorithms::support::refuse::refuse;
+use gameday_algorithms::support::validation::refuse;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::harm::Harm;

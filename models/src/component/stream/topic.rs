@@ -4,7 +4,7 @@ use sim_core::Time;
 use sim_core::rng::hash_words;
 
 use super::batch::{Batch, Record};
-use super::lags::Lags;
+use super::consumer_lag::Lags;
 use super::log::{Commit, Log};
 use crate::component::AccessContext;
 

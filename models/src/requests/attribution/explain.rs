@@ -6,7 +6,7 @@ use gameday_algorithms::outcome::Outcome;
 use sim_core::sim::Cx;
 use sim_core::{SimDuration, Time};
 
-use super::trail::Delay;
+use super::call_history::Delay;
 use super::{Cause, DegradationCause, Kind};
 use crate::requests::Requests;
 use crate::requests::call::{CallRecord, Origin};

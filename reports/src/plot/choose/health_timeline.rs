@@ -3,7 +3,7 @@
 use super::{Chooser, FIRST_REPLICATION};
 use crate::metrics::ranking::{HealthPeriod, Subject, counted};
 use crate::plot::chart::{Caption, Chart, Health, HealthChart, HealthRow, Period};
-use crate::plot::display;
+use crate::plot::display_names;
 
 /// The maximum number of rows in the timeline.
 const ROWS_MAX: usize = 24;
@@ -49,7 +49,7 @@ impl Chooser<'_> {
         let &[kind, subject, ..] = periods.first()?;
         Some(HealthRow {
             key: (kind.to_owned(), subject.to_owned()),
-            name: if subject.is_empty() { display::ALL_REQUESTS.to_owned() } else { self.label((kind, subject)) },
+            name: if subject.is_empty() { display_names::ALL_REQUESTS.to_owned() } else { self.label((kind, subject)) },
             periods: periods.iter().map(period).collect::<Option<_>>()?,
         })
     }

@@ -106,7 +106,7 @@ fn placeholder_latency_of_failed_requests_is_not_plotted_and_does_not_stretch_an
             let top = match chart {
                 Chart::Lines(chart) => chart.panels[0].axis.to,
                 Chart::Dots(chart) => chart.axis.to,
-                Chart::Heat(chart) => crate::plot::heat::scale(chart).to,
+                Chart::Heat(chart) => crate::plot::heat_map::scale(chart).to,
                 Chart::Scatter(chart) => chart.y.axis.to,
                 other => panic!("unexpected in a study: {other:?}"),
             };

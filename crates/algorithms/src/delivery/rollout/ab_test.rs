@@ -36,7 +36,7 @@ use super::analysis::{Check, Demand, Measured};
 use super::bandit::{Arm, Bandit};
 use super::{Observed, Phase, Plan, Reason, RollOut, Settings, Traffic, View};
 use crate::script::SavedState;
-use crate::support::refuse::refuse;
+use crate::support::validation::refuse;
 
 /// A sample ratio mismatch is reported if the two versions' request counts differ from the planned split with a p-value
 /// below this.

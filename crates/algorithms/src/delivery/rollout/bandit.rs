@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use sim_core::dist::beta;
 use sim_core::{Draw, Ratio, RequestRng, SettingsError, forward_check, strategies};
 
-use crate::support::refuse::refuse;
+use crate::support::validation::refuse;
 
 /// The results so far of one arm of a bandit (one version).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -51,7 +51,7 @@ pub trait Play {
 
     /// Validates the settings. The default calls [`check`](Self::check) and returns its text without a field path.
     fn validate(&self) -> Result<(), SettingsError> {
-        crate::support::refuse::from_check(self.check())
+        crate::support::validation::from_check(self.check())
     }
 }
 

@@ -12,9 +12,9 @@ use sim_core::{SettingsError, SimDuration, Time, forward_check};
 
 use super::analysis::{Analysis, Demand, Run, Verdict};
 use super::canary::WEIGHT_MAX;
-use super::progress::{Progress, forward};
+use super::progress_deadline::{Progress, forward};
 use super::{Phase, Plan, Reason, RollOut, Settings, Traffic, View, sync};
-use crate::support::refuse::refuse;
+use crate::support::validation::refuse;
 
 /// A blue-green deployment, modelled on Argo Rollouts: all traffic switches to a second replica set at once.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]

@@ -12,7 +12,7 @@ use sim_core::strategy::CandidateChange;
 use sim_core::{SettingsError, SimDuration, Time, forward_check};
 
 use super::{Phase, Plan, Reason, RollOut, Settings, View};
-use crate::support::refuse::refuse;
+use crate::support::validation::refuse;
 
 /// A deploy script that replaces all replicas at once, and restores the previous version if they do not become healthy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]

@@ -22,7 +22,7 @@ pub mod bandit;
 mod blue_green;
 pub mod canary;
 mod deploy_script;
-mod progress;
+mod progress_deadline;
 pub mod progressive;
 mod recreate;
 mod rolling;
@@ -69,7 +69,7 @@ pub trait Settings {
 
     /// Validates the settings. The default calls [`check`](Self::check) and returns its text without a field path.
     fn validate(&self) -> Result<(), SettingsError> {
-        crate::support::refuse::from_check(self.check())
+        crate::support::validation::from_check(self.check())
     }
 
     /// The time that a pod must be ready before it counts in [`SetView::available`].

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use sim_core::strategy::CandidateChange;
 use sim_core::{SettingsError, SimDuration, Time, forward_check};
 
-use super::progress::{Progress, forward};
+use super::progress_deadline::{Progress, forward};
 use super::{Phase, Plan, Reason, RollOut, Settings, View, sync};
 
 /// The Kubernetes Recreate strategy: all old pods terminate before the new ones start, which causes downtime.

@@ -14,10 +14,10 @@ use sim_core::{SettingsError, SimDuration, Time, forward_check};
 
 use super::analysis::{Analysis, Demand, Run, Verdict};
 use super::canary::WEIGHT_MAX;
-use super::progress::{Progress, status};
+use super::progress_deadline::{Progress, status};
 use super::{Phase, Plan, Reason, RollOut, SetView, Settings, View, earlier, sync};
 use crate::kubernetes::amount::Amount;
-use crate::support::refuse::refuse;
+use crate::support::validation::refuse;
 
 /// A Kubernetes rolling update: replaces old pods with new ones, a few at a time.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]

@@ -8,7 +8,7 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::strategies;
 
-use super::view::PoolId;
+use super::state_and_actions::PoolId;
 use crate::kubernetes::pod::Resources;
 
 /// A scale-up option: the result of adding nodes to one pool.

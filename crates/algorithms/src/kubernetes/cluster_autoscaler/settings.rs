@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use sim_core::{Ratio, SettingsError, SimDuration, forward_check};
 
 use super::expander::{Expander, LeastWaste};
-use crate::support::refuse::refuse;
+use crate::support::validation::refuse;
 
 /// The Kubernetes cluster autoscaler: when nodes are added and removed.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]

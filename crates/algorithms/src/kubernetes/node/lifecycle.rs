@@ -17,10 +17,10 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Rate, Ratio, SettingsError, SimDuration, Time, forward_check};
 
-use super::zone::{NodeCounts, Zone};
-pub use super::zone::{UNHEALTHY_NODES_TOLERATED, ZoneState};
+use super::zone_eviction_rate::{NodeCounts, Zone};
+pub use super::zone_eviction_rate::{UNHEALTHY_NODES_TOLERATED, ZoneState};
 use crate::place::{NodeId, ZoneId};
-use crate::support::refuse::refuse;
+use crate::support::validation::refuse;
 
 /// The time between renewals of a kubelet's lease (`nodeLeaseDurationSeconds` times `nodeLeaseRenewIntervalFraction`).
 pub const LEASE_RENEW_INTERVAL: SimDuration = SimDuration::from_secs(10);

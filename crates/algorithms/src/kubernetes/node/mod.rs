@@ -3,7 +3,7 @@
 pub mod lifecycle;
 #[doc(hidden)]
 pub mod remediation;
-mod zone;
+mod zone_eviction_rate;
 
 #[cfg(test)]
 mod tests;

@@ -11,7 +11,7 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{SettingsError, SimDuration, Time, forward_check};
 
-use crate::support::refuse::refuse;
+use crate::support::validation::refuse;
 
 /// The default maximum restart delay, and the highest that a node may set (`MaxContainerBackOff`).
 const CRASH_LOOP_MAX: SimDuration = SimDuration::from_secs(300);

@@ -17,7 +17,7 @@ use serde::{Deserialize, Serialize};
 use sim_core::{SettingsError, SimDuration, Time, forward_check};
 
 use super::{ContainerId, Phase, RestartPolicy};
-use crate::support::refuse::refuse;
+use crate::support::validation::refuse;
 
 /// A Kubernetes probe: when a container is checked, and how many results change its status.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]

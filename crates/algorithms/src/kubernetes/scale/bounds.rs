@@ -2,7 +2,7 @@
 
 use sim_core::SettingsError;
 
-use crate::support::refuse::refuse;
+use crate::support::validation::refuse;
 
 /// The minimum and maximum replica counts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

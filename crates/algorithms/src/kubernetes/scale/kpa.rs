@@ -19,7 +19,7 @@ use serde::{Deserialize, Serialize};
 use sim_core::{Ratio, SettingsError, SimDuration, Time, forward_check};
 
 use super::{Bounds, Decision, Limits, Need, Reading, Reason, Scale, ScaleContext, Settings, Signal};
-use crate::support::refuse::refuse;
+use crate::support::validation::refuse;
 
 /// Concurrency is recorded as one mean value per interval of this length.
 const BUCKET: SimDuration = SimDuration::from_secs(1);

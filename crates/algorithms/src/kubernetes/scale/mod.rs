@@ -10,7 +10,7 @@ pub mod hpa;
 mod kpa;
 mod predictive;
 mod queue_length;
-mod reading;
+mod input;
 mod scheduled;
 mod threshold;
 mod unscaled;
@@ -22,7 +22,7 @@ pub use hpa::Hpa;
 pub use kpa::Kpa;
 pub use predictive::{History, Predictive};
 pub use queue_length::QueueLength;
-pub use reading::{ContainerReading, PodReading, PodSample, Reading, Signal};
+pub use input::{ContainerReading, PodReading, PodSample, Reading, Signal};
 pub use scheduled::{Scheduled, Window};
 use sim_core::strategy::CandidateChange;
 use sim_core::{RequestRng, SettingsError, SimDuration, Time};
@@ -93,7 +93,7 @@ pub trait Settings {
 
     /// Validates the settings. The default calls [`check`](Self::check) and returns its text without a field path.
     fn validate(&self) -> Result<(), SettingsError> {
-        crate::support::refuse::from_check(self.check())
+        crate::support::validation::from_check(self.check())
     }
 
     /// The replica range and the evaluation period. The default, `None`, means that the replica count never changes.

@@ -19,7 +19,7 @@ use super::hpa::behavior::Behavior;
 use super::hpa::controller::Controller;
 use super::hpa::{self, Hpa, Metric};
 use super::{Bounds, Decision, Limits, Need, Reading, Reason, Scale, ScaleContext, Settings, Signal};
-use crate::support::refuse::refuse;
+use crate::support::validation::refuse;
 
 /// A queue-length autoscaler, modelled on a KEDA ScaledObject.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]

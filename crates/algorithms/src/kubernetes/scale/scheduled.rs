@@ -14,7 +14,7 @@ use sim_core::{SettingsError, SimDuration, Time, forward_check};
 use super::bounds::min_default;
 use super::hpa::sync_period_default;
 use super::{Bounds, Decision, Limits, Reading, Reason, Scale, ScaleContext, Settings};
-use crate::support::refuse::refuse;
+use crate::support::validation::refuse;
 
 /// A scheduled autoscaler: sets the replica count by time, regardless of load. Set `steps`, `windows` or both.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]

@@ -17,7 +17,7 @@ use super::bounds::min_default;
 use super::hpa::sync_period_default;
 use super::{Bounds, Decision, Limits, Need, PodSample, Reading, Reason, Scale, ScaleContext, Settings};
 use crate::kubernetes::pod::Resources;
-use crate::support::refuse::refuse;
+use crate::support::validation::refuse;
 
 /// A step autoscaler: adds replicas above an upper utilisation threshold, and removes them below a lower one.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]

@@ -6,7 +6,7 @@
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::class::ClassId;
+use super::pod_class::ClassId;
 use super::cluster::{Amounts, Cluster};
 use super::defaults::MAX_NODE_SCORE;
 use super::plugin::Score;

@@ -8,12 +8,12 @@ use std::sync::Arc;
 
 use sim_core::{Bytes, Cores, Time};
 
-use super::budgets::Budget;
-use super::class::{ClassId, ClassSpec, PodKey};
-use super::class_registration::{Class, OwnedTerm};
-use super::domain_counts::{Domains, Eligibility, Tally, TallyId};
+use super::disruption_budgets::Budget;
+use super::pod_class::{ClassId, ClassSpec, PodKey};
+use super::pod_class_registration::{Class, OwnedTerm};
+use super::topology_domain_counts::{Domains, Eligibility, Tally, TallyId};
 use super::images::Images;
-use super::label_columns::{Columns, KeyId, NONE};
+use super::node_labels::{Columns, KeyId, NONE};
 use super::node::{NodeSpec, Nodes, Placed};
 use super::settings::DefaultSpread;
 use super::taints::{Taint, TaintLists, Tolerance};

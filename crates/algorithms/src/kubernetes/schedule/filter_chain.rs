@@ -1,9 +1,9 @@
 //! Runs the filter plugins in order.
 
-use super::class::ClassId;
+use super::pod_class::ClassId;
 use super::cluster::Cluster;
 use super::plugin::{Filter, FilterPlugin};
-use super::reasons::{Reason, Rejection};
+use super::unschedulable_reasons::{Reason, Rejection};
 use crate::place::NodeId;
 
 /// The filter index reported when a node is rejected because it cannot use the pod's volume. That check runs whichever

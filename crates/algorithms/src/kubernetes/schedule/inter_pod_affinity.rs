@@ -9,13 +9,13 @@
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::class::ClassId;
+use super::pod_class::ClassId;
 use super::cluster::Cluster;
 use super::defaults::MAX_NODE_SCORE;
-use super::domain_counts::TallyId;
-use super::label_columns::{KeyId, NONE};
+use super::topology_domain_counts::TallyId;
+use super::node_labels::{KeyId, NONE};
 use super::plugin::{Filter, Score};
-use super::reasons::{Reason, Rejection};
+use super::unschedulable_reasons::{Reason, Rejection};
 use crate::place::NodeId;
 
 /// Filters and scores nodes by pod affinity and anti-affinity.

@@ -9,28 +9,28 @@
 //! extenders, scheduling gates and multiple profiles.
 
 mod balanced_allocation;
-mod budgets;
-mod class;
-mod class_registration;
+mod disruption_budgets;
+mod pod_class;
+mod pod_class_registration;
 mod cluster;
 pub mod defaults;
-mod domain_counts;
+mod topology_domain_counts;
 mod filter_chain;
 mod image_locality;
 mod images;
 mod inter_pod_affinity;
-mod label_columns;
+mod node_labels;
 mod node;
 mod node_affinity;
 mod node_ports;
 mod plugin;
 mod preemption;
 mod queue;
-mod ranking;
-mod reasons;
+mod node_ranking;
+mod unschedulable_reasons;
 mod resources_fit;
 mod scheduler;
-mod search;
+mod node_search;
 mod selector;
 mod settings;
 mod taint_toleration;
@@ -42,9 +42,9 @@ mod unschedulable;
 mod volumes;
 
 pub use balanced_allocation::NodeResourcesBalancedAllocation;
-pub use budgets::BudgetId;
-pub(crate) use budgets::BudgetsLeft;
-pub use class::{
+pub use disruption_budgets::BudgetId;
+pub(crate) use disruption_budgets::BudgetsLeft;
+pub use pod_class::{
     ClassId, ClassSpec, InitContainer, Namespaces, NodePolicy, Owner, PodAffinity, PodKey, PodTerm, Requests,
     SpreadConstraint, WhenUnsatisfiable,
 };
@@ -58,7 +58,7 @@ pub use node_ports::NodePorts;
 pub use plugin::{Filter, FilterPlugin, Plug, Score, ScorePlugin};
 pub use preemption::{Candidate, Victim, pick_node};
 pub use queue::Unplaced;
-pub use reasons::{InsufficientResources, Reason, Rejection, Unfit};
+pub use unschedulable_reasons::{InsufficientResources, Reason, Rejection, Unfit};
 pub use resources_fit::{FitStrategy, Insufficient, NodeResourcesFit, WeightedResource};
 pub use scheduler::{Attempt, Scheduler};
 pub use selector::{Labels, NodeAffinity, NodeTerm, Operator, Requirement, Selector};

@@ -2,7 +2,7 @@
 
 use sim_core::{Bytes, Time};
 
-use super::class::{ClassId, PodKey};
+use super::pod_class::{ClassId, PodKey};
 use super::defaults::{HOSTNAME_KEY, NOT_READY_TAINT, REGION_KEY, ZONE_KEY};
 use super::selector::Labels;
 use super::taints::{Effect, Taint, TaintsId};

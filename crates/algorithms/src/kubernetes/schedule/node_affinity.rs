@@ -6,10 +6,10 @@
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::class::ClassId;
+use super::pod_class::ClassId;
 use super::cluster::Cluster;
 use super::plugin::{Filter, Score, normalize};
-use super::reasons::{Reason, Rejection};
+use super::unschedulable_reasons::{Reason, Rejection};
 use crate::place::NodeId;
 
 /// Filters and scores nodes by the pod's node selector and node affinity.

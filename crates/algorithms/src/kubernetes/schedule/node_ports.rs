@@ -5,10 +5,10 @@
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::class::ClassId;
+use super::pod_class::ClassId;
 use super::cluster::Cluster;
 use super::plugin::Filter;
-use super::reasons::{Reason, Rejection};
+use super::unschedulable_reasons::{Reason, Rejection};
 use crate::place::NodeId;
 
 /// Rejects nodes on which one of the pod's host ports is in use.

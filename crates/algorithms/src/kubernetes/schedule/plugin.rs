@@ -7,13 +7,13 @@ use dyn_clone::DynClone;
 use sim_core::strategies;
 
 use super::balanced_allocation::NodeResourcesBalancedAllocation;
-use super::class::ClassId;
+use super::pod_class::ClassId;
 use super::cluster::Cluster;
 use super::image_locality::ImageLocality;
 use super::inter_pod_affinity::InterPodAffinity;
 use super::node_affinity::NodeAffinityMatch;
 use super::node_ports::NodePorts;
-use super::reasons::Rejection;
+use super::unschedulable_reasons::Rejection;
 use super::resources_fit::NodeResourcesFit;
 use super::taint_toleration::TaintToleration;
 use super::topology_spread::PodTopologySpread;

@@ -11,7 +11,7 @@ use std::cmp::Reverse;
 use sim_core::order::Order;
 use sim_core::{Draw, Time};
 
-use super::class::{ClassId, PodKey};
+use super::pod_class::{ClassId, PodKey};
 use super::node::Placed;
 use super::scheduler::Scheduler;
 use crate::place::NodeId;

@@ -15,7 +15,7 @@ use priority_queue::PriorityQueue;
 use sim_core::rng::mix;
 use sim_core::{SimDuration, Time};
 
-use super::class::{ClassId, PodKey};
+use super::pod_class::{ClassId, PodKey};
 
 /// A hasher that gives the same hash on every machine. No result depends on the hash order.
 #[derive(Clone, Debug, Default)]

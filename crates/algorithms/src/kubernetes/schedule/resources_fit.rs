@@ -9,13 +9,13 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{SettingsError, forward_check};
 
-use super::class::ClassId;
+use super::pod_class::ClassId;
 use super::cluster::{Amounts, CPU, Cluster, MEMORY};
 use super::defaults::MAX_NODE_SCORE;
 use super::plugin::{Filter, Score};
-use super::reasons::{InsufficientResources, Reason, Rejection};
+use super::unschedulable_reasons::{InsufficientResources, Reason, Rejection};
 use crate::place::NodeId;
-use crate::support::refuse::refuse;
+use crate::support::validation::refuse;
 
 /// A resource and its weight in a node's score.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]

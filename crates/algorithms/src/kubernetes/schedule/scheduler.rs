@@ -13,14 +13,14 @@ use std::collections::BTreeMap;
 
 use sim_core::{Rng, Time};
 
-use super::class::{ClassId, ClassSpec, PodKey};
+use super::pod_class::{ClassId, ClassSpec, PodKey};
 use super::cluster::Cluster;
 use super::filter_chain::FilterChain;
 use super::node::{NodeSpec, Placed};
 use super::plugin::FilterPlugin;
 use super::queue::{Queue, Unplaced};
-use super::ranking::Ranking;
-use super::reasons::Unfit;
+use super::node_ranking::Ranking;
+use super::unschedulable_reasons::Unfit;
 use super::settings::SchedulerSettings;
 use super::taints::Taint;
 use crate::place::NodeId;

@@ -7,14 +7,14 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{SettingsError, SimDuration, forward_check};
 
-use super::class::{NodePolicy, SpreadConstraint, WhenUnsatisfiable};
+use super::pod_class::{NodePolicy, SpreadConstraint, WhenUnsatisfiable};
 use super::defaults::{
     DEFAULT_HOSTNAME_SKEW, DEFAULT_ZONE_SKEW, HOSTNAME_KEY, MAX_NODE_SCORE, MIN_FEASIBLE_NODES,
     MIN_NODES_TO_FIND_PERCENTAGE, NODES_A_PERCENT, NODES_TO_FIND_PERCENTAGE, ZONE_KEY,
 };
 use super::plugin::{FilterPlugin, ScorePlugin};
 use super::selector::Selector;
-use crate::support::refuse::refuse;
+use crate::support::validation::refuse;
 
 /// How the scheduler breaks ties between nodes with the highest score.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]

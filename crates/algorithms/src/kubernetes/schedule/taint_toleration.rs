@@ -6,11 +6,11 @@
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::class::ClassId;
+use super::pod_class::ClassId;
 use super::cluster::Cluster;
 use super::defaults::MAX_NODE_SCORE;
 use super::plugin::{Filter, Score, normalize};
-use super::reasons::{Reason, Rejection};
+use super::unschedulable_reasons::{Reason, Rejection};
 use crate::place::NodeId;
 
 /// Filters nodes by `NoSchedule` and `NoExecute` taints, and scores them by `PreferNoSchedule` taints.

@@ -10,13 +10,13 @@
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::class::ClassId;
-use super::class_registration::Spread;
+use super::pod_class::ClassId;
+use super::pod_class_registration::Spread;
 use super::cluster::Cluster;
 use super::defaults::MAX_NODE_SCORE;
-use super::label_columns::NONE;
+use super::node_labels::NONE;
 use super::plugin::{Filter, Score};
-use super::reasons::{Reason, Rejection};
+use super::unschedulable_reasons::{Reason, Rejection};
 use crate::place::NodeId;
 
 /// Filters nodes by `DoNotSchedule` topology spread constraints, and scores them by `ScheduleAnyway` ones.

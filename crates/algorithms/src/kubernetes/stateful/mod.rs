@@ -22,7 +22,7 @@ pub use volume::{Claim, Wait};
 use crate::ids::ReplicaSetId;
 use crate::place::{Place, RegionId, ZoneId};
 use crate::schedule::defaults::{HOSTNAME_KEY, REGION_KEY, ZONE_KEY};
-use crate::support::refuse::refuse;
+use crate::support::validation::refuse;
 
 /// A Kubernetes StatefulSet (1.31). Pods have ordinals from 0, and a pod is replaced only after it is gone. A pod on
 /// an unreachable node therefore stays Terminating until the node returns, is deleted or is tainted out-of-service, or

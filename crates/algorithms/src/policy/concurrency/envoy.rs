@@ -13,7 +13,7 @@ use sim_core::stats::Histogram;
 use sim_core::{Draw, Ratio, RequestRng, SettingsError, SimDuration, Time, forward_check};
 
 use super::{Estimate, EstimateSettings, Sample};
-use crate::support::refuse::refuse;
+use crate::support::validation::refuse;
 
 /// Envoy's gradient controller: adjusts the limit by comparing current latency with latency without queueing (minRTT).
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]

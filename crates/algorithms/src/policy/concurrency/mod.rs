@@ -11,7 +11,7 @@
 
 mod envoy;
 mod netflix;
-mod window;
+mod latency_window;
 
 use dyn_clone::DynClone;
 pub use envoy::EnvoyGradient;
@@ -20,12 +20,12 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::metric_value::Better;
 use sim_core::{RequestRng, SettingsError, SimDuration, Time, forward_check, strategies};
-use window::Windowed;
+use latency_window::Windowed;
 
 use super::{Admit, CallContext, Policy, Report, Settings, Settle};
 use crate::metric_spec::{Kind, Reading};
 use crate::outcome::Outcome;
-use crate::support::refuse::refuse;
+use crate::support::validation::refuse;
 
 /// An algorithm that estimates a concurrency limit from completed calls.
 pub trait Estimate: DynClone {
@@ -64,7 +64,7 @@ pub trait EstimateSettings {
 
     /// Validates the settings. The default calls [`check`](Self::check) and returns its text without a field path.
     fn validate(&self) -> Result<(), SettingsError> {
-        crate::support::refuse::from_check(self.check())
+        crate::support::validation::from_check(self.check())
     }
 
     /// Builds the estimator. The settings must have been validated.

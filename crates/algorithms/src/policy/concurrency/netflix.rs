@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use sim_core::{Draw, Ratio, RequestRng, SettingsError, SimDuration, Time, forward_check};
 
 use super::{Estimate, EstimateSettings, Sample};
-use crate::support::refuse::refuse;
+use crate::support::validation::refuse;
 
 fn check_range(first: u32, min: u32, max: u32) -> Result<(), SettingsError> {
     refuse!(min == 0, "min", "must be at least 1");

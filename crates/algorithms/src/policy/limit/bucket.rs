@@ -11,7 +11,7 @@ use sim_core::strategy::CandidateChange;
 use sim_core::{Rate, SettingsError, SimDuration, Time, forward_check};
 
 use super::{Limit, LimitSettings};
-use crate::support::refuse::refuse;
+use crate::support::validation::refuse;
 
 /// Token bucket rate limiter: each call takes a token, and is rejected if none is left.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]

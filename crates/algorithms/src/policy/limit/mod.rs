@@ -4,13 +4,13 @@
 //! because otherwise an overload would block all calls.
 
 mod bucket;
-mod cycles;
+mod resilience4j;
 mod window;
 
 use std::collections::BTreeMap;
 
 pub use bucket::{LeakyBucket, TokenBucket};
-pub use cycles::{Cycles, Permits};
+pub use resilience4j::{Cycles, Permits};
 use dyn_clone::DynClone;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -45,7 +45,7 @@ pub trait LimitSettings {
 
     /// Validates the settings. The default calls [`check`](Self::check) and returns its text without a field path.
     fn validate(&self) -> Result<(), SettingsError> {
-        crate::support::refuse::from_check(self.check())
+        crate::support::validation::from_check(self.check())
     }
 
     /// Returns the candidate changes for `gameday advise`, with paths relative to these settings.

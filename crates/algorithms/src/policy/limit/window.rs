@@ -8,7 +8,7 @@ use sim_core::strategy::CandidateChange;
 use sim_core::{SettingsError, SimDuration, Time, forward_check};
 
 use super::{Limit, LimitSettings};
-use crate::support::refuse::refuse;
+use crate::support::validation::refuse;
 
 /// Fixed-window rate limiter: the count resets at the start of each window.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]

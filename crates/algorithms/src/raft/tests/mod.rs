@@ -1,12 +1,12 @@
 //! End-to-end tests of Raft: random trials, and the deliberate bugs that they must detect.
 
-mod explore;
-mod plan;
-mod script;
-mod trial;
+mod bug_search;
+mod fault_plan;
+mod scripted_cases;
+mod random_trial;
 
-use explore::Found;
-use plan::{Plan, Plans};
+use bug_search::Found;
+use fault_plan::{Plan, Plans};
 use sim_core::search::Explorer;
 use sim_core::stats::Welford;
 use sim_core::{Seed, SimDuration, Time};
@@ -38,7 +38,7 @@ fn scripts_produce_the_expected_transcripts() {
     ];
     for (family, script) in scripts {
         insta::with_settings!({ prepend_module_to_snapshot => false, omit_expression => true }, {
-            insta::assert_snapshot!(family, script::play(script));
+            insta::assert_snapshot!(family, scripted_cases::play(script));
         });
     }
 }
@@ -48,7 +48,7 @@ fn random_trials_violate_no_raft_guarantee() {
     let trials = number("TRIALS", 300);
     let mut answered = 0;
     for seed in 0..trials {
-        match trial::run(&random_plan(seed), None, ()).1 {
+        match random_trial::run(&random_plan(seed), None, ()).1 {
             Ok(count) => answered += count as u64,
             Err(violation) => panic!("seed {seed}: {violation}"),
         }
@@ -58,7 +58,7 @@ fn random_trials_violate_no_raft_guarantee() {
 
 #[test]
 fn the_same_seed_gives_the_same_transcript() {
-    let watched = |seed| trial::run(&random_plan(seed), None, Transcript::default()).0.take();
+    let watched = |seed| random_trial::run(&random_plan(seed), None, Transcript::default()).0.take();
     assert!(watched(7) == watched(7) && watched(7) != watched(8));
 }
 
@@ -69,7 +69,7 @@ fn the_same_seed_gives_the_same_transcript() {
 #[expect(clippy::print_stdout, reason = "the test prints a transcript")]
 fn show_a_trial() {
     let mutant = std::env::var("MUTANT").ok().and_then(|_| selected().next());
-    let (mut transcript, result) = trial::run(&random_plan(number("SEED", 0)), mutant, Transcript::default());
+    let (mut transcript, result) = random_trial::run(&random_plan(number("SEED", 0)), mutant, Transcript::default());
     println!("{}{result:?}", transcript.take());
 }
 
@@ -87,11 +87,11 @@ fn number(name: &str, default: u64) -> u64 {
 /// Search for one deliberate bug in every test run, to prove that the checks can fail.
 #[test]
 fn search_finds_the_local_read_bug_and_shrinks_it_to_at_most_five_faults() {
-    let found = explore::find(Mutant::LocalRead, 0, true, 200).expect("200 trials find the bug");
-    let plan = explore::shrunk(&found, Mutant::LocalRead);
+    let found = bug_search::find(Mutant::LocalRead, 0, true, 200).expect("200 trials find the bug");
+    let plan = bug_search::shrunk(&found, Mutant::LocalRead);
     assert_eq!(found.rule, "linearizability");
     assert!(plan.injections.len() <= 5, "{plan:?}");
-    assert!(trial::run(&plan, Some(Mutant::LocalRead), ()).1.is_err() && trial::run(&plan, None, ()).1.is_ok());
+    assert!(random_trial::run(&plan, Some(Mutant::LocalRead), ()).1.is_err() && random_trial::run(&plan, None, ()).1.is_ok());
 }
 
 /// Searches for each deliberate bug, and prints the table in docs/raft.md. Environment variables set the number of
@@ -112,15 +112,15 @@ fn every_mutant_is_found() {
     for mutant in selected() {
         let [random, guided] = [false, true].map(|is_guided| {
             let mut found: Vec<Found> = (first..first + searches)
-                .filter_map(|seed| explore::find(mutant, seed, is_guided, max_trials))
+                .filter_map(|seed| bug_search::find(mutant, seed, is_guided, max_trials))
                 .collect();
             found.sort_by_key(|result| result.trials);
             found
         });
         let mut shrunk =
-            guided.iter().chain(&random).map(|result| (explore::shrunk(result, mutant), result.rule)).zip(1..);
+            guided.iter().chain(&random).map(|result| (bug_search::shrunk(result, mutant), result.rule)).zip(1..);
         // The plan must pass without the bug, which shows that the bug causes the violation.
-        let small = shrunk.find(|((plan, _), _)| plan.injections.len() <= 10 && trial::run(plan, None, ()).1.is_ok());
+        let small = shrunk.find(|((plan, _), _)| plan.injections.len() <= 10 && random_trial::run(plan, None, ()).1.is_ok());
         missed.extend(small.is_none().then_some(mutant.label()));
         let small = small
             .map(|((plan, rule), tried)| format!("{} | {} | {tried} | {rule}", plan.injections.len(), plan.members));

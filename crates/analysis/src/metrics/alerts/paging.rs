@@ -10,7 +10,7 @@ use sim_core::SimDuration;
 use sim_core::harm::Harm;
 use sim_core::results::{DegradedPeriod, Verdict};
 
-use super::check_objections::AlertRun;
+use super::check_reliability::AlertRun;
 use super::detections::{Detections, Firing};
 use super::uncertainty;
 use crate::metrics::incidents::call_paths::{Graph, Node};

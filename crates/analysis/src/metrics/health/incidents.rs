@@ -12,8 +12,8 @@ use sim_core::results::DegradedPeriod;
 
 use super::{State, Track, mark_bad};
 use crate::metrics::Replication;
-use crate::metrics::incidents::requests::rates::Count;
-use crate::metrics::incidents::{detect_incidents, signals};
+use crate::metrics::incidents::requests::elevated_rates::Count;
+use crate::metrics::incidents::{detect_incidents, component_signals};
 
 /// The incidents of a replication, worst first.
 pub(super) struct Incidents<'a> {
@@ -37,7 +37,7 @@ fn parts<'a>(layout: &Layout<'a>, incident: &'a DegradedPeriod) -> Vec<(&'static
         }
         Harm::Backlog | Harm::DeadLetters | Harm::Redelivery => {
             let component = scenario.components.get_index_of(subject).map(|index| ComponentId(index as u16));
-            let consumer = component.and_then(|id| signals::consumer(layout, id));
+            let consumer = component.and_then(|id| component_signals::consumer(layout, id));
             let consumer = consumer.map(|id| ("service", layout.caller(Caller::Service(id))));
             consumer.into_iter().chain([("component", subject)]).collect()
         }

@@ -10,7 +10,7 @@ use models::service::ServiceId;
 use sim_core::Time;
 
 use super::backlog::Backlog;
-use super::blocked::startup;
+use super::blocked_operations::startup;
 
 /// The time allowed for a pod to start, as (multiple of its mean start-up time, extra seconds for scheduling and
 /// subscribing).

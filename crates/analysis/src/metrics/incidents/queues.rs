@@ -8,7 +8,7 @@ use sim_core::results::DegradedPeriod;
 
 use super::backlog::{self, Backlog};
 use super::cold_starts;
-use super::signals::{Readings, consumer, step_times};
+use super::component_signals::{Readings, consumer, step_times};
 
 /// The name of the metric that reports the greatest age of an unprocessed message, from [`History::oldest_age`].
 pub(in crate::metrics) const MESSAGE_AGE_MAX: &str = "message_age.max";

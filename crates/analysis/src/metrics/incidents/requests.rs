@@ -2,14 +2,14 @@
 //!
 //! A request is bad if it fails or exceeds its latency threshold. It counts in the sampling interval in which that
 //! happens (`measure::slow`). An average over the run can hide an outage, and a single interval proves little. The test
-//! therefore uses segments of the run in which the rate of bad requests is constant ([`rates`]). Bad intervals that are
+//! therefore uses segments of the run in which the rate of bad requests is constant ([`elevated_rates`]). Bad intervals that are
 //! close together form one incident. Incidents are ranked by the number and the percentage of bad requests. The
 //! constants were tuned on the scenario library.
 //!
 //! Each replication is analysed separately.
 
-pub(in crate::metrics) mod pools;
-pub(in crate::metrics) mod rates;
+pub(in crate::metrics) mod pooled_workloads;
+pub(in crate::metrics) mod elevated_rates;
 
 use std::ops::Range;
 
@@ -20,8 +20,8 @@ use language::layout::Layout;
 use sim_core::order::Order;
 use sim_core::results::{DegradedPeriod, Notice};
 
-use self::pools::Pool;
-use self::rates::{Count, Tolerance};
+use self::pooled_workloads::Pool;
+use self::elevated_rates::{Count, Tolerance};
 use crate::metrics::Replication;
 
 /// The smallest fraction of failed or slow requests that counts as an incident. A smaller SLO error budget overrides
@@ -132,7 +132,7 @@ pub(super) fn incidents(layout: &Layout<'_>, replication: &Replication) -> Vec<D
         let (meter, Some(objective)) = (pool.meter(measure), pool.objective(measure)) else { continue };
         let _span = tracing::debug_span!("pool", name = pool.name).entered();
         let stream = Stream::new(&meter, objective, 0.0);
-        for incident in stream.periods().into_iter().map(|steps| stream.incident(pools::KIND, pool.name, steps)) {
+        for incident in stream.periods().into_iter().map(|steps| stream.incident(pooled_workloads::KIND, pool.name, steps)) {
             if !reported.iter().any(|known| overlap(known, &incident)) {
                 reported.push(incident);
             }
@@ -176,13 +176,13 @@ impl<'a> Stream<'a> {
             meter.outcomes.iter().zip(&blocked).enumerate().map(count).collect()
         };
         let of_failures = tolerance(objective.failure_budget.unwrap_or(BAD));
-        let failing = rates::elevated(&counts(&|_, step| step.failed + step.severe), of_failures);
+        let failing = elevated_rates::elevated(&counts(&|_, step| step.failed + step.severe), of_failures);
         let (of_slow, slow) = match objective.slow_budget {
             SlowBudget::Unstated => (Tolerance { floor: SLOW, budget: SLOW }, counts(&|_, step| step.late)),
             SlowBudget::Percentile(budget) => (tolerance(budget), counts(&|_, step| step.late)),
             SlowBudget::Slo(budget) => (tolerance(budget), counts(&|_, step| step.late + step.failed)),
         };
-        let slow = rates::elevated(&slow, of_slow);
+        let slow = elevated_rates::elevated(&slow, of_slow);
         let is_stated = objective.slow_budget != SlowBudget::Unstated;
         let mut late: Vec<u64> =
             meter.outcomes.iter().map(|step| if is_stated { step.late } else { step.severe }).collect();

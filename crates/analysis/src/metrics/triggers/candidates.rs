@@ -16,7 +16,7 @@ use sim_core::trigger::Event;
 use sim_core::{SimDuration, Time};
 
 use super::mechanism::{self, Fit, Mechanism};
-use super::scope::{Involvement, Scope};
+use super::search_scope::{Involvement, Scope};
 use super::{injection_event, pushes_event, release_event, surges};
 use crate::metrics::gitops;
 use crate::metrics::incidents::requests::step_counts;

@@ -9,7 +9,7 @@ use models::service::ServiceId;
 use sim_core::harm::Harm;
 use sim_core::{Distribution, Recordings};
 
-use super::scope::{Involvement, Scope};
+use super::search_scope::{Involvement, Scope};
 
 /// Symptoms of replicas that are missing or not ready.
 const DOWN: &[Kind] = &[Kind::LostNode, Kind::Refused, Kind::Reset, Kind::NoBackend, Kind::Paused];

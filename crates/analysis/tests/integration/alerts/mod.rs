@@ -5,7 +5,7 @@ mod evaluability;
 mod paging;
 mod reports;
 mod rule_files;
-mod silence;
+mod firing_and_silent_checks;
 
 use std::path::Path;
 

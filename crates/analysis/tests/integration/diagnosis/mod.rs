@@ -3,11 +3,11 @@
 #![expect(clippy::print_stdout, clippy::print_stderr, reason = "the measurements are read with --nocapture")]
 
 mod causes;
-mod generated;
-mod hanging;
+mod generated_systems;
+mod hanging_requests;
 mod harm;
 mod intervals;
 mod large_reports;
-mod pairwise;
+mod pairwise_combinations;
 
 use crate::support::incidents::{load, path, run};

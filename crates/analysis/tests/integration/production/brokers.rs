@@ -2,7 +2,7 @@
 
 mod canaries;
 mod network;
-mod products;
+mod delivery_rules;
 
 use sim_core::results::Results;
 

@@ -1,6 +1,6 @@
 //! Tests that every fault either affects its target, or is reported by validation as unable to.
 
-mod matrix;
+mod every_target;
 
 use sim_core::results::Results;
 

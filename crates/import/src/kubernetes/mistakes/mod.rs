@@ -9,10 +9,10 @@ mod authorization;
 mod connections;
 mod mutual_tls;
 mod network_policy;
-mod peer_index;
+mod pod_selector_index;
 mod policies;
 mod ports;
-mod references;
+mod missing_references;
 mod routes;
 mod services;
 mod storage;
@@ -60,7 +60,7 @@ impl Findings {
 /// operators would create.
 pub(super) fn check_objects<'a>(objects: &[Object<'a>], all: &[Object<'a>], reading: &mut Reading<'_>) {
     let mut pending = Pending::default();
-    let references = references::Index::new(objects, &all[objects.len()..]);
+    let references = missing_references::Index::new(objects, &all[objects.len()..]);
     let claims = volume_claims::Claims::new(objects);
     let selected = services::Selection::new(objects, &reading.system);
     let workloads = reading.system.workloads.iter().enumerate();

@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use super::super::selectors::{labels, selector};
 use super::Object;
 use super::connections::{Client, Connection, has_controller};
-use super::peer_index::PeerIndex;
+use super::pod_selector_index::PeerIndex;
 use super::policies::{ByWorkload, Match, Obstacle, Scope, report};
 use super::ports::{number, protocol};
 use crate::Reading;

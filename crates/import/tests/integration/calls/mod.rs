@@ -1,7 +1,7 @@
 //! Tests that the importer infers calls and entry points, and that the imported scenario is healthy without faults.
 
 mod addresses;
-mod baseline;
+mod guessed_load;
 mod builds;
 mod entry_points;
 mod weak_evidence;

@@ -6,7 +6,7 @@ use super::Evaluator;
 use crate::limits::VALUE_BYTES_MAX;
 use crate::promql::expression::{Expression, Kind};
 use crate::promql::functions::Reads;
-use crate::promql::state::Part;
+use crate::promql::query_cache::Part;
 use crate::promql::{EvaluationError, Item, format_number};
 use crate::series::{Identity, Labels, Symbol, Symbols};
 

@@ -12,7 +12,7 @@ use super::empty_result_causes::{self, Obstacles};
 use super::expression::{Expression, Matching, Side};
 use super::functions::{Evaluation, Function, Reads, SpecialFunction, seconds};
 use super::histogram::Histograms;
-use super::state::{Groups, Part, QueryState};
+use super::query_cache::{Groups, Part, QueryState};
 use super::{EvaluationError, Item, Settings};
 use crate::limits::Usage;
 use crate::series::{Identity, Store, millis};

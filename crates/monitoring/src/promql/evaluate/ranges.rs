@@ -6,7 +6,7 @@ use super::Evaluator;
 use crate::promql::empty_result_causes::Obstacle;
 use crate::promql::expression::Expression;
 use crate::promql::functions::{Extrapolation, Function, Reads, Window, seconds};
-use crate::promql::state::Part;
+use crate::promql::query_cache::Part;
 use crate::promql::{EvaluationError, Item, LOOK_BACK, Selector, Windows};
 use crate::series::{Found, Sample, SelectionId};
 

@@ -67,7 +67,7 @@ pub trait Settings {
 
     /// Validates the settings. The default calls [`check`](Self::check) and returns its text without a field path.
     fn validate(&self) -> Result<(), SettingsError> {
-        gameday_algorithms::support::refuse::from_check(self.check())
+        gameday_algorithms::support::validation::from_check(self.check())
     }
 
     /// Builds the policy from validated settings.

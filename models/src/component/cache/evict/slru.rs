@@ -7,7 +7,7 @@
 //! Source: Karedla, Love, Wherry, "Caching strategies to improve disk system performance", 1994. More than two segments
 //! are used in Facebook's photo caches (Huang et al., SOSP 2013).
 
-use gameday_algorithms::support::refuse::refuse;
+use gameday_algorithms::support::validation::refuse;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{SettingsError, forward_check};

@@ -12,7 +12,7 @@
 
 use std::collections::BTreeMap;
 
-use gameday_algorithms::support::refuse::refuse;
+use gameday_algorithms::support::validation::refuse;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Ratio, SettingsError, forward_check};

@@ -9,7 +9,7 @@ use std::ops::RangeInclusive;
 
 use gameday_algorithms::raft::Loss;
 use gameday_algorithms::raft::group::{Group, GroupSettings};
-use gameday_algorithms::support::refuse::refuse;
+use gameday_algorithms::support::validation::refuse;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Draw, RequestRng, Seed, SettingsError, SimDuration, Time, forward_check};

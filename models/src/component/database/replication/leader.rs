@@ -8,7 +8,7 @@
 //! it. Such writes fail here, as if the leader had stepped down.
 
 use gameday_algorithms::outcome::Outcome;
-use gameday_algorithms::support::refuse::refuse;
+use gameday_algorithms::support::validation::refuse;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::metric_value::Better;

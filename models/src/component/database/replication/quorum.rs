@@ -5,7 +5,7 @@
 //! network.
 
 use gameday_algorithms::outcome::Outcome;
-use gameday_algorithms::support::refuse::refuse;
+use gameday_algorithms::support::validation::refuse;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::metric_value::Better;

@@ -21,7 +21,7 @@ mod unsharded;
 
 pub use by_region::ByRegion;
 use dyn_clone::DynClone;
-use gameday_algorithms::support::refuse::refuse;
+use gameday_algorithms::support::validation::refuse;
 pub use modulo::Modulo;
 use range_table::Table;
 pub use range_table::{Held, Move, Range};
@@ -62,7 +62,7 @@ pub trait Settings {
 
     /// Validates the settings. The default calls [`check`](Self::check) and returns its text without a field path.
     fn validate(&self) -> Result<(), SettingsError> {
-        gameday_algorithms::support::refuse::from_check(self.check())
+        gameday_algorithms::support::validation::from_check(self.check())
     }
 
     /// Whether the strategy rebalances data between shards automatically. If so, [`Shards::due`] is polled

@@ -8,12 +8,12 @@
 //! statistical test (see `mann_whitney`).
 
 mod check;
-mod limits;
+mod failure_limits;
 pub mod mann_whitney;
 mod required_traffic;
 
 pub use check::{Accuracy, Check, ErrorRate, LatencyCheck, MannWhitney, Measured};
-pub use limits::{CONSECUTIVE_ERROR_LIMIT, Counters, Limits, Status, verdict};
+pub use failure_limits::{CONSECUTIVE_ERROR_LIMIT, Counters, Limits, Status, verdict};
 pub use required_traffic::Demand;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -21,7 +21,7 @@ use sim_core::{SettingsError, SimDuration, Time};
 
 use super::{Observed, Reason, View};
 use crate::script::SavedState;
-use crate::support::refuse::refuse;
+use crate::support::validation::refuse;
 
 /// An automated canary analysis, modelled on an Argo Rollouts AnalysisRun: periodic checks, and the limits that decide
 /// the verdict.

@@ -18,7 +18,7 @@ use state_machine::CanaryRollout;
 use super::analysis::{Analysis, Demand};
 use super::{RollOut, Settings, sync};
 use crate::kubernetes::amount::Amount;
-use crate::support::refuse::refuse;
+use crate::support::validation::refuse;
 
 /// The maximum traffic weight, which means 100% of the traffic.
 pub const WEIGHT_MAX: u32 = 100;

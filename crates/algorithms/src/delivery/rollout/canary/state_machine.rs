@@ -5,7 +5,7 @@ use sim_core::{SimDuration, Time};
 use super::counts::{self, Basic, Counts, Retreat, Routed, Scale};
 use super::{Canary, CanaryScale, Step, WEIGHT_MAX};
 use crate::delivery::rollout::analysis::{Run, Verdict};
-use crate::delivery::rollout::progress::{Progress, forward};
+use crate::delivery::rollout::progress_deadline::{Progress, forward};
 use crate::delivery::rollout::{Phase, Plan, Reason, RollOut, SetView, Traffic, View, earlier, sync};
 
 /// The state of a running canary release.

@@ -13,10 +13,10 @@ use sim_core::{Ratio, SettingsError, SimDuration, Time, forward_check};
 
 use self::ladder::{Ladder, StepWeights, TOTAL_WEIGHT};
 use super::analysis::{Check, Demand, Measured};
-use super::progress::{Progress, forward};
+use super::progress_deadline::{Progress, forward};
 use super::{Observed, Phase, Plan, Reason, RollOut, Settings, Traffic, View, earlier};
 use crate::script::SavedState;
-use crate::support::refuse::refuse;
+use crate::support::validation::refuse;
 
 /// Flagger's minimum analysis interval.
 pub const INTERVAL_MIN: SimDuration = SimDuration::from_secs(10);

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use sim_core::{Ratio, SettingsError, SimDuration};
 
 use super::history::Windows;
-use crate::support::refuse::refuse;
+use crate::support::validation::refuse;
 
 /// The shortest period that a policy may have.
 pub const POLICY_PERIOD_MIN: SimDuration = SimDuration::from_secs(1);

@@ -8,7 +8,7 @@ use sim_core::Time;
 use super::groups::{Groups, Startup};
 use super::measure::{Failure, Measure, PodMetric, Resource, Shared};
 use super::usage::{self, Usage};
-use crate::kubernetes::scale::reading::{PodReading, PodSample, Reading};
+use crate::kubernetes::scale::input::{PodReading, PodSample, Reading};
 
 /// The deviations from the target that are ignored, as fractions of the target. Both limits are inclusive.
 #[derive(Clone, Copy, Debug, PartialEq)]

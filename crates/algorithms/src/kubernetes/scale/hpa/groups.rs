@@ -6,7 +6,7 @@
 use sim_core::{SimDuration, Time};
 
 use crate::kubernetes::pod::Phase;
-use crate::kubernetes::scale::reading::{PodReading, PodSample};
+use crate::kubernetes::scale::input::{PodReading, PodSample};
 
 /// The settings that decide whether a pod counts as still starting.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -6,7 +6,7 @@
 use std::fmt;
 
 use crate::kubernetes::scale::Reason;
-use crate::kubernetes::scale::reading::{PodReading, PodSample};
+use crate::kubernetes::scale::input::{PodReading, PodSample};
 
 /// A compute resource that pods request and use.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

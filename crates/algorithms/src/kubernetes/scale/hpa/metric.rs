@@ -6,7 +6,7 @@ use sim_core::{Bytes, Cores, Rate, Ratio, SettingsError};
 
 use super::measure::{Measure, PodMetric, Resource, Shared, SharedKind};
 use crate::kubernetes::scale::Signal;
-use crate::support::refuse::refuse;
+use crate::support::validation::refuse;
 
 /// A metric and target for a HorizontalPodAutoscaler. With several metrics, the highest proposed replica count applies.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]

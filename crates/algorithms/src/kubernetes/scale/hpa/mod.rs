@@ -40,7 +40,7 @@ use self::groups::Startup;
 use self::measure::{Measure, Resource};
 use super::bounds::min_default;
 use super::{Bounds, Limits, Need, Scale, ScaleContext, Settings, Signal};
-use crate::support::refuse::refuse;
+use crate::support::validation::refuse;
 
 /// The target CPU utilisation of an HPA that has no metrics configured, as a percentage of the CPU request.
 pub const CPU_UTILIZATION: i32 = 80;

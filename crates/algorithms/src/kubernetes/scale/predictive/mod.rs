@@ -24,7 +24,7 @@ use super::bounds::min_default;
 use super::hpa::history::Recommendations;
 use super::hpa::sync_period_default;
 use super::{Bounds, Decision, Forecast, Limits, Need, Reading, Reason, Scale, ScaleContext, Settings, Signal};
-use crate::support::refuse::refuse;
+use crate::support::validation::refuse;
 
 /// A predictive autoscaler: scales ahead of the load, using a Holt-Winters forecast.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]

@@ -13,7 +13,7 @@ mod load_splitting;
 
 use std::collections::BTreeMap;
 
-use gameday_algorithms::support::refuse::refuse;
+use gameday_algorithms::support::validation::refuse;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Bytes, Rate, RequestRng, SettingsError, Time, forward_check};

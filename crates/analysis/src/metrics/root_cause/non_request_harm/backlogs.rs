@@ -1,0 +1,253 @@
+//! Explains backlogs: consumers that fail, are slow or are at a limit, and producers that publish more.
+
+use language::layout::Caller;
+use models::component::{Component, ComponentId, HarmSignal, Queue, Stream};
+use models::requests::attribution::{Kind, Part};
+use models::requests::plan::SiteId;
+use models::requests::workload::WorkloadId;
+use models::service::ServiceId;
+use models::world::Gauge;
+use sim_core::harm::Harm;
+use sim_core::root_cause::Evidence;
+
+use super::{Chain, Finding, RISEN, duration, rise};
+use crate::metrics::incidents::call_paths::{Graph, Node};
+use crate::metrics::incidents::component_signals::{Readings, consumer};
+use crate::metrics::root_cause::load::FULL;
+use crate::metrics::root_cause::{Analysis, DOMINANT_SHARE, REPLICA_PRESENT, name, ranked};
+
+/// A backlog is blamed on redelivery if at least this fraction of all deliveries are repeats.
+pub(super) const WASTED: f64 = 0.2;
+/// Consumer group rebalances are blamed for a backlog if at least this fraction of the partitions has no consumer.
+const STOPPED: f64 = 0.1;
+/// Consumers count as having slowed down if their service time has risen by this factor over the baseline.
+const SLOWER: f64 = 1.25;
+/// A consumer service counts as having several replicas if it runs more than this many on average. A single active
+/// consumer then leaves the others idle.
+const SEVERAL_REPLICAS: f64 = 1.5;
+/// A prefetch or partition limit is the bottleneck once consumers use this fraction of it.
+const LIMIT_REACHED: f64 = 0.8;
+
+impl<'a> Analysis<'a> {
+    pub(super) fn readings_of(&self, id: ComponentId) -> Readings<'a> {
+        Readings { measure: self.measure, id }
+    }
+
+    pub(super) fn settings_of(&self, id: ComponentId) -> (&'a str, &'a Component) {
+        (name(self.layout, Part::Component(id)), &self.layout.scenario.components[usize::from(id.0)])
+    }
+
+    /// The sum of a component's counter over the incident.
+    pub(super) fn count_of(&self, id: ComponentId, reading: &str) -> f64 {
+        self.total_of(&self.readings_of(id).series(&[reading]))
+    }
+
+    pub(super) fn deliveries(&self, id: ComponentId) -> Vec<SiteId> {
+        self.sites(&|caller, _| caller == Caller::Component(id))
+    }
+
+    /// Returns a component's number of redeliveries and its total number of deliveries during the incident.
+    pub(super) fn redeliveries(&self, id: ComponentId) -> (f64, f64) {
+        let counts = self.settings_of(id).1.harms().into_iter().find_map(|signal| match signal {
+            HarmSignal::Rate { harm: Harm::Redelivery, events, total, .. } => {
+                Some([events, total].map(|names| self.total_of(&self.readings_of(id).series(names))))
+            }
+            _ => None,
+        });
+        counts.unwrap_or_default().into()
+    }
+
+    pub(super) fn why_backlog(&self, id: ComponentId) -> Chain {
+        let (at, settings) = self.settings_of(id);
+        let readings = self.readings_of(id);
+        let series = settings.harms().into_iter().find_map(|signal| match signal {
+            HarmSignal::Backlog { arrivals, delay, .. } => Some((readings.series(arrivals), readings.durations(delay))),
+            _ => None,
+        });
+        let Some((arrivals, delays)) = series else { return Chain::default() };
+        let (counts, seconds): (Vec<f64>, Vec<f64>) = delays.into_iter().unzip();
+        let arrived = self.rates_of(&arrivals);
+        let processed = self.rates_of(&counts);
+        let delay_before = 1e3 * self.rates_of(&seconds).0 / processed.0;
+        let delay = 1e3 * self.total_of(&seconds) / self.total_of(&counts);
+        let symptom = self
+            .found("backlog", Part::Component(id), format!("the consumers of {at} fall behind"))
+            .noting(format!("{:.1} messages arrive per second, and {:.1} are processed", arrived.1, processed.1))
+            .with(rise("mean delay", "ms", (delay_before, delay)));
+        let Some(service) = consumer(self.layout, id) else { return symptom.because(Chain::default()) };
+
+        let (again, delivered) = self.redeliveries(id);
+        let is_failing = self.failed_attempts(&self.deliveries(id)) >= again / 2.0;
+        if again > 0.0 && again >= WASTED * delivered && !is_failing {
+            return symptom.because(self.why_redelivered(id));
+        }
+        if let Some(chain) = self.rebalance_after_failure(id, service) {
+            return symptom.because(chain);
+        }
+        let surge = rise("publish rate", "1/s", arrived).filter(|_| processed.1 >= processed.0);
+        let mut fault = self.consumer_fault(id, service);
+        // Remove the backlog from its own causal chain. Consumers that drain a backlog can saturate a dependency, but
+        // that is an effect of the backlog and not its cause.
+        let is_own = fault.1 == Some(Part::Service(service));
+        if fault.0.chain.pop_if(|root| is_own && root.kind == "backlog").is_some() {
+            let (source, root) =
+                surge.clone().map(|more| self.why_more_traffic(id, "messages", more)).unwrap_or_default();
+            if let Some(last) = fault.0.chain.last_mut() {
+                last.is_certain &= !source.chain.is_empty();
+            }
+            fault.0.chain.extend(source.chain);
+            fault.1 = root;
+        }
+        if !fault.0.chain.is_empty() {
+            return symptom.because(fault);
+        }
+        if let Some(outage) = self.broker_outage(id, service) {
+            return symptom.because(outage.root());
+        }
+        let limit = self.consumer_limit(id, service);
+        if let Some(dependency) = self.saturated_dependency(service).filter(|_| surge.is_none()) {
+            return symptom.because(limit.or_deeper(self.explain_service(dependency)));
+        }
+        symptom.because(match surge {
+            Some(evidence) => limit.or_deeper(self.why_more_traffic(id, "messages", evidence)),
+            // Check whether the saturated consumer has reached a further limit, such as its autoscaler's maximum.
+            None => Some(self.explain_calls(&self.deliveries(id)))
+                .filter(|(why, root)| !why.chain.is_empty() && *root == limit.at)
+                .unwrap_or_else(|| limit.root()),
+        })
+    }
+
+    /// The dependency in whose queue most of a service's requests wait, if there is one.
+    fn saturated_dependency(&self, service: ServiceId) -> Option<ServiceId> {
+        let reached = (0..).map(ServiceId).zip(self.reached_from(&[service]));
+        let full =
+            reached.filter(|(id, is_reached)| *is_reached && *id != service && self.is_saturated(*id, &self.during));
+        let queues = ranked(full.map(|(id, _)| (id, self.gauge(id, Gauge::Waiting, &self.during))));
+        let &(id, waiting) = queues.first()?;
+        (waiting >= DOMINANT_SHARE * self.gauge(service, Gauge::Busy, &self.during)).then_some(id)
+    }
+
+    /// Blames a backlog on a delayed rebalance, if partitions went unconsumed while the consumer group waited for a
+    /// terminated member's session to time out.
+    fn rebalance_after_failure(&self, id: ComponentId, service: ServiceId) -> Option<Chain> {
+        let (at, Component::Stream(stream)) = self.settings_of(id) else { return None };
+        let recent = self.looking_back(stream.session_timeout.as_secs_f64());
+        let &(cause, _) = recent.incidents(service, &recent.during).first()?;
+        let stopped = self.reading(id, "stopped");
+        let claim = format!("the consumer group of {at} waits for a lost member before it rebalances");
+        let wait = self
+            .found("rebalance", Part::Component(id), claim)
+            .noting(format!("{stopped:.0} of {} partitions have no consumer", stream.partitions))
+            .noting(format!("its session_timeout is {}", stream.session_timeout));
+        let consumer = name(self.layout, Part::Service(service));
+        let claim = format!("replicas of {consumer} terminated ({})", cause.label().replace('_', " "));
+        let terminated = self.found("terminated replica", Part::Service(service), claim);
+        (stopped >= STOPPED * f64::from(stream.partitions)).then(|| wait.or_deeper(terminated.root()))
+    }
+
+    /// Explains why the consumers fail or are slower than before. The causal chain is empty if they are merely busy.
+    pub(super) fn consumer_fault(&self, id: ComponentId, service: ServiceId) -> Chain {
+        let (why, root) = self.explain_calls(&self.deliveries(id));
+        let slower = self.service_time_rise(service);
+        let is_busy = root == Some(Part::Service(service))
+            && why.chain.iter().all(|cause| ["overload", Kind::LongWork.label()].contains(&cause.kind.as_str()));
+        let at = name(self.layout, Part::Service(service));
+        match slower {
+            _ if !why.chain.is_empty() && !is_busy => (why, root),
+            Some(_) if is_busy => (why, root),
+            Some(evidence) => {
+                let claim = format!("{at} is slower than before");
+                self.found("slower", Part::Service(service), claim).with([evidence]).certain_if(false).root()
+            }
+            None => Chain::default(),
+        }
+    }
+
+    /// The mean service time of a service during the incident, in seconds.
+    pub(super) fn service_seconds(&self, id: ServiceId) -> f64 {
+        self.gauge(id, Gauge::Busy, &self.during) / self.throughput(id, &self.during)
+    }
+
+    pub(super) fn service_time_rise(&self, id: ServiceId) -> Option<Evidence> {
+        let earlier = 0..self.onset;
+        let before = 1e3 * self.gauge(id, Gauge::Busy, &earlier) / self.throughput(id, &earlier);
+        let during = 1e3 * self.service_seconds(id);
+        let what = "service time".to_owned();
+        let unit = "ms".to_owned();
+        (during > SLOWER * before && during.is_finite()).then_some(Evidence::Changed { what, unit, before, during })
+    }
+
+    /// Finds the limit on the throughput of consumers that are working at their normal speed.
+    fn consumer_limit(&self, id: ComponentId, service: ServiceId) -> Finding {
+        let (at, settings) = self.settings_of(id);
+        let consumer = name(self.layout, Part::Service(service));
+        let gauge = |gauge| self.gauge(service, gauge, &self.during);
+        let busy = gauge(Gauge::Busy);
+        let running = gauge(Gauge::Running);
+        let level = |reading| self.reading(id, reading);
+        let of_service = |kind, claim| self.found(kind, Part::Service(service), claim);
+        let of_component = |kind, claim| self.found(kind, Part::Component(id), claim);
+        let utilisation = self.utilisation(service, &self.during);
+        tracing::debug!(utilisation, saturated_from = FULL, running, busy, "looking for the consumers' limit");
+        let idle = Evidence::Share { share: utilisation, of: format!("of the capacity of {consumer} is in use") };
+        let idle = utilisation.is_finite().then_some(idle);
+        match settings {
+            _ if running < REPLICA_PRESENT => of_service("no consumer", format!("{consumer} has no running replica")),
+            _ if utilisation >= FULL => of_service("overload", format!("{consumer} is saturated"))
+                .noting(format!("a message takes {}", duration(self.service_seconds(service)))),
+            Component::Queue(Queue { single_active_consumer: true, .. }) if running > SEVERAL_REPLICAS => {
+                of_component("single consumer", format!("{at} delivers to a single active consumer")).with(idle)
+            }
+            Component::Queue(queue) if busy >= LIMIT_REACHED * running * f64::from(queue.prefetch_limit()) => {
+                let prefetch = queue.prefetch_limit();
+                of_component("prefetch", format!("the prefetch of {at} ({prefetch}) limits its consumers")).with(idle)
+            }
+            Component::Queue(Queue { fifo: true, .. }) => {
+                let claim = format!("each message group of {at} is processed one message at a time");
+                of_component("message groups", claim).with(idle).certain_if(false)
+            }
+            Component::Stream(Stream { partitions, .. }) if busy >= LIMIT_REACHED * f64::from(*partitions) => {
+                let claim = format!("the partition count of {at} ({partitions}) limits its consumers");
+                of_component("partitions", claim).with(idle)
+            }
+            Component::Stream(Stream { partitions, .. }) if level("stopped") >= STOPPED * f64::from(*partitions) => {
+                of_service("rebalance", format!("partitions of {at} wait for replicas of {consumer} to rebalance"))
+                    .noting(format!("{:.1} of {partitions} partitions have no consumer", level("stopped")))
+                    .certain_if(false)
+            }
+            Component::Stream(_) if level("worst_lag") >= DOMINANT_SHARE * level("lag") => {
+                let of = "of the lag is in one partition".to_owned();
+                of_component("hot partition", format!("{at} has a hot partition"))
+                    .with([Evidence::Share { share: level("worst_lag") / level("lag"), of }])
+                    .with(idle)
+                    .certain_if(busy >= LIMIT_REACHED)
+            }
+            _ => of_service("slow consumer", format!("{consumer} does not keep up")).with(idle).certain_if(false),
+        }
+    }
+
+    /// Traces a rise in a component's `operations` to a workload or, failing that, to the services that use the
+    /// component.
+    pub(super) fn why_more_traffic(&self, id: ComponentId, operations: &str, evidence: Evidence) -> Chain {
+        let (graph, (at, _)) = (Graph::new(self.layout), self.settings_of(id));
+        let users = self.users_of(id);
+        let Some(&user) = users.first() else { return Chain::default() };
+        let more =
+            self.found("more traffic", Part::Service(user), format!("{at} gets more {operations}")).with([evidence]);
+        let rates = |workload: WorkloadId| {
+            let steps = &self.measure.workloads[usize::from(workload.0)].steps;
+            self.rates_of(&steps.iter().map(|step| step.begun as f64).collect::<Vec<_>>())
+        };
+        let risen = graph.above(Node::component(id)).into_iter().filter_map(|edge| {
+            let Node::Other(Caller::Workload(workload)) = edge.from else { return None };
+            let (before, during) = rates(workload);
+            (during > RISEN * before).then_some((workload, during - before))
+        });
+        let Some(&(workload, _)) = ranked(risen).first() else { return more.because(Chain::default()) };
+        let source = self.layout.caller(Caller::Workload(workload));
+        let claim = format!("traffic from {source} has increased");
+        let mut surge = self.found("traffic", Part::Service(user), claim);
+        (surge.cause.at, surge.at) = (source.to_owned(), None);
+        more.because(surge.with(rise("request rate", "1/s", rates(workload))).root())
+    }
+}
