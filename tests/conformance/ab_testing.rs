@@ -49,7 +49,7 @@ pub(crate) fn experiments(file: &str) -> Vec<Case> {
             "model-routing" => (routing(input)?, 1e-6, 0.0),
             "routing-by-class" => (by_class(input, expected)?, 1e-6, 0.0),
             "cascade" => (cascade(input)?, 1e-6, 0.0),
-            _ => return Err(format!("nobody knows the kind {kind}")),
+            _ => return Err(format!("unknown kind {kind}")),
         };
         agree("", expected, &found, &|wanted, found| {
             // The last term allows for rounding errors in sums that should be zero.
@@ -63,7 +63,7 @@ fn agree(place: &str, expected: &Value, found: &Value, close: &dyn Fn(f64, f64) 
     match (expected, found) {
         (Value::Object(fields), _) => fields.iter().try_for_each(|(name, expected)| match found.get(name) {
             Some(found) => agree(&format!("{place} {name}"), expected, found, close),
-            None => Err(format!("nobody knows what {name} is")),
+            None => Err(format!("unknown name {name}")),
         }),
         (Value::Array(list), Value::Array(others)) if list.len() == others.len() => {
             let each = |(index, (expected, found)): (usize, (&Value, &Value))| {
@@ -161,7 +161,7 @@ fn rejection(input: &Value) -> Result<Value, String> {
     let Input { n_per_arm, p_control, p_variant, alpha_two_sided, test } = parameters(input)?;
     match test.as_str() {
         "pooled z" => Ok(json!({ "rejects": rejects(n_per_arm, p_control, p_variant, alpha_two_sided) })),
-        _ => Err(format!("nobody knows the test {test}")),
+        _ => Err(format!("unknown test {test}")),
     }
 }
 
@@ -235,7 +235,7 @@ fn planned(input: &Value) -> Result<Vec<f64>, String> {
     let rule = match rule.as_str() {
         "pocock" => Rule::Pocock,
         "obrien-fleming" => Rule::ObrienFleming,
-        _ => return Err(format!("nobody knows the rule {rule}")),
+        _ => return Err(format!("unknown rule {rule}")),
     };
     Ok(rule.bounds(looks, alpha_two_sided))
 }
@@ -308,7 +308,7 @@ fn bandit(input: &Value, expected: &Value) -> Result<(), String> {
         "ucb1" => Bandit::Ucb1(Ucb1::default()),
         _ => {
             let epsilon = policy.strip_prefix("epsilon-greedy-").and_then(|epsilon| epsilon.parse().ok());
-            let epsilon = epsilon.ok_or_else(|| format!("nobody knows the policy {policy}"))?;
+            let epsilon = epsilon.ok_or_else(|| format!("unknown policy {policy}"))?;
             Bandit::EpsilonGreedy(EpsilonGreedy { epsilon: Ratio::new(epsilon) })
         }
     };

@@ -167,7 +167,7 @@ fn same(sent: &[Notification], expected: &[Expected]) -> Result<(), String> {
                 && expected.resolved.iter().eq(resolved)
         };
         let place = open.iter().position(fits);
-        open.remove(place.ok_or_else(|| format!("{at}: nobody expects {firing:?}, resolved {resolved:?}"))?);
+        open.remove(place.ok_or_else(|| format!("{at}: unexpected notification {firing:?}, resolved {resolved:?}"))?);
     }
     open.first().map_or(Ok(()), |missing| Err(format!("missing: {missing:?}")))
 }

@@ -203,7 +203,7 @@ pub(crate) fn quorum_overlap(input: &Value, expected: &Value) -> Result<(), Stri
         }
         let asked = random_subset(&mut rng, read_quorum, replicas);
         let read = state.read(Time::ZERO + MS * 10, 1, &vec![HERE; replicas], |replica| asked[replica], read_quorum);
-        missed[read.ok_or("nobody answers")?.1] += 1;
+        missed[read.ok_or("no replica responds")?.1] += 1;
     }
     let at_least = |count: usize| missed[count..].iter().sum();
     is_share("last write", at_least(1), TRIALS, expected["read_misses_last_write"].as_f64().ok_or("no share")?)?;
@@ -239,7 +239,7 @@ pub(crate) fn staleness_after_commit(input: &Value, expected: &Value) -> Result<
             let at = written.at.ok_or("it is not written")? + after;
             let read =
                 state.read(at, 1, &vec![HERE; replicas], |replica| replica < replicas && asked[replica], read_quorum);
-            stale += u32::from(read.ok_or("nobody answers")?.1 > 0);
+            stale += u32::from(read.ok_or("no replica responds")?.1 > 0);
         }
         is_share(&format!("after {after}"), stale, TRIALS, wanted.as_f64().ok_or("no share")?)?;
     }

@@ -23,7 +23,7 @@ pub(crate) fn durability(file: &str) -> Vec<Case> {
         "data-loss" => data_loss(input, expected),
         "budget" => budget(input, expected),
         "backup-schedule" => backup_schedule(input, expected),
-        _ => Err(format!("nobody knows the kind {kind}")),
+        _ => Err(format!("unknown kind {kind}")),
     })
 }
 
@@ -113,7 +113,7 @@ fn data_loss(input: &Value, expected: &Value) -> Result<(), String> {
     let one_at_a_time = match repairs.as_str() {
         "one at a time" => true,
         "all at once" => false,
-        other => return Err(format!("nobody repairs {other}")),
+        other => return Err(format!("unknown repair {other}")),
     };
     let repair = hours(mean_repair_hours);
     let data = Redundancy { pieces, may_miss, failures_a_year: failures_a_year_each, repair, one_at_a_time };

@@ -46,7 +46,7 @@ impl Bench {
     /// Sends a request to a backend that is not in `tried`. `respond` gives the outcome.
     fn send(&mut self, tried: &[BackendId], respond: impl Fn(BackendId) -> Outcome) -> Result<BackendId, String> {
         let mut choice = Choice::new(0, RegionId(0), tried, &mut self.rng);
-        let picked: Picked = self.pool.pick(self.now, &mut choice).ok_or("nobody is there")?;
+        let picked: Picked = self.pool.pick(self.now, &mut choice).ok_or("no backend is available")?;
         let settled = Settled { outcome: respond(picked.backend), latency: SimDuration::ZERO, from: RegionId(0) };
         self.pool.settle(self.now, picked, settled);
         Ok(picked.backend)

@@ -71,7 +71,7 @@ fn fail_over(timeout_ms: u64, number: u64) -> (f64, f64) {
         match verdict {
             Verdict::Again(at) => now = at,
             Verdict::Promote(_) => {
-                let failed = failed.expect("nobody takes over before the master is declared failed");
+                let failed = failed.expect("no replica is promoted before the master is declared failed");
                 return (failed.as_secs_f64(), now.as_secs_f64());
             }
             Verdict::Never => unreachable!("the only replica has all that its master had"),

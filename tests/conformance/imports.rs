@@ -79,7 +79,7 @@ fn runs(text: &str, place: &Path) -> Result<(), String> {
     let source = Source::new("imported.ron", text).set("duration=30s").map_err(|error| error.message)?;
     let loaded = gameday_analysis::parse(&source, place).map_err(|error| error.render(false))?;
     let results = gameday_analysis::run::run(&loaded.scenario, &loaded.inputs, &(), &Default::default()).results;
-    if results.requests == 0 { Err("nobody asks for anything".to_owned()) } else { Ok(()) }
+    if results.requests == 0 { Err("the scenario sends no request".to_owned()) } else { Ok(()) }
 }
 
 fn kubernetes(system: &System) -> Value {

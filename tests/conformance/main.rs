@@ -229,7 +229,7 @@ fn main() -> ExitCode {
         let before = cases.len() + plans.len();
         match (text, family(name)) {
             (Err(error), _) => cases.extend(Case::unreadable(error)),
-            (Ok(_), None) => cases.extend(Case::unreadable("nobody knows this family")),
+            (Ok(_), None) => cases.extend(Case::unreadable("unknown family")),
             (Ok(text), Some(Family::Cases(run))) => cases.extend(run(text)),
             (Ok(text), Some(Family::Folder(run))) => cases.extend(run(text, folder)),
             (Ok(text), Some(Family::Plans(plan))) => {

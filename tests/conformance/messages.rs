@@ -292,7 +292,7 @@ impl Replay {
             ];
             let Some(now) = times.into_iter().flatten().min() else { break };
             if times[0] == Some(now) {
-                let (_, id) = listen.pop_front().expect("somebody comes");
+                let (_, id) = listen.pop_front().expect("a consumer is waiting");
                 let Listener { prefetch, priority, .. } = self.setting.consumers[id];
                 let prefetch = prefetch.filter(|limit| *limit > 0).unwrap_or(u32::MAX);
                 self.broker.listen(at(now), id as u32, prefetch, priority);
@@ -457,7 +457,7 @@ fn visibility(input: &Visibility, expected: &Value) -> Result<(), String> {
                 broker.extend(now, number(2)? as u32, hidden_for(number(3)?));
                 json!("ok")
             }
-            other => return Err(format!("nobody does {other:?}")),
+            other => return Err(format!("unknown operation {other:?}")),
         });
     }
     same("answers", &Value::from(answers), &expected["answers"])?;
@@ -572,7 +572,7 @@ fn at_least_once(input: &Death, expected: &Value) -> Result<(), String> {
     };
     let mut group = Group::new(rules, 1);
     group.join(Time::ZERO, 1);
-    let start = group.next().ok_or("nobody reads")?;
+    let start = group.next().ok_or("the case has no consumer")?;
     group.pass(start);
     let count = (input.handled_per_s as f64 * input.consumer_dies_at_s).round() as u64;
     for _ in 0..2 * count {

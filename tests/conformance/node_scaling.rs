@@ -28,7 +28,7 @@ pub(crate) fn cluster_autoscaler(file: &str) -> Vec<Case> {
         "ca.eligible" => eligibility(input, expected),
         "ca.least_waste" => least_waste(input, expected),
         "ca.most_pods" => most_pods(input, expected),
-        _ => Err(format!("nobody knows the kind {kind}")),
+        _ => Err(format!("unknown kind {kind}")),
     })
 }
 

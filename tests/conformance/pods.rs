@@ -129,7 +129,7 @@ pub(crate) fn backoff(file: &str) -> Vec<Case> {
             "backoff.reset" | "backoff.expiry" | "backoff.high_water" | "backoff.gc" => {
                 after_idling(&mut bench, &input, expected)
             }
-            _ => Err(format!("nobody knows the kind {kind}")),
+            _ => Err(format!("unknown kind {kind}")),
         }
     })
 }
@@ -140,7 +140,7 @@ fn after_idling(bench: &mut Bench, input: &BackoffInput, expected: &Value) -> Re
         match op.as_str() {
             "next" => bench.next(),
             "reset" => bench.backoff.reset(),
-            _ => return Err(format!("nobody knows the operation {op}")),
+            _ => return Err(format!("unknown operation {op}")),
         }
     }
     bench.nexts(input);
@@ -182,7 +182,7 @@ pub(crate) fn endpoints(file: &str) -> Vec<Case> {
                 expect(expected, "serving", conditions.serving)?;
                 expect(expected, "terminating", conditions.terminating)
             }
-            _ => Err(format!("nobody knows the kind {kind}")),
+            _ => Err(format!("unknown kind {kind}")),
         }
     })
 }
@@ -202,7 +202,7 @@ struct BudgetInput {
 pub(crate) fn pdb(file: &str) -> Vec<Case> {
     json::cases(file, |kind, input, expected| {
         if kind != "pdb.status" {
-            return Err(format!("nobody knows the kind {kind}"));
+            return Err(format!("unknown kind {kind}"));
         }
         let input: BudgetInput = parameters(input)?;
         let budget = match (input.min_available, input.max_unavailable) {
@@ -227,7 +227,7 @@ pub(crate) fn pdb(file: &str) -> Vec<Case> {
 pub(crate) fn pod_delete_rank(file: &str) -> Vec<Case> {
     json::cases(file, |kind, input, expected| {
         if kind != "pods.delete_order" {
-            return Err(format!("nobody knows the kind {kind}"));
+            return Err(format!("unknown kind {kind}"));
         }
         let defaults = DeleteRank::default();
         let rank = DeleteRank {

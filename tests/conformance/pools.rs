@@ -428,7 +428,7 @@ impl<R: Rules> Replay<R> {
                 }
                 Act::Lend { client, connection } => {
                     let Op::Holds { millis: span, .. } = self.clients[client as usize].remove(0) else {
-                        unreachable!("who thinks asks for nothing")
+                        unreachable!("an idle client requests no connection")
                     };
                     let index = client as usize;
                     let from = millis(now);

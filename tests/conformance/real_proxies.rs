@@ -179,7 +179,7 @@ impl Row {
         let run = |seed| {
             let scenario = Scenario { seed, ..scenario.clone() };
             let seen = gameday_analysis::run::observe(&scenario, &inputs, Requests::default(), &AtomicBool::new(false));
-            seen.expect("nobody stops it").metrics(self.requests)
+            seen.expect("the run is not stopped").metrics(self.requests)
         };
         (1..=RUNS).map(run).collect()
     }

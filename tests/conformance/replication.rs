@@ -35,7 +35,7 @@ pub(crate) fn replication(file: &str) -> Vec<Case> {
             "staleness-after-commit" => database_replication::staleness_after_commit,
             "staleness-real-delays" => database_replication::staleness_real_delays,
             "sloppy-quorum" => database_replication::sloppy_quorum,
-            _ => return Case::new(id, || Err(format!("nobody knows the kind {kind}"))),
+            _ => return Case::new(id, || Err(format!("unknown kind {kind}"))),
         };
         Case::new(format!("{id}, {kind}"), || run(&input, &expected))
     };
@@ -92,7 +92,7 @@ fn last_writer_wins(input: &Value, expected: &Value) -> Result<(), String> {
             lost.extend(conflicts.receive(&mut copies[first], &received));
         }
     }
-    let newest = writes.iter().max_by_key(|(at, ..)| at).ok_or("nobody writes")?;
+    let newest = writes.iter().max_by_key(|(at, ..)| at).ok_or("the case has no write")?;
     let number = writes.iter().filter(|(_, by, _)| *by == newest.1).count() as u64;
     let is_newest_lost = lost.iter().any(|dot| dot.by == CopyId(newest.1) && dot.number == number);
     copies.iter().try_for_each(|copy| expect(expected, "value", copy.writes()[0].value))?;
@@ -126,7 +126,7 @@ fn replicated_type(input: &Value, expected: &Value) -> Result<(), String> {
             "remove" => known.remove(same),
             "write" | "inc" => _ = conflicts.write(known, by, 0, value),
             "dec" => _ = conflicts.write(known, by, 0, -value),
-            other => return Err(format!("nobody knows what {other} does")),
+            other => return Err(format!("unknown operation {other}")),
         }
     }
     let found = copies.iter().map(|copy| {

@@ -32,7 +32,7 @@ pub(crate) fn scheduler(file: &str) -> Vec<Case> {
         "sched.taint_score" => taints::score(input, expected),
         "sched.taint_filter" => taints::filter(input, expected),
         "sched.pick_node_for_preemption" => preemption::pick(input, expected),
-        _ => Err(format!("nobody knows the kind {kind}")),
+        _ => Err(format!("unknown kind {kind}")),
     })
 }
 

@@ -83,10 +83,10 @@ pub(crate) fn constants(file: &str) -> Vec<Case> {
     let table = table();
     json::cases(file, |kind, input, expected| {
         if kind != "constant" {
-            return Err(format!("nobody knows the kind {kind}"));
+            return Err(format!("unknown kind {kind}"));
         }
         let Named { name } = parameters(input)?;
-        let constant = named(&table, &name).ok_or_else(|| format!("nobody knows {name}"))?;
+        let constant = named(&table, &name).ok_or_else(|| format!("unknown constant {name}"))?;
         let unit = expected["unit"].as_str().unwrap_or_default();
         let found = match &constant.value {
             Default::Span(span) => (span.as_secs_f64() / seconds(unit)?).into(),

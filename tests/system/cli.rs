@@ -153,7 +153,7 @@ fn the_chaos_template_detects_and_recovers_from_a_lost_zone() {
     assert_eq!((&zone[2..5], &stock[2..5]), (&["120", "240", "4"][..], &["360", "420", "3"][..]));
     let seconds = |cell: &str| cell.parse::<f64>().unwrap_or(f64::INFINITY);
     assert!(seconds(zone[6]) < 10.0 && seconds(zone[7]) < 30.0, "noticed, and over before its end: {faults}");
-    assert_eq!((stock[6], stock[7]), ("", ""), "nobody notices: {faults}");
+    assert_eq!((stock[6], stock[7]), ("", ""), "the fault is not detected: {faults}");
 }
 
 #[test]

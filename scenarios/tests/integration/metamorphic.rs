@@ -102,10 +102,10 @@ fn an_unused_service_does_not_affect_the_others() {
         after.scenario.services.shift_insert(middle, "quiet".to_owned(), idle.scenario.services["quiet"].clone());
         after.scenario.services.shift_insert(0, "idle".to_owned(), idle.scenario.services["idle"].clone());
         let before = support::run_shared(&before);
-        assert_unchanged(&before, &run(&after), &format!("{name}: a service that nobody calls"));
+        assert_unchanged(&before, &run(&after), &format!("{name}: an unused service"));
         after.scenario.faults.splice(0..0, idle.scenario.faults);
         after.scenario.steady_state.shift_insert(0, "calm".to_owned(), idle.scenario.steady_state["calm"].clone());
-        assert_unchanged(&before, &run(&after), &format!("{name}: a fault or a check of a service that nobody calls"));
+        assert_unchanged(&before, &run(&after), &format!("{name}: a fault or a check of an unused service"));
     }
 }
 
@@ -245,7 +245,7 @@ fn a_policy_that_never_acts_changes_nothing() {
     .workloads["patient"]
         .policies
         .clone();
-    assert_unchanged(&run(&plain), &run(&more), "patience that is never needed");
+    assert_unchanged(&run(&plain), &run(&more), "a timeout that never expires");
 }
 
 #[test]

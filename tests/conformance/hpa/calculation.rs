@@ -23,7 +23,7 @@ pub(crate) fn replica_calc(file: &str) -> Vec<Case> {
         "hpa.requests" => requests(parameters(input)?, expected),
         "hpa.utilization_ratio" => utilization_ratio(parameters(input)?, expected),
         "hpa.usage_ratio" => usage_ratio(parameters(input)?, expected),
-        _ => Err(format!("nobody knows the kind {kind}")),
+        _ => Err(format!("unknown kind {kind}")),
     })
 }
 

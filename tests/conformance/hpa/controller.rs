@@ -22,7 +22,7 @@ use crate::json::{self, expect, parameters};
 pub(crate) fn controller(file: &str) -> Vec<Case> {
     json::cases(file, |kind, input, expected| match kind {
         "hpa.reconcile" => reconcile(&parameters(input)?, expected),
-        _ => Err(format!("nobody knows the kind {kind}")),
+        _ => Err(format!("unknown kind {kind}")),
     })
 }
 

@@ -22,7 +22,7 @@ pub(crate) fn behavior(file: &str) -> Vec<Case> {
         "hpa.legacy_limit" => legacy_limit(parameters(input)?, expected),
         // Ignore `direction`, because scale-up and scale-down events are stored in the same way.
         "hpa.store_event" => store_event(parameters_except(input, &["direction"])?, expected),
-        _ => Err(format!("nobody knows the kind {kind}")),
+        _ => Err(format!("unknown kind {kind}")),
     })
 }
 
@@ -30,7 +30,7 @@ pub(crate) fn stabilization(file: &str) -> Vec<Case> {
     json::cases(file, |kind, input, expected| match kind {
         "hpa.stabilize_legacy" => stabilize_legacy(parameters(input)?, expected),
         "hpa.stabilize_behavior" => stabilize_behavior(parameters(input)?, expected),
-        _ => Err(format!("nobody knows the kind {kind}")),
+        _ => Err(format!("unknown kind {kind}")),
     })
 }
 

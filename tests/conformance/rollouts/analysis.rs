@@ -86,7 +86,7 @@ pub(crate) fn argo_analysis(file: &str) -> Vec<Case> {
         let status = match kind {
             "analysis.metric_status" => metric_status(parameters(input)?)?,
             "analysis.run_status" => run_status(input)?,
-            _ => return Err(format!("nobody knows the kind {kind}")),
+            _ => return Err(format!("unknown kind {kind}")),
         };
         expect(expected, "phase", format!("{status:?}"))
     })

@@ -132,7 +132,7 @@ pub(crate) fn argo_canary(file: &str) -> Vec<Case> {
                 return expect(expected, "replicas", replicas);
             }
             "canary.dynamic" => input.routed(input.step_weight(), true),
-            _ => return Err(format!("nobody knows the kind {kind}")),
+            _ => return Err(format!("unknown kind {kind}")),
         };
         expect(expected, "canary", counts.canary)?;
         expect(expected, "stable", counts.stable)

@@ -85,7 +85,7 @@ impl Input {
 
 pub(crate) fn rolling_update(file: &str) -> Vec<Case> {
     json::cases(file, |kind, value, expected| {
-        let rule = kind.strip_prefix("deploy.").ok_or_else(|| format!("nobody knows the kind {kind}"))?;
+        let rule = kind.strip_prefix("deploy.").ok_or_else(|| format!("unknown kind {kind}"))?;
         match rule {
             "complete" | "progressing" | "timed_out" => progress(rule, value, expected),
             "rs_fraction" | "proportional_scale" => proportional(rule, value, expected),
@@ -94,7 +94,7 @@ pub(crate) fn rolling_update(file: &str) -> Vec<Case> {
             "reconcile_new_rs" => reconcile_new(&read(value)?, expected),
             "new_rs_replicas" | "max_unavailable" | "min_available" | "reconcile_old_rs" | "cleanup_unhealthy"
             | "scale_down_old" => sizes(rule, &read(value)?, expected),
-            _ => Err(format!("nobody knows the kind {kind}")),
+            _ => Err(format!("unknown kind {kind}")),
         }
     })
 }

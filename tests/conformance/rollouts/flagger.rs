@@ -134,7 +134,7 @@ pub(crate) fn flagger(file: &str) -> Vec<Case> {
                 expect(expected, "canaryWeight", last.canary)?;
                 expect(expected, "canaryReplicas", u32::from(last.has_canary()))
             }
-            _ => Err(format!("nobody knows the kind {kind}")),
+            _ => Err(format!("unknown kind {kind}")),
         }
     })
 }

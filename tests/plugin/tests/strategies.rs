@@ -78,8 +78,8 @@ fn the_command_line_knows_the_strategies() {
     ] {
         let mut command = Command::new(env!("CARGO_BIN_EXE_my-strategies"));
         let output = command.current_dir(&folder).args(arguments.split(' ')).output().unwrap();
-        let said = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
-        assert!(output.status.code() == Some(code) && said.contains(expected), "{arguments}: {said}");
+        let printed = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+        assert!(output.status.code() == Some(code) && printed.contains(expected), "{arguments}: {printed}");
     }
 }
 

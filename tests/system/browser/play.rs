@@ -261,7 +261,7 @@ fn overdue_requests_are_shown_before_they_fail() {
     let view = apply(&mut session, json!({ "go_to": 5 }));
     let overdue = view["moment"]["overdue"].as_array().unwrap().iter().map(|entry| entry["count"].as_f64().unwrap());
     let sent = (0..4).map(|step| view["charts"][0][step]["offered"].as_f64().unwrap());
-    assert_eq!(overdue.sum::<f64>(), sent.sum::<f64>(), "all who asked more than a second ago");
+    assert_eq!(overdue.sum::<f64>(), sent.sum::<f64>(), "every request that is older than a second");
 }
 
 #[test]

@@ -105,7 +105,7 @@ fn write_behind_loses_pending_writes_in_a_crash() {
     let through = run("Cache(entries: 100)", 3, "5/s", write, crashes);
     assert!(value(&through, "workload", "crowd", "latency.p50") > 50.0);
     let behind = run(r#"Cache(entries: 100, write_behind: "2s")"#, 3, "5/s", write, crashes);
-    assert_eq!(value(&behind, "workload", "crowd", "latency.p99"), 0.0, "who writes does not wait");
+    assert_eq!(value(&behind, "workload", "crowd", "latency.p99"), 0.0, "writers do not wait");
     let answered = value(&behind, "workload", "crowd", "ok");
     let lost = value(&behind, "component", "it", "lost");
     assert!((5.0..=200.0).contains(&lost), "{lost} are lost in eleven crashes");
@@ -150,7 +150,7 @@ fn messages_wait_for_free_consumers_and_none_is_lost() {
     let results = run(r#"Queue(to: "store/get")"#, 3, "5/s", publish, "");
     near(value(&results, "component", "it", "delay.mean"), 200.0, 0.1);
     near(value(&results, "component", "it", "waiting"), 0.5, 0.1);
-    assert_eq!(value(&results, "workload", "crowd", "latency.p99"), 0.0, "who publishes does not wait");
+    assert_eq!(value(&results, "workload", "crowd", "latency.p99"), 0.0, "publishers do not wait");
     // The consumer crashes seven times, with up to five prefetched messages. Crashes are over ten minutes apart, so it
     // restarts without backoff.
     let crashes = r#"faults: [(what: Crash(), target: (service: "store"), when: Every(interval: "15min"))]"#;

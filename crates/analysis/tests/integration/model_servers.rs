@@ -33,7 +33,7 @@ fn cache_aware_balancing_raises_prefix_cache_hits() {
     let known = of("CacheAware()");
     assert!(anywhere.0 < 0.35, "each server reads all documents: {anywhere:?}");
     assert!(known.0 > 2.0 * anywhere.0, "each reads a quarter: {known:?} after {anywhere:?}");
-    assert!(known.1 < 0.7 * anywhere.1, "who need not read answers sooner: {known:?} after {anywhere:?}");
+    assert!(known.1 < 0.7 * anywhere.1, "a cached prompt gives a faster response: {known:?} after {anywhere:?}");
 }
 
 #[test]
@@ -171,7 +171,7 @@ fn generation_stops_when_the_client_times_out() {
     let crowd = r#"rate: "4/s", output: (mean: 1000), policies: [Timeout("2s")]"#;
     let results = run(model, "RoundRobin()", crowd, "");
     let running = value(&results, "component", "it", "running");
-    assert!(running < 4.0 * 3.5, "{running} run, of whom nobody waits for more than 8");
+    assert!(running < 4.0 * 3.5, "{running} requests run at once");
 }
 
 #[test]

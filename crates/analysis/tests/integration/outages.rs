@@ -58,7 +58,7 @@ fn recovery_seconds(needs: impl Fn(&str) -> String, faults: &str) -> f64 {
     let crowd = traffic.groups.iter().find(|group| group.subject == "crowd").expect("the crowd has a group");
     let failed = traffic.columns.iter().position(|column| column.name == "failed").expect("failures are a column");
     let last = crowd.t_s.iter().zip(&crowd.values[failed]).rfind(|(_, failed)| **failed > 0.0);
-    last.expect("nobody is served without power").0 - 90.0
+    last.expect("requests fail during the power loss").0 - 90.0
 }
 
 #[test]

@@ -60,7 +60,7 @@ fn responses(test: &str, text: &str) -> Vec<(u64, u64, bool)> {
     let loaded = loaded.unwrap_or_else(|errors| panic!("{}", errors.render(false)));
     let seen =
         gameday_analysis::run::observe(&loaded.scenario, &loaded.inputs, Responses::default(), &AtomicBool::new(false));
-    let mut responses = seen.expect("nobody stops it").0;
+    let mut responses = seen.expect("the run is not stopped").0;
     responses.sort_unstable();
     responses
 }

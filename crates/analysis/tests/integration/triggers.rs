@@ -28,7 +28,7 @@ fn run(chaos: &str) -> Results {
 }
 
 fn worst(results: &Results) -> &DegradedPeriod {
-    results.troubles.first().expect("customers were served badly")
+    results.troubles.first().expect("the run has an incident")
 }
 
 #[test]

@@ -60,7 +60,7 @@ fn load(source: &Source) -> Loaded {
 fn scores(text: &str) -> Vec<Score> {
     let loaded = load(&Source::new("shop.ron", text.to_owned()));
     let run = gameday_analysis::run::run(&loaded.scenario, &loaded.inputs, &(), &Default::default()).results;
-    gameday_experiments::scorecard::score(&loaded, &run, &(), &Default::default()).expect("nobody stops it")
+    gameday_experiments::scorecard::score(&loaded, &run, &(), &Default::default()).expect("the run is not stopped")
 }
 
 #[test]

@@ -81,7 +81,7 @@ fn an_election_takes_as_long_as_the_shortest_timeout() {
     let quick = r#"components.config.group.raft=(election_timeout: ("150ms", "300ms"), heartbeat: "50ms")"#;
     assert_between(run(&[quick]), 0.13, 0.19);
     let alike = r#"components.config.group.raft.election_timeout=("1s", "1001ms")"#;
-    assert!(run(&[alike]) > 3.0, "who all lose patience at once elect nobody");
+    assert!(run(&[alike]) > 3.0, "members with equal election timeouts elect no leader");
 }
 
 #[test]

@@ -257,7 +257,7 @@ fn stale_dns_hides_an_api_server_overload_for_twenty_minutes() {
     let failed = |experiment: &[&str]| 100.0 - value(&run(experiment), "customers", "ok_share");
     let results = run(&[]);
     let share = |from, to| share_ok(&results, "customers", from, to);
-    assert!(share(0.0, 1_800.0) > 0.999, "for twenty minutes nobody is the worse for it");
+    assert!(share(0.0, 1_800.0) > 0.999, "requests succeed at first");
     assert!(share(1_860.0, 3_060.0) < 0.01 && share(3_120.0, 3_600.0) > 0.99);
     let load = points(&results, "api", "", "load");
     assert!(at(&load, 600.0) < 1.0 && at(&load, 620.0) > 99.9 && at(&load, 3_200.0) < 1.0);

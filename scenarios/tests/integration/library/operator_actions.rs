@@ -28,7 +28,7 @@ fn a_slower_operator_response_fails_more_requests() {
     let journal = rows(&results, "journal");
     let when = |what: &str| journal.iter().find(|row| row[1] == what).map(|row| row[0].parse::<f64>().expect("a time"));
     let broken = when("broken").expect("a check breaks");
-    let acted = when("action").expect("somebody acts");
+    let acted = when("action").expect("an operator acts");
     assert_eq!(acted - broken, 300.0);
 
     let minute = failed(&run(&["actions[0].takes=1min"]));

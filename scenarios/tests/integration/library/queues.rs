@@ -29,7 +29,7 @@ fn a_paused_consumer_is_expelled_and_some_records_are_processed_twice() {
         ["expelled", "handled_again"].map(|name| value(&results, "orders", name))
     };
     let [expelled, again] = pause("30s");
-    assert_eq!([expelled, again], [0.0, 0.0], "nobody has missed it");
+    assert_eq!([expelled, again], [0.0, 0.0], "no consumer is expelled");
     let [expelled, again] = pause("3min");
     // The paused consumer handles a sixth of the 200 orders per second. At most five seconds of its orders are
     // processed again, plus the order in progress.

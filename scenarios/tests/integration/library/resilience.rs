@@ -115,7 +115,7 @@ fn each_layer_of_a_policy_stack_improves_the_result() {
     // Require only 89% good requests for buyers: over half of the payments are late during the slow period, which is
     // 15% of the run.
     assert!(buyers > 89.0 && visitors > 99.9, "{buyers}, {visitors}");
-    assert!(with(&layers[1..])[1] < 99.8, "without a bulkhead those wait who only look");
+    assert!(with(&layers[1..])[1] < 99.8, "without a bulkhead, read-only requests wait too");
     assert!(with(&[layers[0], layers[2], layers[3]])[0] < buyers - 1.5, "without a breaker each tries the dead first");
     assert!(with(&[layers[0], layers[1], layers[3]])[0] < buyers - 0.3, "without retries the slower one is asked more");
     assert!(with(&layers[3..]).into_iter().all(|served| served < 90.0));

@@ -459,7 +459,7 @@ impl<W: Watch> RaftTrial<W> {
         let now = self.group.now();
         let violation = |what: String| Err(Violation { rule: Rule::Liveness, at: now, what });
         let Some(leader) = self.group.leader() else {
-            return violation("nobody leads".to_owned());
+            return violation("no member is the leader".to_owned());
         };
         let leader = self.group.member(leader);
         let behind = |id: &MemberId| leader.commit().saturating_sub(self.group.member(*id).commit()) > 100;

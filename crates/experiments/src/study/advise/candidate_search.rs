@@ -254,7 +254,7 @@ impl<'a> CandidateSearch<'a> {
         let is_of_ledger =
             |at: &usize| paths.iter().any(|path| self.offers.all[*at].change.settings[0].starts_with(path));
         let of_ledgers: Vec<usize> = (0..self.offers.all.len()).filter(is_of_ledger).collect();
-        self.runner.grow(|roster, stop| self.offers.load(&of_ledgers, roster, stop));
+        self.runner.grow(|configurations, stop| self.offers.load(&of_ledgers, configurations, stop));
         let traits = &self.runner.configs.differences;
         (1..traits.len())
             .filter(|point| traits[*point].idempotent > traits[0].idempotent)

@@ -62,7 +62,7 @@ impl CandidateSearch<'_> {
             let room = self.room(before) - screened.len();
             let size = screened.len().min(room / 2).max(least).min(room).min(offers.len());
             let (batch, rest) = offers.split_at(size);
-            self.runner.grow(|roster, stop| self.offers.load(batch, roster, stop));
+            self.runner.grow(|configurations, stop| self.offers.load(batch, configurations, stop));
             let points = self.offers.points(batch);
             let affordable = (self.left() / size as u64).clamp(1, each.into()) as u32;
             self.runner.extend(&points, affordable)?;
