@@ -173,7 +173,11 @@ fn credentials_in_monitoring_files_do_not_reach_the_results() {
         monitoring: (rules: ["rules.yaml"], alertmanager: "am.yaml"),
     )"#;
     let scratch = Scratch::new("credentials", "shop.ron", scenario);
-    scratch.write("rules.yaml", "# hunter2\ngroups: [{ name: shop, rules: [{ alert: Up, expr: up == 1 }] }]");
+    scratch.write(
+        "rules.yaml",
+        "# hunter2\ngroups: [{ name: shop, rules: [{ alert: Up, expr: up == 1,\n  \
+         annotations: { summary: It is up, dashboard: 'https://example.org/?token=hunter2' } }] }]",
+    );
     scratch.write(
         "am.yaml",
         "global: { smtp_auth_password: hunter2 }\nroute: { receiver: pager, group_wait: 7s }\n\
@@ -191,6 +195,7 @@ fn credentials_in_monitoring_files_do_not_reach_the_results() {
     for (path, content) in files {
         assert!(!String::from_utf8_lossy(&content).contains("hunter2"), "{}", path.display());
     }
+    assert!(scratch.read("results/run/rules.yaml").contains("It is up"));
     scratch.expect(0, "run results/run/scenario.ron --no-report --out again");
     assert_eq!(scratch.read("again/summary.json"), scratch.read("results/run/summary.json"));
 }

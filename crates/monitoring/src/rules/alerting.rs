@@ -16,7 +16,7 @@ use crate::template::Template;
 pub(super) struct Alerting {
     pub(super) hold: SimDuration,
     keep: SimDuration,
-    annotations: Vec<(String, Template)>,
+    annotations: Annotations,
     /// The pending and firing alerts, sorted by their labels.
     active: Vec<Active>,
     /// Caches the alert labels of each result series after template expansion. Each entry is (bits of the sample value
@@ -61,7 +61,7 @@ pub(super) struct Tick<'a> {
 
 impl Alerting {
     pub(super) fn new(hold: SimDuration, keep: SimDuration, annotations: Vec<(String, Template)>) -> Alerting {
-        Alerting { hold, keep, annotations, ..Alerting::default() }
+        Alerting { hold, keep, annotations: Annotations(annotations), ..Alerting::default() }
     }
 
     /// Turns the query `results` of the rule `name` into alerts, applying the rule's `labels`.
@@ -107,7 +107,7 @@ impl Alerting {
             {
                 let key = |result: Item| (result.identity, result.value.to_bits());
                 if key(result) != key(active.result) {
-                    alert.annotations = expanded(&self.annotations, result, store);
+                    alert.annotations = expanded(&self.annotations.0, result, store);
                 }
                 (alert.value, active.result, active.over_since) = (result.value, result, None);
                 return true;
@@ -140,7 +140,7 @@ impl Alerting {
             self.active.push(Active { number: tick.alerts.len(), labels, result, over_since: None, written: None });
             tick.alerts.push(Alert {
                 labels: store.label_strings_of(labels),
-                annotations: expanded(&self.annotations, result, store),
+                annotations: expanded(&self.annotations.0, result, store),
                 value: result.value,
                 pending_since: tick.now,
                 firing_since: None,

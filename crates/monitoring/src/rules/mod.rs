@@ -116,6 +116,21 @@ impl fmt::Debug for Line {
     }
 }
 
+/// The annotations that the results of a run can show.
+const SHOWN_ANNOTATIONS: [&str; 2] = ["summary", "description"];
+
+/// The name and template of each annotation of an alerting rule.
+///
+/// `Debug` lists only the [`SHOWN_ANNOTATIONS`], for the same reason as that of [`Line`] omits the number.
+#[derive(Clone, Default)]
+struct Annotations(Vec<(String, Template)>);
+
+impl fmt::Debug for Annotations {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_list().entries(self.0.iter().filter(|(name, _)| SHOWN_ANNOTATIONS.contains(&name.as_str()))).finish()
+    }
+}
+
 #[derive(Clone, Debug)]
 struct Group {
     name: String,
