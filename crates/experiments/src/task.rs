@@ -69,7 +69,7 @@ impl Attempt {
             .extensions
             .differences(&changed.inputs.extensions)
             .first()
-            .map(|path| format!("changing {}", path.join(".")));
+            .map(|path| format!("changing {path}"));
         if let Some(change) = changed.scenario.unfair_change(&outage).or(extension) {
             let message = format!("{change} does not count as a fix for {}", task.of);
             let help = "keep the incident; change policies, queues, balancers, limits, scaling, rollouts or components";

@@ -78,6 +78,17 @@ impl Loaded {
     pub fn written(&self) -> String {
         self.inputs.extensions.add_to(self.scenario.written())
     }
+
+    /// A copy without faults, operator actions, releases or pipelines, and without their [`extensions`]. Its `text` is
+    /// unchanged.
+    #[doc(hidden)]
+    pub fn uneventful(&self) -> Loaded {
+        let mut inputs = self.inputs.clone();
+        for section in ["faults", "actions", "releases", "pipelines"] {
+            inputs.extensions.remove(section);
+        }
+        Loaded { scenario: self.scenario.uneventful(), inputs, text: self.text.clone(), guesses: self.guesses.clone() }
+    }
 }
 
 /// Parses and validates a scenario. Paths of data files are relative to `folder`. The metric names in `expect` are not

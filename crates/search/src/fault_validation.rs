@@ -1,7 +1,7 @@
 //! Finds which faults are valid in a scenario, without validating the whole scenario once per fault.
 
 use language::Loaded;
-use language::schema::{Fault, Scenario};
+use language::schema::Fault;
 use language::text::Source;
 use language::validate::valid_faults;
 
@@ -10,12 +10,14 @@ use crate::fault::{Extent, Kind, ScheduledFault};
 /// Validates faults against a copy of a scenario.
 pub(crate) struct Validator<'a> {
     given: &'a Loaded,
-    copy: Scenario,
+    copy: Loaded,
 }
 
 impl<'a> Validator<'a> {
     pub(crate) fn new(given: &'a Loaded) -> Validator<'a> {
-        Validator { given, copy: given.scenario.clone() }
+        let mut copy = given.clone();
+        copy.inputs.extensions.remove("faults");
+        Validator { given, copy }
     }
 
     /// Keeps only the valid `faults`. All must be of one kind, and differ only in their target, how much of it they
@@ -37,8 +39,8 @@ impl<'a> Validator<'a> {
             })
         };
         let sample_of: Vec<usize> = faults.iter().map(&mut sample_of).collect();
-        self.copy.faults = samples;
-        let valid = valid_faults(&self.copy, &self.given.inputs);
+        self.copy.scenario.faults = samples;
+        let valid = valid_faults(&self.copy.scenario, &self.copy.inputs);
         faults.into_iter().zip(sample_of).filter(|(_, sample)| valid[*sample]).map(|(fault, _)| fault).collect()
     }
 
@@ -54,6 +56,8 @@ impl<'a> Validator<'a> {
 
 #[cfg(test)]
 mod tests {
+    use language::schema::Scenario;
+
     use super::*;
     use crate::fault::{Effect, KINDS};
     use crate::schedule_space::possible_targets;

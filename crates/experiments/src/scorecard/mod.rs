@@ -86,7 +86,7 @@ pub fn check(least: Ratio, score: Option<f64>) -> Check {
 /// simulator's size limit.
 fn run_trial(fault: &TrialFault, loaded: &Loaded, progress: &dyn Progress, stop: &AtomicBool) -> Option<TrialStats> {
     let stats = fault.variant(loaded).and_then(|(variant, injected_at)| {
-        observe(&variant, &loaded.inputs, fault.observer(&variant, injected_at), stop)
+        observe(&variant.scenario, &variant.inputs, fault.observer(&variant.scenario, injected_at), stop)
             .map(call_counter::TrialObserver::finish)
     });
     progress.advanced(1.0, stats.as_ref().map_or(0, |stats| stats.events));

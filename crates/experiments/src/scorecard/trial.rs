@@ -4,6 +4,7 @@
 
 use language::layout::{Caller, each_call};
 use language::schema::{During, Fault, Scenario, Target};
+use language::text::key;
 use language::{Loaded, validate};
 use models::chaos::{At, Disruption, ExpiredCertificate, Flush, LoseMembers, LoseZone, Pause, Schedule};
 use models::component::Component;
@@ -107,8 +108,9 @@ impl TrialFault {
 
     /// Builds the scenario with only this fault, and returns it with the injection time. Returns `None` if the fault is
     /// invalid for the scenario.
-    pub(super) fn variant(&self, loaded: &Loaded) -> Option<(Scenario, SimDuration)> {
-        let mut scenario = loaded.scenario.uneventful();
+    pub(super) fn variant(&self, loaded: &Loaded) -> Option<(Loaded, SimDuration)> {
+        let mut variant = loaded.uneventful();
+        let Loaded { scenario, inputs, .. } = &mut variant;
         let injected_at = scenario.warm_up.min(WARM_UP_MAX) + SETTLE_TIME;
         (scenario.warm_up, scenario.duration, scenario.guard) =
             (SimDuration::ZERO, injected_at + OBSERVED_DURATION, false);
@@ -118,7 +120,9 @@ impl TrialFault {
         if *self == TrialFault::Overload {
             for (name, workload) in &loaded.scenario.workloads {
                 for copy in 1..OVERLOAD_FACTOR {
-                    scenario.workloads.insert(format!("{name} (flood {copy})"), workload.clone());
+                    let flood = format!("{name} (flood {copy})");
+                    inputs.extensions.copy(&format!("workloads.{}", key(name)), &format!("workloads.{}", key(&flood)));
+                    scenario.workloads.insert(flood, workload.clone());
                 }
             }
         }
@@ -136,8 +140,8 @@ impl TrialFault {
                 status: None,
             });
         }
-        let problems = validate::validate(&scenario, &loaded.inputs);
-        (!problems.iter().any(|problem| problem.path.starts_with("faults"))).then_some((scenario, injected_at))
+        let problems = validate::validate(scenario, inputs);
+        (!problems.iter().any(|problem| problem.path.starts_with("faults"))).then_some((variant, injected_at))
     }
 
     /// Creates the observer for a trial of this fault on `variant`.

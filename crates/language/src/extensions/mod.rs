@@ -10,7 +10,7 @@
 //! const ZONE_LIMIT: Setting<u32> = Setting::new("Service", "services.*.zone_limit", "The most replicas per zone.");
 //!
 //! # let inputs = language::inputs::Inputs::default();
-//! let limit: Option<&u32> = inputs.extensions.get(&ZONE_LIMIT, &["shop"]);
+//! let limit: Option<&u32> = inputs.extensions.get(&ZONE_LIMIT, "services.shop");
 //! ```
 //!
 //! A file then has `services: { "shop": (replicas: 4, zone_limit: 2) }`, as for any other field. The setting works
@@ -18,13 +18,17 @@
 //!
 //! A `Set` action that tries to change such a setting reports that it cannot.
 //!
-//! Each value is stored under the name or list position of its owner. Experiments add and remove faults, actions,
-//! releases, checks and workloads in a parsed scenario, but do not move the stored values to match. A test therefore
-//! rejects a setting that is declared inside one of those sections.
+//! A field of an enum variant has the variant's name in its path: `components.*.Cache.warm`. A step or a call policy can
+//! be nested at any depth, so its path starts with `**`: `**.LeakyBucket.spill`.
+//!
+//! Each value is stored under the path of its owner, such as `faults[1]`. Code that replaces or copies part of a parsed
+//! scenario must do the same to the values, with [`Extensions::remove`] or [`Extensions::copy`]. A check cannot have
+//! such a setting, because comparisons merge the checks of several scenarios.
 //!
 //! The enums of strategies cannot gain a variant either. A new built-in strategy is an entry in `strategies`, and
 //! becomes the `Custom` variant of its family, as a plug-in does.
 
+mod occurrences;
 #[cfg(test)]
 mod tests;
 
@@ -32,16 +36,15 @@ use std::any::Any;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::marker::PhantomData;
-use std::ops::Range;
 use std::panic::RefUnwindSafe;
 use std::sync::Arc;
 
-use gameday_syntax::outline::{Body, Kind, Node};
 use models::plugin::Registration;
 use schemars::JsonSchema;
 use serde::de::DeserializeOwned;
 
-use crate::text::{self, Diagnostic, Outline, Path, Segment, Source};
+use self::occurrences::{Occurrence, occurrences};
+use crate::text::{self, Diagnostic, Source};
 
 /// Every setting that is declared here instead of in a type of the schema.
 const SETTINGS: &[&dyn Declaration] = &[];
@@ -90,13 +93,13 @@ struct Field {
 
 impl Field {
     fn name(&self) -> &'static str {
-        self.path.rsplit_once('.').map_or(self.path, |(_, name)| name)
+        last_step(self.path)
     }
 }
 
 impl<T> Setting<T> {
-    /// Declares a setting as a field of the schema type named `owner`. In `path`, a `*` stands for any map key or list
-    /// index.
+    /// Declares a setting as a field of the schema type named `owner`. In `path`, `*` stands for any map key or list
+    /// index, `**` for any number of levels, and a capitalised name requires that enum variant.
     pub const fn new(owner: &'static str, path: &'static str, description: &'static str) -> Setting<T> {
         Setting { field: Field { owner, path, description }, value: PhantomData }
     }
@@ -136,60 +139,86 @@ impl<T: Value + DeserializeOwned + JsonSchema> Declaration for Setting<T> {
 /// The values that a scenario gives to the declared settings.
 #[derive(Clone, Default)]
 pub struct Extensions {
-    /// Each value, keyed by its setting's path and by the map keys or list indices that replace each `*` in that path.
-    values: BTreeMap<(&'static str, Vec<String>), Arc<dyn Value>>,
-    /// Each entry of `values` as a `path=text` override, for writing the scenario back out.
-    overrides: Vec<String>,
+    /// Each value, keyed by the path of its owner and by its setting's declared path.
+    values: BTreeMap<(String, &'static str), Entry>,
+}
+
+#[derive(Clone)]
+struct Entry {
+    parsed: Arc<dyn Value>,
+    /// The value as the scenario writes it.
+    text: String,
 }
 
 /// The `Debug` output is used to identify stored runs, so it shows only the parsed values and not their source text.
 impl fmt::Debug for Extensions {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.values.fmt(f)
+        f.debug_map().entries(self.values.iter().map(|(place, entry)| (place, &entry.parsed))).finish()
     }
 }
 
 impl Extensions {
-    /// The value of `setting`, if the scenario has one. `keys` has a map key or list index for each `*` in its path.
-    pub fn get<T: Any>(&self, setting: &Setting<T>, keys: &[&str]) -> Option<&T> {
-        let path = setting.field.path;
-        assert_eq!(keys.len(), path.matches('*').count(), "{path} needs one key for each `*`");
-        let value: &dyn Any = &**self.values.get(&(path, keys.iter().map(|key| (*key).to_owned()).collect()))?;
+    /// The value of `setting` in the struct at the path `owner`, such as `services.shop` or `faults[0]`. The path of the
+    /// scenario itself is empty.
+    pub fn get<T: Any>(&self, setting: &Setting<T>, owner: &str) -> Option<&T> {
+        let value: &dyn Any = &*self.values.get(&(owner.to_owned(), setting.field.path))?.parsed;
         Some(value.downcast_ref().expect("a path is declared with one type"))
     }
 
-    /// Returns the paths of the settings that differ between `self` and `other`, or that only one of them sets. Each
-    /// path is split into segments.
-    pub fn differences<'a>(&'a self, other: &'a Extensions) -> BTreeSet<Vec<&'a str>> {
-        let mut paths = BTreeSet::new();
-        for place @ (path, keys) in self.values.keys().chain(other.values.keys()) {
-            if format!("{:?}", self.values.get(place)) != format!("{:?}", other.values.get(place)) {
-                let mut keys = keys.iter().map(String::as_str);
-                paths.insert(
-                    path.split('.').filter_map(|step| if step == "*" { keys.next() } else { Some(step) }).collect(),
-                );
+    /// Removes the values in and below the struct, list or map at `path`.
+    pub fn remove(&mut self, path: &str) {
+        self.values.retain(|(owner, _), _| below(owner, path).is_none());
+    }
+
+    /// Copies the values in and below the struct at the path `from` to the one at `to`.
+    pub fn copy(&mut self, from: &str, to: &str) {
+        for ((owner, setting), entry) in self.values.clone() {
+            if let Some(rest) = below(&owner, from) {
+                self.values.insert((format!("{to}{rest}"), setting), entry);
             }
         }
-        paths
+    }
+
+    /// Returns the paths of the settings that differ between `self` and `other`, or that only one of them sets.
+    pub fn differences(&self, other: &Extensions) -> BTreeSet<String> {
+        let shown = |side: &Extensions, place| side.values.get(place).map(|entry| format!("{:?}", entry.parsed));
+        let places = self.values.keys().chain(other.values.keys());
+        places.filter(|place| shown(self, *place) != shown(other, *place)).map(field_path).collect()
     }
 
     /// Parses the declared settings in the scenario `source`.
     pub(crate) fn read(source: &Source) -> Result<Extensions, Diagnostic> {
-        let mut extensions = Extensions::default();
-        for Occurrence { setting, path, keys, value, .. } in occurrences(source) {
+        let mut values = BTreeMap::new();
+        for Occurrence { setting, owner, value, .. } in occurrences(source) {
             let parsed = setting.parse(&source.without(&[0..value.start, value.end..source.text().len()]))?;
-            extensions.values.insert((setting.field().path, keys), parsed);
-            extensions.overrides.push(format!("{path}={}", &source.text()[value]));
+            values.insert((owner, setting.field().path), Entry { parsed, text: source.text()[value].to_owned() });
         }
-        Ok(extensions)
+        Ok(Extensions { values })
     }
 
     /// Inserts these extension values into `text`, the output of [`Scenario::written`](crate::schema::Scenario) for the
     /// same scenario.
     pub fn add_to(&self, text: String) -> String {
-        let source = Source::new("", text).set_all(&self.overrides);
+        let overrides: Vec<String> =
+            self.values.iter().map(|(place, entry)| format!("{}={}", field_path(place), entry.text)).collect();
+        let source = Source::new("", text).set_all(&overrides);
         source.expect("the values were read from this scenario").text().to_owned()
     }
+}
+
+/// The path of a value in a scenario, from the path of its owner and the declared path of its setting.
+fn field_path((owner, setting): &(String, &str)) -> String {
+    let name = last_step(setting);
+    if owner.is_empty() { name.to_owned() } else { format!("{owner}.{name}") }
+}
+
+fn last_step(path: &str) -> &str {
+    path.rsplit_once('.').map_or(path, |(_, name)| name)
+}
+
+/// The rest of `path` after `ancestor`, or `None` if `path` is not in or below it.
+fn below<'a>(path: &'a str, ancestor: &str) -> Option<&'a str> {
+    path.strip_prefix(ancestor).filter(|rest| rest.is_empty() || rest.starts_with(['.', '[']))
 }
 
 /// The scenario `source` without the declared settings. Diagnostics keep their locations.
@@ -219,62 +248,4 @@ pub(crate) fn scenario_schema() -> serde_json::Value {
         assert!(known.insert(field.name().to_owned(), property.to_value()).is_none(), "{} exists", field.path);
     }
     schema
-}
-
-/// One occurrence of an extension setting in a scenario's text.
-#[derive(Clone)]
-struct Occurrence {
-    setting: &'static dyn Declaration,
-    path: Path,
-    keys: Vec<String>,
-    /// The bytes from the field's name to the next field.
-    field: Range<usize>,
-    value: Range<usize>,
-}
-
-fn occurrences(source: &Source) -> Vec<Occurrence> {
-    let mut found = Vec::new();
-    // Parse the text only if it mentions a setting's name, because parsing every variant would slow down sweeps. Syntax
-    // errors are left for the typed parser to report.
-    if settings().iter().any(|setting| source.text().contains(setting.field().name()))
-        && let Ok(outline) = Outline::parse(source.text())
-    {
-        for &setting in settings() {
-            let root = Occurrence { setting, path: Path::default(), keys: Vec::new(), field: 0..0, value: 0..0 };
-            root.follow(&outline.root, &setting.field().path.split('.').collect::<Vec<_>>(), &mut found);
-        }
-    }
-    found
-}
-
-impl Occurrence {
-    /// Collects the matches of the remaining `steps` of the setting's path, starting at `node`.
-    fn follow(self, node: &Node, steps: &[&str], found: &mut Vec<Occurrence>) {
-        let Some((&step, rest)) = steps.split_first() else {
-            return found.push(Occurrence { value: node.span.clone(), ..self });
-        };
-        let Kind::Group(group) = &node.kind else { return };
-        let child = |segment: Segment, key: String| {
-            let mut child = self.clone();
-            child.path.0.push(segment);
-            child.keys.extend((step == "*").then_some(key));
-            child
-        };
-        match &group.body {
-            Body::Struct(_) | Body::Map(_) => {
-                for (entry, field) in node.extents().filter(|(entry, _)| step == "*" || step == entry.name) {
-                    let child = child(Segment::Key(entry.name.clone()), entry.name.clone());
-                    Occurrence { field, ..child }.follow(&entry.value, rest, found);
-                }
-            }
-            Body::List(items) if step == "*" => {
-                for (index, item) in items.iter().enumerate() {
-                    child(Segment::Index(index), index.to_string()).follow(item, rest, found);
-                }
-            }
-            // Look inside a wrapper such as `Some(…)` without consuming a path segment, because paths omit wrappers.
-            Body::Tuple(items) if items.len() == 1 => self.follow(&items[0], steps, found),
-            Body::List(_) | Body::Tuple(_) => {}
-        }
-    }
 }

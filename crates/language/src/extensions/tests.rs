@@ -17,20 +17,26 @@ thread_local! {
 
 const OWNERS: Setting<Vec<String>> = Setting::new("Scenario", "owners", "The teams.");
 const ZONE_LIMIT: Setting<u32> = Setting::new("Service", "services.*.zone_limit", "The most replicas per zone.");
-const GRACE: Setting<SimDuration> = Setting::new("Expect", "expect.*.grace", "The time to ignore.");
+const RAMP: Setting<SimDuration> = Setting::new("Fault", "faults.*.ramp", "The time to reach full strength.");
+const BURSTS: Setting<u32> = Setting::new("Workload", "workloads.*.bursts", "The number of bursts.");
+const WARM: Setting<bool> = Setting::new("Cache", "components.*.Cache.warm", "Whether it starts full.");
+const SPILL: Setting<u32> = Setting::new("LeakyBucket", "**.LeakyBucket.spill", "The calls that may overflow.");
 
 const SHOP: &str = r#"Scenario(
     name: "Shop", owners: ["web"], duration: "1min",
     services: {
-        "shop": (zone_limit: 2, replicas: 4, endpoints: { "buy": [Work("5ms")] }),
+        "shop": (zone_limit: 2, replicas: 4, endpoints: { "buy": [Use(of: "pages", steps: [
+            Call(to: "stock/get", policies: [Timeout("1s"), RateLimit(algorithm: LeakyBucket(rate: "20/s", spill: 3))]),
+        ])] }),
         "stock": (endpoints: { "get": [Work("5ms")] }),
     },
-    workloads: { "users": (to: "shop/buy", rate: "10/s") },
-    expect: [(metric: "error_rate", below: "1%", grace: "5s")],
+    components: { "pages": Cache(capacity: 100, warm: true) },
+    workloads: { "users": (to: "shop/buy", rate: "10/s", keys: Uniform(keys: 10), bursts: 4) },
+    faults: [(what: Pause, target: (service: "stock"), when: At("10s"), lasts: "5s", ramp: "2s")],
 )"#;
 
 fn load(text: &str, overrides: &[&str]) -> Result<Loaded, String> {
-    EXAMPLES.set(Some(&[&OWNERS, &ZONE_LIMIT, &GRACE]));
+    EXAMPLES.set(Some(&[&OWNERS, &ZONE_LIMIT, &RAMP, &BURSTS, &WARM, &SPILL]));
     let overrides: Vec<String> = overrides.iter().map(|text| (*text).to_owned()).collect();
     let template = Template::new(Source::new("shop.ron", text), DataFiles::in_folder(Path::new("")));
     let loaded = template.map_err(Into::into).and_then(|template| template.load(&overrides, |_| Vec::new()));
@@ -41,20 +47,44 @@ fn load(text: &str, overrides: &[&str]) -> Result<Loaded, String> {
 fn extension_settings_are_parsed_from_ordinary_field_syntax() {
     let Loaded { scenario, inputs, .. } = load(SHOP, &[]).unwrap();
     assert_eq!(scenario.services["shop"].replica_count(), 4);
-    assert_eq!(inputs.extensions.get(&OWNERS, &[]).unwrap(), &["web"]);
-    assert_eq!(inputs.extensions.get(&ZONE_LIMIT, &["shop"]), Some(&2));
-    assert_eq!(inputs.extensions.get(&ZONE_LIMIT, &["stock"]), None);
-    assert_eq!(inputs.extensions.get(&GRACE, &["0"]), Some(&SimDuration::from_secs(5)));
+    assert_eq!(inputs.extensions.get(&OWNERS, "").unwrap(), &["web"]);
+    assert_eq!(inputs.extensions.get(&ZONE_LIMIT, "services.shop"), Some(&2));
+    assert_eq!(inputs.extensions.get(&ZONE_LIMIT, "services.stock"), None);
+    assert_eq!(inputs.extensions.get(&RAMP, "faults[0]"), Some(&SimDuration::from_secs(2)));
+    assert_eq!(inputs.extensions.get(&WARM, "components.pages"), Some(&true));
+    let limiter = "services.shop.endpoints.buy[0].steps[0].policies[1].algorithm";
+    assert_eq!(inputs.extensions.get(&SPILL, limiter), Some(&3));
+}
+
+#[test]
+fn a_setting_of_one_variant_is_rejected_in_another() {
+    for (from, to, field) in
+        [("Cache(capacity: 100,", "Queue(to: \"stock/get\",", "warm"), ("LeakyBucket", "TokenBucket", "spill")]
+    {
+        let error = load(&SHOP.replace(from, to), &[]).unwrap_err();
+        assert!(error.contains(&format!("unexpected field `{field}`")), "{error}");
+    }
+}
+
+#[test]
+fn settings_are_removed_and_copied_with_their_owners() {
+    let original = load(SHOP, &[]).unwrap();
+    let mut extensions = original.uneventful().inputs.extensions;
+    extensions.copy("workloads.users", "workloads.bots");
+    extensions.remove("workloads.user");
+    assert_eq!(extensions.get(&BURSTS, "workloads.bots"), Some(&4));
+    let differences = original.inputs.extensions.differences(&extensions);
+    assert_eq!(Vec::from_iter(differences), ["faults[0].ramp", "workloads.bots.bursts"]);
 }
 
 #[test]
 fn overriding_an_extension_setting_changes_its_value_and_the_run_identity() {
     let changed = load(SHOP, &["services.stock.zone_limit=3"]).unwrap();
-    assert_eq!(changed.inputs.extensions.get(&ZONE_LIMIT, &["stock"]), Some(&3));
+    assert_eq!(changed.inputs.extensions.get(&ZONE_LIMIT, "services.stock"), Some(&3));
     let original = load(SHOP, &[]).unwrap();
     assert_ne!(changed.identity(), original.identity());
     let differences = original.inputs.extensions.differences(&changed.inputs.extensions);
-    assert_eq!(Vec::from_iter(differences), [["services", "stock", "zone_limit"]]);
+    assert_eq!(Vec::from_iter(differences), ["services.stock.zone_limit"]);
 }
 
 #[test]
@@ -92,13 +122,8 @@ fn json_schema_includes_extension_settings() {
 }
 
 #[test]
-fn no_setting_is_declared_in_a_section_that_experiments_edit_after_parsing() {
-    let is_in_edited_section = |setting: &dyn Declaration| {
-        let sections = ["faults.", "actions.", "releases.", "expect.", "workloads."];
-        sections.iter().any(|section| setting.field().path.starts_with(section))
-    };
-    assert!(is_in_edited_section(&GRACE));
-    for setting in super::SETTINGS {
-        assert!(!is_in_edited_section(*setting), "{}: see the header of this module", setting.field().path);
-    }
+fn no_setting_is_declared_on_a_check() {
+    let paths = super::SETTINGS.iter().map(|setting| setting.field().path);
+    let of_checks: Vec<&str> = paths.filter(|path| path.starts_with("expect.")).collect();
+    assert!(of_checks.is_empty(), "{of_checks:?}: see the header of the module `extensions`");
 }

@@ -95,11 +95,11 @@ impl Scope {
         let new = edges(head);
         let mut changed = changed(base, head, [&old, &new], has_real_nodes);
         for path in extensions {
-            match path[..] {
-                ["services", name, ..] => changed.extend([name.to_owned()]),
+            match head.services.keys().find(|name| path.starts_with(&format!("services.{}.", text::key(name)))) {
+                Some(name) => changed.extend([name.clone()]),
                 // Mark every service as changed, because a setting that belongs to no single service can affect any of
                 // them.
-                _ => changed.extend(head.services.keys().cloned()),
+                None => changed.extend(head.services.keys().cloned()),
             }
         }
         let is_changed = |part: &Part| matches!(part, Part::Service(name) if changed.contains(name));

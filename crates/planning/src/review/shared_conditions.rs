@@ -57,7 +57,7 @@ impl Candidate {
     }
 
     /// The paths of the settings in `language::extensions` that differ in `other`. Empty if either version is invalid.
-    pub(super) fn changed_extensions<'a>(&'a self, other: &'a Candidate) -> Vec<Vec<&'a str>> {
+    pub(super) fn changed_extensions(&self, other: &Candidate) -> Vec<String> {
         let (Ok(own), Ok(other)) = (&self.loaded, &other.loaded) else { return Vec::new() };
         own.inputs.extensions.differences(&other.inputs.extensions).into_iter().collect()
     }
