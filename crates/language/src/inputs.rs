@@ -21,7 +21,7 @@ use crate::data_files::DataFiles;
 use crate::extensions::Extensions;
 use crate::schema::{Monitoring, SLO_PERIODS, Scenario, Step, Workload, walk};
 use crate::series::{Demand, Exports};
-use crate::trace;
+use crate::trace::{self, FileError};
 
 /// The default Alertmanager configuration, for a scenario that has none.
 const DEFAULT_ALERTMANAGER_CONFIG: &str = "
@@ -198,7 +198,7 @@ impl Inputs {
         if let Some(file) = &monitoring.alertmanager
             && !self.lists(file)
         {
-            let read = trace::read_text(folder, file).and_then(|(text, may_quote)| {
+            let read = trace::read_text(folder, file).map_err(String::from).and_then(|(text, may_quote)| {
                 config = text.parse().map_err(|error| match may_quote {
                     true => format!("{file}: {error}"),
                     false => hidden(file),
@@ -303,14 +303,14 @@ impl Inputs {
         folder: DataFiles<'_>,
         (kind, file, column): (&str, &str, &str),
         last_column: &str,
-        read: &dyn Fn(&mut Traces) -> Result<(), String>,
+        read: &dyn Fn(&mut Traces) -> Result<(), FileError>,
     ) {
         let traces = folder.cached(format_args!("{kind} {file:?} {column:?} {last_column:?}"), || {
             let mut traces = Traces::default();
             read(&mut traces).map(|()| traces)
         });
         let added = traces.map(|traces| self.traces.extend(traces));
-        self.record_error(file, column, added);
+        self.record_error(file, column, added.map_err(String::from));
     }
 
     /// Records the error, if any, from reading a column.

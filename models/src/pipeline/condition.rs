@@ -6,6 +6,8 @@
 //!
 //! Not modelled: contexts other than `needs`, and functions that return strings.
 
+use std::fmt;
+
 use super::run::Conclusion;
 
 /// The condition of a job.
@@ -94,7 +96,7 @@ impl Condition {
             return Err(format!("must have at most {PARTS_MAX} parentheses and negations"));
         }
         let mut parser = Parser { rest: inner.trim_start() };
-        let expression = parser.binary(0)?;
+        let expression = parser.binary(0).map_err(|error| error.to_string())?;
         if !parser.rest.is_empty() {
             return Err(format!("unexpected {:?} after the expression", parser.rest));
         }
@@ -248,6 +250,35 @@ fn is_same(job: &str, named: &str) -> bool {
     job.eq_ignore_ascii_case(named)
 }
 
+/// Why the text of a condition is invalid.
+#[derive(Debug)]
+enum SyntaxError {
+    MissingToken { token: &'static str, before: Option<String> },
+    MissingExpression { is_at_end: bool },
+    UnterminatedString,
+    UnknownFunction(String),
+    UnknownName(String),
+}
+
+impl fmt::Display for SyntaxError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            SyntaxError::MissingToken { token, before: None } => write!(f, "expected {token:?} at the end"),
+            SyntaxError::MissingToken { token, before: Some(rest) } => write!(f, "expected {token:?} before {rest:?}"),
+            SyntaxError::MissingExpression { is_at_end: true } => f.write_str("expected an expression at the end"),
+            SyntaxError::MissingExpression { is_at_end: false } => f.write_str("expected an expression here"),
+            SyntaxError::UnterminatedString => f.write_str("unterminated string"),
+            SyntaxError::UnknownFunction(name) => {
+                let known = "success, failure, cancelled, always, contains, startsWith, endsWith";
+                write!(f, "unknown function {name}(); supported functions: {known}")
+            }
+            SyntaxError::UnknownName(name) => {
+                write!(f, "unknown name {name:?}; use `needs.<job>.result` or `needs.*.result`")
+            }
+        }
+    }
+}
+
 /// Reads an expression from left to right.
 struct Parser<'a> {
     rest: &'a str,
@@ -260,15 +291,15 @@ impl Parser<'_> {
         found.is_some()
     }
 
-    fn expect(&mut self, token: &str) -> Result<(), String> {
+    fn expect(&mut self, token: &'static str) -> Result<(), SyntaxError> {
         match self.consume(token) {
             true => Ok(()),
-            false if self.rest.is_empty() => Err(format!("expected {token:?} at the end")),
-            false => Err(format!("expected {token:?} before {:?}", self.rest)),
+            false if self.rest.is_empty() => Err(SyntaxError::MissingToken { token, before: None }),
+            false => Err(SyntaxError::MissingToken { token, before: Some(self.rest.to_owned()) }),
         }
     }
 
-    fn binary(&mut self, level: usize) -> Result<Expression, String> {
+    fn binary(&mut self, level: usize) -> Result<Expression, SyntaxError> {
         let Some(operators) = OPERATORS.get(level) else { return self.unary() };
         let mut left = self.binary(level + 1)?;
         while let Some((_, operator)) = operators.iter().find(|(token, _)| self.consume(token)) {
@@ -277,7 +308,7 @@ impl Parser<'_> {
         Ok(left)
     }
 
-    fn unary(&mut self) -> Result<Expression, String> {
+    fn unary(&mut self) -> Result<Expression, SyntaxError> {
         if self.consume("!") {
             return Ok(Expression::Not(Box::new(self.unary()?)));
         }
@@ -292,17 +323,17 @@ impl Parser<'_> {
         let end = self.rest.find(|c| !is_part(c)).unwrap_or(self.rest.len());
         let word = self.rest[..end].to_owned();
         if word.is_empty() {
-            return Err(format!("expected an expression {}", if self.rest.is_empty() { "at the end" } else { "here" }));
+            return Err(SyntaxError::MissingExpression { is_at_end: self.rest.is_empty() });
         }
         self.rest = self.rest[end..].trim_start();
         if self.consume("(") { self.function(&word) } else { named(&word) }
     }
 
     /// Parses a single-quoted string, in which `''` stands for one quote.
-    fn quoted(&mut self, mut rest: &str) -> Result<Expression, String> {
+    fn quoted(&mut self, mut rest: &str) -> Result<Expression, SyntaxError> {
         let mut text = String::new();
         loop {
-            let (part, after) = rest.split_once('\'').ok_or("unterminated string")?;
+            let (part, after) = rest.split_once('\'').ok_or(SyntaxError::UnterminatedString)?;
             text.push_str(part);
             match after.strip_prefix('\'') {
                 Some(more) => (text, rest) = (text + "'", more),
@@ -315,7 +346,7 @@ impl Parser<'_> {
         }
     }
 
-    fn function(&mut self, name: &str) -> Result<Expression, String> {
+    fn function(&mut self, name: &str) -> Result<Expression, SyntaxError> {
         let status = match name.to_lowercase().as_str() {
             "success" => Status::Success,
             "failure" => Status::Failure,
@@ -326,10 +357,7 @@ impl Parser<'_> {
                     "contains" => Search::Contains,
                     "startswith" => Search::StartsWith,
                     "endswith" => Search::EndsWith,
-                    _ => {
-                        let known = "success, failure, cancelled, always, contains, startsWith, endsWith";
-                        return Err(format!("unknown function {name}(); supported functions: {known}"));
-                    }
+                    _ => return Err(SyntaxError::UnknownFunction(name.to_owned())),
                 };
                 let haystack = self.binary(0)?;
                 self.expect(",")?;
@@ -342,7 +370,7 @@ impl Parser<'_> {
 }
 
 /// Parses a literal or a reference to `needs`.
-fn named(word: &str) -> Result<Expression, String> {
+fn named(word: &str) -> Result<Expression, SyntaxError> {
     let value = match word {
         "true" => Value::Bool(true),
         "false" => Value::Bool(false),
@@ -351,7 +379,7 @@ fn named(word: &str) -> Result<Expression, String> {
             ["needs", "*", "result"] => return Ok(Expression::Result(None)),
             ["needs", job, "result"] => return Ok(Expression::Result(Some(job.to_owned()))),
             _ if word.parse::<f64>().is_ok() => Value::Number(word.parse().expect("the guard parsed the number")),
-            _ => return Err(format!("unknown name {word:?}; use `needs.<job>.result` or `needs.*.result`")),
+            _ => return Err(SyntaxError::UnknownName(word.to_owned())),
         },
     };
     Ok(Expression::Value(value))

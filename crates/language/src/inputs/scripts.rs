@@ -23,7 +23,7 @@ impl Inputs {
                 }),
                 _ => continue,
             };
-            script.attach(|| scripting::compile(&script, text?));
+            script.attach(|| scripting::compile(&script, text.map_err(String::from)?));
         }
     }
 }

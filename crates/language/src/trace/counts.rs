@@ -25,7 +25,7 @@ fn clock(index: usize, name: &str) -> Option<Clock> {
 }
 
 /// Reads the requests per interval from `column`. `file` is relative to the scenario's `folder`.
-pub(crate) fn read_counts(folder: DataFiles<'_>, file: &str, column: &str) -> Result<CountTrace, String> {
+pub(crate) fn read_counts(folder: DataFiles<'_>, file: &str, column: &str) -> Result<CountTrace, FileError> {
     let mut rows = Rows::open(folder, file, &|name| matches!(clock(0, name), Some(Clock::Elapsed(..))))?;
     if !rows.header.iter().any(|name| matches!(clock(0, name), Some(Clock::Elapsed(..)))) {
         rows = Rows::open(folder, file, &|name| clock(0, name).is_some())?;
@@ -46,7 +46,7 @@ pub(crate) fn read_counts(folder: DataFiles<'_>, file: &str, column: &str) -> Re
     let period = period(&mut rows, values, matches!(clock, Clock::Dates(_)))?;
     let counts = counts(&mut rows, values, period, interval)?;
     if interval * counts.len() as u64 == SimDuration::MAX {
-        return Err(rows.error_at(None, "the trace is longer than 584 years").into());
+        return Err(rows.error_at(None, "the trace is longer than 584 years"));
     }
     Ok(CountTrace { interval, counts })
 }

@@ -29,13 +29,17 @@ const UNITS: [(&str, u64); 4] = [("_s", 1_000_000_000), ("_ms", 1_000_000), ("_u
 const REQUESTS_MAX: u64 = 1 << 53;
 
 /// Reads arrival times from `column`, whose name ends in their unit.
-pub(crate) fn read_times(folder: DataFiles<'_>, file: &str, column: &str) -> Result<TimeTrace, String> {
+pub(crate) fn read_times(folder: DataFiles<'_>, file: &str, column: &str) -> Result<TimeTrace, FileError> {
     Ok(TimeTrace { times: read_column(folder, file, Some(column), true)? })
 }
 
 /// Reads durations, which need not be sorted, from `column` or by default from the first column. The suffix of the
 /// column's name gives their unit.
-pub(crate) fn read_spans(folder: DataFiles<'_>, file: &str, column: Option<&str>) -> Result<Vec<SimDuration>, String> {
+pub(crate) fn read_spans(
+    folder: DataFiles<'_>,
+    file: &str,
+    column: Option<&str>,
+) -> Result<Vec<SimDuration>, FileError> {
     let times = read_column(folder, file, column, false)?;
     Ok(times.into_iter().map(|time| time.since(Time::ZERO)).collect())
 }
@@ -45,7 +49,7 @@ pub(crate) fn read_tokens(
     folder: DataFiles<'_>,
     file: &str,
     (prompt, output): &(String, String),
-) -> Result<Vec<(u32, u32)>, String> {
+) -> Result<Vec<(u32, u32)>, FileError> {
     let mut rows = Rows::open(folder, file, &|name| is_same(name, prompt))?;
     let columns = (rows.column(prompt)?, rows.column(output)?);
     let mut tokens = Vec::new();
@@ -83,7 +87,7 @@ fn unit(column: &str) -> Option<u64> {
 }
 
 /// An error in a data file.
-#[derive(Clone, Debug, thiserror::Error)]
+#[derive(Clone, Debug, PartialEq, thiserror::Error)]
 #[error("{file}{}: {message}", .line.map(|line| format!(":{line}")).unwrap_or_default())]
 pub(crate) struct FileError {
     file: String,
@@ -105,8 +109,8 @@ impl From<FileError> for String {
 }
 
 /// Reads a text file, such as a rule file. Returns its content and whether error messages may quote that content.
-pub(crate) fn read_text(folder: DataFiles<'_>, file: &str) -> Result<(String, bool), String> {
-    folder.cached(format_args!("text {file:?}"), || decode_text(folder, file)).map_err(String::from)
+pub(crate) fn read_text(folder: DataFiles<'_>, file: &str) -> Result<(String, bool), FileError> {
+    folder.cached(format_args!("text {file:?}"), || decode_text(folder, file))
 }
 
 fn decode_text(folder: DataFiles<'_>, file: &str) -> Result<(String, bool), FileError> {
@@ -181,8 +185,8 @@ mod tests {
     }
 
     /// Returns the error message of `result` without the leading file name.
-    fn error_message<T: std::fmt::Debug>(result: Result<T, String>) -> String {
-        let error = result.unwrap_err();
+    fn error_message<T: std::fmt::Debug>(result: Result<T, FileError>) -> String {
+        let error = result.unwrap_err().to_string();
         error[error.find(':').unwrap()..].to_owned()
     }
 
