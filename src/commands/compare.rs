@@ -3,8 +3,8 @@
 //! With `--fail-on-regression` it is a CI gate. See docs/guides/ci.md.
 
 mod gate;
-mod stored_results;
 mod resilience;
+mod stored_results;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -17,11 +17,11 @@ use gameday_experiments::study::{
 };
 use gate::Gate;
 use language::text::Diagnostics;
-use stored_results::Recordings;
 use serde_json::json;
 use sim_core::metric_value::Metric;
 use sim_core::results;
 use sim_core::study::{StudyResults, Verdict};
+use stored_results::Recordings;
 
 use crate::args::{CompareArgs, Format, StudyArgs};
 use crate::console::Console;

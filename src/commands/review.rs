@@ -135,5 +135,7 @@ fn with_data_files(side: &Side, text: &str, folder: &mut Folder) -> anyhow::Resu
     let Ok(loaded) = gameday_analysis::parse(&language::text::Source::new(source.name(), text), place) else {
         return Ok(text.to_owned());
     };
-    data_files::copy(&data_files::read(source.name(), &loaded)?, text.to_owned(), |name, bytes| folder.write_new(name, bytes))
+    data_files::copy(&data_files::read(source.name(), &loaded)?, text.to_owned(), |name, bytes| {
+        folder.write_new(name, bytes)
+    })
 }

@@ -8,12 +8,12 @@ use serde_json::Value;
 use sim_core::{Rate, Ratio, RequestRng, SimDuration, Time};
 
 use crate::case::Case;
-use crate::metric_comparison::{Check, Expected};
-use crate::experiment::{Experiment, Metric};
-use crate::json::numbered;
-use crate::experiment_plan::Part;
-use crate::settings::Settings;
 use crate::csv_table::Row;
+use crate::experiment::{Experiment, Metric};
+use crate::experiment_plan::Part;
+use crate::json::numbered;
+use crate::metric_comparison::{Check, Expected};
+use crate::settings::Settings;
 
 fn at(millis: f64) -> Time {
     Time::from_nanos((millis * 1e6).round() as u64)

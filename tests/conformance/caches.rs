@@ -13,8 +13,8 @@ use sim_core::{Draw, Keys, Rng, Seed, SimDuration, Time};
 
 use crate::case::Case;
 use crate::control_variates::Estimate;
-use crate::inputs;
 use crate::csv_table::Row;
+use crate::inputs;
 
 /// Parses cache settings with the field names of a scenario file.
 pub(crate) fn cache(settings: serde_json::Value) -> Cache {

@@ -7,9 +7,9 @@ use std::collections::BTreeMap;
 use rayon::iter::{IntoParallelRefIterator, ParallelIterator};
 
 use crate::case::{Case, is_in_sample};
-use crate::metric_comparison::{Check, examine};
-use crate::experiment::Experiment;
 use crate::csv_table::Row;
+use crate::experiment::Experiment;
+use crate::metric_comparison::{Check, examine};
 
 /// An experiment and what is checked on it.
 pub(crate) type Part = (Experiment, Vec<Check>);

@@ -14,17 +14,18 @@ mod ab_testing;
 mod alertmanager;
 mod anomaly;
 mod balance;
+mod breakers_and_rate_limits;
 mod burn_rate;
 mod caches;
 mod case;
-mod metric_comparison;
-mod upstream_defaults;
+mod control_variates;
+mod csv_table;
 mod database_replication;
 mod durability;
 mod elections;
 mod envoy;
-mod control_variates;
 mod experiment;
+mod experiment_plan;
 mod exposition;
 mod failover;
 mod fork_join;
@@ -34,14 +35,13 @@ mod http_cache;
 mod imports;
 mod inputs;
 mod json;
-mod breakers_and_rate_limits;
 mod llm_serving;
 mod messages;
 mod metastable_failure;
+mod metric_comparison;
 mod node_scaling;
 mod optimistic_concurrency;
 mod pipelines;
-mod experiment_plan;
 mod pods;
 mod pools;
 mod probes;
@@ -57,8 +57,8 @@ mod settings;
 mod sharding;
 mod slo_burn;
 mod strict_json;
-mod csv_table;
 mod traces;
+mod upstream_defaults;
 
 use std::collections::BTreeMap;
 use std::io::Write;
@@ -66,8 +66,8 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use case::Case;
-use gameday_test_support::skip;
 use experiment_plan::Plan;
+use gameday_test_support::skip;
 
 /// How a family of conformance cases (all the cases on one topic) is run.
 #[derive(Clone, Copy)]
@@ -95,7 +95,9 @@ fn family(name: &str) -> Option<Family> {
         "erlang-b" => Plans(|file| experiment_plan::rows(file, &["c", "offered_erlangs"], queues::erlang_b)),
         "queue-mg1" => Plans(|file| experiment_plan::rows(file, &["service", "rho"], queues::mg1)),
         "routing-exact" => Plans(|file| experiment_plan::rows(file, &["servers", "rho"], routing::exact)),
-        "jsq-p2c-exact-small" => Plans(|file| experiment_plan::rows(file, &["servers", "rho", "policy"], routing::small)),
+        "jsq-p2c-exact-small" => {
+            Plans(|file| experiment_plan::rows(file, &["servers", "rho", "policy"], routing::small))
+        }
         "lb-policies" => Plans(|file| experiment_plan::rows(file, &["servers", "rho", "policy"], routing::policies)),
         "scatter-gather" => Plans(|file| experiment_plan::rows(file, &["n"], fork_join::scatter)),
         "fork-join-queues" => Plans(|file| experiment_plan::rows(file, &["n", "rho"], fork_join::join)),
@@ -111,11 +113,15 @@ fn family(name: &str) -> Option<Family> {
         "envoy-priority-panic" => Cases(envoy::priorities),
         "leaky-bucket-nginx" => Cases(breakers_and_rate_limits::leaky),
         "token-bucket-poisson" => Plans(|file| {
-            experiment_plan::rows(file, &["bucket_size_tokens", "arrivals_per_token (lambda/r)"], breakers_and_rate_limits::token_bucket)
+            experiment_plan::rows(
+                file,
+                &["bucket_size_tokens", "arrivals_per_token (lambda/r)"],
+                breakers_and_rate_limits::token_bucket,
+            )
         }),
-        "window-limiters-poisson" => {
-            Plans(|file| experiment_plan::rows(file, &["limiter", "limit", "offered/limit"], breakers_and_rate_limits::window))
-        }
+        "window-limiters-poisson" => Plans(|file| {
+            experiment_plan::rows(file, &["limiter", "limit", "offered/limit"], breakers_and_rate_limits::window)
+        }),
         "retry-strategies-brooker" => Cases(retries::strategies),
         "backoff-occ-aws" => Cases(optimistic_concurrency::backoff),
         "collapse-brooker" => Cases(metastable_failure::collapse),

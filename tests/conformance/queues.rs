@@ -1,9 +1,9 @@
 //! Compares a single service with queueing formulas: M/M/1, M/M/c, M/M/c/K, the Erlang loss system and M/G/1.
 
-use crate::metric_comparison::{Check, Expected, Width};
+use crate::csv_table::Row;
 use crate::experiment::{Experiment, Metric, Twin};
 use crate::experiment_plan::{Part, limit};
-use crate::csv_table::Row;
+use crate::metric_comparison::{Check, Expected, Width};
 
 /// Above this utilisation, servers count as always busy. The tests then treat an idle server as a rare event.
 const ALWAYS_BUSY: f64 = 0.999;

@@ -10,10 +10,10 @@ use serde::Deserialize;
 use sim_core::{Observer, Seed, Sim, Time};
 
 use crate::case::Case;
-use crate::metric_comparison::{Check, Expected};
+use crate::csv_table::Row;
 use crate::experiment::{Experiment, Metric};
 use crate::experiment_plan::{Part, Plan};
-use crate::csv_table::Row;
+use crate::metric_comparison::{Check, Expected};
 
 fn failing(services: String, attempts: u32) -> Experiment {
     Experiment {

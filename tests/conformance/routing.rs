@@ -1,10 +1,10 @@
 //! Compares load-balancing policies with exact results, asymptotic limits and a long independent simulation.
 
-use crate::metric_comparison::{Check, Expected};
+use crate::csv_table::Row;
 use crate::experiment::{Experiment, Metric};
 use crate::experiment_plan::{Part, limit};
+use crate::metric_comparison::{Check, Expected};
 use crate::queues::{Load, exponential, mmc_experiment, quantile_check, relaxation};
-use crate::csv_table::Row;
 
 /// The number of servers that approximates an infinite fleet. At a utilisation of 0.99, the approximation has a bias of
 /// 0.5%, which is a tenth of the confidence interval's allowed half-width. At a utilisation of 0.9, the bias is more

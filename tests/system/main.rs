@@ -15,6 +15,7 @@ mod docs;
 mod exports;
 mod fuzzing;
 mod importing;
+mod large_studies;
 mod limits;
 #[cfg(feature = "mcp")]
 mod mcp;
@@ -29,5 +30,4 @@ mod strategies;
 mod studies;
 mod support;
 mod upgrade;
-mod large_studies;
 mod warnings;

@@ -10,8 +10,8 @@ pub mod derived_metrics;
 mod loading;
 pub mod metrics;
 mod progress;
-pub mod run;
 mod prometheus_series;
+pub mod run;
 mod template;
 
 pub use loading::{explain, folder_of, known_metrics, load, load_from, parse, warnings, warnings_of};

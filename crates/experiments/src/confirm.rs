@@ -52,7 +52,8 @@ pub fn confirm(
     let incidents = &results.troubles;
     let mut trials =
         Counterfactuals::new((scenario, inputs), (replication, &original), &events, incidents, progress, stop);
-    let conclude = |inferred: &Attribution| trigger_search::conclude(&mut trials, inferred, &incidents[inferred.incident]);
+    let conclude =
+        |inferred: &Attribution| trigger_search::conclude(&mut trials, inferred, &incidents[inferred.incident]);
     let confirmed: Vec<Attribution> = inferred.iter().map(conclude).collect();
     if trials.was_interrupted() {
         return false;

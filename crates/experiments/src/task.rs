@@ -65,11 +65,8 @@ impl Attempt {
         };
         let text = outages::text(&task.of).expect("the name has been checked");
         let Loaded { scenario: outage, inputs, .. } = language::parse(&Source::new(&task.of, text), Path::new(""))?;
-        let extension = inputs
-            .extensions
-            .differences(&changed.inputs.extensions)
-            .first()
-            .map(|path| format!("changing {path}"));
+        let extension =
+            inputs.extensions.differences(&changed.inputs.extensions).first().map(|path| format!("changing {path}"));
         if let Some(change) = changed.scenario.unfair_change(&outage).or(extension) {
             let message = format!("{change} does not count as a fix for {}", task.of);
             let help = "keep the incident; change policies, queues, balancers, limits, scaling, rollouts or components";

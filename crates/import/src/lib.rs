@@ -41,11 +41,9 @@ mod kubernetes;
 pub mod layout;
 mod ledger;
 mod listeners;
-mod typo_detection;
 mod mounts;
 mod nginx;
 mod origin;
-mod yaml_outline;
 mod pipeline;
 mod port_protocols;
 mod proxy;
@@ -57,8 +55,10 @@ pub mod summary;
 mod system;
 #[cfg(test)]
 mod tests;
+mod typo_detection;
 mod units;
 mod yaml;
+mod yaml_outline;
 
 use std::fmt;
 

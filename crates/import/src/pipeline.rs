@@ -6,7 +6,9 @@ use crate::files::{FileSystem, file_name};
 use crate::ledger::Omission;
 use crate::system::System;
 use crate::yaml::{Node, ParseError};
-use crate::{File, ImportError, Options, Reading, builds, calls, compose, haproxy, kubernetes, typo_detection, nginx, rules};
+use crate::{
+    File, ImportError, Options, Reading, builds, calls, compose, haproxy, kubernetes, nginx, rules, typo_detection,
+};
 
 /// The YAML documents of the input by format, each with the name of its file.
 #[derive(Default)]
@@ -103,7 +105,8 @@ fn sort<'a>(parsed: &'a [(&File, Vec<Node>)]) -> Documents<'a> {
         for document in documents {
             let (reader, list) = if rules::is_document(document) {
                 ("rules", &mut sorted.rules)
-            } else if is_other_format(document) || document.key("kind").peek().and_then(typo_detection::kind).is_some() {
+            } else if is_other_format(document) || document.key("kind").peek().and_then(typo_detection::kind).is_some()
+            {
                 ("none: foreign or misspelt kind", &mut sorted.unknown)
             } else if kubernetes::is_object(document) {
                 ("Kubernetes", &mut sorted.objects)

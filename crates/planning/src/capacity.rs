@@ -3,10 +3,10 @@
 use std::cell::RefCell;
 use std::rc::Rc;
 
-use crate::capacity_settings::{Question, Target};
-use crate::load_scaling::{Load, rounded};
-use crate::load_limit_search::{Found, Grid, Limit, Search};
 use crate::capacity_loss::{Loss, MEASURED_MAX, SETTLING};
+use crate::capacity_settings::{Question, Target};
+use crate::load_limit_search::{Found, Grid, Limit, Search};
+use crate::load_scaling::{Load, rounded};
 use crate::results::{Capacity, CurvePoint, Guesses, Status};
 use crate::runner::{Error, Halt, Runner, TrialRunner};
 use crate::sizing::size_settings::Knobs;

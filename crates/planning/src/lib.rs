@@ -26,11 +26,11 @@
 mod assumptions;
 mod bottleneck;
 mod capacity;
+mod capacity_loss;
 mod capacity_settings;
 mod guess_sensitivity;
-mod load_scaling;
 mod load_limit_search;
-mod capacity_loss;
+mod load_scaling;
 mod recovery;
 mod results;
 pub mod review;

@@ -8,9 +8,9 @@ use std::rc::Rc;
 
 use sim_core::SimDuration;
 
-use crate::load_scaling::rounded;
-use crate::load_limit_search::{Grid, Limit, Located};
 use crate::capacity_loss::SETTLING;
+use crate::load_limit_search::{Grid, Limit, Located};
+use crate::load_scaling::rounded;
 use crate::results::Recovery;
 use crate::runner::Halt;
 use crate::system_under_test::System;

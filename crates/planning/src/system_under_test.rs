@@ -10,9 +10,9 @@ use std::rc::Rc;
 use gameday_analysis::Template;
 use language::schema::Scenario;
 
+use crate::capacity_loss::{self, Loss};
 use crate::capacity_settings::Question;
 use crate::load_scaling::Load;
-use crate::capacity_loss::{self, Loss};
 use crate::runner::{Halt, TrialRunner};
 use crate::trial::Trial;
 

@@ -11,12 +11,12 @@ mod balancer;
 mod canary_check;
 mod engine;
 mod failure;
-mod running_script;
 mod lint;
-mod strict_comparisons;
 mod program;
 mod retry;
 mod return_value_check;
+mod running_script;
+mod strict_comparisons;
 
 #[cfg(doc)]
 use models::script::Program;

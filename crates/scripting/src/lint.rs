@@ -8,9 +8,9 @@ use rhai::{AST, ASTNode, Dynamic, Expr, FnCallExpr, Position, Scope, Stmt};
 
 use crate::balancer;
 use crate::engine::ENGINE;
+use crate::program::Text;
 use crate::running_script::FIRST;
 use crate::strict_comparisons::COMPARISONS;
-use crate::program::Text;
 
 /// A mistake in a script that compiles. [`Text::describe`] formats it.
 #[derive(Debug)]

@@ -11,9 +11,9 @@ use models::script::{Parameter, Program, Role, SavedState, Script, ScriptedAutos
 use rhai::{AST, Dynamic, ParseError, ParseErrorType, Position, Scope};
 
 use crate::engine::{DISABLED, ENGINE};
-use crate::running_script::{COMMON, Instance, STATE, constant};
 use crate::lint::{LintError, ScriptAnalysis};
 use crate::return_value_check::check_result;
+use crate::running_script::{COMMON, Instance, STATE, constant};
 use crate::{autoscaler, balancer, canary_check, retry};
 
 /// The maximum size of a script in bytes.

@@ -20,8 +20,8 @@ use crate::coverage::magnitude;
 use crate::fault::ScheduledFault;
 use crate::goal::{Goal, Measured};
 use crate::outcome::{Finding, Missed, Outcome};
-use crate::tested_scope::Scope;
 use crate::searched_scenario::{Case, Edits, Subject};
+use crate::tested_scope::Scope;
 use crate::trial::{CompletedRun, SearchTrial};
 
 /// The minimum and maximum number of schedules per round. Rounds start small, so that an easy finding is confirmed

@@ -42,8 +42,8 @@ mod outcome;
 mod redundancy;
 mod run_summary;
 mod schedule_space;
-mod tested_scope;
 mod searched_scenario;
+mod tested_scope;
 mod trial;
 
 pub use counterexample::{CounterexampleTrace, trace_counterexample};
@@ -52,8 +52,8 @@ pub use fault::ScheduledFault;
 pub use goal::{Goal, Measured};
 pub use harm::Incident;
 pub use outcome::{Finding, Missed, Outcome};
-pub use tested_scope::{Scope, Untested};
 pub use searched_scenario::Subject;
+pub use tested_scope::{Scope, Untested};
 
 #[doc(hidden)]
 #[deprecated(note = "renamed to `CounterexampleTrace`")]

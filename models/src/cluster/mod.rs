@@ -18,7 +18,6 @@ mod command;
 mod container_stats;
 mod containers;
 mod control_plane;
-mod version_defects;
 mod delayed_commands;
 mod drain;
 mod endpoint;
@@ -43,6 +42,7 @@ mod stall_reasons;
 mod startup_dependencies;
 mod stateful;
 mod termination;
+mod version_defects;
 
 use std::collections::BTreeMap;
 
@@ -57,7 +57,6 @@ pub use container_stats::{ContainerStats, ContainerStatus};
 pub(crate) use containers::{Container, MAIN};
 pub use control_plane::ControlPlane;
 use control_plane::Decisions;
-pub use version_defects::{Defects, Leak, UnderLoad};
 pub use delayed_commands::DelayedCommand;
 use gameday_algorithms::api::ApiSettings;
 pub use gameday_algorithms::ids::{DefectsId, DeploymentId, PodId, PoolId, ReleaseId, ReplicaSetId};
@@ -91,6 +90,7 @@ use sim_core::dist::{Distribution, Recordings, Sampler};
 use sim_core::{EventHandle, Seed, SimDuration, Time};
 pub use stall_reasons::{RefusedEvictions, Unready};
 pub use startup_dependencies::Needs;
+pub use version_defects::{Defects, Leak, UnderLoad};
 
 /// The metrics pipeline that reports pod resource usage to autoscalers, like the Kubernetes metrics-server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]

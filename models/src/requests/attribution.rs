@@ -9,13 +9,14 @@
 //!
 //! Not tracked: the delays and failures of hedged attempts. Only the original attempt counts.
 
+mod call_history;
 mod explain;
 mod packed_cause;
 mod record;
 mod replica_states;
 mod resource_holders;
-mod call_history;
 
+pub(super) use call_history::Trail;
 use gameday_algorithms::ids::{ComponentId, ReplicaSetId, ServiceId, SiteId};
 use gameday_algorithms::support::labelled::labelled;
 pub(super) use packed_cause::Cause;
@@ -23,7 +24,6 @@ pub(super) use record::WaitOrFailure;
 pub(super) use replica_states::StateLog;
 pub use replica_states::{DeclinedFailover, ReplicaStates};
 pub use resource_holders::{Held, Holder, QueuedReplicas};
-pub(super) use call_history::Trail;
 
 labelled! {
     /// The kind of cause that made a request fail or slowed it down.

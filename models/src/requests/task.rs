@@ -1,9 +1,9 @@
 //! Tasks: the replica's side of an attempt, from its arrival to the response.
 
 mod calls;
+mod completion;
 mod components;
 mod cpu;
-mod completion;
 mod fast_path;
 mod responses;
 mod steps;

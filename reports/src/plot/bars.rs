@@ -2,9 +2,9 @@
 
 use super::axis::Axis;
 use super::chart::{Bar, BarChart};
-use super::titles_and_axes::{Header, small};
 use super::primitives::{Area, Sheet};
 use super::style::{AXIS, Anchor, BLUE, Canvas, Font, GRID, INK};
+use super::titles_and_axes::{Header, small};
 use crate::format;
 
 /// The heights of a row and of its bar, in pixels.

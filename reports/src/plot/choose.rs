@@ -10,12 +10,12 @@ mod files;
 mod graph;
 mod health_timeline;
 mod heat_map;
+mod latency_distribution;
 pub(super) mod mitigation;
-pub(super) mod run_overlay;
 mod release;
 mod replication_spread;
+pub(super) mod run_overlay;
 mod subjects;
-mod latency_distribution;
 
 use plotters::style::RGBColor;
 use sim_core::metric;

@@ -5,9 +5,9 @@
 
 use super::axis::Axis;
 use super::chart::{Dot, DotChart, DotGroup};
-use super::titles_and_axes::{Header, small};
 use super::primitives::{Area, Sheet};
 use super::style::{AXIS, Anchor, Canvas, Font, GRID, INK};
+use super::titles_and_axes::{Header, small};
 
 const ROW: f64 = 25.0;
 /// The radius of a dot in pixels.

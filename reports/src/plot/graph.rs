@@ -10,9 +10,9 @@ use std::collections::VecDeque;
 use sim_core::order::Order;
 
 use super::chart::{GraphChart, GraphEdge, GraphNode, NodeStyle};
-use super::titles_and_axes::{Header, small};
 use super::primitives::{Area, Sheet, svg as sheet};
 use super::style::{AXIS, Anchor, BLUE, Canvas, Font, INK, PAPER, QUIET_LANE, VERMILION};
+use super::titles_and_axes::{Header, small};
 use crate::format;
 
 /// An edge or box is drawn in red if its error rate is at least this percentage.

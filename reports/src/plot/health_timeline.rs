@@ -4,9 +4,9 @@
 
 use super::axis::{Axis, clock_unit};
 use super::chart::{Health, HealthChart};
-use super::titles_and_axes::{Header, paint_x_ticks, small};
 use super::primitives::Area;
 use super::style::{Anchor, Canvas, Font, INK};
+use super::titles_and_axes::{Header, paint_x_ticks, small};
 
 /// The height of a row in pixels, and of the space below it.
 const ROW: f64 = 24.0;

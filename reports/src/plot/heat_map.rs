@@ -5,9 +5,9 @@
 
 use super::axis::{Axis, Tick, clock_unit};
 use super::chart::{HeatChart, HeatColumns};
-use super::titles_and_axes::{Header, paint_x_ticks, small};
 use super::primitives::{Area, Sheet};
 use super::style::{Anchor, Canvas, FRAME, Font, HEAT, INK, ON_DARK, ON_PALE};
+use super::titles_and_axes::{Header, paint_x_ticks, small};
 use crate::format;
 
 /// The height of a row in pixels: `ROW` if its cells show their values, and `LOW_ROW` if they do not.

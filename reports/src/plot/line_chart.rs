@@ -8,11 +8,11 @@ use sim_core::order::Order;
 use super::axis::{Axis, Tick, clock_unit};
 use super::chart::{Chart, Line, LineChart, LineStyle, Panel, XAxis};
 use super::downsample::{allotted, need, steps, strokes};
-use super::titles_and_axes::{Header, paint_y_grid, small};
 use super::labels::spread;
 use super::primitives::{Area, Sheet};
 use super::shaded_periods::{LANE_MIN, Lane, LaneStyle as LaneLook, lanes, name_start};
 use super::style::{AXIS, Anchor, Canvas, FAULT_EDGE, FAULT_LANE, FAULT_TINT, Font, INK, PAPER, QUIET_LANE};
+use super::titles_and_axes::{Header, paint_y_grid, small};
 use super::{bars, forest_plot, graph, health_timeline, heat_map, scatter};
 
 /// Widths of lines in pixels.

@@ -15,23 +15,23 @@ mod bars;
 mod capacity;
 mod chart;
 mod choose;
-mod json_data;
 pub(crate) mod display_names;
 mod downsample;
-mod line_chart;
 pub(crate) mod event_periods;
 mod forest_plot;
-mod titles_and_axes;
 mod graph;
 mod health_timeline;
 mod heat_map;
+mod json_data;
 mod labels;
-mod primitives;
+mod line_chart;
 mod png;
+mod primitives;
 mod scatter;
 mod shaded_periods;
 mod study;
 pub(crate) mod style;
+mod titles_and_axes;
 
 #[cfg(test)]
 mod tests;
@@ -125,7 +125,10 @@ pub(crate) fn capacity_for_page(curve: &crate::capacity::Curve) -> Vec<PagePlot>
 /// Combines the `wide` plots of `charts` with their phone versions and JSON data.
 fn for_page(charts: &[Chart], wide: Vec<Plot>) -> Vec<PagePlot> {
     let pictures = wide.into_iter().zip(drawn(charts, &PHONE));
-    pictures.zip(charts).map(|((wide, phone), chart)| PagePlot { wide, phone, data: json_data::to_json(chart) }).collect()
+    pictures
+        .zip(charts)
+        .map(|((wide, phone), chart)| PagePlot { wide, phone, data: json_data::to_json(chart) })
+        .collect()
 }
 
 fn drawn(charts: &[Chart], canvas: &Canvas) -> Vec<Plot> {

@@ -4,9 +4,9 @@ use sim_core::order::Order;
 
 use super::axis::Axis;
 use super::chart::{Mark, ScatterChart};
-use super::titles_and_axes::{Header, paint_x_ticks, paint_y_grid, small};
 use super::primitives::{Area, Sheet};
 use super::style::{AXIS, Anchor, BLUE, Canvas, Font, GRID, INK, PAPER, SKY};
+use super::titles_and_axes::{Header, paint_x_ticks, paint_y_grid, small};
 
 /// The radii in pixels of a highlighted point and of an ordinary one.
 const DOT: f64 = 5.0;

@@ -8,9 +8,9 @@
 //! axis. It is shown as "n/a" or as a gap.
 
 mod differences;
+mod grid;
 mod main_effects;
 mod pareto_frontier;
-mod grid;
 #[cfg(test)]
 mod tests;
 

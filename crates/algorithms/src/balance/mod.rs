@@ -8,6 +8,7 @@
 mod adaptive;
 mod anycast;
 mod backends;
+mod balancer_tree;
 mod best_model;
 mod cache_aware;
 mod consistent_hash;
@@ -42,7 +43,6 @@ mod smooth_round_robin;
 #[cfg(test)]
 mod tests;
 mod tiers;
-mod balancer_tree;
 
 pub use adaptive::Adaptive;
 pub use anycast::Anycast;
@@ -352,8 +352,7 @@ crate::plugin::open_strategies! {
         Tiers(Tiers),
         /// Your own rule: a script that returns the replica for each call.
         Script(ScriptedBalancer),
-        /// Automatic model selection. A multi-armed bandit learns which backend most often returns a correct response
-        /// in time.
+        /// A multi-armed bandit that learns which model (backend) most often returns a correct response in time.
         BestModel(BestModel),
     }
 }

@@ -10,7 +10,6 @@
 //!
 //! Not modelled: the CPU cost of TLS, flow control, head-of-line blocking, the accept queue and port exhaustion.
 
-mod tried_addresses;
 mod groups;
 mod leases;
 mod resolver;
@@ -18,9 +17,8 @@ mod settings;
 mod state;
 mod stats;
 mod table;
+mod tried_addresses;
 
-#[doc(hidden)]
-pub use tried_addresses::Attempts;
 #[doc(hidden)]
 pub use groups::{ConnectError, Groups, Slot};
 #[doc(hidden)]
@@ -38,3 +36,5 @@ pub use state::{
 pub use stats::ConnectionStats;
 #[doc(hidden)]
 pub use table::{ConnectionTable, Stream};
+#[doc(hidden)]
+pub use tried_addresses::Attempts;

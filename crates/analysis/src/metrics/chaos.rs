@@ -10,7 +10,7 @@ use sim_core::order::Order;
 use sim_core::results::{DegradedPeriod, Table};
 use sim_core::{SimDuration, Time, metric};
 
-use super::{Replication, mean, faults_without_effect};
+use super::{Replication, faults_without_effect, mean};
 
 /// The maximum number of targets per injection that a table names.
 const NAMED: usize = 5;

@@ -10,8 +10,8 @@ use sim_core::Time;
 use sim_core::metric_value::{Better, MetricValue};
 use sim_core::results::{Group, Series};
 
-use super::incidents::queues::{History, MESSAGE_AGE_MAX};
 use super::incidents::component_signals::Readings;
+use super::incidents::queues::{History, MESSAGE_AGE_MAX};
 use super::{Replication, chunk_means, cluster, quantile_ms};
 
 /// The metrics that components, shards, policies and connected clients reported.

@@ -205,7 +205,9 @@ fn significant(track: Track, is_observed: &dyn Fn(usize) -> bool, is_certain: &d
     let count = |at: usize| Count { bad: f64::from(track[at].is_some()), all: f64::from(is_observed(at)) };
     let counts: Vec<Count> = (0..track.len()).map(count).collect();
     let mut kept: Track = (0..track.len()).map(|at| track[at].clone().filter(|_| is_certain(at))).collect();
-    for segment in elevated_rates::elevated(&counts, PERSISTENT).into_iter().filter(|segment| segment.count.bad >= STEPS_MIN) {
+    for segment in
+        elevated_rates::elevated(&counts, PERSISTENT).into_iter().filter(|segment| segment.count.bad >= STEPS_MIN)
+    {
         // Fill gaps with the previous finding, so that sampling intervals without events do not split the unhealthy
         // period.
         let last = segment.steps.clone().rfind(|at| track[*at].is_some()).unwrap_or(segment.steps.start);

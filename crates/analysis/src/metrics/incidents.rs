@@ -4,10 +4,10 @@ mod backlog;
 pub(super) mod blocked_operations;
 pub(super) mod call_paths;
 mod cold_starts;
+pub(super) mod component_signals;
 mod counted_harm;
 pub(super) mod queues;
 pub(super) mod requests;
-pub(super) mod component_signals;
 
 use language::layout::Layout;
 use sim_core::harm::Harm;

@@ -21,11 +21,11 @@
 //! from measurements and settings, never from the injected faults.
 
 mod availability;
-mod non_request_harm;
 mod baseline;
 mod caches;
 mod call_graph;
 mod calls;
+mod capacity_limits;
 mod chain;
 mod cold_start;
 mod components;
@@ -34,14 +34,14 @@ mod containers;
 mod cpu;
 mod evidence;
 mod imbalance;
-mod capacity_limits;
 mod load;
 mod load_sources;
+mod non_request_harm;
 mod overload;
+mod resource_waits;
 mod slowness;
 mod stateful;
 mod summary;
-mod resource_waits;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;

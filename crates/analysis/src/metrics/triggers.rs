@@ -5,8 +5,8 @@
 //! repeatedly without an incident. The result is a correlation, which `gameday_experiments::confirm` can test.
 
 mod candidates;
-mod measurement_index;
 pub mod incident_overlap;
+mod measurement_index;
 mod mechanism;
 mod search_scope;
 pub mod surges;

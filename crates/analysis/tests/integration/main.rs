@@ -2,26 +2,26 @@
 
 mod alerts;
 mod call_graph;
+mod check_validation;
 mod checks;
 mod components;
 mod databases;
 mod derived_metrics;
 mod diagnosis;
-mod model_ensembles;
-mod check_validation;
 mod hedges_and_breakers;
 mod helpers;
 mod large_systems;
+mod model_ensembles;
 mod model_servers;
 mod outages;
 mod probes;
 mod production;
 mod proxies;
+mod random_scenarios;
 mod recordings;
 mod releases;
 mod root_cause;
 mod series;
-mod random_scenarios;
 mod triggers;
 
 use gameday_test_support as support;

@@ -1,14 +1,14 @@
 //! Builds a [`World`] from a validated scenario: resolves names to indices and instantiates models from their settings.
 
-mod runtime_changes;
 mod chaos;
 mod cluster;
 mod components;
 mod connections;
 mod nodes;
 mod pipelines;
-mod request_plan;
 mod releases;
+mod request_plan;
+mod runtime_changes;
 
 use language::inputs::Inputs;
 use language::layout::Layout;

@@ -8,8 +8,8 @@
 //! Not tested: simultaneous faults, traffic peaks later in the scenario, and services other than the six busiest.
 
 mod advice;
-mod goodput;
 mod call_counter;
+mod goodput;
 mod principles;
 mod trial;
 

@@ -8,8 +8,8 @@ use sim_core::results::{Mark, Results, Score};
 use sim_core::{SimDuration, metric};
 
 use super::advice;
-use super::goodput::share;
 use super::call_counter::{TrialPhase, TrialStats};
+use super::goodput::share;
 use super::trial::{OVERLOAD_FACTOR, TrialFault, Trials, pods};
 
 /// An impact on less than this percentage of requests is negligible.

@@ -7,9 +7,9 @@
 mod capacity;
 mod clients;
 mod command;
-mod dockerfile;
 mod config_value_usage;
 mod config_values;
+mod dockerfile;
 mod operators;
 mod product_detection;
 mod product_table;

@@ -49,7 +49,9 @@ impl Settings {
         let holds_options = |input: &&Input| product.list("options").iter().any(|source| source[1..] == input.name);
         for Input { value, origin, .. } in variables.iter().filter(holds_options) {
             all.extend(
-                split(value.as_deref().unwrap_or_default(), origin).iter().flat_map(|words| config_values::options(words)),
+                split(value.as_deref().unwrap_or_default(), origin)
+                    .iter()
+                    .flat_map(|words| config_values::options(words)),
             );
         }
         let is_hidden = (config.is_some() && !files().any(|file| is_named(&file)))

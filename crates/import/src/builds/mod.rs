@@ -3,14 +3,14 @@
 //! A manifest names only the image. The routes of a proxy, the command and the default addresses are often in the same
 //! repository, in a folder that is named like the image.
 
-mod source_addresses;
 mod dockerfile_search;
+mod source_addresses;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-pub(crate) use self::source_addresses::is_auxiliary;
 use self::dockerfile_search::Build;
+pub(crate) use self::source_addresses::is_auxiliary;
 use crate::applications::role_of_image;
 use crate::files::FileSystem;
 use crate::mounts::Mounts;

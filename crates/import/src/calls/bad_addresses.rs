@@ -3,9 +3,9 @@
 
 use std::rc::Rc;
 
+use super::address_resolution::{Callee, Node};
 use super::dependency_evidence::{Mention, Strength, Target};
 use super::guessed_calls::{engine, stores, unused_stores, uses};
-use super::address_resolution::{Callee, Node};
 use super::setting_names::Name;
 use super::{Survey, addresses};
 

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use super::dependency_evidence::Clue;
 use super::address_resolution::{Callee, Node};
+use super::dependency_evidence::Clue;
 use super::{Exposure, Survey};
 use crate::system::{Arrival, Role};
 

@@ -3,9 +3,9 @@
 use std::rc::Rc;
 
 use super::Survey;
+use super::address_resolution::{Callee, Link, Node};
 use super::dependency_evidence::Strength;
 use super::graph_algorithms::{self, Nodes, Successors};
-use super::address_resolution::{Callee, Link, Node};
 
 /// Limits fan-out. If one client request reaches a service more often than this, the service's outgoing calls are
 /// sampled so that they happen once per client request on average.

@@ -3,8 +3,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::dependency_evidence::{Strength, Target};
 use super::address_resolution::{Callee, Link, Node, callee};
+use super::dependency_evidence::{Strength, Target};
 use super::setting_names::Name;
 use super::{Exposure, Survey};
 use crate::system::{Engine, Role, Topology, Workload};

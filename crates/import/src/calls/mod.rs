@@ -9,15 +9,15 @@
 //! An address does not say how often it is used, and one in source code or in a service registry is not seen.
 //! `docs/import/calls.md` lists the rules.
 
+mod address_resolution;
 mod addresses;
 mod bad_addresses;
-mod entry_points;
 mod dependency_evidence;
+mod entry_points;
 mod graph_algorithms;
 mod graph_pruning;
 mod guessed_calls;
 mod hosts;
-mod address_resolution;
 mod setting_names;
 mod shared_address_lists;
 mod workload_index;
@@ -25,9 +25,9 @@ mod workload_index;
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
+use self::address_resolution::{Callee, Link, Node};
 use self::dependency_evidence::{Clue, Mention, Scanner, Strength, Target};
 pub(crate) use self::hosts::{Host, Hosts, Known};
-use self::address_resolution::{Callee, Link, Node};
 use self::workload_index::{Exposure, Survey};
 use crate::applications::external_store;
 use crate::ledger::Omission;

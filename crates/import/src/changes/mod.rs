@@ -6,8 +6,8 @@
 mod fields;
 mod line_diff;
 mod object_diff;
-mod source_lines;
 mod revert;
+mod source_lines;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;

@@ -5,13 +5,13 @@
 //! Variables come only from files, never from gameday's own environment, so that an import gives the same result on
 //! every machine.
 
+mod command_and_environment;
 mod configuration_errors;
 mod merge;
 mod mounts;
 mod networks;
 mod ports;
 mod private_hosts;
-mod command_and_environment;
 mod project;
 mod service;
 mod variables;
@@ -86,7 +86,8 @@ fn host_names(services: &[(String, Node)], others: &[Known]) -> Vec<Known> {
     for (name, node) in services {
         let links = one_or_more(node.key("links")).unwrap_or_default().iter();
         let linked = links.filter_map(|link| Some(link.peek()?.split_once(':')?.1.to_owned()));
-        let hosts = command_and_environment::aliases(node).unwrap_or_default().into_iter().chain(linked).chain([name.clone()]);
+        let hosts =
+            command_and_environment::aliases(node).unwrap_or_default().into_iter().chain(linked).chain([name.clone()]);
         all.extend(hosts.map(|host| Known { host, namespace: String::new(), service: name.clone() }));
     }
     all

@@ -3,8 +3,8 @@
 //! A health check only delays the services that depend on it. An unhealthy container keeps running, and still receives
 //! requests. Swarm would replace such a container, and the importer reports that difference.
 
-use super::one_or_more;
 use super::command_and_environment::{self, Shared};
+use super::one_or_more;
 use super::project::Project;
 use crate::Reading;
 use crate::origin::{Origins, Sourced};

@@ -6,6 +6,7 @@
 mod argo;
 mod argo_analysis;
 mod chaos_mesh;
+mod command_and_environment;
 mod containers;
 mod disruption_budget;
 mod field_values;
@@ -22,7 +23,6 @@ mod nodes;
 mod objects;
 mod placement;
 mod probes;
-mod command_and_environment;
 mod resources;
 mod selectors;
 mod service;

@@ -5,9 +5,9 @@ use std::path::{Path, PathBuf};
 
 use super::Disk;
 use super::application_names::{is_application, role};
+use super::file_discovery::Found;
 use super::paths::{environment_name, environment_of_file, file_name, is_for_tests, join, parent, real};
 use super::project::{Kind, Part, Project, Role};
-use super::file_discovery::Found;
 use crate::system::Role as Runs;
 use crate::yaml::{self, Node};
 

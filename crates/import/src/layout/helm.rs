@@ -11,16 +11,16 @@ use std::path::{Path, PathBuf};
 use super::application_names::{Applications, is_application, role};
 use super::disk::DiskError;
 use super::error_redaction::Vocabulary;
+use super::external_tools::{Tool, ToolError};
+use super::file_discovery::Found;
 use super::paths::{environment_name, file_name, is_within, join, parent, quoted, real, shown};
 use super::project::{Kind, Part, Project, Role};
 use super::source_map::Rendered;
 use super::temporary_folder::PrivateFolder;
-use super::external_tools::{Tool, ToolError};
-use super::file_discovery::Found;
 use super::{Disk, Request, values_schema};
 use crate::format::{CHART, Format};
-use crate::yaml_outline::{Outline, outline};
 use crate::yaml;
+use crate::yaml_outline::{Outline, outline};
 
 /// The maximum nesting depth of local chart dependencies. Deeper nesting is assumed to be a cycle.
 const MAX_DEPTH: usize = 8;

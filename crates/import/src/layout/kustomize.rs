@@ -9,15 +9,15 @@ use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
 use super::error_redaction::Vocabulary;
+use super::external_tools::{Tool, ToolError};
+use super::file_discovery::Found;
 use super::paths::{Stage, is_within, join, parent, quoted, real, shown, stage};
 use super::project::{Kind, Part, Project, Role};
 use super::source_map::Rendered;
-use super::external_tools::{Tool, ToolError};
-use super::file_discovery::Found;
 use super::{Disk, Request};
 use crate::format::KUSTOMIZATIONS;
-use crate::yaml_outline::{Object, outline};
 use crate::yaml::{self, Node};
+use crate::yaml_outline::{Object, outline};
 
 /// Why a kustomization cannot be rendered.
 #[derive(Debug, thiserror::Error)]

@@ -8,9 +8,9 @@ use std::path::{Path, PathBuf};
 
 use sim_core::order::Order;
 
+use super::file_discovery::Found;
 use super::paths::{Position, Stage, environment_of_file, file_name, holds_examples, parent, real, shown, stage};
 use super::project::{Kind, Part, Project};
-use super::file_discovery::Found;
 use crate::format::Format;
 
 /// The maximum number of alternative projects built by merging the manifests of one folder. Any remaining alternatives

@@ -23,6 +23,8 @@ mod compose;
 mod disk;
 mod error_redaction;
 mod explicit_files;
+mod external_tools;
+mod file_discovery;
 mod helm;
 mod kustomize;
 mod manifests;
@@ -33,9 +35,7 @@ mod repository;
 mod snapshot;
 mod source_map;
 mod temporary_folder;
-mod external_tools;
 mod values_schema;
-mod file_discovery;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};

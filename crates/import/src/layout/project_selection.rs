@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
+use super::file_discovery::Found;
 use super::paths::{is_within, quoted, real, shown};
 use super::project::{Kind, Part, Project, Role};
 use super::repository::Repository;
-use super::file_discovery::Found;
 use super::{Deployment, Inputs, Request, SkipKind, Skipped, failure, helm, kustomize};
 use crate::yaml_outline::{Outline, missing_config_maps};
 use crate::{File, ImportError};

@@ -7,9 +7,9 @@ use std::path::{Path, PathBuf};
 use sim_core::order::Order;
 
 use super::disk::DiskError;
+use super::file_discovery::{Found, walk};
 use super::paths::{Stage, environment_of_file, file_name, is_within, parent, quoted, real, shown, stage};
 use super::project::{Kind, Part, Project, Role};
-use super::file_discovery::{Found, walk};
 use super::{Alternative, Disk, SkipKind, Skipped, application_names, compose, helm, kustomize, manifests};
 use crate::format::Format;
 use crate::{Location, Omission};

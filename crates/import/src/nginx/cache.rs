@@ -4,8 +4,8 @@
 //!
 //! Not modelled: the headers of responses, which can shorten or forbid caching, and the size of the cache on disk.
 
-use super::proxy_pass::Context;
 use super::inheritance::{Scope, TIME, default};
+use super::proxy_pass::Context;
 use crate::origin::Sourced;
 use crate::proxy::directive::{Directive, Format, Usage};
 use crate::system::ProxyCache;

@@ -6,9 +6,9 @@
 //!
 //! Source: nginx 1.31, `ngx_http_send_error_page` and `ngx_http_upstream_intercept_errors`.
 
-use super::proxy_pass::Context;
-use super::locations::{Site, returned};
 use super::inheritance::Scope;
+use super::locations::{Site, returned};
+use super::proxy_pass::Context;
 use crate::proxy::directive::Directive;
 use crate::system::{Failure, Recovery};
 

@@ -2,8 +2,8 @@
 //!
 //! Sources: nginx 1.31, `ngx_http_limit_req_module.c` and `ngx_http_limit_conn_module.c`.
 
-use super::proxy_pass::Context;
 use super::inheritance::{Scope, default};
+use super::proxy_pass::Context;
 use super::variables::variable_at;
 use crate::origin::{Origin, Sourced};
 use crate::proxy::directive::{COUNT, Directive, Format, Usage};

@@ -7,8 +7,8 @@
 use regex_lite::Regex;
 
 use super::directive_usage::is_pass;
-use super::proxy_pass::{Context, pass};
 use super::inheritance::Scope;
+use super::proxy_pass::{Context, pass};
 use crate::origin::{Origin, Sourced};
 use crate::proxy::directive::{Directive, Usage};
 use crate::system::ProxyEndpoint;

@@ -7,27 +7,27 @@
 //! Source: nginx 1.31. The defaults of 1.29.7, which keep upstream connections open, apply only if the image is at
 //! least that new. `docs/import/nginx.md` lists what is modelled and what is reported.
 
-mod directive_usage;
 mod cache;
+mod directive_usage;
 mod error_page;
-mod proxy_pass;
 mod include;
+mod inheritance;
 mod instances;
 mod limits;
 mod listen;
 mod locations;
+mod proxy_pass;
 mod routes;
-mod inheritance;
 mod syntax;
 mod upstream;
 mod variables;
 
 use std::collections::BTreeSet;
 
-use self::proxy_pass::Context;
+use self::inheritance::{Scope, default};
 use self::instances::Instance;
 use self::locations::{Site, port};
-use self::inheritance::{Scope, default};
+use self::proxy_pass::Context;
 use crate::origin::Sourced;
 use crate::proxy::directive::{COUNT, Directive, Recorder};
 use crate::proxy::image::Environment;

@@ -2,9 +2,9 @@
 //! `Proxy`.
 
 use super::error_page::replaced;
-use super::proxy_pass::{authority, pass};
-use super::locations::{Site, pattern, port};
 use super::inheritance::{Scope, TIME};
+use super::locations::{Site, pattern, port};
+use super::proxy_pass::{authority, pass};
 use crate::proxy::directive::Directive;
 use crate::proxy::servers::host;
 use crate::system::{Probe, Retries, Route, Share};

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use super::span;
 use super::quantities::{bytes, cores, given};
+use super::span;
 use crate::origin::Sourced;
 use crate::ron::{Entry, Ron, element, entry, field, fields, list, map, plain, setting, text};
 use crate::system::{

@@ -1,7 +1,7 @@
 //! Writes chaos experiments as faults. The files do not say when they run, so they run one after another.
 
-use super::span;
 use super::quantities::{bytes, percent};
+use super::span;
 use crate::ron::{Entry, Ron, element, field, fields, list, plain, text};
 use crate::system::{Disruption, Experiment, Injection, System, Workload};
 

@@ -19,6 +19,7 @@ mod monitoring;
 mod pod;
 mod probes;
 mod proxy;
+mod quantities;
 mod release;
 mod routing;
 mod rules;
@@ -28,7 +29,6 @@ mod startup;
 mod stateful;
 mod stores;
 mod traffic;
-mod quantities;
 
 use std::collections::BTreeMap;
 

@@ -1,7 +1,7 @@
 //! Writes the probes of containers, and the health endpoint that the main container's probes call.
 
-use super::span;
 use super::quantities::given;
+use super::span;
 use crate::origin::Origins;
 use crate::ron::{Entry, Ron, cite, element, entry, field, fields, left_out, list, plain, text};
 use crate::system::{Member, Probe, ProbeDetails, Role, System, Workload};

@@ -1,7 +1,7 @@
 //! Writes a workload's deployment strategy as the scenario's `rollout` field, omitting values that equal the defaults.
 
-use super::span;
 use super::quantities::{amount, given, percent};
+use super::span;
 use crate::origin::{Origin, Origins};
 use crate::ron::{Entry, Ron, cite, element, field, fields, left_out, list, plain, setting, text};
 use crate::system::{Analysis, BY_REPLICA_COUNT, Check, MATCH_TRAFFIC, Release, Step, Strategy, Threshold, Workload};

@@ -1,9 +1,9 @@
 //! Writes a service's `autoscaler` and its PodDisruptionBudget (`budget`).
 
 use super::containers::name;
+use super::quantities::{amount, bytes, cores, given, percent};
 use super::span;
 use super::stores::{MeasuredQueue, Stores};
-use super::quantities::{amount, bytes, cores, given, percent};
 use crate::origin::{Origin, Origins};
 use crate::ron::{Entry, Ron, cite, element, field, fields, left_out, list, plain, text};
 use crate::system::{

@@ -26,11 +26,11 @@ const SHOP: &str = r#"Scenario(
     name: "Shop", owners: ["web"], duration: "1min",
     services: {
         "shop": (zone_limit: 2, replicas: 4, endpoints: { "buy": [Use(of: "pages", steps: [
-            Call(to: "stock/get", policies: [Timeout("1s"), RateLimit(algorithm: LeakyBucket(rate: "20/s", spill: 3))]),
+            Call(to: "stock/get", policies: [Timeout("1s"), RateLimit(by: LeakyBucket(rate: "20/s", spill: 3))]),
         ])] }),
         "stock": (endpoints: { "get": [Work("5ms")] }),
     },
-    components: { "pages": Cache(capacity: 100, warm: true) },
+    components: { "pages": Cache(entries: 100, warm: true) },
     workloads: { "users": (to: "shop/buy", rate: "10/s", keys: Uniform(keys: 10), bursts: 4) },
     faults: [(what: Pause, target: (service: "stock"), when: At("10s"), lasts: "5s", ramp: "2s")],
 )"#;
@@ -52,14 +52,14 @@ fn extension_settings_are_parsed_from_ordinary_field_syntax() {
     assert_eq!(inputs.extensions.get(&ZONE_LIMIT, "services.stock"), None);
     assert_eq!(inputs.extensions.get(&RAMP, "faults[0]"), Some(&SimDuration::from_secs(2)));
     assert_eq!(inputs.extensions.get(&WARM, "components.pages"), Some(&true));
-    let limiter = "services.shop.endpoints.buy[0].steps[0].policies[1].algorithm";
+    let limiter = "services.shop.endpoints.buy[0].steps[0].policies[1].by";
     assert_eq!(inputs.extensions.get(&SPILL, limiter), Some(&3));
 }
 
 #[test]
 fn a_setting_of_one_variant_is_rejected_in_another() {
     for (from, to, field) in
-        [("Cache(capacity: 100,", "Queue(to: \"stock/get\",", "warm"), ("LeakyBucket", "TokenBucket", "spill")]
+        [("Cache(entries: 100,", "Queue(to: \"stock/get\",", "warm"), ("LeakyBucket", "TokenBucket", "spill")]
     {
         let error = load(&SHOP.replace(from, to), &[]).unwrap_err();
         assert!(error.contains(&format!("unexpected field `{field}`")), "{error}");

@@ -4,8 +4,8 @@
 //! line is marked `// guess` or `// measured:`.
 
 mod endpoints;
-mod service_matching;
 mod guess_comment_scope;
+mod service_matching;
 
 use std::ops::Range;
 
@@ -14,8 +14,8 @@ use language::text::{Diagnostics, GUESS, Outline, Source, key};
 use models::component::Component;
 
 pub(crate) use self::endpoints::{BaseEndpoint, Role, Site};
-pub(crate) use self::service_matching::{Names, is_anonymous, words};
 use self::guess_comment_scope::SharedLines;
+pub(crate) use self::service_matching::{Names, is_anonymous, words};
 
 /// The start of the comment that gives the source of a measured value.
 pub(crate) const MEASURED: &str = "// measured: ";

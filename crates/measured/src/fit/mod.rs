@@ -5,8 +5,8 @@
 //! be removed.
 
 mod cpu;
-mod simulate;
 mod endpoint_times;
+mod simulate;
 
 use std::path::Path;
 

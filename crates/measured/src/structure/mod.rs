@@ -4,8 +4,8 @@
 
 mod caches;
 mod call_sequences;
-mod logs_and_metrics;
 mod endpoints;
+mod logs_and_metrics;
 mod proxies;
 mod queues;
 mod recording_period;

@@ -20,8 +20,8 @@ mod functions;
 mod histogram;
 pub(crate) mod lex;
 mod parse;
-mod selector;
 mod query_cache;
+mod selector;
 #[cfg(test)]
 mod tests;
 pub(crate) mod time_dependence;
@@ -32,8 +32,8 @@ use std::sync::Arc;
 use sim_core::{SimDuration, Time};
 
 use self::expression::Expression;
-pub use self::selector::{NoSeries, Selector};
 pub(crate) use self::query_cache::QueryState;
+pub use self::selector::{NoSeries, Selector};
 use crate::limits::{self, LimitExceeded};
 use crate::series::{Identity, Labels, Store, millis};
 

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use sim_core::order::Order;
 use sim_core::{SimDuration, Time};
 
-use super::Alert;
+use super::{Alert, Annotations};
 use crate::limits::Usage;
 use crate::memo::{Memo, Positions};
 use crate::promql::{EvaluationError, Item};

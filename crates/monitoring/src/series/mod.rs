@@ -7,8 +7,8 @@
 //! staleness marker; without one, its last value remains visible for five minutes. Samples are kept for ever, unless
 //! [`Watch::limit_retention`](crate::watch::Watch::limit_retention) is called.
 
-mod sample_block;
 mod labels;
+mod sample_block;
 mod select;
 
 use std::collections::BTreeMap;
@@ -16,9 +16,9 @@ use std::collections::BTreeMap;
 use indexmap::IndexMap;
 use sim_core::Time;
 
-use self::sample_block::Block;
 pub(crate) use self::labels::{Identity, Symbols};
 pub use self::labels::{Labels, Symbol};
+use self::sample_block::Block;
 use self::select::{BOUND, Selections};
 pub(crate) use self::select::{Found, SelectionId};
 use crate::limits::STORED_MAX;

@@ -8,9 +8,9 @@ use std::rc::Rc;
 use sim_core::stats::{Interval, mean};
 
 use super::comparison::{Difference, DrillComparison};
-use super::shared_conditions::{Candidate, Conditions};
 use super::results::Confirmation;
 use super::scope::Scope;
+use super::shared_conditions::{Candidate, Conditions};
 use super::versions::{Versions, new_flaws};
 use crate::runner::{Halt, TrialRunner};
 

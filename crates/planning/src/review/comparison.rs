@@ -6,10 +6,10 @@ use std::rc::Rc;
 use sim_core::rng::mix;
 use sim_core::stats::mean;
 
-use super::shared_conditions::Candidate;
 use super::drill::{Drill, Kind};
 use super::harm_metrics::{Judgement, Measure, judge};
 use super::results::{Effect, Finding};
+use super::shared_conditions::Candidate;
 use crate::runner::{Halt, TrialRunner};
 use crate::trial::Trial;
 

@@ -300,7 +300,9 @@ pub(super) fn baseline_overrides(scenario: &Scenario, keeps_checks: bool) -> Vec
     let cleared =
         ["faults=[]", "actions=[]", "releases=[]", "pipelines={}", "guard=false", "monitoring=None", "sample_every=5s"];
     let mut overrides = cleared.map(String::from).to_vec();
-    overrides.extend(mean_rates(scenario).map(|(path, rate)| format!("{path}.rate={}/s", crate::load_scaling::rounded(rate))));
+    overrides.extend(
+        mean_rates(scenario).map(|(path, rate)| format!("{path}.rate={}/s", crate::load_scaling::rounded(rate))),
+    );
     let whole = |check: &Expect| {
         let mut check = check.clone();
         check.during = During::Whole;

@@ -8,13 +8,13 @@
 mod blame;
 mod blind_spots;
 mod comparison;
-mod shared_conditions;
 mod drill;
 mod harm_metrics;
 mod renames;
 mod results;
 mod scope;
 mod sensitivity;
+mod shared_conditions;
 mod stages;
 mod surge;
 mod untested_limits;
@@ -25,12 +25,12 @@ use std::collections::BTreeSet;
 use language::text::Diagnostics;
 
 use self::blame::IntermediateVersions;
-use self::shared_conditions::{Candidate, Conditions};
 use self::renames::Rename;
 pub use self::results::{
     Confirmation, DecisiveGuess, DrillName, Effect, Finding, GuessReport, Mistake, Resources, Review, ReviewedChange,
     Verdict,
 };
+use self::shared_conditions::{Candidate, Conditions};
 use self::stages::ReviewStages;
 pub use self::versions::Side;
 use self::versions::{Flaw, UNREADABLE, Versions, new_flaws};

@@ -6,9 +6,9 @@ use language::text::GUESS;
 use sim_core::{Bytes, Rate, SimDuration};
 
 use super::comparison::DrillComparison;
-use super::shared_conditions::Candidate;
 use super::drill::{Drill, Kind};
 use super::results::{DecisiveGuess, Effect, GuessReport};
+use super::shared_conditions::Candidate;
 use crate::guess_sensitivity::{has_word, scaled};
 use crate::runner::Halt;
 

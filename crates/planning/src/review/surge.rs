@@ -8,8 +8,8 @@ use language::Loaded;
 use language::schema::{Scenario, Step, walk};
 use language::text::{GUESS, Outline, key};
 
-use super::shared_conditions::Candidate;
 use super::drill::{baseline_overrides, mean_rates};
+use super::shared_conditions::Candidate;
 use crate::guess_sensitivity::{has_guessed_rate, scaled};
 use crate::load_scaling::rounded;
 use crate::runner::{Halt, TrialRunner};

@@ -5,11 +5,11 @@
 
 mod cost;
 mod cpu_requests;
-pub(crate) mod size_settings;
 mod optimise;
+pub(crate) mod size_settings;
 
-use self::size_settings::Knobs;
 use self::optimise::{Optimiser, REPLICATIONS_MAX, Tried};
+use self::size_settings::Knobs;
 use crate::load_scaling::rounded;
 use crate::results::{Change, Cost, Sizing};
 use crate::runner::Halt;

@@ -125,7 +125,8 @@ fn format_string(text: &str) -> String {
         while let Some(at) = rest.find(['\'', '"']) {
             let inner = &rest[at + 1..];
             let is_double = rest[at..].starts_with('"');
-            let length = if is_double { tokeniser::quoted_length(inner) } else { inner.find('\'').unwrap_or(inner.len()) };
+            let length =
+                if is_double { tokeniser::quoted_length(inner) } else { inner.find('\'').unwrap_or(inner.len()) };
             format.push_str(&inner[..length]);
             rest = inner.get(length + 1..).unwrap_or_default();
         }

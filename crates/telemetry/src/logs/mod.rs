@@ -5,7 +5,6 @@ mod duplicates;
 mod durations;
 mod fields;
 mod log_format;
-mod user_notes;
 mod period;
 mod reader;
 mod record;
@@ -16,6 +15,7 @@ mod summary;
 mod tests;
 mod text_formats;
 mod tokeniser;
+mod user_notes;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;

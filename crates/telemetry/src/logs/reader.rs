@@ -85,7 +85,8 @@ impl Logs {
         let (container, text) = tokeniser::container(text);
         // Parse the line without a leading timestamp, then with it: in a Classic Load Balancer log, it is part of the
         // entry.
-        tokeniser::after_timestamp(text).is_some_and(|rest| self.payload(container, rest)) || self.payload(container, text)
+        tokeniser::after_timestamp(text).is_some_and(|rest| self.payload(container, rest))
+            || self.payload(container, text)
     }
 
     /// Reads a JSON line, and returns whether it is an entry of an access log.

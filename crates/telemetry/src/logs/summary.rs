@@ -46,7 +46,8 @@ impl Logs {
 
     /// Maps each backend to its service, and marks the log entries that are duplicates.
     pub(super) fn resolve(&self, resolve: Resolver<'_>) -> (Vec<Option<ServiceName>>, Marks) {
-        let services: Vec<_> = self.store.backends.texts().iter().map(|list| backend_names::service(list, resolve)).collect();
+        let services: Vec<_> =
+            self.store.backends.texts().iter().map(|list| backend_names::service(list, resolve)).collect();
         let analysis = self.analysis();
         let mut marks = analysis.copies.clone();
         let hops = Hops {

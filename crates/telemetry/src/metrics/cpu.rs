@@ -10,7 +10,7 @@ use super::known_families::{Origin, Role};
 use super::labels::{Labels, is_in};
 use super::series::Series;
 use super::store::{Family, Store};
-use super::{CpuUsage, user_notes, service_names};
+use super::{CpuUsage, service_names, user_notes};
 use crate::{Resolver, ServiceName};
 
 const POD: &str = "pod pod_name k8s_pod_name container_label_io_kubernetes_pod_name";

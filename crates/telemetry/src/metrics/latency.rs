@@ -5,8 +5,8 @@ use std::ops::Range;
 
 use super::classify::Part;
 use super::distribution::{self, Bucket, QUANTILES};
-use super::group_by_service::{Group, Member};
 use super::family_selection::{self, Detail};
+use super::group_by_service::{Group, Member};
 use super::series::{Form, Timeline};
 use crate::Latency;
 

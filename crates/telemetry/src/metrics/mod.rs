@@ -11,19 +11,19 @@ mod cpu;
 mod csv;
 mod distribution;
 mod exposition;
+mod family_selection;
 mod group_by_service;
 mod known_families;
 mod labels;
 mod latency;
-mod user_notes;
 mod prometheus_api;
-mod family_selection;
 mod series;
 mod service_names;
 mod stats;
 mod store;
 #[cfg(test)]
 mod tests;
+mod user_notes;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -31,8 +31,8 @@ use std::ops::Range;
 use classify::Unused;
 pub(crate) use csv::is_csv_header;
 pub(crate) use exposition::is_line;
-use known_families::{Origin, Role};
 use family_selection::Choice;
+use known_families::{Origin, Role};
 use series::Series;
 use store::{Name, Store};
 

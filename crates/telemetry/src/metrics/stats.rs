@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
+use super::family_selection::Choice;
 use super::group_by_service::{Group, Member};
 use super::known_families::Origin;
 use super::latency;
-use super::family_selection::Choice;
 use super::series::Timeline;
 use crate::{Interval, RequestStats, Vantage};
 

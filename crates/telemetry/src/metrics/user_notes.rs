@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::classify::Unused;
+use super::family_selection::{self, Choice, Detail};
 use super::group_by_service::Group;
 use super::known_families::{Origin, Role};
-use super::family_selection::{self, Choice, Detail};
 use super::series::{Form, Series};
 use super::store::Family;
 use super::{Metrics, cpu, latency};
@@ -156,7 +156,8 @@ fn unused(metrics: &Metrics, choices: &[Choice<'_>], is_used: &dyn Fn(&Family) -
     let groups = || choices.iter().flat_map(|choice| choice.groups.iter().map(move |group| (choice, group)));
     for family in metrics.store.with_roles(&[Role::Requests, Role::Errors, Role::Latency, Role::Cpu]) {
         let mut own = groups().filter(|(_, group)| std::ptr::eq(group.family, family));
-        let is_active = |group: &Group<'_>| family_selection::counts_requests(group) || family_selection::detail(group).is_some();
+        let is_active =
+            |group: &Group<'_>| family_selection::counts_requests(group) || family_selection::detail(group).is_some();
         let is_single = family.members.values().filter_map(|parts| parts.main()).all(|it| it.points.len() == 1);
         let reason = match family.kind.role {
             _ if is_used(family) => continue,

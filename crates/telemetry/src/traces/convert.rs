@@ -141,7 +141,8 @@ fn with_scope(mut operation: Operation, scope: &str) -> Operation {
 fn operation(raw: &RawSpan<'_>) -> Operation {
     let attributes = &raw.attributes;
     let scope = shorten(&attributes.text(&["otel.scope.name", "otel.library.name", "component"]));
-    let mut operation = Operation { kind: raw.kind, name: span_names::template(&raw.name), scope, ..Operation::default() };
+    let mut operation =
+        Operation { kind: raw.kind, name: span_names::template(&raw.name), scope, ..Operation::default() };
     if database::is_result_iteration(&raw.name) {
         return Operation { kind: Kind::Internal, ..operation };
     }

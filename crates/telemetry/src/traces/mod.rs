@@ -9,16 +9,16 @@ mod cleaned_spans;
 mod convert;
 mod database;
 mod ids;
+mod interning;
 pub(crate) mod jaeger;
 mod messaging;
-mod span_names;
 pub(crate) mod otlp;
 mod peer;
 mod sampling;
 mod span;
+mod span_names;
 mod status;
 mod store;
-mod interning;
 #[cfg(test)]
 mod tests;
 pub(crate) mod zipkin;

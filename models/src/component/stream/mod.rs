@@ -15,9 +15,9 @@
 
 pub mod assign;
 mod batch;
+mod consumer_lag;
 mod consumers;
 pub mod group;
-mod consumer_lag;
 pub mod log;
 #[cfg(test)]
 mod tests;

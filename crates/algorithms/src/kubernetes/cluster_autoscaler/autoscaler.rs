@@ -10,14 +10,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use sim_core::order::Order;
 use sim_core::{Bytes, Cores, Draw, Rng, SimDuration, Time};
 
-use super::scale_down_eligibility::{eligible, is_being_deleted};
-use super::node_estimator::{Estimate, PodGroup, estimate};
 use super::expander::{Expander, Offer};
-use super::pending_pods::Groups;
+use super::node_estimator::{Estimate, PodGroup, estimate};
 use super::node_removal::Removal;
+use super::pending_pods::Groups;
+use super::scale_down_eligibility::{eligible, is_being_deleted};
 use super::settings::ClusterAutoscalerSettings;
-use super::unneeded_nodes::{PoolSize, Unneeded};
 use super::state_and_actions::{Action, NodeView, PlaceLabels, Pool, PoolId, View, Zones};
+use super::unneeded_nodes::{PoolSize, Unneeded};
 use crate::kubernetes::pod::Resources;
 use crate::kubernetes::schedule::{ClassId, Cluster, FilterChain, FilterPlugin, PodKey};
 use crate::place::NodeId;

@@ -7,27 +7,27 @@
 //! groups, and pods whose local storage blocks scale-down.
 
 mod autoscaler;
-mod scale_down_eligibility;
-mod node_estimator;
 mod expander;
-mod pending_pods;
+mod node_estimator;
 mod node_removal;
+mod pending_pods;
+mod scale_down_eligibility;
 mod settings;
+mod state_and_actions;
 #[cfg(test)]
 mod tests;
 mod unneeded_nodes;
 mod utilization;
-mod state_and_actions;
 
 pub use autoscaler::{ClusterAutoscaler, UNREMOVABLE_RECHECK_TIME};
-pub use scale_down_eligibility::{Ineligible, eligible};
-pub use node_estimator::{Estimate, PodGroup, estimate};
 pub use expander::{Expand, Expander, LeastNodes, LeastWaste, MostPods, Offer, Price, Random};
+pub use node_estimator::{Estimate, PodGroup, estimate};
+pub use scale_down_eligibility::{Ineligible, eligible};
 pub use settings::ClusterAutoscalerSettings;
+#[doc(hidden)]
+pub use state_and_actions::Zones;
+pub use state_and_actions::{Action, NodeView, Pool, PoolId, Starting, View};
 pub use unneeded_nodes::{PoolSize, Removable, Unneeded};
 #[doc(hidden)]
 pub use utilization::LONG_TERMINATING_EXTRA;
 pub use utilization::{Utilization, utilization};
-#[doc(hidden)]
-pub use state_and_actions::Zones;
-pub use state_and_actions::{Action, NodeView, Pool, PoolId, Starting, View};

@@ -7,8 +7,8 @@
 use sim_core::{SimDuration, Time};
 
 use super::settings::ClusterAutoscalerSettings;
-use super::utilization::utilization;
 use super::state_and_actions::NodeView;
+use super::utilization::utilization;
 use crate::kubernetes::schedule::Cluster;
 
 /// A node whose removal takes longer than this no longer counts as being deleted.

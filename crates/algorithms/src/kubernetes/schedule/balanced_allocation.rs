@@ -6,10 +6,10 @@
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::pod_class::ClassId;
 use super::cluster::{Amounts, Cluster};
 use super::defaults::MAX_NODE_SCORE;
 use super::plugin::Score;
+use super::pod_class::ClassId;
 use super::resources_fit::{WeightedResource, cpu_and_memory};
 use crate::place::NodeId;
 

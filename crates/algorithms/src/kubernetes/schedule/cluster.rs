@@ -9,14 +9,14 @@ use std::sync::Arc;
 use sim_core::{Bytes, Cores, Time};
 
 use super::disruption_budgets::Budget;
+use super::images::Images;
+use super::node::{NodeSpec, Nodes, Placed};
+use super::node_labels::{Columns, KeyId, NONE};
 use super::pod_class::{ClassId, ClassSpec, PodKey};
 use super::pod_class_registration::{Class, OwnedTerm};
-use super::topology_domain_counts::{Domains, Eligibility, Tally, TallyId};
-use super::images::Images;
-use super::node_labels::{Columns, KeyId, NONE};
-use super::node::{NodeSpec, Nodes, Placed};
 use super::settings::DefaultSpread;
 use super::taints::{Taint, TaintLists, Tolerance};
+use super::topology_domain_counts::{Domains, Eligibility, Tally, TallyId};
 use crate::kubernetes::pod::Resources;
 use crate::place::NodeId;
 

@@ -1,8 +1,8 @@
 //! Disruption budgets as the scheduler and the cluster autoscaler see them: how many of a group of pods can be evicted
 //! now. The caller keeps these counts up to date.
 
-use super::pod_class::ClassId;
 use super::cluster::Cluster;
+use super::pod_class::ClassId;
 use super::selector::Selector;
 
 /// The ID of a disruption budget. IDs count up from 0 in order of registration.

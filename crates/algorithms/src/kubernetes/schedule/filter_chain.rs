@@ -1,8 +1,8 @@
 //! Runs the filter plugins in order.
 
-use super::pod_class::ClassId;
 use super::cluster::Cluster;
 use super::plugin::{Filter, FilterPlugin};
+use super::pod_class::ClassId;
 use super::unschedulable_reasons::{Reason, Rejection};
 use crate::place::NodeId;
 

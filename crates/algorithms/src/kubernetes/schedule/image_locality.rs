@@ -6,10 +6,10 @@
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::pod_class::ClassId;
 use super::cluster::Cluster;
 use super::defaults::{IMAGE_SIZE_MAX, IMAGE_SIZE_MIN, MAX_NODE_SCORE};
 use super::plugin::Score;
+use super::pod_class::ClassId;
 use crate::place::NodeId;
 
 /// Prefers nodes that already have the pod's container images.

@@ -9,12 +9,12 @@
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::pod_class::ClassId;
 use super::cluster::Cluster;
 use super::defaults::MAX_NODE_SCORE;
-use super::topology_domain_counts::TallyId;
 use super::node_labels::{KeyId, NONE};
 use super::plugin::{Filter, Score};
+use super::pod_class::ClassId;
+use super::topology_domain_counts::TallyId;
 use super::unschedulable_reasons::{Reason, Rejection};
 use crate::place::NodeId;
 

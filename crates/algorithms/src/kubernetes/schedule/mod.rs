@@ -9,46 +9,42 @@
 //! extenders, scheduling gates and multiple profiles.
 
 mod balanced_allocation;
-mod disruption_budgets;
-mod pod_class;
-mod pod_class_registration;
 mod cluster;
 pub mod defaults;
-mod topology_domain_counts;
+mod disruption_budgets;
 mod filter_chain;
 mod image_locality;
 mod images;
 mod inter_pod_affinity;
-mod node_labels;
 mod node;
 mod node_affinity;
+mod node_labels;
 mod node_ports;
+mod node_ranking;
+mod node_search;
 mod plugin;
+mod pod_class;
+mod pod_class_registration;
 mod preemption;
 mod queue;
-mod node_ranking;
-mod unschedulable_reasons;
 mod resources_fit;
 mod scheduler;
-mod node_search;
 mod selector;
 mod settings;
 mod taint_toleration;
 mod taints;
 #[cfg(test)]
 mod tests;
+mod topology_domain_counts;
 mod topology_spread;
 mod unschedulable;
+mod unschedulable_reasons;
 mod volumes;
 
 pub use balanced_allocation::NodeResourcesBalancedAllocation;
+pub use cluster::Cluster;
 pub use disruption_budgets::BudgetId;
 pub(crate) use disruption_budgets::BudgetsLeft;
-pub use pod_class::{
-    ClassId, ClassSpec, InitContainer, Namespaces, NodePolicy, Owner, PodAffinity, PodKey, PodTerm, Requests,
-    SpreadConstraint, WhenUnsatisfiable,
-};
-pub use cluster::Cluster;
 pub use filter_chain::FilterChain;
 pub use image_locality::ImageLocality;
 pub use inter_pod_affinity::InterPodAffinity;
@@ -56,9 +52,12 @@ pub use node::{NodeSpec, Placed};
 pub use node_affinity::NodeAffinityMatch;
 pub use node_ports::NodePorts;
 pub use plugin::{Filter, FilterPlugin, Plug, Score, ScorePlugin};
+pub use pod_class::{
+    ClassId, ClassSpec, InitContainer, Namespaces, NodePolicy, Owner, PodAffinity, PodKey, PodTerm, Requests,
+    SpreadConstraint, WhenUnsatisfiable,
+};
 pub use preemption::{Candidate, Victim, pick_node};
 pub use queue::Unplaced;
-pub use unschedulable_reasons::{InsufficientResources, Reason, Rejection, Unfit};
 pub use resources_fit::{FitStrategy, Insufficient, NodeResourcesFit, WeightedResource};
 pub use scheduler::{Attempt, Scheduler};
 pub use selector::{Labels, NodeAffinity, NodeTerm, Operator, Requirement, Selector};
@@ -67,6 +66,7 @@ pub use taint_toleration::TaintToleration;
 pub use taints::{Effect, Taint, Toleration};
 pub use topology_spread::PodTopologySpread;
 pub use unschedulable::NodeUnschedulable;
+pub use unschedulable_reasons::{InsufficientResources, Reason, Rejection, Unfit};
 
 #[doc(hidden)]
 pub use self::InsufficientResources as Resourceless;

@@ -2,8 +2,8 @@
 
 use sim_core::{Bytes, Time};
 
-use super::pod_class::{ClassId, PodKey};
 use super::defaults::{HOSTNAME_KEY, NOT_READY_TAINT, REGION_KEY, ZONE_KEY};
+use super::pod_class::{ClassId, PodKey};
 use super::selector::Labels;
 use super::taints::{Effect, Taint, TaintsId};
 use crate::kubernetes::pod::Resources;

@@ -5,9 +5,9 @@
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::pod_class::ClassId;
 use super::cluster::Cluster;
 use super::plugin::Filter;
+use super::pod_class::ClassId;
 use super::unschedulable_reasons::{Reason, Rejection};
 use crate::place::NodeId;
 

@@ -3,9 +3,9 @@
 //! Scores that depend only on a node's own pods are cached per class and node until those pods change. Of the hundreds
 //! of nodes scored for a pod, few have changed since the previous pod.
 
-use super::pod_class::ClassId;
 use super::cluster::Cluster;
 use super::plugin::Score;
+use super::pod_class::ClassId;
 use super::settings::WeightedScore;
 use crate::place::NodeId;
 

@@ -5,11 +5,11 @@
 
 use sim_core::{Draw, Time};
 
-use super::pod_class::{ClassId, PodKey};
 use super::filter_chain::{VOLUME_FILTER, bit};
-use super::unschedulable_reasons::{Rejection, Unfit};
+use super::pod_class::{ClassId, PodKey};
 use super::scheduler::Scheduler;
 use super::settings::Ties;
+use super::unschedulable_reasons::{Rejection, Unfit};
 use crate::place::NodeId;
 
 /// The minimum number of nodes filtered in one batch.

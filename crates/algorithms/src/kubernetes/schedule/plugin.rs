@@ -7,17 +7,17 @@ use dyn_clone::DynClone;
 use sim_core::strategies;
 
 use super::balanced_allocation::NodeResourcesBalancedAllocation;
-use super::pod_class::ClassId;
 use super::cluster::Cluster;
 use super::image_locality::ImageLocality;
 use super::inter_pod_affinity::InterPodAffinity;
 use super::node_affinity::NodeAffinityMatch;
 use super::node_ports::NodePorts;
-use super::unschedulable_reasons::Rejection;
+use super::pod_class::ClassId;
 use super::resources_fit::NodeResourcesFit;
 use super::taint_toleration::TaintToleration;
 use super::topology_spread::PodTopologySpread;
 use super::unschedulable::NodeUnschedulable;
+use super::unschedulable_reasons::Rejection;
 use crate::place::NodeId;
 
 /// A filter plugin: rejects the nodes on which a pod cannot run.

@@ -5,15 +5,15 @@ use std::collections::BTreeSet;
 
 use sim_core::{Bytes, Cores};
 
+use super::cluster::{CPU, Cluster, MEMORY, to_amount};
+use super::defaults::{HOSTNAME_KEY, UNSCHEDULABLE_TAINT, UNSTATED_CPU, UNSTATED_MEMORY};
+use super::node_labels::KeyId;
 use super::pod_class::{
     ClassId, ClassSpec, Namespaces, NodePolicy, PodTerm, Requests, SpreadConstraint, WhenUnsatisfiable,
 };
-use super::cluster::{CPU, Cluster, MEMORY, to_amount};
-use super::defaults::{HOSTNAME_KEY, UNSCHEDULABLE_TAINT, UNSTATED_CPU, UNSTATED_MEMORY};
-use super::topology_domain_counts::{Domains, Eligibility, Match, Members, Tally, TallyId};
-use super::node_labels::KeyId;
 use super::selector::Labels;
 use super::taints::{Effect, Taint, Tolerance};
+use super::topology_domain_counts::{Domains, Eligibility, Match, Members, Tally, TallyId};
 use super::volumes::Pin;
 
 /// A class of identical pods, with its selectors and tolerations already evaluated against all nodes and all other

@@ -11,8 +11,8 @@ use std::cmp::Reverse;
 use sim_core::order::Order;
 use sim_core::{Draw, Time};
 
-use super::pod_class::{ClassId, PodKey};
 use super::node::Placed;
+use super::pod_class::{ClassId, PodKey};
 use super::scheduler::Scheduler;
 use crate::place::NodeId;
 

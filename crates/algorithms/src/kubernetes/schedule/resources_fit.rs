@@ -9,10 +9,10 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{SettingsError, forward_check};
 
-use super::pod_class::ClassId;
 use super::cluster::{Amounts, CPU, Cluster, MEMORY};
 use super::defaults::MAX_NODE_SCORE;
 use super::plugin::{Filter, Score};
+use super::pod_class::ClassId;
 use super::unschedulable_reasons::{InsufficientResources, Reason, Rejection};
 use crate::place::NodeId;
 use crate::support::validation::refuse;

@@ -13,16 +13,16 @@ use std::collections::BTreeMap;
 
 use sim_core::{Rng, Time};
 
-use super::pod_class::{ClassId, ClassSpec, PodKey};
 use super::cluster::Cluster;
 use super::filter_chain::FilterChain;
 use super::node::{NodeSpec, Placed};
-use super::plugin::FilterPlugin;
-use super::queue::{Queue, Unplaced};
 use super::node_ranking::Ranking;
-use super::unschedulable_reasons::Unfit;
+use super::plugin::FilterPlugin;
+use super::pod_class::{ClassId, ClassSpec, PodKey};
+use super::queue::{Queue, Unplaced};
 use super::settings::SchedulerSettings;
 use super::taints::Taint;
+use super::unschedulable_reasons::Unfit;
 use crate::place::NodeId;
 
 /// The result of one scheduling attempt.

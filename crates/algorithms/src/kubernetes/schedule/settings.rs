@@ -7,12 +7,12 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{SettingsError, SimDuration, forward_check};
 
-use super::pod_class::{NodePolicy, SpreadConstraint, WhenUnsatisfiable};
 use super::defaults::{
     DEFAULT_HOSTNAME_SKEW, DEFAULT_ZONE_SKEW, HOSTNAME_KEY, MAX_NODE_SCORE, MIN_FEASIBLE_NODES,
     MIN_NODES_TO_FIND_PERCENTAGE, NODES_A_PERCENT, NODES_TO_FIND_PERCENTAGE, ZONE_KEY,
 };
 use super::plugin::{FilterPlugin, ScorePlugin};
+use super::pod_class::{NodePolicy, SpreadConstraint, WhenUnsatisfiable};
 use super::selector::Selector;
 use crate::support::validation::refuse;
 

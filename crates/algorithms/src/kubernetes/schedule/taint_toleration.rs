@@ -6,10 +6,10 @@
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::pod_class::ClassId;
 use super::cluster::Cluster;
 use super::defaults::MAX_NODE_SCORE;
 use super::plugin::{Filter, Score, normalize};
+use super::pod_class::ClassId;
 use super::unschedulable_reasons::{Reason, Rejection};
 use crate::place::NodeId;
 

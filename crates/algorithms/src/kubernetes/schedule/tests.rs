@@ -3,8 +3,8 @@
 use proptest::prelude::*;
 use sim_core::{Bytes, Cores, Seed, SimDuration, Time};
 
-use super::topology_domain_counts::TallyId;
 use super::node_labels::NONE;
+use super::topology_domain_counts::TallyId;
 use super::*;
 use crate::kubernetes::pod::Resources;
 use crate::place::NodeId;

@@ -3,8 +3,8 @@
 //! Each spread constraint and affinity term of a pod class has a counter, called a tally. It is updated when a pod is
 //! placed or removed, so plugins never have to count pods.
 
-use super::pod_class::ClassId;
 use super::node_labels::{KeyId, NONE};
+use super::pod_class::ClassId;
 use super::selector::{Labels, Selector};
 
 /// The index of a `Tally`, which counts matching pods per topology domain.

@@ -10,12 +10,12 @@
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::pod_class::ClassId;
-use super::pod_class_registration::Spread;
 use super::cluster::Cluster;
 use super::defaults::MAX_NODE_SCORE;
 use super::node_labels::NONE;
 use super::plugin::{Filter, Score};
+use super::pod_class::ClassId;
+use super::pod_class_registration::Spread;
 use super::unschedulable_reasons::{Reason, Rejection};
 use crate::place::NodeId;
 

@@ -4,9 +4,9 @@
 //! ("pinned") to those nodes. The restriction is kept separate from the pod's own node affinity, because it does not
 //! narrow the domains of topology spread constraints.
 
-use super::pod_class::{ClassId, PodKey};
 use super::cluster::Cluster;
 use super::node::Placed;
+use super::pod_class::{ClassId, PodKey};
 use super::selector::Labels;
 use crate::place::NodeId;
 

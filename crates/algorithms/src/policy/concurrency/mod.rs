@@ -10,17 +10,17 @@
 //! adaptive concurrency filter.
 
 mod envoy;
-mod netflix;
 mod latency_window;
+mod netflix;
 
 use dyn_clone::DynClone;
 pub use envoy::EnvoyGradient;
+use latency_window::Windowed;
 pub use netflix::{Aimd, Gradient2, Vegas};
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::metric_value::Better;
 use sim_core::{RequestRng, SettingsError, SimDuration, Time, forward_check, strategies};
-use latency_window::Windowed;
 
 use super::{Admit, CallContext, Policy, Report, Settings, Settle};
 use crate::metric_spec::{Kind, Reading};

@@ -10,8 +10,8 @@ mod window;
 use std::collections::BTreeMap;
 
 pub use bucket::{LeakyBucket, TokenBucket};
-pub use resilience4j::{Cycles, Permits};
 use dyn_clone::DynClone;
+pub use resilience4j::{Cycles, Permits};
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::metric_value::Better;

@@ -2,8 +2,8 @@
 
 mod bug_search;
 mod fault_plan;
-mod scripted_cases;
 mod random_trial;
+mod scripted_cases;
 
 use bug_search::Found;
 use fault_plan::{Plan, Plans};
@@ -91,7 +91,10 @@ fn search_finds_the_local_read_bug_and_shrinks_it_to_at_most_five_faults() {
     let plan = bug_search::shrunk(&found, Mutant::LocalRead);
     assert_eq!(found.rule, "linearizability");
     assert!(plan.injections.len() <= 5, "{plan:?}");
-    assert!(random_trial::run(&plan, Some(Mutant::LocalRead), ()).1.is_err() && random_trial::run(&plan, None, ()).1.is_ok());
+    assert!(
+        random_trial::run(&plan, Some(Mutant::LocalRead), ()).1.is_err()
+            && random_trial::run(&plan, None, ()).1.is_ok()
+    );
 }
 
 /// Searches for each deliberate bug, and prints the table in docs/raft.md. Environment variables set the number of
@@ -120,7 +123,8 @@ fn every_mutant_is_found() {
         let mut shrunk =
             guided.iter().chain(&random).map(|result| (bug_search::shrunk(result, mutant), result.rule)).zip(1..);
         // The plan must pass without the bug, which shows that the bug causes the violation.
-        let small = shrunk.find(|((plan, _), _)| plan.injections.len() <= 10 && random_trial::run(plan, None, ()).1.is_ok());
+        let small =
+            shrunk.find(|((plan, _), _)| plan.injections.len() <= 10 && random_trial::run(plan, None, ()).1.is_ok());
         missed.extend(small.is_none().then_some(mutant.label()));
         let small = small
             .map(|((plan, rule), tried)| format!("{} | {} | {tried} | {rule}", plan.injections.len(), plan.members));

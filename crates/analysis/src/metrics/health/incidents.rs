@@ -13,7 +13,7 @@ use sim_core::results::DegradedPeriod;
 use super::{State, Track, mark_bad};
 use crate::metrics::Replication;
 use crate::metrics::incidents::requests::elevated_rates::Count;
-use crate::metrics::incidents::{detect_incidents, component_signals};
+use crate::metrics::incidents::{component_signals, detect_incidents};
 
 /// The incidents of a replication, worst first.
 pub(super) struct Incidents<'a> {

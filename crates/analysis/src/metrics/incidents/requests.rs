@@ -8,8 +8,8 @@
 //!
 //! Each replication is analysed separately.
 
-pub(in crate::metrics) mod pooled_workloads;
 pub(in crate::metrics) mod elevated_rates;
+pub(in crate::metrics) mod pooled_workloads;
 
 use std::ops::Range;
 
@@ -20,8 +20,8 @@ use language::layout::Layout;
 use sim_core::order::Order;
 use sim_core::results::{DegradedPeriod, Notice};
 
-use self::pooled_workloads::Pool;
 use self::elevated_rates::{Count, Tolerance};
+use self::pooled_workloads::Pool;
 use crate::metrics::Replication;
 
 /// The smallest fraction of failed or slow requests that counts as an incident. A smaller SLO error budget overrides
@@ -132,7 +132,9 @@ pub(super) fn incidents(layout: &Layout<'_>, replication: &Replication) -> Vec<D
         let (meter, Some(objective)) = (pool.meter(measure), pool.objective(measure)) else { continue };
         let _span = tracing::debug_span!("pool", name = pool.name).entered();
         let stream = Stream::new(&meter, objective, 0.0);
-        for incident in stream.periods().into_iter().map(|steps| stream.incident(pooled_workloads::KIND, pool.name, steps)) {
+        for incident in
+            stream.periods().into_iter().map(|steps| stream.incident(pooled_workloads::KIND, pool.name, steps))
+        {
             if !reported.iter().any(|known| overlap(known, &incident)) {
                 reported.push(incident);
             }

@@ -2,10 +2,10 @@
 
 mod detection;
 mod evaluability;
+mod firing_and_silent_checks;
 mod paging;
 mod reports;
 mod rule_files;
-mod firing_and_silent_checks;
 
 use std::path::Path;
 

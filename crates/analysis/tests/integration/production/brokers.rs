@@ -1,8 +1,8 @@
 //! Tests queues and streams under faults, and the behaviour of specific broker products.
 
 mod canaries;
-mod network;
 mod delivery_rules;
+mod network;
 
 use sim_core::results::Results;
 

@@ -7,12 +7,12 @@
 mod addresses;
 mod authorization;
 mod connections;
+mod missing_references;
 mod mutual_tls;
 mod network_policy;
 mod pod_selector_index;
 mod policies;
 mod ports;
-mod missing_references;
 mod routes;
 mod services;
 mod storage;

@@ -3,8 +3,8 @@
 use super::calls::TIMEOUT_SECONDS_MIN;
 use crate::origin::Origin;
 use crate::ron::{Entry, Ron, cite, element, field, fields, list, plain, text};
-use crate::scenario::span;
 use crate::scenario::quantities::IDEMPOTENT_ONLY;
+use crate::scenario::span;
 use crate::system::{Failure, Forward, Reconnect};
 
 /// The most attempts that a `Retry` accepts.

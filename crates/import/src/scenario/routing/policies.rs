@@ -3,8 +3,8 @@
 use crate::origin::Sourced;
 use crate::ron::{Entry, cite, element, field, fields, left_out, list, plain, setting, text};
 use crate::scenario::baseline::LoadLimits;
-use crate::scenario::span;
 use crate::scenario::quantities::IDEMPOTENT_ONLY;
+use crate::scenario::span;
 use crate::system::{
     Cluster, ConnectionPool, Leg, Protocol, RateLimit, ResolvedRoute, RetryOn, RetryPolicy, RouteRule, Workload,
 };

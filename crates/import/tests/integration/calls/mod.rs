@@ -1,9 +1,9 @@
 //! Tests that the importer infers calls and entry points, and that the imported scenario is healthy without faults.
 
 mod addresses;
-mod guessed_load;
 mod builds;
 mod entry_points;
+mod guessed_load;
 mod weak_evidence;
 
 use std::collections::BTreeSet;

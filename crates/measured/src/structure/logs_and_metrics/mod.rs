@@ -1,8 +1,8 @@
 //! Derives the rate, error rate and latency of endpoints from access logs and metrics.
 
 mod callees;
-mod frontends;
 mod endpoint_matching;
+mod frontends;
 
 use std::collections::BTreeMap;
 use std::ops::Range;
