@@ -1,18 +1,19 @@
 //! Consensus groups: the Raft members of a control plane or a store, placed in the simulated topology.
 //!
-//! A Raft [group](gameday_algorithms::raft::group) on its own is isolated. This module gives its members locations, so
-//! that a zone outage stops the members in that zone and a partition between regions separates them. Disk and clock
-//! faults also apply. The group's owner defines what the log entries mean.
+//! A Raft [group](gameday_algorithms::raft::group) on its own knows nothing of the simulated topology. This module
+//! gives its members locations, so that a zone outage stops the members in that zone and a partition between regions
+//! separates them. Disk and clock faults also apply. The group's owner (the control plane or store) defines what the
+//! log entries mean.
 //!
 //! The members have their own clock and event queue, and never run ahead of the simulation. The owner advances them
 //! (`next`) before using them, and is woken for their next event (`schedule_next_step`). An idle group has no events,
-//! so a healthy group costs nothing between decisions.
+//! so a healthy group costs no simulation time until it has something to commit.
 //!
 //! A member that has lost its disk has forgotten its votes, and voting again could elect two leaders. It therefore
 //! stays down until an operator replaces it (`consensus/replacement.rs`). Likewise, etcd refuses to start a member that
 //! "has already been bootstrapped".
 //!
-//! Not modelled: network faults between members other than partitions and latency, and slow machines.
+//! Not modelled: slow machines, and any network fault between members other than a partition or latency.
 
 mod replacement;
 
@@ -40,8 +41,8 @@ use crate::world::{Event, Fact, World};
 pub struct RaftGroup {
     /// Number of members. The group is available while a majority of them is. Default: 3.
     pub members: u32,
-    /// Regions over which the members are spread in round-robin order, each in its region's next zone. A zone outage
-    /// stops the members in that zone. Default: the first region.
+    /// Regions over which the members are spread in round-robin order. Within a region, members take the zones in turn.
+    /// A zone outage stops the members in that zone. Default: the first region.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub regions: Vec<String>,
     /// Disk sync (fsync) latency of a member. Default: 500us.
@@ -73,8 +74,8 @@ pub struct ConsensusGroupSettings {
 /// Identifies a member of a consensus group.
 pub(crate) type GroupMember = (ConsensusGroupId, MemberId);
 
-/// The age of the group when the run starts. It is long enough for the members to have elected a leader, even with long
-/// election timeouts.
+/// How long the group has already been running when the run starts. This is long enough for the members to have elected
+/// a leader, even with long election timeouts.
 const AGE: SimDuration = SimDuration::from_secs(600);
 
 /// The effect of an injected fault on a Raft member.
@@ -93,8 +94,8 @@ pub(crate) enum MemberFault {
 pub struct ConsensusGroup {
     group: Group<Option<Box<Checks>>>,
     places: Vec<Place>,
-    /// The leader and its term. The term shows when the same member has been re-elected, in which case it has forgotten
-    /// its earlier requests.
+    /// The leader and its term. A new term reveals that the same member has been re-elected, and has therefore
+    /// forgotten the requests that it received earlier.
     leader: Option<(MemberId, Term)>,
     faults: Vec<(InjectionId, MemberId, MemberFault)>,
     /// The members whose disks are empty.

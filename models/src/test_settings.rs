@@ -1,6 +1,7 @@
 //! Reads settings in unit tests, with the RON extensions and the deserializer that scenario files use.
 //!
-//! `ron::from_str` would compile and optimise the parser again for every type.
+//! This keeps builds fast. With `ron::from_str`, the compiler would generate and optimise a separate parser for every
+//! type.
 
 use ron::extensions::Extensions;
 use ron::{Deserializer, Options};

@@ -1,8 +1,8 @@
 //! The simulated world: it owns all subsystems and dispatches each event to the one that handles it.
 //!
-//! A network without latency needs no events, so immediate consequences are handled within the current event. Those
-//! that could nest without bound, such as a task's calls, their completions and retries without backoff, are queued on
-//! an agenda and run in order. This keeps the stack depth constant.
+//! A network without latency needs no events, so immediate consequences are handled within the current event. Some
+//! consequences could nest without bound, such as a task's calls, their completions, and retries without backoff. These
+//! are put on a queue, called the agenda, and run in order. This keeps the stack depth constant.
 
 mod event;
 mod fact;
@@ -39,8 +39,9 @@ use crate::requests::plan::{Plan, Position};
 use crate::requests::workload::{ClientNumber, Workload};
 use crate::service::{ReplicaSettings, Servers, Service, ServiceSettings};
 
-/// The maximum number of calls in flight, and of attempts on replicas. The simulation halts above it. The limit
-/// corresponds to about 1 GB of memory. Even the library scenarios that collapse under overload stay far below it.
+/// The maximum number of calls in flight, and of attempts on replicas. The simulation halts if either exceeds it. The
+/// limit corresponds to about 1 GB of memory. Even the library scenarios that collapse under overload stay far below
+/// it.
 ///
 /// It also limits the number of agenda items that one event can cause, because retries without backoff can repeat
 /// forever while no time passes.
@@ -64,8 +65,8 @@ pub(crate) enum Due {
     Resume(TaskId, Admission),
     /// Notifies the components of a change in a replica's process.
     NotifyComponents(ReplicaId, ProcessEvent),
-    /// Tells a model server component how many ML models, including its own, time-share a replica's GPUs. 0 means that
-    /// its model was unloaded from that replica.
+    /// Tells a model server component how many ML models, including its own, time-share a replica's GPUs. A count of 0
+    /// means that its model was unloaded from that replica.
     ShareGpus(ComponentId, ReplicaId, u32),
     /// Sends a mirrored request to the version under test.
     Mirror(CallId),
@@ -103,7 +104,8 @@ pub struct World {
     pub(crate) chaos: Chaos,
     pub(crate) pipelines: Pipelines,
     pub(crate) agenda: VecDeque<Due>,
-    /// The current recursion depth of finishing tasks that start the next queued task.
+    /// The current recursion depth of task starts. A finishing task starts the next queued task, which may itself
+    /// finish at once.
     pub(crate) nested_starts: u16,
     /// How messages travel, indexed by route.
     pub(crate) transits: Vec<Transit>,

@@ -1,4 +1,4 @@
-//! Latency and goodput against load, with the limits that `gameday capacity` has found.
+//! Plots latency and goodput against load, and marks the limits that `gameday capacity` has found.
 
 use crate::plot::{self, Plot};
 

@@ -1,4 +1,4 @@
-//! Describes checks and scorecard marks for display: the observed value, the result and the totals.
+//! Formats checks and scorecard results for display: the observed value, the result and the totals.
 
 use sim_core::results::{Check, Mark, Results, Score, Verdict};
 
@@ -9,8 +9,9 @@ const WHOLE_RUN: &str = "whole run";
 
 /// Formats a check's observed value, with its margin of error if `margin` is set: "212.0 ± 6.4 ms".
 ///
-/// Prefer [`observed`], which also shows "n/a" if only some replications had too many failures to measure a latency.
-/// Those replications report a one-hour placeholder, which distorts the mean.
+/// Prefer [`observed`]. A replication with too many failures to measure a latency reports one hour as a placeholder,
+/// which distorts the mean. This function shows "n/a" only if the value itself is that placeholder, whereas `observed`
+/// also does so if just some replications reported it.
 pub(crate) fn format_value(check: &Check, margin: bool) -> String {
     let Some(value) = check.value else { return format::MISSING.to_owned() };
     match placeholder_latency::text(&check.figure).filter(|_| placeholder_latency::is_placeholder(&check.figure, value))
@@ -135,8 +136,8 @@ mod tests {
             ..results.checks[0].clone()
         };
         assert_eq!(format_value(&check(3_600_000.0, 3_600_000.0), true), "n/a (over 1% failed)");
-        // 720,100 ms is the mean of five replications if one of them reports one hour, the placeholder latency of
-        // failed requests.
+        // One of five replications reports one hour, the placeholder latency of failed requests. That raises the mean
+        // to 720,100 ms.
         let results = Results { checks: vec![Check { verdict: Verdict::Fail, ..check(720_100.0, 2.7e6) }], ..results };
         let junit = crate::junit::text(&results, true);
         let markdown = crate::markdown::summary(&results, "");

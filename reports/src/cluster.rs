@@ -1,7 +1,7 @@
 //! Looks up replica counts, self-healing and cluster resources for the HTML report, the terminal and the summary text.
 //!
-//! A service is listed only if it is autoscaled, has a release, blocked a drain, or its replica count changed. Results
-//! without a cluster yield nothing.
+//! A service is listed only if it is autoscaled, has a release or blocked a drain, or if its replica count changed.
+//! Results without a cluster yield nothing.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -66,7 +66,7 @@ pub(crate) fn fleets<'a>(results: &'a Results) -> Vec<Fleet<'a>> {
     known.filter_map(fleet).collect()
 }
 
-/// Whether the finite `values` are not all equal.
+/// Whether `values` contains at least two different finite numbers.
 pub(crate) fn changes(values: &[f64]) -> bool {
     let mut known = values.iter().filter(|value| value.is_finite());
     let first = known.next();
@@ -78,7 +78,7 @@ pub(crate) fn changes(values: &[f64]) -> bool {
 pub(crate) struct HealingOutcomes {
     /// The cause, for display: "node lost".
     pub(crate) cause: String,
-    /// The action: "replace".
+    /// The action, for display: "replace".
     pub(crate) action: String,
     pub(crate) succeeded: f64,
     pub(crate) failed: f64,

@@ -58,8 +58,9 @@ pub fn series(series: &Series) -> String {
     text
 }
 
-/// Formats every time series as CSV, and returns (file name, text) pairs. Files are named after their series. If names
-/// collide, each series that is not about the whole run appends its kind: `traffic.csv`, `traffic-by-workload.csv`.
+/// Formats every time series as CSV, and returns (file name, text) pairs. Files are named after their series. If
+/// several series share a name, the kind is appended, except for the series about the whole run: `traffic.csv`,
+/// `traffic-by-workload.csv`.
 pub fn all_series(results: &Results) -> Vec<(String, String)> {
     results.series.iter().map(|entry| (format!("{}.csv", file_stem(results, entry)), series(entry))).collect()
 }

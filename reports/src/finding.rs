@@ -1,4 +1,4 @@
-//! Describes the run that a fault search found: its summary and a timeline of events.
+//! Describes a run that a fault search has found, with a summary and a timeline of events.
 
 use sim_core::harm::Harm;
 use sim_core::order::Order;

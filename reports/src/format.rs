@@ -213,8 +213,8 @@ pub(crate) fn percentage(value: f64) -> String {
     significant(value)
 }
 
-/// Formats the percentage of good requests during a fault. Appends the percentage before the fault only if that was
-/// higher, because an improvement is not an effect of the fault.
+/// Formats the percentage of good requests during a fault. If the percentage was higher before the fault, appends that
+/// earlier value. A lower one is omitted, because an improvement is not an effect of the fault.
 pub(crate) fn good_rate(before: f64, during: f64) -> String {
     if before > during { format!("{} ({} before)", percent(during), percent(before)) } else { percent(during) }
 }

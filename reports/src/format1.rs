@@ -1,7 +1,7 @@
-//! Lists the metrics known to the gameday release that wrote version 1 of the results format.
+//! Lists the metrics that version 1 of the results format can contain.
 //!
 //! Files in that format omit metrics that were zero or not observed. This list distinguishes such omitted metrics from
-//! metrics that were added in later releases.
+//! metrics that were added in later gameday releases.
 
 const REQUESTS: &str = "requests ok failed rate ok_share latency.* failed.error failed.queue_full failed.deadline_exceeded \
     failed.timeout failed.refused failed.reset failed.lost failed.no_backend failed.dependency failed.cancelled";

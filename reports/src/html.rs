@@ -43,7 +43,8 @@ use table::{Column, table};
 const SCENARIO_MAX: usize = 60_000;
 /// The maximum number of rows in the table of all metrics. summary.csv has all of them.
 const METRICS_MAX: usize = 400;
-/// The number of sentences between the headline and the first chart, which must fit on the first screen.
+/// The number of sentences between the headline and the first chart. It is small so that the chart is visible without
+/// scrolling.
 const SENTENCES_ABOVE: usize = 1;
 /// The maximum number of rows in a table of key metrics.
 const SUBJECTS_MAX: usize = 40;

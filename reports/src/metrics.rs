@@ -1,7 +1,8 @@
 //! Groups the flat list of metrics in [`Results`] into one row per subject: a service, workload or other measured
 //! entity.
 //!
-//! Tables, sentences and the choice of the busiest subjects need the same few metrics, which are looked up here.
+//! The same few metrics are needed for tables, for summary sentences and to choose the busiest subjects, so they are
+//! looked up here.
 
 pub(crate) mod index;
 pub(crate) mod ranking;
@@ -23,8 +24,9 @@ pub(crate) const PERCENTILES: [(&str, &str); 4] = [
     (metric::LATENCY_P999, "p99.9"),
 ];
 
-/// The two metrics of a service's load, with their column headings. They differ because a worker that waits for a
-/// response is busy but uses no CPU. Resource requests and autoscaling are based on CPU.
+/// The two metrics of a service's load, with their column headings: CPU utilisation and worker utilisation. They differ
+/// because a worker that waits for a response is busy but uses no CPU. Resource requests and autoscaling are based on
+/// CPU.
 pub(crate) const LOADS: [(&str, &str); 2] = [(metric::CPU, "CPU"), (metric::UTILISATION, "workers busy")];
 
 /// The request metrics of one service, workload or other measured entity (its `subject`).

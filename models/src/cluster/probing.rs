@@ -5,9 +5,9 @@
 //!
 //! The probes of a sidecar check that its process listens. A pod is ready when all its containers are.
 //!
-//! Pods that start together are probed in step for their whole lifetime. Pods that exist when the run begins get a
-//! random offset instead. This represents pods that started at different times, and the kubelet's rule that after its
-//! own restart, a probe worker waits a random fraction of its period (worker.go, `run`).
+//! Pods that start together are probed at the same instants for their whole lifetime. Pods that exist when the run
+//! begins get a random offset instead, as if they had started at different times. The offset also matches a restarted
+//! kubelet, which delays each probe by a random fraction of its period (worker.go, `run`).
 
 use std::sync::Arc;
 
@@ -199,7 +199,7 @@ impl World {
 
     /// Updates the readiness of a pod from its containers and its node.
     ///
-    /// A dead node reports nothing, so its pods keep their status until it is marked NotReady.
+    /// A dead node reports nothing, so its pods keep their status until the node is marked NotReady.
     pub(crate) fn update_readiness(&mut self, cx: &mut Cx<'_, World>, pod: PodId) {
         let record = &self.cluster.pods[pod];
         let node = record.node.map(|node| &self.cluster.nodes[node]);

@@ -64,8 +64,8 @@ pub struct Template {
 pub(crate) struct ReplicaSet {
     pub(crate) service: ServiceId,
     pub(crate) template: Template,
-    /// The id of the set's pod class (resource requests and placement constraints) in the scheduler. `budget` is the id
-    /// of its disruption budget there.
+    /// The scheduler's id for the set's resource requests and placement constraints. `budget` is the scheduler's id for
+    /// the set's disruption budget.
     pub(crate) class: Option<ClassId>,
     pub(crate) budget: Option<BudgetId>,
     pub(crate) desired: u32,
@@ -87,14 +87,15 @@ pub(crate) struct ReplicaSet {
     pub(crate) scaling: Option<Scaling>,
     /// The total number of requests received by pods of this set that have since been removed.
     pub(crate) reached_before: u64,
-    /// The open incidents of deleted pods. Each is handed to a replacement pod when that pod is created.
+    /// The open incidents of deleted pods. When a replacement pod is created, it takes over one of these incidents.
     pub(crate) replacing: VecDeque<Incident>,
     /// The set's deployment, if its service has releases. `version` is the set's index in it.
     pub(crate) deployment: Option<DeploymentId>,
     pub(crate) version: u8,
     /// When this version was released; `None` for the initial version.
     pub(crate) released: Option<Time>,
-    /// The load balancer subset of the set's pods. `selected` is whether they may receive traffic there.
+    /// The load balancer's traffic subset (stable or canary) that contains the set's pods. `selected` is whether the
+    /// pods may receive traffic.
     pub(crate) subset: u8,
     pub(crate) selected: bool,
     /// When `selected` last changed.
@@ -137,8 +138,8 @@ impl World {
         })
     }
 
-    /// Makes a replica set, with all later versions of it, a StatefulSet. `min_ready` is its `minReadySeconds` while no
-    /// release is in progress. Its releases are rolling updates without surge, whichever strategy they name.
+    /// Turns a replica set and all its later versions into a StatefulSet. `min_ready` is its `minReadySeconds` while no
+    /// release is in progress. Its releases are always rolling updates without surge, whichever strategy they specify.
     ///
     /// Call this before the world starts.
     pub fn set_stateful(&mut self, id: ReplicaSetId, settings: StatefulSet, min_ready: SimDuration) {
@@ -205,7 +206,8 @@ impl World {
         changed
     }
 
-    /// Queues a sync of the rollout and the StatefulSet that own a replica set, after the set's pods have changed.
+    /// Queues a sync of the rollout and the StatefulSet that own a replica set. Called after the set's pods have
+    /// changed.
     pub(crate) fn touch(&mut self, id: ReplicaSetId) {
         if let Some(deployment) = self.cluster.replica_sets[id].deployment {
             self.queue_rollout_sync(deployment);
@@ -323,8 +325,8 @@ impl World {
 }
 
 impl ReplicaSet {
-    /// Approves the creation of a pod, returning its serial number and the incident of any pod that it replaces. `None`
-    /// if the set has enough pods.
+    /// Approves the creation of a pod. Returns its serial number and the open incident of the pod that it replaces, if
+    /// any. Returns `None` if the set already has enough pods.
     fn admit(&mut self) -> Option<(u32, Option<Incident>)> {
         if self.staying() >= self.desired {
             self.replacing.clear();

@@ -27,8 +27,8 @@ pub struct Pool {
     pub provision: Provision,
     /// The number of nodes created so far.
     pub(crate) made: u32,
-    /// The current number of nodes. `resized` is when it last changed, and `on_demand` is the unreserved node-hours
-    /// until then.
+    /// The current number of nodes. `resized` is when that number last changed. `on_demand` is the node-hours that
+    /// unreserved nodes had accumulated by then.
     pub(super) size: u32,
     pub(super) resized: Time,
     pub(super) on_demand: f64,
@@ -77,7 +77,7 @@ impl World {
         replica_set.class = Some(scheduler.add_class(class));
     }
 
-    /// Schedules the pods that exist when the run begins, and marks them as running without a startup.
+    /// Schedules the pods that exist when the run begins. They skip startup and are marked as running at once.
     pub(crate) fn place_first_pods(&mut self, cx: &mut Cx<'_, World>, stopped: &dyn Fn() -> bool) {
         while let Some(attempt) = self.cluster.scheduler.as_mut().and_then(|scheduler| scheduler.next(cx.now)) {
             match attempt {

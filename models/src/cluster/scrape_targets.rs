@@ -115,9 +115,10 @@ impl World {
         self.requests.meter.as_deref()
     }
 
-    /// Returns the statistics of each container in each sampling interval up to `now`, with the end of that interval.
+    /// Returns the statistics of each container for each sampling interval up to `now`, as (end of the interval,
+    /// service, container index, statistics).
     ///
-    /// They cover services whose pods have several containers. The main container has the index 0.
+    /// Only services whose pods have several containers are included. The main container has the index 0.
     pub fn container_history(&self, now: Time) -> impl Iterator<Item = (Time, ServiceId, u8, ContainerStats)> {
         self.cluster.containers.history(now)
     }

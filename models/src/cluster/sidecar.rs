@@ -1,9 +1,10 @@
 //! The process of a sidecar or init container: its CPU and memory use, and the requests that pass through it.
 //!
-//! A proxy works on each request once, before the main container receives it. Requests wait for its threads in an
-//! unbounded queue, as on the event loops of Envoy's workers. Steady background use is a thread with a fixed rate, in a
-//! control group of its own, so it needs no events. It counts towards the container's CPU limit, and is throttled if it
-//! exceeds that.
+//! A proxy works on each request once, before the main container receives it. Requests wait for the proxy's threads in
+//! an unbounded queue, as on the event loops of Envoy's workers.
+//!
+//! Steady background CPU use is modelled as a thread that runs at a fixed rate in its own cgroup, so it needs no
+//! events. This use counts towards the container's CPU limit, and is throttled if it exceeds the limit.
 //!
 //! Not modelled: the proxy's work for outgoing calls, and its routing, retries and timeouts.
 
@@ -109,7 +110,8 @@ impl Sidecar {
         servers.reschedule_and_wake(cx, cgroup);
     }
 
-    /// Begins the startup. Returns its duration, or `None` if it is CPU work, which ends as a [`SidecarJob::Startup`].
+    /// Begins startup and returns its duration. If startup uses CPU, schedules a [`SidecarJob::Startup`] instead and
+    /// returns `None`.
     pub(super) fn start_up(&mut self, cx: &mut Cx<'_, World>, servers: &mut Servers) -> Option<SimDuration> {
         let usual = self.template.startup.as_ref().map_or(SimDuration::ZERO, |startup| startup.draw(&mut self.rng));
         let Some(cgroup) = self.cgroup.filter(|_| self.template.startup_busy) else { return Some(usual) };
@@ -208,7 +210,8 @@ impl Sidecar {
         })
     }
 
-    /// The memory of a process that has run for `age`, while the main container holds `behind` requests.
+    /// The container's memory use after its process has run for `age`. `behind` is the number of requests that the main
+    /// container holds.
     pub(super) fn memory(&self, age: SimDuration, behind: u32) -> Bytes {
         let usage = &self.template.usage;
         let leaked = (usage.leak_per_hour.count() as f64 * age.as_secs_f64() / 3_600.0) as u64;

@@ -75,7 +75,8 @@ impl Cluster {
         true
     }
 
-    /// Whether a pod calls a service through a sidecar that does not listen. If so, the call is counted as refused.
+    /// Whether the pod's calls to service `to` go through a sidecar that is not listening. If so, also counts a refused
+    /// call.
     #[cold]
     pub(crate) fn refuses_egress(&mut self, pod: PodId, to: ServiceId) -> bool {
         let Some(record) = self.pods.get(pod) else { return false };

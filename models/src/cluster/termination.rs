@@ -147,7 +147,8 @@ impl World {
         self.cluster.schedule_container(cx, pod, container, kill.since(cx.now), PodEvent::Kill);
     }
 
-    /// Whether a container has no requests in flight. For a proxy, the containers behind it must be idle too.
+    /// Whether a container has no requests in flight. A proxy is idle only if the containers that it forwards to are
+    /// idle too.
     fn is_idle(&self, pod: PodId, container: u8) -> bool {
         let record = &self.cluster.pods[pod];
         let is_main_idle = record.replica.is_none_or(|replica| self.servers[replica].held() == 0);
@@ -170,7 +171,7 @@ impl World {
         }
     }
 
-    /// Leaves the main container of a service down when it exits, as Docker's restart policy `no` does.
+    /// Stops the main container of a service from being restarted when it exits, like Docker's restart policy `no`.
     pub fn disable_restarts(&mut self, service: ServiceId) {
         self.cluster.stay_down.push(service);
     }

@@ -16,7 +16,8 @@ pub struct Effect {
     pub deed: SideEffect,
     /// The task's id, encoded as a `u64`.
     pub task: u64,
-    /// The number of the original client request, and the replica that runs the task. `None` if the task has ended.
+    /// A pair: the number of the original client request, and the replica that runs the task. `None` if the task has
+    /// ended.
     pub by: Option<(u64, ReplicaId)>,
 }
 

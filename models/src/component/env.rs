@@ -93,13 +93,14 @@ impl<'q> Env<'_, 'q> {
         }
     }
 
-    /// Records `value` for a metric of a guest, which is a model that shares this component's GPUs. `reading` is its
-    /// index in [`Settings::readings_of_guests`](super::Settings::readings_of_guests).
+    /// Records `value` for a metric of `guest`, an inference model that runs on this component's shared GPUs. `reading`
+    /// is the metric's index in [`Settings::readings_of_guests`](super::Settings::readings_of_guests).
     pub(super) fn emit_for_guest(&mut self, guest: &Guest, reading: u8, value: u64) {
         self.cx.emit(Fact::Component { component: guest.id, reading: guest.readings + reading, value });
     }
 
-    /// Tells a hosted model (`guest`) how many models time-share a replica's GPUs. 0 means that it was unloaded.
+    /// Tells a hosted model (`guest`) how many models time-share a replica's GPUs. If `models` is 0, the guest was
+    /// unloaded.
     pub(super) fn take_turns(&mut self, guest: &Guest, replica: ReplicaId, models: u32) {
         self.agenda.push_back(Due::ShareGpus(guest.id, replica, models));
     }
@@ -212,7 +213,7 @@ impl<'q> Env<'_, 'q> {
         self.requests.disown_connections(replica);
     }
 
-    /// The connections that pools keep.
+    /// Returns the connections that are held by connection pools.
     pub(super) fn connections(&mut self) -> &mut Connections {
         &mut self.requests.connections
     }
@@ -282,7 +283,7 @@ impl<'q> Env<'_, 'q> {
         None
     }
 
-    /// When a version was released; `None` if it was there from the beginning.
+    /// The time at which a version was released, or `None` for the initial version.
     pub(super) fn released(&self, version: ReplicaSetId) -> Option<Time> {
         self.cluster.replica_sets()[version].released
     }
@@ -292,7 +293,7 @@ impl<'q> Env<'_, 'q> {
         self.servers[replica].settings.place
     }
 
-    /// How long a message from one place to another takes on average.
+    /// The mean time that a message takes to travel between two places.
     pub(super) fn travel(&self, from: Place, to: Place) -> SimDuration {
         self.network.round_trip(self.network.route(from, to)) / 2
     }
@@ -342,7 +343,7 @@ impl<'q> Env<'_, 'q> {
         group.schedule_next_step(self.cx, ConsensusGroupId::Component(self.id), Event::Component(self.id, number))
     }
 
-    /// The service of a replica, and which of its shards it is in.
+    /// Returns a replica's service and the index of its shard.
     pub(super) fn shard(&self, replica: ReplicaId) -> (ServiceId, u16) {
         let (service, upstream) = self.upstream(replica);
         (service, upstream / self.servers[service].subsets())
@@ -467,8 +468,8 @@ impl<'q> Env<'_, 'q> {
 }
 
 impl World {
-    /// Returns the operations of all components that are still in progress: the component, the index of the duration
-    /// metric, and the time elapsed so far.
+    /// Returns the unfinished operations of all components, as (component, index of its duration metric, time elapsed
+    /// so far).
     pub fn unfinished(&self, now: Time) -> impl Iterator<Item = (ComponentId, u8, SimDuration)> {
         self.components.entries().flat_map(move |(id, component)| {
             component.unfinished(now).into_iter().map(move |(reading, taken)| (id, reading, taken))

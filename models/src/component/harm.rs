@@ -51,11 +51,11 @@ pub enum HarmSignal {
     /// [`Settings::calls`](super::Settings::calls), if there is one.
     #[non_exhaustive]
     Backlog {
-        /// The gauges of the items that are not yet processed.
+        /// The gauges that count the unprocessed items.
         level: Names,
         /// The counters of new items.
         arrivals: Names,
-        /// The duration from the arrival of an item until it is processed.
+        /// The metric that measures the time from an item's arrival until it is processed.
         delay: &'static str,
     },
     /// The component degrades responses on purpose, even while nothing fails, so these responses do not count as harm.

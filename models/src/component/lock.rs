@@ -114,7 +114,7 @@ impl Settings for Lock {
 #[derive(Clone)]
 struct Locks {
     settings: Lock,
-    /// The semaphore of each replica, or a single one under `None` if the lock is shared.
+    /// The semaphore of each replica. A shared lock has a single semaphore, whose key is `None`.
     semaphores: BTreeMap<Option<ReplicaId>, Semaphore>,
     /// The release messages that have not yet reached a shared lock, keyed by the ID of their timer.
     releases: BTreeMap<u64, Release>,
@@ -142,7 +142,7 @@ struct Waiter {
 #[derive(Clone, Copy)]
 struct Release {
     timer: EventHandle,
-    /// The replica of the lock holder, if its release message is blocked because it cannot reach the lock.
+    /// The lock holder's replica, if that replica cannot reach the lock and its release message is therefore blocked.
     blocked: Option<ReplicaId>,
 }
 

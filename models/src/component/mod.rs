@@ -140,8 +140,9 @@ pub trait Settings {
         None
     }
 
-    /// Returns the name of the component that hosts this one, such as shared GPUs. A task enters the host first, and
-    /// [`AccessContext::does`] then holds this component's index among the hosted components.
+    /// Returns the name of the component that hosts this one, such as shared GPUs. A task enters the host before it
+    /// enters this component. In the call to the host, [`AccessContext::does`] is this component's index among the
+    /// hosted components.
     fn on(&self) -> Option<&str> {
         None
     }
@@ -157,8 +158,8 @@ pub trait Settings {
         None
     }
 
-    /// Estimates the maximum throughput of one replica in requests per second, and the minimum latency in seconds, for
-    /// the given prompt and output token counts. Used for capacity warnings; `None` means unknown.
+    /// Estimates one replica's maximum throughput in requests per second, and its minimum latency in seconds. `tokens`
+    /// holds a request's prompt and output token counts. Used for capacity warnings; `None` means unknown.
     fn capacity(&self, _tokens: (f64, f64)) -> Option<(f64, f64)> {
         None
     }
@@ -299,8 +300,8 @@ pub struct Use {
     pub name: &'static str,
     /// Whether the operation has nested steps.
     pub around_steps: bool,
-    /// An operation that runs automatically after the last nested step, such as a commit, as an index into
-    /// [`Settings::uses`].
+    /// The index in [`Settings::uses`] of an operation, such as a commit, that runs automatically after the last nested
+    /// step.
     pub ends_with: Option<u8>,
 }
 
@@ -315,7 +316,7 @@ impl Use {
         Use { name, around_steps: true, ends_with: None }
     }
 
-    /// Sets the operation that runs after the nested steps, as an index into [`Settings::uses`].
+    /// Sets the operation that runs after the nested steps. `does` is its index in [`Settings::uses`].
     pub const fn ending_with(self, does: u8) -> Use {
         Use { ends_with: Some(does), ..self }
     }
@@ -401,8 +402,8 @@ pub trait ComponentModel: DynClone {
     /// Called when the pooled connections to this replica have been broken.
     fn cut(&mut self, _env: &mut Env<'_, '_>, _replica: ReplicaId) {}
 
-    /// Returns the operations still in progress, so that duration metrics include them: the index of the metric and the
-    /// time elapsed so far.
+    /// Returns the unfinished operations as pairs of a metric index and the time elapsed so far. This lets duration
+    /// metrics include operations that have not ended.
     fn unfinished(&self, _now: Time) -> Vec<(u8, SimDuration)> {
         Vec::new()
     }
@@ -424,7 +425,7 @@ pub trait ComponentModel: DynClone {
     /// Panics if an internal invariant is broken. For tests.
     fn check(&self) {}
 
-    /// Panics unless the component has recovered, given that the last fault ended `long` ago. For tests.
+    /// Panics unless the component has recovered. `long` is the time since the last fault ended. For tests.
     fn check_recovered(&self, _now: Time, _long: SimDuration) {}
 }
 
@@ -444,7 +445,8 @@ pub struct AccessContext {
     /// Whether this is a background task started with [`Env::send`], for which no request waits.
     pub is_errand: bool,
     /// Whether the nested steps returned incorrect data that looks like a success. The simulated system cannot detect
-    /// this, so a component that stores the response must also mark it as wrong for the later requests that get it.
+    /// this. A component that stores the response must mark it as wrong, so that later requests that get it count as
+    /// wrong too.
     pub is_wrong: bool,
     /// The random stream for all draws caused by this access to the component.
     pub seed: RequestRng,
@@ -461,7 +463,7 @@ pub struct AccessContext {
 pub struct RoutingQuery {
     /// The key of the request.
     pub key: u64,
-    /// The target shard regardless of the key, for a call that fans out to every shard.
+    /// If the call fans out to every shard, the shard that this call targets. It overrides the shard of the key.
     pub shard: Option<u16>,
     /// The called endpoint.
     pub endpoint: EndpointId,

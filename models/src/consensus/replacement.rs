@@ -4,12 +4,13 @@
 //! remove the old member ──▶ boot a new machine ──▶ catch up as a learner ──▶ promote to voter
 //! ```
 //!
-//! The old member is removed first. A three-member group with one dead member tolerates no further failure either way,
-//! but adding a fourth that never starts would raise the quorum to three. The new member is a learner until it has 90%
-//! of the leader's log, and is then promoted (`member add --learner`, `member promote`). A leader transfers leadership
-//! before it is removed, and a running member is not removed if that would lose the quorum (`strict-reconfig-check`).
-//! Membership changes are log entries, so no member can be replaced without a quorum. Multiple replacements run one at
-//! a time.
+//! The old member is removed first. With one of three members dead, neither order tolerates a further failure. But
+//! adding a fourth member first would raise the quorum to three, which is lost if that member never starts.
+//!
+//! The new member is a learner until it has 90% of the leader's log, and is then promoted (`member add --learner`,
+//! `member promote`). A leader transfers leadership before it is removed, and a running member is not removed if that
+//! would lose the quorum (`strict-reconfig-check`). Membership changes are log entries, so no member can be replaced
+//! without a quorum. Multiple replacements run one at a time.
 //!
 //! Not modelled: the time to transfer a large snapshot, and moving a member to a new location. The new member reuses
 //! the old member's name.

@@ -1,10 +1,10 @@
 //! One container's control group: its runnable threads and its CFS quota.
 //!
 //! The threads share the group's CPU equally. To avoid updating each of them when that share changes, a virtual clock
-//! counts the work that a permanently runnable thread would have received. A job ends when the clock has advanced by
-//! the job's work (Kleinrock, Queueing Systems II, section 4.4).
+//! counts the CPU time that a permanently runnable thread would have received. A job ends when the clock has advanced
+//! by the CPU time that the job needs (Kleinrock, Queueing Systems II, section 4.4).
 //!
-//! A group of event loops has one thread for each loop. Further jobs wait for a thread in FIFO order.
+//! If the container runs event loops, its group has one thread per loop. Further jobs wait for a thread in FIFO order.
 
 use std::cmp::Ordering;
 use std::collections::{BinaryHeap, VecDeque};
@@ -28,7 +28,8 @@ pub(super) struct Quota {
     pub(super) period_end: Time,
 }
 
-/// Cumulative counters of a group, like `cpu.stat`. Times are in nanoseconds multiplied by a CPU rate.
+/// Cumulative counters of a cgroup, like `cpu.stat`. CPU times are in nanoseconds times millionths of a core, so one
+/// core for 1 ns counts as 1,000,000.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Counters {
     pub(super) periods: u64,

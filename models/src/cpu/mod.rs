@@ -1,8 +1,9 @@
 //! CPU: nodes, the control groups of their pods, and the runnable threads in those groups.
 //!
 //! A thread runs at full speed unless its pod has more runnable threads than cores, the pod has spent its quota for the
-//! current period, or the node is saturated. A replica that none of these can affect has no control group, and each of
-//! its workers has a core of its own. The cores of an event loop are not shared: each runs one job to completion.
+//! current period, or the node is saturated. If none of these can happen to a replica, it has no control group, and
+//! each of its workers has a core of its own. A core that runs an event loop is not time-shared: it runs each job to
+//! completion.
 //!
 //! Sources: "CFS Bandwidth Control" in the Linux documentation, and the kubelet's `MilliCPUToShares` and
 //! `MilliCPUToQuota`.

@@ -1,5 +1,5 @@
-//! Prefetches a control group's data into the host's CPU cache in three steps: node, cgroup and threads. Each step
-//! reads only memory that the previous step prefetched.
+//! Prefetches a simulated control group's data into the real CPU's cache, in three steps: node, cgroup and threads.
+//! Each step reads only memory that the previous step prefetched.
 
 use gameday_algorithms::ids::TaskId;
 use sim_core::prefetch;

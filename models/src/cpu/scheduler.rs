@@ -110,8 +110,8 @@ impl<J: Copy> Scheduler<J> {
     #[inline(never)]
     fn share_by_weight(&mut self, now: Time, changed: Slot, rated: &mut impl FnMut(Slot, &mut Cgroup<J>)) {
         let groups = || self.runnable.iter().map(|slot| &self.groups[*slot as usize]);
-        // The fair share is `spare / weights` per unit of weight. A cgroup that needs less than its share gets its
-        // demand and leaves the calculation, which raises the share of the others.
+        // The fair share is `spare / weights` per unit of weight. A cgroup that needs less than its share gets only its
+        // demand, and is excluded from the next round. This raises the share of the others.
         let mut spare = self.capacity;
         let mut weights = groups().map(|group| group.weight).sum::<u64>();
         let needs_more = |group: &Cgroup<J>, spare: u64, weights: u64| {

@@ -51,8 +51,8 @@ fn simulate(cores: u64, groups: &[Group], jobs: &[Job]) -> (Vec<f64>, Scheduler<
     }
 }
 
-/// A tick-by-tick reference for `simulate`: each core runs a thread of the group that has had the least CPU time for
-/// its weight.
+/// A tick-by-tick reference for `simulate`. In each tick, each core runs a thread of the group that has had the least
+/// CPU time relative to its weight.
 fn simulate_naively(cores: u64, groups: &[Group], jobs: &[Job]) -> Vec<f64> {
     const TICKS: u64 = 200;
     let mut left: Vec<u64> = jobs.iter().map(|(.., work)| (work * TICKS as f64) as u64).collect();
@@ -165,8 +165,8 @@ fn random_workloads_match_a_naive_scheduler() {
         let differ = |(end, naive): &(f64, f64)| end.is_nan() || (end - naive).abs() > 0.5;
         different.extend(ends.into_iter().zip(naive).filter(differ).map(|ends| (seed, ends)));
     }
-    // Allow 1% of the jobs to differ, by less than one CFS period: a job that exceeds the remaining quota by one tick
-    // ends a whole period later.
+    // Allow 1% of the jobs to differ by less than one CFS period. A job that exceeds the remaining quota by just one
+    // tick has to wait for the next period.
     assert!(different.len() * 100 <= compared, "{different:?}");
     assert!(different.iter().all(|(_, (end, naive))| (end - naive).abs() < 20.0), "{different:?}");
 }

@@ -1,4 +1,4 @@
-//! Records, per service and sample, how much CPU its pods used and why they did not get more.
+//! Records how much CPU each service's pods used in each sampling interval, and why they did not get more.
 
 use gameday_algorithms::ids::ServiceId;
 use gameday_algorithms::support::table::Id;
@@ -22,7 +22,8 @@ pub struct CpuUsage {
     pub starved: f64,
     /// The extra CPU time that requests needed because their process was still warming up.
     pub warm_up: f64,
-    /// The noisy neighbour: the other service that used the most CPU on the node of the most CPU-starved pod.
+    /// The noisy neighbour. On the node where a pod of this service was most starved of CPU, it is the other service
+    /// that used the most CPU.
     pub neighbour: Option<ServiceId>,
 }
 
@@ -40,8 +41,8 @@ impl CpuUsage {
         }
     }
 
-    /// Adds the statistics of other pods or of another interval. Keeps the `neighbour` of the operand with more
-    /// `starved` time.
+    /// Adds the statistics of other pods or of another interval. The result has the `neighbour` of whichever operand
+    /// has more `starved` time.
     #[must_use]
     pub fn plus(self, other: CpuUsage) -> CpuUsage {
         let (first, second) = if other.starved > self.starved { (other, self) } else { (self, other) };

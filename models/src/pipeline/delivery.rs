@@ -128,7 +128,7 @@ enum Stage {
     Approval(EventHandle, bool),
     /// The job is waiting for a runner.
     Queued,
-    /// The job is running. The two times are when it would complete and when it times out.
+    /// The job is running. The first time is when it would complete, and the second is when it times out.
     Working(EventHandle, Time, Time),
     /// The job's release is being rolled out.
     Deploying(EventHandle),
@@ -479,8 +479,8 @@ impl World {
     ) {
         for id in self.pipelines.all.ids() {
             let Some(production) = self.pipelines.all[id].production else { continue };
-            // Ignore this phase change if GitOps has not yet applied the current deployment's commit, because the
-            // change then belongs to an earlier deployment.
+            // Ignore this phase change if GitOps has not yet applied the current deployment's commit. The phase change
+            // then belongs to an earlier deployment.
             if self.awaits_poll(production.release) {
                 continue;
             }

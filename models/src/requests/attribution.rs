@@ -1,9 +1,9 @@
 //! Attributes each failed or slow request to a cause.
 //!
-//! Every delay or failure is recorded on the call's trail, and a call passes its findings to its parent when it ends. A
-//! failure is attributed to whatever failed the first attempt, at any depth. A timeout or slow response is attributed
-//! to the largest delay beyond the request's own work, like the critical path of a trace. A failure hidden by a retry
-//! or fallback counts only by the time that it cost.
+//! Each call has a trail: a record of its delays and failures. When a call ends, it passes its findings to its parent.
+//! A failure is attributed to whatever made the first attempt fail, at any depth of the call tree. A timeout or slow
+//! response is attributed to the largest delay other than the request's own work, like the critical path of a trace. If
+//! a retry or fallback hides a failure, only the time lost to that failure counts.
 //!
 //! Attribution never affects the simulation, and a call without delays or failures has no trail.
 //!

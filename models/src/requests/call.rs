@@ -211,8 +211,8 @@ impl World {
             service.attempts += 1;
             let tried = self.requests.tried.get(call.tried);
             let choice = Choice::new(call.key, call.from.region, tried, &mut call.rng).for_request(call.request);
-            // For a database, never fall back to a replica in `tried`, because that list also holds the replicas that
-            // must not serve this call.
+            // For a database, never fall back to a replica in `tried`. Besides the replicas already tried, that list
+            // holds those that must not serve this call.
             let mut choice = choice.in_zone(call.from.zone).repeatable(service.data.is_none());
             let pool = &mut service.upstreams[usize::from(call.upstream)].pool;
             let picked = match chosen {
@@ -622,7 +622,8 @@ impl CallRecord {
         components[component].delivers_messages().then_some(to)
     }
 
-    /// Returns the random seed of the current attempt, and reports the attempt if it is a retry or hedge.
+    /// Returns the random seed of the current attempt. If the attempt is a retry or hedge, also reports that to
+    /// observers.
     #[inline(always)]
     pub(super) fn start_attempt(&self, cx: &mut Cx<'_, World>) -> RequestRng {
         if self.attempts == 1 {

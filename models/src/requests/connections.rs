@@ -1,10 +1,12 @@
 //! The runtime of the [connection model](gameday_algorithms::connection), and its entry points in the world.
 //!
-//! [`Runtime`] changes connections, and queues whatever would run a task or a policy. The methods here call it and then
-//! run those actions, so the table is consistent whenever a request re-enters it.
+//! [`Runtime`] updates connections, but only queues any action that would run a task or a policy. The methods here call
+//! the runtime first and run the queued actions afterwards. The connection table is therefore consistent whenever such
+//! an action uses it again.
 //!
-//! An open connection occupies one slot of its replica's `connections`, and one request on it shares that slot. A task
-//! that has borrowed a pooled connection calls that replica directly, and its parallel calls share the connection.
+//! An open connection occupies one slot of its replica's `connections` limit, and one request on the connection shares
+//! that slot. A task that has borrowed a pooled connection calls the connected replica directly, and its parallel calls
+//! share the connection.
 
 mod addresses;
 mod lifecycle;
@@ -193,8 +195,8 @@ impl World {
         !self.requests.connections.has_stream(id) || self.connections(cx).abandon(id)
     }
 
-    /// Avoids counting both an arriving request and its connection towards the replica's connection limit, by letting
-    /// them share one slot. Does nothing if there is no limit.
+    /// Lets an arriving request share its connection's slot, so that the two count only once towards the replica's
+    /// connection limit. Does nothing if there is no limit.
     #[inline]
     pub(super) fn share_connection_slot(&mut self, id: TaskId) {
         let task = &self.requests.tasks[id];

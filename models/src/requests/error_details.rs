@@ -1,7 +1,7 @@
 //! Carries the [`ErrorDetail`] of a failing attempt from where it fails to its caller's policies and load balancer.
 //!
-//! Events carry only an [`Outcome`], so the detail waits beside the call until that outcome arrives. A successful call
-//! never touches this state.
+//! Events carry only an [`Outcome`], so the detail is stored here, per call, until that outcome reaches the caller. A
+//! successful call never touches this state.
 
 use gameday_algorithms::ids::{CallId, FaultId, InjectionId, TaskId};
 use gameday_algorithms::outcome::{ErrorDetail, ErrorStatuses, Outcome};

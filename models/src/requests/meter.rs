@@ -18,13 +18,14 @@ use super::call::Origin;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
 pub enum Viewpoint {
-    /// In the server's process: each response, even if the caller no longer waits for it.
+    /// Counted in the server's process. Every response counts, even if the caller no longer waits for it.
     Server,
-    /// In front of the server's process: each attempt of this call site that reached a pod.
+    /// Counted in front of the server's process. Every attempt from this call site counts if it reached a pod.
     Attempt(SiteId),
-    /// At this call site: each call, after its retries.
+    /// Counted at this call site. Each call counts once, after its retries.
     Call(SiteId),
-    /// At this call site: each call that failed before it reached the service, because of DNS or a certificate.
+    /// Counted at this call site. A call counts only if a DNS or certificate error stopped it from reaching the
+    /// service.
     Unsent(SiteId),
 }
 

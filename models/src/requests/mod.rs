@@ -48,7 +48,7 @@ pub(crate) struct Requests {
     depth: usize,
     /// The backends that each call must avoid on further attempts.
     tried: Lists<BackendId>,
-    /// A scratch buffer for the side effects of a policy decision, which is drained immediately.
+    /// A scratch buffer for the side effects of a policy decision. It is drained immediately after each decision.
     effects: Vec<Effect>,
     /// The forks of each call that has parallel attempts.
     forks: BTreeMap<CallId, Vec<CallId>>,

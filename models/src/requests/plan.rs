@@ -35,13 +35,14 @@ pub enum Step {
         /// The condition under which the step succeeds.
         wanted: Wanted,
     },
-    /// Runs a model's prediction, which can be correct or wrong.
+    /// Runs an ML model's prediction, which can be correct or wrong.
     Predict(Skill),
     /// Takes one of several branches.
     Branch {
         /// How the branch is selected.
         by: By,
-        /// The branches, each with its weight or, for [`By::Length`], its exclusive upper limit on prompt tokens.
+        /// The branches, as pairs of a weight and steps. With [`By::Length`], the number is instead an exclusive upper
+        /// limit on prompt tokens.
         ways: Vec<(f64, Vec<Step>)>,
     },
     /// Ends the endpoint with this outcome.
@@ -60,8 +61,8 @@ pub enum Step {
 /// The condition under which a call step succeeds.
 #[derive(Clone, Debug)]
 pub enum Wanted {
-    /// The step needs this many of its parallel calls to succeed, which must not exceed the number of calls. With 0, it
-    /// does not wait for any call.
+    /// The step needs this many of its parallel calls to succeed. The number must not exceed the number of calls. With
+    /// 0, the step does not wait for any call.
     Successes(u16),
     /// A weighted majority vote among parallel calls, taken once `enough` have succeeded or all have ended.
     Majority {
@@ -126,7 +127,8 @@ pub(crate) enum Op {
     Call {
         sites: Box<[SiteId]>,
         wanted: Wanted,
-        // The number of earlier calls in the endpoint. It gives each of this step's calls its own random stream.
+        // The number of earlier calls in the endpoint. It is used to give each of this step's calls its own random
+        // stream.
         before: u32,
     },
     // A call that the task does not wait for, and its number among the endpoint's calls.
@@ -310,7 +312,8 @@ impl Plan {
 
     /// Gives HTTP statuses to the `Answer(Error)` steps of a defined endpoint.
     ///
-    /// `statuses` has one entry per such step, depth first. With `None`, the step has its service's status for errors.
+    /// `statuses` has one entry per such step, in depth-first order. If an entry is `None`, that step uses its
+    /// service's status for errors.
     pub fn set_answer_statuses(&mut self, endpoint: EndpointId, statuses: &[Option<u16>]) {
         let ops = self.ops[self.endpoints[endpoint].start as usize..].iter_mut();
         for (op, status) in ops.filter(|op| matches!(op, Op::Answer(Outcome::Error) | Op::Fail(_))).zip(statuses) {
@@ -320,8 +323,8 @@ impl Plan {
 
     /// Sets how the call steps of a defined endpoint continue after a failed call.
     ///
-    /// `failovers` has one entry per step that waits for calls, depth first. A step that gets one must make its calls
-    /// one at a time ([`Wanted::Fallback`] or [`Wanted::Cascade`]), each from its own site.
+    /// `failovers` has one entry per step that waits for calls, in depth-first order. A step with a failover must make
+    /// its calls one at a time ([`Wanted::Fallback`] or [`Wanted::Cascade`]), each from its own site.
     pub fn set_failovers(&mut self, endpoint: EndpointId, failovers: Vec<Option<Failover>>) {
         let Endpoint { service, start } = self.endpoints[endpoint];
         let steps = self.ops[start as usize..].iter().filter_map(|op| match op {
@@ -350,8 +353,8 @@ impl Plan {
         self.statuses.get(usize::from(service.0)).copied().unwrap_or_default()
     }
 
-    /// Returns a task's start position, given that the replica's version may replace the endpoint that begins at
-    /// `start`. `instead` pairs each original endpoint with its replacement.
+    /// Returns the position at which a task starts. This is `start`, unless the replica's version replaces the endpoint
+    /// that begins there. `instead` pairs each original endpoint with its replacement.
     pub(crate) fn substitute_start(&self, start: Position, instead: &[(EndpointId, EndpointId)]) -> Position {
         let found = instead.iter().find(|(original, _)| self.endpoints[*original].start == start);
         found.map_or(start, |(_, other)| self.endpoints[*other].start)

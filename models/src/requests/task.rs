@@ -117,7 +117,8 @@ impl TaskRecord {
         }
     }
 
-    /// The difficulty of the client's request, from 0 to 1. It is the same for every model that handles the request.
+    /// How hard the client's request is for ML models, from 0 to 1. It is the same for every model that handles the
+    /// request.
     fn difficulty(&self) -> f64 {
         self.request.branch(DIFFICULTY).unit()
     }
@@ -204,7 +205,8 @@ impl World {
         if replica.is_proxied { self.pass_proxies(cx, id, MAIN) } else { self.accept(cx, id, replica.reachability) }
     }
 
-    /// Records that a proxy sidecar is processing an attempt. Time after `on_time` counts as a contention delay.
+    /// Records that a proxy sidecar is processing an attempt. Any time that it takes beyond `on_time` counts as a
+    /// contention delay.
     pub(crate) fn hold_in_proxy(&mut self, id: TaskId, on_time: Time) {
         self.requests.tasks[id].reached = IN_TRANSIT;
         self.note(id, WaitOrFailure::Wait(Kind::Contention, on_time), None);

@@ -87,7 +87,7 @@ pub struct Workload {
     works: Works,
     /// The prompt and output lengths of requests without recorded ones.
     lengths: Lengths,
-    /// For sessions: the probability that a user sends another request, and the think time before it.
+    /// For sessions, a pair: the probability that a user sends another request, and the think time before that request.
     stays: Option<(f64, Sampler)>,
     /// The latency above which a response counts as slow.
     pub(super) limit: SimDuration,
@@ -111,8 +111,8 @@ pub enum Source {
     Connected(Box<Clients>),
 }
 
-/// Arrival times, generated in batches from their own random stream. Batching is faster: each random number depends on
-/// the previous one, but the CPU can overlap the rest of the work for consecutive arrivals.
+/// Arrival times, generated in batches from their own random stream. Batching is faster because the real CPU can
+/// overlap most of the work for consecutive arrivals. Only the random numbers must be generated one after another.
 #[derive(Clone)]
 pub struct ArrivalStream {
     arrive: Box<dyn Arrive>,
@@ -219,7 +219,7 @@ impl Workload {
         Workload { priority, ..self }
     }
 
-    /// Sets the latency above which a response counts as slow, and its cause is reported.
+    /// Sets the latency above which a response counts as slow. The cause of each slow response is reported.
     pub fn with_limit(self, limit: SimDuration) -> Workload {
         Workload { limit, ..self }
     }

@@ -44,7 +44,8 @@ pub(crate) struct Condition {
     effects: Vec<(InjectionId, Effect)>,
     disk: f64,
     pub(crate) memory: u64,
-    /// Set while the process is paused: when the pause started, and the number of workers that were using the CPU.
+    /// While the process is paused, a pair: the time at which the pause started, and the number of workers that were
+    /// using the CPU.
     stopped: Option<(Time, u64)>,
     /// The tasks whose current step would have finished during the process pause, each with the step's remaining
     /// duration.
@@ -160,7 +161,7 @@ impl Replica {
         self.condition.as_ref().map_or(0, |condition| condition.memory)
     }
 
-    /// Removes all fault effects, after the replica's pod is gone.
+    /// Removes all fault effects. Called when the replica's pod is gone.
     pub(crate) fn clear_condition(&mut self, common: &ServiceSettings) {
         if let Some(condition) = self.condition.take() {
             self.settings = condition.base;

@@ -41,7 +41,7 @@ pub enum Discipline {
     /// First in, first out.
     #[default]
     Fifo,
-    /// Last in, first out. Under overload, some requests are served in time instead of all being late.
+    /// Last in, first out. Under overload, this serves some requests in time, whereas `Fifo` makes them all late.
     Lifo,
     /// Highest priority first. When the queue is full, the newest request of the lowest priority is rejected.
     Priority,
@@ -99,9 +99,9 @@ impl Memory {
 pub struct ServiceSettings {
     /// A stable ID, such as a hash of the name, that seeds random streams and hashing balancers.
     pub identity: u64,
-    /// Requests a replica serves at once; `None` sets no limit.
+    /// The number of requests that a replica serves at once. `None` sets no limit.
     pub workers: Option<u32>,
-    /// Requests that may wait for a worker of a replica; more are refused.
+    /// The number of requests that may wait for a worker on each replica. Further requests are refused.
     pub queue: u32,
     /// The order in which queued requests are served.
     pub discipline: Discipline,
@@ -165,7 +165,7 @@ pub(crate) struct Service {
     pub(crate) regions: Vec<RegionId>,
     /// The traffic split and per-version metrics, if the service has releases.
     pub(crate) versions: Option<Box<Versions>>,
-    /// The replicas without a pod, which new pods at the same location reuse.
+    /// The replicas that currently have no pod. A new pod reuses one that is at the same location.
     pub(crate) vacant: VecDeque<ReplicaId>,
     /// The number of replica identities assigned so far. An identity is the stable id by which hashing balancers know a
     /// replica.
@@ -262,7 +262,7 @@ impl Service {
     }
 }
 
-/// Replicas of a service among which one balancer chooses.
+/// A group of a service's replicas that share one load balancer.
 #[derive(Clone)]
 pub(crate) struct Upstream {
     pub(crate) pool: Pool,

@@ -36,8 +36,8 @@ impl WaitQueue {
         }
     }
 
-    /// Returns the next task to be served, without removing it. A priority queue instead returns the oldest task of the
-    /// lowest priority.
+    /// Returns the next task to be served, without removing it. With the `Priority` discipline, returns the oldest task
+    /// of the lowest priority instead.
     pub(crate) fn next(&self) -> Option<TaskId> {
         match self {
             WaitQueue::Fifo(queue) => queue.front().copied(),

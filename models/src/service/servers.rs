@@ -83,7 +83,7 @@ impl Servers {
     }
 
     /// Records that a connection to a replica has closed. `has_slot` says whether the connection counted towards the
-    /// connection limit. It is false while a request on the connection is counted instead.
+    /// connection limit. It is false if a request on the connection is being counted in the connection's place.
     pub(crate) fn disconnect(&mut self, from: ReplicaId, has_slot: bool) {
         if has_slot {
             self.count_connection(from, false);

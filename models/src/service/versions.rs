@@ -43,7 +43,7 @@ pub(crate) struct Meter {
     pub(crate) wrong: u64,
 }
 
-/// The number of requests routed to the canary, with its expected value and variance.
+/// The number of requests routed to the canary, and the expected value and variance of that number.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct SplitStats {
     pub(crate) canary: u64,

@@ -89,7 +89,7 @@ pub enum Event {
     Revert(InjectionId),
     /// A lost message is retransmitted.
     Resend(ResendId),
-    /// The chaos guard decides whether to stop all faults, because this check failed.
+    /// This steady-state check has failed, so the chaos guard decides whether to stop all faults.
     Halt(CheckId),
     /// A steady-state check is evaluated.
     Judge(CheckId),

@@ -65,7 +65,7 @@ pub enum Fact {
     ServedBadly { customer: (WorkloadId, RegionId), failed: bool, latency: SimDuration, setback: DegradationCause },
     /// An additional attempt of a call was sent, such as a retry.
     Repeated { site: SiteId, by: Repeat },
-    /// A sample of the number of requests that hold a resource that others may wait for.
+    /// A sample of the number of requests that hold a contended resource.
     Holding { holder: Holder, count: u64 },
     /// A sample of the queues in front of a service's replicas.
     Lined { service: ServiceId, lines: QueuedReplicas },
@@ -89,13 +89,13 @@ pub enum Fact {
         share: Option<u32>,
         /// Why the release is rolled back or stalled.
         reason: Option<RolloutReason>,
-        /// The number of requests to the new version on which the canary analysis based its result, once it has a
-        /// result.
+        /// The number of requests to the new version that the canary analysis evaluated. It is set once the analysis
+        /// has a result.
         judged: u64,
         /// The error rates of the old and the new version since the release began.
         error_rates: [Option<f64>; 2],
     },
-    /// A call had a bad final outcome because of a release.
+    /// A call finally failed or was too slow because of a release.
     Harmed {
         release: ReleaseId,
         /// True if the new version served the call; false if pod replacement caused the harm.

@@ -1,7 +1,8 @@
 //! Timers of the runtime's subsystems.
 //!
-//! [`Event`] is public and exhaustive, so it cannot gain variants. A subsystem's timer is an [`Event::Component`] with
-//! one of the highest component ids, which validation keeps unused.
+//! [`Event`] is public and exhaustive, so it cannot gain variants. A subsystem's timer is therefore an
+//! [`Event::Component`] with one of the highest component ids. Scenario validation ensures that no real component has
+//! such an id.
 
 use gameday_algorithms::ids::{ComponentId, ReplicaSetId};
 use sim_core::sim::Cx;

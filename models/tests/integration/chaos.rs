@@ -227,7 +227,7 @@ fn cpu_disk_and_error_faults_degrade_requests_proportionally() {
     let (_, log) = run(Fixture::default().world(), vec![on_all(half(), 10, 10)], 30);
     assert_near(mean(&log, 12, 18), 20.0);
     assert_near(mean(&log, 22, 28), 10.0);
-    // On a shared core, too, taking half of the CPU doubles the latency.
+    // Taking half of the CPU also doubles the latency when requests share a core.
     let shared = || Fixture {
         steps: vec![Step::Work(constant(ms(10)))],
         pods: 1,

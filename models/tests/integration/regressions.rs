@@ -146,8 +146,8 @@ impl Scale for Script {
 fn scale_in_cancels_pending_creations_without_deleting_other_pods() {
     let (mut world, _) = world(Discipline::Fifo, SECOND * 10);
     world.add_replica_set(ServiceId(0), 1, template());
-    // The autoscaler asks for 4 replicas at 1 s, so three pod creations are pending from 11 s to 21 s. Meanwhile the
-    // desired count drops to 2.
+    // The control plane takes 10 s per command. The autoscaler asks for 4 replicas at 1 s, so three pod creations are
+    // pending from 11 s to 21 s. Meanwhile the desired count drops to 2.
     world.set_autoscaler(ReplicaSetId(0), Box::new(Script(vec![4, 2])), Vec::new());
     let (_, log) = run(world, 60);
     assert_eq!(log.counted, (2, 2, 2));

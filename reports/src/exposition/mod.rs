@@ -1,8 +1,11 @@
 //! Writes the Prometheus text exposition format. OpenMetrics differs from it in a few details.
 //!
-//! Source: prometheus/common, `expfmt/text_create.go`. Numbers follow Go's shortest `%g`; `\\` and line breaks are
-//! escaped (and `"` in labels); buckets are cumulative and end with `+Inf`. [`check`] validates a text as the
-//! Prometheus parser does. Left out: summaries, exemplars and UTF-8 names.
+//! Numbers follow Go's shortest `%g` format. Backslashes and line breaks are escaped, and so is `"` in labels.
+//! Histogram buckets are cumulative and end with `+Inf`. [`check`] validates a text as the Prometheus parser does.
+//!
+//! Source: prometheus/common, `expfmt/text_create.go`.
+//!
+//! Not supported: summaries, exemplars and UTF-8 names.
 
 pub mod check;
 
@@ -17,7 +20,7 @@ pub fn number(value: f64) -> String {
     if value.abs() < 1e6 && f64::from(value as i32) == value {
         return (value as i32).to_string();
     }
-    // The shortest digits that read back as the same number, as mantissa and exponent.
+    // Rust's `e` format gives the shortest digits that parse back to the same number, as a mantissa and an exponent.
     let scientific = format!("{value:e}");
     let (mantissa, exponent) = scientific.split_once('e').unwrap_or((&scientific, "0"));
     let exponent: i32 = exponent.parse().unwrap_or(0);

@@ -20,8 +20,8 @@ pub(super) fn section(page: &mut String, results: &Results) {
     let ranking = Ranking::new(results);
     // Insert in reverse, so that the higher-ranked entry wins if, say, a service and a component share a name.
     let involved: BTreeMap<_, _> = ranking.involved().iter().rev().map(|(subject, _)| (subject.1, *subject)).collect();
-    // List first the causes at services or components that are involved in an incident. The sort is stable, so ties
-    // stay ordered by frequency.
+    // Causes at a service or component that is involved in an incident come first. The sort is stable, so ties stay
+    // ordered by frequency.
     ranking.sort(&mut all, |row| (involved.get(row[1]).copied().unwrap_or_default(), 0.0));
     let text = |at: usize| all.iter().take(CAUSES_MAX).map(|row| row[at].to_owned()).collect::<Vec<_>>();
     let number = |at: usize, shown: fn(f64) -> String| {

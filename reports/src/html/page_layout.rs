@@ -17,7 +17,7 @@ const STYLE: &str = concat!(include_str!("report.css"), include_str!("explore.cs
 /// Charts are added until the page reaches this many bytes. With the table of contents, the page then stays under 2 MB,
 /// which is small enough to email.
 const PAGE_MAX: usize = 1_995_000;
-/// The number of charts that are not collapsed, besides the one on the first screen.
+/// The number of charts that are shown expanded, in addition to the chart at the top of the page.
 const CHARTS_SHOWN: usize = 7;
 
 /// Writes the page up to the opening `body` tag.

@@ -18,7 +18,7 @@ use crate::study::{
 const ROWS_MAX: usize = 300;
 /// The maximum number of tied configurations listed in one table cell.
 const TIES_MAX: usize = 12;
-/// The maximum number of sentences about winners on the first screen.
+/// The maximum number of sentences about the best configurations at the top of the page.
 const SENTENCES_MAX: usize = 12;
 /// The study file shown in the report is truncated to this many characters.
 const FILE_MAX: usize = 60_000;
@@ -31,7 +31,7 @@ pub fn study(results: &StudyResults, variants: Option<&Series>, file: &str, comm
     study_with_findings(results, variants, (file, command), None, &[])
 }
 
-/// Renders a study's report like [`study`], with extra `findings` on the first screen. If `verdict` is given, it
+/// Renders a study's report like [`study`], with extra `findings` at the top of the page. If `verdict` is given, it
 /// becomes the headline, and the usual headline is shown below it.
 pub fn study_with_findings(
     results: &StudyResults,

@@ -82,7 +82,7 @@ pub(crate) struct ReleaseRecord {
 }
 
 impl ReleaseRecord {
-    /// Lets the release start once more.
+    /// Allows a release that has already started to be started again.
     pub(super) fn allow_again(&mut self) {
         self.begun = false;
     }
@@ -377,7 +377,7 @@ impl World {
         std::mem::replace(&mut versions.traffic, traffic) != traffic
     }
 
-    /// Queues an evaluation of the rollout, after the pods of one of its versions have changed.
+    /// Queues an evaluation of a deployment's rollout. Called after the pods of one of its versions have changed.
     pub(crate) fn queue_rollout_sync(&mut self, id: DeploymentId) {
         let record = &mut self.cluster.deployments[id];
         if record.active.is_some() && !std::mem::replace(&mut record.queued, true) {

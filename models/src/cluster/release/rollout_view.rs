@@ -121,7 +121,8 @@ impl Cluster {
         }
     }
 
-    /// The current and the update revision of a StatefulSet, and the settings of the release in progress, if any.
+    /// Returns a StatefulSet's current revision, its update revision, and the rolling update settings of the release in
+    /// progress, if any.
     pub(crate) fn revisions(&self, head: ReplicaSetId) -> (ReplicaSetId, ReplicaSetId, Option<&Rolling>) {
         let Some(deployment) = self.headed_by(head) else { return (head, head, None) };
         let stable = deployment.stable;

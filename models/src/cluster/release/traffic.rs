@@ -3,8 +3,8 @@
 //!
 //! A call is harmed if it finally failed or was too slow, and the release is to blame for at least one attempt. The
 //! release is to blame in three cases: the new version served the attempt and has a change that explains the problem;
-//! the rollout terminated the pod before the load balancer knew; or there was no pod. The release is not blamed for
-//! faults of the network, of nodes, or of dependencies that both versions call in the same way.
+//! the rollout terminated the pod before the load balancer had removed it; or no pod was available. The release is not
+//! blamed for faults of the network, of nodes, or of dependencies that both versions call in the same way.
 //!
 //! Each delivery of a message counts as a request to the version that consumes it. Consumers bypass the router, so a
 //! version's share of the messages depends on its pod count and not on its traffic weight.

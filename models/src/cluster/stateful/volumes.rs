@@ -32,8 +32,8 @@ impl Cluster {
         let Some(claim) = self.claim_mut(pod).filter(|claim| claim.home().is_none()) else { return };
         claim.bind(place);
         let Some(base) = self.replica_sets[self.pods[pod].replica_set].class else { return };
-        // Pin the pod to its volume's location in the scheduler, so that the cluster autoscaler knows where it can be
-        // moved.
+        // Tell the scheduler that the pod is tied to its volume's location, so that the cluster autoscaler knows where
+        // the pod can be moved.
         let class = self.class_with_volume(pod, base);
         if let Some(scheduler) = &mut self.scheduler {
             scheduler.cluster_mut().reclassify(PodKey(pod.word()), node, class);
@@ -80,7 +80,8 @@ impl Cluster {
         }
     }
 
-    /// Frees the volumes of a node that has returned or is out of service. Returns the pods that waited for them.
+    /// Frees the volumes attached to a node that has recovered or been marked out of service. Returns the pods that
+    /// were waiting for those volumes.
     pub(crate) fn release_volumes(&mut self, cx: &mut Cx<'_, World>, node: NodeId) -> Vec<PodId> {
         let mut freed = Vec::new();
         for (&head, running) in &mut self.stateful.sets {

@@ -1,10 +1,12 @@
 //! Cache storage: entries indexed by key, and the lists in which an eviction policy orders them.
 //!
-//! Each entry has the same slot number in a few parallel vectors. These hold the links to its neighbours, one byte for
-//! its list and the policy's own flags and, where needed, its size and expiry time. An entry takes 16 bytes in addition
-//! to the key, or 24 if it can expire. A lookup takes one or two probes of a hash index. Each word in the index holds a
-//! slot number and, in its spare bits, part of the key's hash, so few other keys need to be compared. The index is
-//! never iterated, so no result depends on its order.
+//! An entry's data is spread over a few parallel vectors, at the same slot number in each. The vectors hold the links
+//! to its neighbours, one byte for its list number and the policy's flags, and, where needed, its size and expiry time.
+//! An entry takes 16 bytes in addition to the key, or 24 if it can expire.
+//!
+//! A lookup takes one or two probes of a hash index. Each word in the index holds a slot number and, in its spare bits,
+//! part of the key's hash, so few other keys need to be compared. The index is never iterated, so no result depends on
+//! its order.
 //!
 //! A policy may also keep the keys of evicted entries (ghosts). They are stored in the same vectors, in separate lists.
 
@@ -104,7 +106,7 @@ pub struct Entries {
     /// The size of each entry. Empty while all sizes are 1.
     sizes: Vec<u32>,
     lists: [Ends; LISTS],
-    /// The head of the list of free slots, which are linked by `behind`.
+    /// The head of the linked list of free slots. Each free slot points to the next through its `behind` field.
     unused: EntryId,
     index: Vec<u32>,
     /// The bits of an index word that hold the slot number.

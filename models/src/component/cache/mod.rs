@@ -74,7 +74,8 @@ pub struct Cache {
     /// Default: false.
     #[serde(default)]
     pub shared: bool,
-    /// Where a `shared` cache runs. It is empty after an outage. Default: across the zones of its users' first region.
+    /// Where a `shared` cache runs. An outage at that location empties the cache. Default: across the zones of its
+    /// users' first region.
     #[serde(default, skip_serializing_if = "Location::is_default")]
     pub location: Location,
     /// Service whose memory holds a `shared` cache, such as a Memcached Deployment. The whole cache is emptied when a
@@ -193,8 +194,8 @@ const READINGS: [Reading; 6] = [
     Reading { name: "unwritten", kind: Kind::Level("writes"), better: Better::Neither },
     Reading { name: metric::LOST, kind: Kind::Loss("writes"), better: Better::Lower },
 ];
-/// The number of metrics, from the start of `READINGS`, that a cache reports if it has no coalescing, stale responses
-/// or write-behind.
+/// A cache without coalescing, stale responses or write-behind reports only this many metrics from the start of
+/// `READINGS`.
 const PLAIN: usize = 2;
 
 const ENTRIES: u64 = 10_000;
@@ -529,8 +530,8 @@ impl Caches {
     }
 }
 
-/// Decides how a request continues after a cache lookup. Marks the task's outcome as degraded or wrong if the cached
-/// response is stale or incorrect.
+/// Decides how a request continues after a cache lookup. Marks the task's outcome as degraded if the cached response is
+/// stale, or as wrong if it is incorrect.
 fn admission_for(env: &mut Env<'_, '_>, task: TaskId, found: Found, is_wrong: bool) -> Admission {
     if is_wrong && matches!(found, Found::Fresh(_) | Found::Stale { .. }) {
         env.lower(task, Outcome::Wrong);

@@ -70,7 +70,8 @@ pub struct Store {
     settings: Cache,
     entries: Entries,
     policy: Box<dyn Evict>,
-    /// The fetches in flight by key: the fetching request, and the requests that wait for it.
+    /// The fetches in flight, by key. Each value is a pair: the id of the fetching request, and the ids of the requests
+    /// that wait for it.
     fetches: BTreeMap<u64, (u64, Vec<u64>)>,
     /// The keys that are not coalesced, because their last fetch could not be cached.
     uncoalesced: BTreeSet<u64>,

@@ -34,8 +34,8 @@ fn operations() -> impl Strategy<Value = Vec<Operation>> {
 }
 
 proptest! {
-    /// Only keys that were inserted and not removed can hit, the cache never exceeds its capacity, and every entry that
-    /// disappears otherwise is counted as an eviction.
+    /// Checks three invariants. A lookup hits only if its key was inserted and not removed. The cache never exceeds its
+    /// capacity. Every entry that disappears without being removed is counted as an eviction.
     #[test]
     fn every_policy_respects_capacity_and_counts_evictions(operations in operations(), room in 1..80u64, in_bytes: bool) {
         for listing in Eviction::LIST {

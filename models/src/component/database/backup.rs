@@ -230,7 +230,7 @@ impl Backups {
     }
 
     /// Describes a loss of all data at `now`. After a mistake, such as a dropped table, the log is intact up to the
-    /// last write. If all disks are lost instead, so is the unarchived part of the log.
+    /// last write. After the loss of all disks, only the archived part of the log survives.
     pub fn loss(&mut self, now: Time, by_mistake: bool) -> Loss {
         self.save_log(now);
         let present = self.present(now);

@@ -45,9 +45,9 @@ struct WriteRecord {
 /// The result of a write.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Written {
-    /// When a quorum of replicas has acknowledged the write.
+    /// The time at which a quorum of replicas has acknowledged the write, or `None` if no quorum is reachable.
     pub at: Option<Time>,
-    /// When all replicas have the write, or `None` if some are unreachable.
+    /// The time at which all replicas have the write, or `None` if some are unreachable.
     pub everywhere: Option<Time>,
     /// Whether the write is concurrent with another write that its coordinator had not seen.
     pub is_conflict: bool,
@@ -82,9 +82,9 @@ impl KeyState {
         lost
     }
 
-    /// Records that a replica discarded the writes in `dropped` in favour of a concurrent write. Older writes that the
-    /// dropped ones had overwritten are lost too, unless the winning write had seen them. Returns the number of
-    /// acknowledged writes lost.
+    /// Records that a replica discarded the writes in `dropped` in favour of a concurrent write. Any older write that
+    /// they had overwritten is lost too, unless the winning write had seen it. Returns the number of acknowledged
+    /// writes lost.
     fn lose(&mut self, replica: usize, dropped: &[Dot]) -> u64 {
         let (Some(last), false) = (self.replicas[replica].writes().first(), dropped.is_empty()) else { return 0 };
         let seen = self.replicas[replica].seen();

@@ -174,9 +174,9 @@ pub struct ShardReplicas {
     /// The position up to which the log has been discarded, normally because all replicas have applied it.
     settled: Position,
     log: VecDeque<Entry>,
-    /// The last acknowledged write to each key in the log.
+    /// For each key in the log, the position of its last acknowledged write.
     acknowledged: BTreeMap<u64, Position>,
-    /// The last write to each key by a transaction that has not ended.
+    /// For each key that an unfinished transaction has written, the position of the last such write.
     undecided: BTreeMap<u64, Position>,
     /// The writes that await acknowledgement, in log order: position, writer and start time.
     waiting: VecDeque<(Position, u64, Time)>,
@@ -337,8 +337,8 @@ impl ShardReplicas {
         self.following.synchronous.count(self.ids().count())
     }
 
-    /// Whether the followers have caught up: at least as many as synchronous replication needs are at most one write
-    /// behind.
+    /// Whether enough followers have caught up for synchronous replication. A follower has caught up if it is at most
+    /// one write behind.
     fn has_caught_up(&self, now: Time) -> bool {
         let has = |id: &CopyId| self.leader != Some(*id) && self.missing(now, *id) <= 1;
         self.ids().filter(has).count() >= self.needed()
@@ -352,7 +352,8 @@ impl ShardReplicas {
         }
     }
 
-    /// Marks the latest write to `key` as part of a transaction. It does not count as acknowledged until that commits.
+    /// Marks the latest write to `key` as part of a transaction. The write does not count as acknowledged until the
+    /// transaction commits.
     pub fn hold(&mut self, key: u64) {
         let Some(position) = self.acknowledged.remove(&key) else { return };
         if let Some(entry) = self.log.get_mut((position - self.settled - 1) as usize) {
@@ -453,7 +454,8 @@ impl ShardReplicas {
             copy.pending.truncate(received as usize);
         }
         if matches!(state, State::Frozen | State::Down) {
-            // Suspend the writes that were received but not applied. They get new times when the replica resumes.
+            // Suspend the writes that were received but not yet applied. Their apply times are computed again when the
+            // replica resumes.
             copy.pending.iter_mut().filter(|(_, applied)| *applied > now).for_each(|(_, applied)| *applied = Time::MAX);
         }
         if matches!(was, State::Frozen | State::Down) && state != State::Down {

@@ -16,7 +16,7 @@ pub struct Member {
     /// Whether the replica's process is running.
     pub is_up: bool,
     /// Whether the replica started while all existing volumes were in use, as a rollout's surge pod does. Such a
-    /// replica copies the data to a disk of its own, and uses that until a volume becomes free.
+    /// replica copies the data to a disk of its own, and uses that disk until a volume becomes free.
     pub is_early: bool,
 }
 

@@ -9,7 +9,7 @@
 //! |---|---|
 //! | value with siblings | every write that its replica has seen |
 //! | counter | the same replica's previous total; the counter is the sum over replicas |
-//! | set | the same element; so does a removal, so a concurrent addition survives |
+//! | set | additions of the element that its replica has seen; so does a removal, and unseen additions survive |
 //!
 //! The simplest resolution is last writer wins, which discards one acknowledged write based on timestamps. With clock
 //! skew, the earlier write can win.

@@ -75,7 +75,7 @@ impl SchemaVersions {
         self.0.iter().any(|change| change.version == version && change.applied.is_some())
     }
 
-    /// Records that the migration for `version` has completed, which that version needs before it can use the database.
+    /// Records that the migration for `version` has completed. That version cannot use the database before then.
     pub fn change(&mut self, service: ServiceId, version: ReplicaSetId, expands: bool, applied: Moment) {
         let before = self.0.extract_if(.., |change| change.version == version).next();
         let since = before.map_or(applied.at, |change| change.since);

@@ -199,8 +199,8 @@ impl Settings for Database {
         }
         candidates
             .extend(self.backup.iter().flat_map(Backup::candidate_changes).map(|candidate| candidate.below("backup")));
-        // If `replication` has its default value, suggest replacing it as a whole. The scenario file may omit it, and
-        // its fields then cannot be overridden individually.
+        // If `replication` has its default value, suggest replacing it as a whole. The scenario file may have omitted
+        // `replication`, and the fields of an omitted setting cannot be overridden individually.
         let is_default = self.replication == Database::default().replication;
         candidates.extend(self.replication.levers().into_iter().map(|candidate| match is_default {
             true => CandidateChange::new(

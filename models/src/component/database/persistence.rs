@@ -86,7 +86,7 @@ pub(super) struct SavedData {
 }
 
 impl SavedData {
-    /// Takes the snapshot that has become due since the last write, if any. The log ends at `last`.
+    /// Takes a snapshot if one has become due since the last write. `last` is the position at which the log ends.
     fn advance(&mut self, now: Time, last: Position) {
         // Clamp the snapshot's position to the end of the log, which a failover may have truncated.
         let at = self.snapshot.0;
@@ -127,8 +127,8 @@ impl SavedData {
         Some(position)
     }
 
-    /// Clears the mark that a replica restarted without data, and returns whether it was set. Called when the replica
-    /// leads or has synced with the leader.
+    /// Returns whether the replica was marked as having restarted without data, and clears that mark. Called when the
+    /// replica is the leader or has synced with the leader.
     pub(super) fn take_empty(&mut self, copy: CopyId) -> bool {
         self.empty.remove(&copy)
     }

@@ -1,11 +1,11 @@
 //! Backup, data loss and restore in a running database, using the state machines in `backup.rs` and `migrations.rs`.
 //!
 //! A backup reads the disk of one replica per shard, preferably a follower. It is abandoned if that replica's process
-//! ends. Lost data for which a backup exists stays unavailable until an operator restores it. A restore returns all
+//! ends. If lost data has a backup, the data stays unavailable until an operator restores it. A restore returns all
 //! shards to the same point in time, and a broken backup is only discovered when its restore ends.
 //!
-//! Dropped tables fail requests whether or not a backup exists. A restore that finds no usable backup recreates them
-//! empty.
+//! Requests to dropped tables fail, whether or not a backup exists. A restore that finds no usable backup recreates the
+//! tables empty.
 //!
 //! Not modelled: the number of records at the restored point in time.
 
@@ -26,7 +26,7 @@ pub(super) const OF_BACKUPS: [Reading; 6] = [
     Reading { name: "backups", kind: Kind::Count("backups"), better: Better::Higher },
     // Backups that turned out to be broken in a real or test restore.
     Reading { name: "broken_backups", kind: Kind::Count("backups"), better: Better::Lower },
-    // The period before a loss whose writes were not recovered.
+    // The time from the point to which the data was restored until the loss. Writes in that period were not recovered.
     Reading { name: "rpo", kind: Kind::Span, better: Better::Lower },
     // The time from a loss until the data was available again.
     Reading { name: "rto", kind: Kind::Span, better: Better::Lower },
@@ -41,7 +41,7 @@ const RTO: u8 = 3;
 const DRILL_RPO: u8 = 4;
 const DRILL_RTO: u8 = 5;
 
-/// Appends the backup metrics to `own`.
+/// Returns the metrics in `own`, followed by the backup metrics.
 pub(super) const fn with_backup_metrics<const OWN: usize, const ALL: usize>(own: [Reading; OWN]) -> [Reading; ALL] {
     let mut all = [OF_BACKUPS[0]; ALL];
     let mut next = 0;
@@ -122,7 +122,7 @@ impl Archive {
         self.restoring.is_some()
     }
 
-    /// The time since which restorable data has been unavailable.
+    /// If lost data is waiting to be restored, the time at which it became unavailable.
     pub(super) fn unavailable_since(&self) -> Option<Time> {
         self.restoring.map(|(loss, _)| loss).or(self.loss).map(|loss| loss.at)
     }
@@ -220,8 +220,8 @@ impl Data {
     }
 
     /// Handles the loss of these shards' data. If a backup exists, the data is unavailable until it is restored.
-    /// Otherwise the shards start empty. `by_mistake` means that the tables were dropped, in which case the shards have
-    /// no tables either.
+    /// Otherwise the shards start empty. `by_mistake` means that the tables were dropped, so the shards lose their
+    /// tables as well as their records.
     pub(super) fn lose(&mut self, env: &mut Env<'_, '_>, shards: Range<u16>, by_mistake: bool) {
         let now = env.now;
         if let Some(archive) = &mut self.archive {
@@ -261,14 +261,14 @@ impl Data {
         shard.written_since_loss = Some(BTreeSet::new());
     }
 
-    /// The RTO metric and its value so far, if restorable data is still unavailable.
+    /// If lost data is still waiting to be restored, returns the index of the RTO metric and the time since the loss.
     pub(super) fn unfinished_rto(&self, now: Time) -> Vec<(u8, SimDuration)> {
         let since = self.archive.as_ref().and_then(Archive::unavailable_since);
         since.map(|since| (self.backup_metric_index(RTO), now.since(since))).into_iter().collect()
     }
 
-    /// Starts restoring the newest backup from before the data loss or, without a loss, from before the last breaking
-    /// migration.
+    /// Starts restoring the newest backup from before the data loss. If no data was lost, uses the newest backup from
+    /// before the last breaking migration.
     pub(super) fn restore_backup(&mut self, env: &mut Env<'_, '_>) {
         let Some(archive) = self.archive.as_mut().filter(|archive| !archive.is_restoring()) else { return };
         let until = self.schema.last().unwrap_or(archive.backups.present(env.now));

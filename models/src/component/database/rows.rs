@@ -59,7 +59,7 @@ struct Row {
     waiting: VecDeque<Owner>,
 }
 
-/// What a transaction does on one shard.
+/// A transaction's state on one shard: the keys that it has written there, and whether it is prepared.
 #[derive(Clone, Debug, Default)]
 struct Part {
     keys: Vec<u64>,

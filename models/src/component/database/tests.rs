@@ -1,5 +1,5 @@
-//! Seeded random tests of the database's pure state machines: their invariants must hold under faults on replicas and
-//! contention on rows.
+//! Seeded random tests of the database's pure state machines. They check that invariants hold while replicas fail and
+//! writers contend for rows.
 
 use std::collections::BTreeSet;
 

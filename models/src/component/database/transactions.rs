@@ -47,7 +47,7 @@ impl Data {
         }
     }
 
-    /// How long a message takes from a coordinator to the leader of a shard.
+    /// The time that a message takes to travel from a coordinator to the leader of a shard.
     fn delay_to_leader(&self, env: &Env<'_, '_>, from: ReplicaId, shard: u16) -> SimDuration {
         let Shard { members, replication, .. } = &self.shards[usize::from(shard)];
         match replication.answers(env.now, members, true) {
@@ -61,8 +61,8 @@ impl Data {
         }
     }
 
-    /// Starts to commit a transaction: in one phase if it wrote to a single shard, otherwise each shard must prepare
-    /// first.
+    /// Starts to commit a transaction. If it wrote to a single shard, it commits in one phase. Otherwise each shard
+    /// must prepare first.
     pub(super) fn commit(&mut self, env: &mut Env<'_, '_>, user: &AccessContext) -> Admission {
         let Some((id, 1)) = self.inside.get(&user.task.word()).copied() else { return Admission::PassOver };
         let shards = self.rows.shards(id);
@@ -118,8 +118,8 @@ impl Data {
         self.decided(env.now, id, false);
         self.rows.abort(id);
         if self.gone.contains_key(&self.coordinators[&id]) {
-            // The coordinator is down, so abort at once on the shards that have not prepared, which see the connection
-            // break. Prepared shards keep the transaction in doubt.
+            // The coordinator is down. Shards that have not prepared see its connection break, so they abort at once.
+            // Prepared shards keep the transaction in doubt.
             for shard in self.rows.shards(id) {
                 let next = self.rows.forget(id, shard);
                 self.resume_writers(env, next);

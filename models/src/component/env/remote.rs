@@ -32,7 +32,7 @@ pub(crate) struct Transits {
     pending: BTreeMap<u64, Transit>,
     /// The client timeout of each remote component.
     timeouts: BTreeMap<ComponentId, SimDuration>,
-    /// How long the request that is currently being delivered to a component spent in transit.
+    /// The time that the current request spent in transit. It is set while that request is delivered to its component.
     elapsed: SimDuration,
 }
 

@@ -1,9 +1,9 @@
 //! The engine loop of a language model server: runs the scheduler's steps, each for the time that the GPUs need.
 //!
 //! A request that arrives during a step is considered in the next step. Most steps only decode one token for every
-//! running request, so consecutive steps of that kind are planned together, until a request finishes, the KV cache is
-//! full or one second has passed. An arrival ends the plan after the current step. The results are the same as when
-//! simulating step by step.
+//! running request. Consecutive steps of that kind are simulated together as one plan. A plan lasts until a request
+//! finishes, the KV cache is full or one second has passed. If a request arrives, the plan ends after the current step.
+//! The results are the same as when simulating step by step.
 
 use std::collections::BTreeMap;
 use std::mem;

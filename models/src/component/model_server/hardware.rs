@@ -1,18 +1,20 @@
 //! Estimates the GPU time of one inference step (forward pass) of a language model.
 //!
-//! Every step reads all weights once, so up to a few hundred tokens cost the same as one. Beyond that, the step is
-//! compute-bound. This is a **roofline** model, with a smooth transition between the two cases. Attention also reads
-//! the keys and values of all earlier tokens. Five parameters per GPU are fitted to the kernel times measured by Vidur
-//! (Agrawal et al., MLSys 2024). Of 71 combinations of model and GPU count, all but one (a 7B model on eight H100s) are
-//! matched within 20% for every step.
+//! Every step reads all weights once, so a step with a few hundred tokens takes as long as a step with one. With more
+//! tokens, the step is compute-bound. This is a **roofline** model, with a smooth transition between the two cases.
+//! Attention also reads the keys and values of all earlier tokens.
+//!
+//! Five parameters per GPU are fitted to the kernel times measured by Vidur (Agrawal et al., MLSys 2024). For 70 of 71
+//! combinations of model and GPU count, every estimate is within 20% of the measured step time. The exception is a 7B
+//! model on eight H100s.
 //!
 //! With tensor parallelism, the GPUs run two all-reduce operations per layer. Their cost is also fitted to Vidur's
 //! measurements, on servers with NVLink. For the A40, which was not measured, the cost is derived from the speed of the
 //! bridge that connects the GPUs.
 //!
-//! The CPU prepares each step while the GPUs compute the previous one (vLLM's default, `--async-scheduling`). That
-//! takes 126 µs plus 50 µs per decoding request, as fitted to vLLM by the inference-sim project. A slow or throttled
-//! CPU therefore has no effect until the GPUs have to wait for it.
+//! The CPU prepares each step while the GPUs compute the previous one (vLLM's default, `--async-scheduling`). The
+//! preparation takes 126 µs plus 50 µs per decoding request, as fitted to vLLM by the inference-sim project. A slow or
+//! throttled CPU therefore has no effect until the GPUs have to wait for it.
 //!
 //! Not modelled: the remaining overhead between steps. To use measured times instead, set [`StepTime`].
 
@@ -114,8 +116,8 @@ fn two() -> u32 {
     2
 }
 
-/// The built-in models: layers, hidden size, intermediate size, query heads, key-value heads, head dimension,
-/// vocabulary size, maximum context length, experts, experts per token, and bytes per weight.
+/// The built-in models. Each array lists: layers, hidden size, intermediate size, query heads, key-value heads, head
+/// dimension, vocabulary size, maximum context length, experts, experts per token, and bytes per weight.
 const MODELS: [(&str, [u32; 11]); 16] = [
     ("meta-llama/Llama-2-7b-hf", [32, 4096, 11008, 32, 32, 128, 32_000, 4_096, 1, 1, 2]),
     ("meta-llama/Llama-2-70b-hf", [80, 8192, 28672, 64, 8, 128, 32_000, 4_096, 1, 1, 2]),
@@ -356,7 +358,8 @@ impl Hardware {
         2.0 * (all_reduce_latency + all_reduce_per_byte * bytes)
     }
 
-    /// Returns the duration of a step without KV cache reads, and the read time per context token in picoseconds.
+    /// Returns a pair: the duration of a step excluding KV cache reads, and the KV cache read time per context token in
+    /// picoseconds.
     pub(super) fn time(&self, step: &Step) -> (SimDuration, u64) {
         let tokens = step.prefill + step.decoding;
         match &self.measured {

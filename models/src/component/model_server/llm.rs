@@ -223,10 +223,11 @@ impl Settings for Llm {
             // The KV cache space held by running requests.
             Reading { name: "cache_used", kind: Kind::Level("tokens"), better: Better::Neither },
             Reading { name: "time_to_first_token", kind: Kind::Span, better: Better::Lower },
-            // One sample per request: the mean time of all tokens after the first.
+            // One sample per request: the mean time per output token, excluding the first token.
             Reading { name: "time_per_output_token", kind: Kind::Span, better: Better::Lower },
             Reading { name: "prompt_tokens", kind: Kind::Count("tokens"), better: Better::Neither },
-            // Prefix cache hits, for new prompts and for requests that restart after preemption.
+            // The number of prompt tokens found in the prefix cache, both for new requests and for those that restart
+            // after preemption.
             Reading { name: "cached_tokens", kind: Kind::Count("tokens"), better: Better::Higher },
             Reading { name: OUTPUT_TOKENS, kind: Kind::Count("tokens"), better: Better::Higher },
             Reading { name: "preemptions", kind: Kind::Count("requests"), better: Better::Lower },

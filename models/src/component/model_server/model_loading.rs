@@ -56,7 +56,7 @@ struct Runner {
     /// The number of requests that are using the model.
     users: u32,
     keep_alive: SimDuration,
-    /// When the model is unloaded if it stays idle.
+    /// The time at which the model will be unloaded if it stays idle.
     expires: Time,
 }
 

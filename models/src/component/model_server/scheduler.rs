@@ -1,9 +1,11 @@
 //! vLLM's scheduler, which chooses the tokens that a language model computes in each step.
 //!
-//! There are no separate prefill and decode phases. A request consists of its prompt and the output so far, and gets
-//! one more token once all of these are computed. Each step has a token budget. Running requests are scheduled first,
-//! in order of admission, and waiting requests are admitted while budget remains. If no KV cache block is free, the
-//! last running request is preempted: it loses its blocks, returns to the head of the queue and is recomputed.
+//! There are no separate prefill and decode phases. A request's tokens are its prompt and its output so far. Once all
+//! of them are computed, the request generates one more output token.
+//!
+//! Each step has a token budget. Running requests are scheduled first, in order of admission, and waiting requests are
+//! admitted while budget remains. If no KV cache block is free, the last running request is preempted: it loses its
+//! blocks, returns to the head of the queue and is recomputed.
 //!
 //! Source: tested against the steps of the real scheduler (vLLM 0.35, v1).
 //!
@@ -161,7 +163,7 @@ impl Scheduler {
         self.waiting.len()
     }
 
-    /// How many blocks are free.
+    /// Returns the number of free KV cache blocks.
     pub fn free_blocks(&self) -> usize {
         self.blocks.free()
     }

@@ -41,7 +41,8 @@ pub(super) trait InferenceServer: Clone {
     /// Changes the speed of the work in progress.
     fn replan(&mut self, now: Time, speed: Speed);
 
-    /// Returns the requests to cancel if their callers give up. Empty if the server always finishes its work.
+    /// Returns the requests that must be cancelled if their callers stop waiting. Empty if the server always finishes
+    /// its work.
     fn cancellable_requests(&self) -> Vec<u64> {
         Vec::new()
     }

@@ -8,8 +8,8 @@
 //! - Each connection's lifetime is shortened by a small random amount. One that expires in use is closed when returned.
 //! - Every 30 s, a housekeeper closes connections past the idle timeout, down to the minimum, and refills the pool to
 //!   that minimum.
-//! - A connection is validated when borrowed, unless it was used in the last 500 ms. In that case, the borrower gets
-//!   the error if it is dead, or hangs if the server's node is lost.
+//! - A connection is validated when borrowed, unless it was used in the last 500 ms. If such an unvalidated
+//!   connection is dead, the borrower gets an error, or hangs if the server's node is lost.
 //!
 //! Source: `HikariPool` and `ConcurrentBag` of HikariCP 6, and recordings of them.
 //!
@@ -49,8 +49,8 @@ pub struct HikariCp {
     /// The housekeeping interval. `next_housekeeping` is the time of the next run.
     housekeeping: SimDuration,
     next_housekeeping: Time,
-    /// The number of queued requests to open a connection, including the one in progress. Each is skipped if it is no
-    /// longer needed.
+    /// The number of connection attempts that are queued or in progress. A queued attempt is skipped if it is no longer
+    /// needed.
     pending_opens: usize,
     opener: Opener,
     backoff: SimDuration,
@@ -107,7 +107,7 @@ impl HikariCp {
         self.request_connection();
     }
 
-    /// Requests another connection if there are more waiting clients than queued connection requests.
+    /// Queues another connection attempt if there are more waiting clients than queued attempts.
     fn request_connection(&mut self) {
         let queued = self.pending_opens - usize::from(self.opener != Opener::Idle);
         if self.state.waiting().len() > queued && queued < self.max {

@@ -254,12 +254,12 @@ const READINGS: &[Reading] = &[
 ];
 
 impl Pool {
-    /// The idle timeout, with its default resolved.
+    /// Returns the configured idle timeout, or its default.
     pub fn effective_idle_timeout(&self) -> SimDuration {
         self.idle_timeout.unwrap_or_else(ten_minutes)
     }
 
-    /// Returns the minimum number of idle connections, with its default resolved.
+    /// Returns the configured minimum number of idle connections, or its default.
     pub fn least(&self) -> u32 {
         self.min.unwrap_or(self.max)
     }
@@ -316,7 +316,7 @@ impl Settings for Pool {
 }
 
 impl PgBouncer {
-    /// Returns the maximum number of server connections, excluding the reserve, within `max_db_connections`.
+    /// Returns the maximum number of server connections, excluding the reserve. It is capped at `max_db_connections`.
     pub fn pool_size(&self) -> u32 {
         self.capped(self.max)
     }

@@ -146,7 +146,7 @@ impl Bouncer {
         self.retired.map(|last| last + self.settings.lifetime / u64::from(self.settings.max))
     }
 
-    /// Returns whether the pool is below its minimum size, which applies only while clients are connected.
+    /// Returns whether the pool is below its minimum size. The minimum applies only while clients are connected.
     fn is_below_minimum(&self) -> bool {
         self.state.len() < self.settings.capped(self.settings.min) as usize && !self.clients.is_empty()
     }

@@ -23,8 +23,8 @@ const OPENED: u8 = 5;
 const SESSION: u8 = 2;
 const TRANSACTION: u8 = 0;
 
-/// The position of the lowest bit that holds the nesting depth in a client id. The depth gives each of a task's nested
-/// uses of the pool a different id.
+/// A client id stores the nesting depth from this bit upwards. When a task nests several uses of the pool, the depth
+/// gives each use a different id.
 const DEPTH: u32 = 56;
 
 /// The configuration shared by all pools of a component.
@@ -82,7 +82,7 @@ impl PoolConfig {
 pub(super) struct Pools<R> {
     /// The initial state, which is cloned for each new pool.
     rules: R,
-    /// The pool of each replica, or a single one under `None` if the pool is shared.
+    /// The pool of each replica. A shared pool is the only entry, and its key is `None`.
     pools: BTreeMap<Option<ReplicaId>, Pool<R>>,
     common: Common,
 }
@@ -125,8 +125,8 @@ struct Pool<R> {
 struct Client {
     /// When the client started to wait for a connection, if it is waiting.
     waiting_since: Option<Time>,
-    /// The number of nested session steps that the client is inside. `uses` counts the nested steps within them that
-    /// use a connection.
+    /// The number of nested session steps that the client is currently in. `uses` is the same count for the steps
+    /// inside a session that use a connection.
     sessions: u32,
     uses: u32,
 }
@@ -447,7 +447,7 @@ impl<R: Rules + 'static> ComponentModel for Pools<R> {
     }
 
     /// Handles an abandoned task like one that leaves normally. A task that was still waiting has no connection to
-    /// return, and its session, if any, ends next.
+    /// return. If it has an enclosing session, that session is ended afterwards.
     fn abandon(&mut self, env: &mut Env<'_, '_>, user: &AccessContext, _waited: bool) {
         self.leave(env, user);
     }
@@ -520,8 +520,8 @@ fn timer_number(owner: Option<ReplicaId>) -> u64 {
     owner.map_or(0, |replica| (u64::from(replica.number()) + 1) << 1)
 }
 
-/// Returns the client id for a task's use of a pool at a nesting depth. The depth is stored in the top byte, which task
-/// ids never reach.
+/// Returns the client id for a task's use of a pool at a nesting depth. The depth is stored in the top byte, which is
+/// always zero in a task id.
 fn client(task: TaskId, depth: u64) -> u64 {
     task.word() | depth << DEPTH
 }

@@ -71,7 +71,7 @@ impl PoolState {
         self.actions.push_back(act);
     }
 
-    /// How many connections there are, in use or not.
+    /// Returns the number of open connections, whether in use or idle.
     pub(super) fn len(&self) -> usize {
         self.idle.len() + self.in_use.len()
     }

@@ -1,4 +1,4 @@
-//! Connection pool tests for cases missing from the recordings of real HikariCP and PgBouncer: failed connection
+//! Connection pool tests for cases that the recordings of real HikariCP and PgBouncer do not cover: failed connection
 //! attempts, lost connections and simultaneous expiry.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -11,8 +11,8 @@ fn at(millis: u64) -> Time {
     Time::from_nanos(millis * 1_000_000)
 }
 
-/// Drives a connection pool under test. It logs the pool's actions with their times in ms, and tracks the state that
-/// they should produce.
+/// Drives a connection pool under test. It logs the pool's actions with their times in ms, and tracks the pool state
+/// that those actions should produce.
 struct Harness<R> {
     rules: R,
     max: usize,

@@ -187,7 +187,7 @@ impl Broker {
         message
     }
 
-    /// Ends a delivery that failed, or whose consumer was `lost`.
+    /// Ends a delivery that failed. `lost` is true if it failed because the consumer was lost.
     pub fn fail(&mut self, now: Time, tag: u32, lost: bool) {
         let number = self.settle_delivery(tag);
         if let Some(message) = self.messages.get_mut(&number).filter(|message| message.held == Some(tag)) {

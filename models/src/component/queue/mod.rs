@@ -158,7 +158,8 @@ const READINGS: &[Reading] = &[
 ];
 
 impl Queue {
-    /// Returns the maximum number of unacknowledged messages per consumer, with a `prefetch` of 0 resolved.
+    /// Returns the effective limit on unacknowledged messages per consumer. It differs from `prefetch` only if that is
+    /// 0.
     pub fn prefetch_limit(&self) -> u32 {
         match (self.prefetch, self.queue_type) {
             (0, QueueType::Classic) => u32::MAX,

@@ -70,7 +70,8 @@ impl Publisher {
         Ok(())
     }
 
-    /// Returns the changes that stop requests from waiting during a broker outage: failing fast, and buffering.
+    /// Returns the changes to these settings that `gameday advise` may try. They stop requests from waiting during a
+    /// broker outage, by failing fast or by buffering.
     pub(in crate::component) fn candidate_changes(&self) -> Vec<CandidateChange> {
         let buffer = self.buffer.saturating_mul(4).max(10_000);
         let ttl = SimDuration::from_nanos(self.buffer_ttl.as_nanos().saturating_mul(4));
@@ -91,10 +92,11 @@ pub(in crate::component) struct Outbox {
     settings: Publisher,
     /// The index of [`BUFFERED`] in the component's readings. [`UNSENT`] follows it.
     reading: u8,
-    /// The buffered messages, ordered by the time at which they arrive or expire, and then by publication.
+    /// The buffered messages. They are ordered by the time at which they reach the broker or expire, and then by order
+    /// of publication.
     messages: BTreeMap<(Time, u64), Buffered>,
-    /// The keys into `messages` of the messages that cannot currently reach the broker. They expire unless a retry
-    /// succeeds.
+    /// The messages that cannot currently reach the broker, identified by their keys in `messages`. They expire unless
+    /// a retry succeeds.
     blocked: BTreeSet<(Time, u64)>,
     counts: BTreeMap<ReplicaId, u32>,
     serial: u64,
@@ -134,7 +136,7 @@ impl Outbox {
         Admission::PassOver
     }
 
-    /// Sends the blocked messages again, after the network has changed.
+    /// Sends the blocked messages again. Called after the network has changed.
     pub(in crate::component) fn retry(&mut self, env: &mut Env<'_, '_>) {
         if self.blocked.is_empty() {
             return;

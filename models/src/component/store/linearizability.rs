@@ -1,9 +1,9 @@
 //! An online linearizability check of the operations on each key of a store.
 //!
-//! A value is the index of the log entry that wrote it, so the order of writes is known and no search is needed. An
-//! operation must see, or be ordered after, the newest write that any client had observed when it started. It cannot
-//! see a future write, because an entry is only visible once it exists. Each response is therefore checked immediately,
-//! regardless of the number of clients.
+//! Each stored value is the index of the log entry that wrote it, so the order of writes is known and no search is
+//! needed. When an operation starts, the check notes the newest write that any client has observed. The operation must
+//! see that write, or be ordered after it. An operation cannot see a future write, because an entry is only visible
+//! once it exists. Each response is therefore checked immediately, regardless of the number of clients.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -23,7 +23,7 @@ pub(super) enum OperationResult {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Histories {
     keys: BTreeMap<u64, History>,
-    /// For each pending operation, the newest observed write to its key when the operation started.
+    /// For each pending operation, the newest write to its key that any client had observed when the operation started.
     open: BTreeMap<u64, Index>,
 }
 

@@ -5,16 +5,16 @@
 //! A paused process does not notice this, and continues alongside the new holder. The `overrun` metric counts these
 //! cases, which fencing tokens guard against.
 //!
-//! The replicas of a service with an elected leader campaign as soon as they accept requests. Callers' load balancers
-//! learn the result immediately. A leader that shuts down gracefully resigns. One that dies has no successor until its
-//! lease expires. A replica that its database finds unfit to lead releases the lock, and campaigns again after a third
-//! of the lease.
+//! If a service elects a leader, its replicas campaign as soon as they accept requests. Callers' load balancers learn
+//! the result immediately. A leader that shuts down gracefully resigns. One that dies has no successor until its lease
+//! expires. If a database finds the elected replica unfit to lead, the replica releases the lock, and campaigns again
+//! after a third of the lease.
 //!
 //! As in etcd, no lease expires while the store has no Raft leader, and a new Raft leader resets all leases. A
 //! service's leader does not rely on this. It steps down if renewal fails at both one third and two thirds of its
 //! lease, and resumes once a renewal succeeds, so it never overlaps with its successor. Patroni does this for
-//! PostgreSQL outside failsafe mode: by default, it renews every 10 s (`loop_wait`) of a 30 s lease (`ttl`), and gives
-//! up after another 10 s (`retry_timeout`).
+//! PostgreSQL outside failsafe mode: by default, it renews a 30 s lease (`ttl`) every 10 s (`loop_wait`), and gives up
+//! after another 10 s (`retry_timeout`).
 
 use std::collections::{BTreeMap, VecDeque};
 

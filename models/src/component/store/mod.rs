@@ -118,7 +118,7 @@ const READINGS: [Reading; 10] = [
     Reading { name: "committed", kind: Kind::Count("writes"), better: Better::Neither },
     Reading { name: "gave_up", kind: Kind::Count("requests"), better: Better::Lower },
     Reading { name: "expired", kind: Kind::Count("leases"), better: Better::Lower },
-    // Holders that were still working after they had lost their lock.
+    // Lock holders that were still working after they had lost their lock.
     Reading { name: "overrun", kind: Kind::Count("holders"), better: Better::Lower },
     // Violations of Raft safety or linearizability. Reported only if `check` is enabled.
     Reading { name: "violations", kind: Kind::Count("promises"), better: Better::Lower },
@@ -218,20 +218,21 @@ struct StoreState {
     operations: BTreeMap<u64, Operation>,
     /// The id of the operation that each task is waiting for.
     waiting: BTreeMap<TaskId, u64>,
-    /// The log index and id of each abandoned write. The index is the highest at which a leader has appended the write.
+    /// Each abandoned write, as a pair: the highest log index at which a leader has appended it, and its operation id.
     abandoned: BTreeSet<(Index, u64)>,
     last_id: u64,
     /// The last acknowledged write to each key.
     acknowledged: BTreeMap<u64, Index>,
     locks: Locks,
-    /// The random stream that staggers the initial leases. It draws how long before the run each service's leader last
-    /// renewed its lease.
+    /// The random stream that staggers the initial leases. For each service's initial leader, it draws the time since
+    /// the last lease renewal.
     phases: RequestRng,
     /// The services that elect their leader with a lock in this store.
     electorates: Vec<ServiceId>,
     histories: Option<Histories>,
     is_broken: bool,
-    /// The time by which there must be a leader, now that all faults have ended. Set only if `check` is enabled.
+    /// The deadline by which the Raft group must have a leader after all faults have ended. Set only if `check` is
+    /// enabled.
     liveness_deadline: Option<Time>,
 }
 
@@ -517,8 +518,8 @@ impl StoreState {
         operation.stage = Stage::Abandoned;
         let task = operation.client.task;
         let log_index = operation.log_index;
-        // Keep tracking the write only while it can still take effect. It no longer can once another entry has been
-        // applied at its log index.
+        // Keep tracking the write only while it can still take effect, which is until another entry is applied at its
+        // log index.
         if was_sent && operation.entry.is_none() && log_index > self.applied {
             self.abandoned.insert((log_index, id));
         } else {
@@ -634,7 +635,7 @@ impl StoreState {
         }
     }
 
-    /// Resends to another member the operations whose clients cannot reach their current member.
+    /// Finds the operations whose clients cannot reach their current member, and resends them to another member.
     fn fail_over_clients(&mut self, env: &mut Env<'_, '_>) {
         let group = &self.group;
         let is_cut_off = |operation: &Operation| {

@@ -3,14 +3,14 @@
 //! `Range` assigns each topic separately in contiguous blocks, so with many single-partition topics the first member
 //! gets them all. `RoundRobin` assigns the partitions of all topics in turn, and moves nearly all of them when
 //! membership changes. `Sticky` lets each member keep its partitions up to its fair share, and distributes the rest.
-//! `CooperativeSticky` does the same in two rebalances, first revoking and then assigning the partitions that move, so
-//! the others never pause.
+//! `CooperativeSticky` does the same in two rebalances: the first revokes the partitions that move, and the second
+//! assigns them. Partitions that do not move never pause.
 //!
 //! Source: Apache Kafka 4.0, `RangeAssignor`, `RoundRobinAssignor` and `AbstractStickyAssignor`.
 //!
 //! Not modelled: rack awareness, and the pairwise swaps with which Kafka balances members that have different
-//! subscriptions. Here, partitions with few eligible consumers are assigned first, and then moved while that improves
-//! the balance.
+//! subscriptions. Instead, this module first assigns the partitions that have few eligible consumers, and then moves
+//! partitions for as long as that improves the balance.
 
 use std::collections::{BTreeMap, BTreeSet};
 

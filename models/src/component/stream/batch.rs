@@ -16,8 +16,8 @@ pub(super) struct Record {
     pub(super) polls: u64,
 }
 
-/// A consumer's polled batch. Maps each partition to the offset of its next unprocessed record and its remaining
-/// records, in order.
+/// A consumer's polled batch. Maps each partition to a pair: the offset of its next unprocessed record, and its
+/// remaining records in order.
 #[derive(Clone, Default)]
 pub(super) struct Batch(BTreeMap<usize, (u64, VecDeque<Record>)>);
 
@@ -62,7 +62,7 @@ impl Batch {
         self.0.remove(&partition);
     }
 
-    /// Discards all but the next record of each partition.
+    /// Discards the remaining records of each partition, except for its next record.
     pub(super) fn truncate(&mut self) {
         self.0.values_mut().for_each(|(_, records)| records.truncate(1));
     }

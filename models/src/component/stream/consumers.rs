@@ -21,8 +21,8 @@ use super::{
 use crate::component::queue::publisher::{Outbox, published_at};
 use crate::component::{AccessContext, Admission, ComponentModel, Env, ProcessEvent};
 
-/// The ID of the timer for the consumer group's timeouts. The IDs below [`FETCHED`] are for the retry delays of
-/// partitions, and equal the partition's index.
+/// The ID of the timer for the consumer group's timeouts. IDs below [`FETCHED`] belong to the partitions' retry timers,
+/// each of which uses its partition's index as its ID.
 const CLOCK: u64 = u64::MAX;
 /// The base ID of the timers that fire when a consumer's batch arrives. The consumer's member number is added to it.
 const FETCHED: u64 = 1 << 32;

@@ -62,8 +62,8 @@ impl<R> Log<R> {
         (self.position, self.records.range_mut(from..from + count as usize))
     }
 
-    /// Marks the record at `offset` as processed, either by the partition's current consumer (`is_reader`) or by an
-    /// expelled consumer. Returns whether the record had been processed before.
+    /// Marks the record at `offset` as processed. `is_reader` is true if the partition's current consumer processed it,
+    /// and false if an expelled consumer did. Returns whether the record had been processed before.
     pub fn finish(&mut self, offset: u64, is_reader: bool) -> bool {
         let advances = is_reader && offset == self.position;
         let is_again = self.finish_without_commit(offset, is_reader);

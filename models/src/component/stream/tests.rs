@@ -1,4 +1,4 @@
-//! Tests how long partitions pause when consumers join, leave or die, which the recordings of real Kafka do not cover.
+//! Tests how long partitions pause when consumers join, leave or die. The recordings of real Kafka do not cover this.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,8 +14,8 @@ fn at(millis: u64) -> Time {
     Time::from_nanos(millis * 1_000_000)
 }
 
-/// A group with twelve partitions whose members take about 90 ms per batch. It records how long each partition stalls,
-/// in ms.
+/// A test consumer group with twelve partitions. Its members take about 90 ms per batch. The harness records how long
+/// each partition stalls, in ms.
 struct Harness {
     group: Group,
     now: u64,

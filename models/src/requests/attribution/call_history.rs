@@ -8,8 +8,8 @@ use super::Cause;
 /// A delay and its cause, ordered by duration.
 pub(super) type Delay = (SimDuration, Cause);
 
-/// The time that a call has lost, summed per cause, for up to four causes. Entries are filled from the front. When all
-/// are in use, a delay with a new cause replaces the smallest entry if it is longer than that entry's total.
+/// The total delay of a call per cause, for up to four causes. Entries are filled from the front. When all four are in
+/// use, a delay with a new cause replaces the smallest total, provided that the new delay is longer.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Lost([Option<Delay>; 4]);
 
@@ -57,7 +57,8 @@ impl Lost {
 pub(in crate::requests) struct Trail {
     /// The start and cause of the current wait.
     pub(super) waiting: Option<(Time, Cause)>,
-    /// The largest delay on the current step's critical path, which is the downstream call that ended last.
+    /// The largest delay within the current step's downstream call that ended last. That call is the step's critical
+    /// path.
     pub(super) downstream_delay: Option<Delay>,
     /// The longest downstream call that had no significant delay.
     pub(super) longest: Option<Delay>,

@@ -12,7 +12,7 @@ use crate::requests::Requests;
 use crate::requests::call::{CallRecord, Origin};
 use crate::world::{Fact, World};
 
-/// A delay is blamed for a slow call only if the call's latency is at most this many times the delay.
+/// A delay is blamed for a slow call only if it makes up at least `1 / MAX_LATENCY_RATIO` of the call's latency.
 const MAX_LATENCY_RATIO: u64 = 5;
 
 impl Requests {

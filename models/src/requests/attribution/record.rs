@@ -163,7 +163,7 @@ impl World {
         }
     }
 
-    /// Records the excess as a delay if a task's step `takes` longer than `usual`.
+    /// If a task's step `takes` longer than `usual`, records the difference as a delay.
     #[inline(always)]
     pub(in crate::requests) fn note_longer(&mut self, id: TaskId, kind: Kind, usual: SimDuration, takes: SimDuration) {
         if takes > usual {

@@ -1,7 +1,7 @@
 //! Records why replicas are not serving traffic, as `kubectl get pods` and a proxy's admin page would show it.
 //!
-//! The states are read when resource holders are sampled, and then at every sample until all replicas serve again. Only
-//! changes are kept. A state that starts and ends between two samples is missed.
+//! The states are read whenever contended resources are sampled (see `resource_holders.rs`), and then at every sample
+//! until all replicas serve again. Only changes are kept. A state that starts and ends between two samples is missed.
 
 use gameday_algorithms::ids::{ReplicaId, ServiceId};
 use gameday_algorithms::place::Reachability;
@@ -36,7 +36,8 @@ pub struct ReplicaStates {
     pub slow: u32,
     /// Ready replicas that get less than a tenth of the requests of the busiest one.
     pub idle: u32,
-    /// Shards of a database whose primary does not listen, or whose listening replicas wait for an election.
+    /// Database shards without a working primary: it is not listening, or the listening replicas are waiting for an
+    /// election.
     pub leaderless: u32,
 }
 

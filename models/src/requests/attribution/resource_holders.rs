@@ -15,8 +15,8 @@ use super::{Cause, DegradationCause, Kind, Part};
 use crate::requests::call::{CallRecord, Origin};
 use crate::world::{Fact, World};
 
-/// The maximum number of task or call slots that one sample may scan, as (base, extra slots per request since the last
-/// sample). This keeps sampling cheap compared with simulating the requests.
+/// Limits how many task or call slots one sample may scan. The pair is a fixed allowance, and an extra allowance for
+/// each request since the last sample. This keeps sampling cheap compared with simulating the requests.
 const SCAN_BUDGET: (u64, u64) = (1_024, 4);
 
 /// A limited resource that a request holds.
@@ -124,8 +124,8 @@ impl World {
         holders
     }
 
-    /// Whether a task originates from a component's call, such as a message delivery. The pace of such work is not set
-    /// by the workload that published the message.
+    /// Whether a task originates from a component's call, such as a message delivery. The workload that published the
+    /// message does not determine when such a task runs.
     fn is_background(&self, id: TaskId) -> bool {
         let first = std::iter::successors(Some(id), |id| self.requests.caller(*id)).last();
         let call = first.and_then(|id| self.requests.calls.get(self.requests.tasks.get(id)?.call));

@@ -1,7 +1,8 @@
 //! Forks: parallel attempts of a call, as used by hedging.
 //!
-//! A fork is a separate call that starts below the layer that requested it. It passes through the inner layers with its
-//! own timers and retries, like any other call. Its outcome goes to the requesting layer of the original call.
+//! A call's policies are nested layers, and one of them requests the fork. The fork is a separate call that passes
+//! through only the layers inside that one, with its own timers and retries. Its outcome goes to the requesting layer
+//! of the original call.
 
 use gameday_algorithms::balance::BackendId;
 use gameday_algorithms::ids::{CallId, PolicyId, TaskId};
@@ -36,7 +37,7 @@ impl Requests {
 }
 
 impl World {
-    /// Sends a parallel attempt of a call through the layers below `layer`.
+    /// Sends a parallel attempt of a call through the policy layers inside `layer`.
     #[cold]
     pub(super) fn fork(&mut self, cx: &mut Cx<'_, World>, id: CallId, layer: u8, elsewhere: bool) {
         let requests = &mut self.requests;
@@ -109,7 +110,7 @@ impl World {
         }
     }
 
-    /// Cancels a call in its policy layers from `layer` inwards, innermost first, and reports `outcome` to the load
+    /// Cancels a call in policy layer `layer` and all layers inside it, innermost first. Reports `outcome` to the load
     /// balancer for the attempt in flight.
     pub(super) fn close(&mut self, cx: &mut Cx<'_, World>, id: CallId, layer: u8, outcome: Outcome) {
         let requests = &mut self.requests;
@@ -141,7 +142,8 @@ impl World {
         self.end_attempt(cx, id, outcome);
     }
 
-    /// Cancels the parallel attempts (forks) that the policies from `layer` inwards have started for a call.
+    /// Cancels the parallel attempts (forks) of a call that were started by the policy at `layer` or by a policy inside
+    /// it.
     #[cold]
     pub(super) fn end_forks(&mut self, cx: &mut Cx<'_, World>, id: CallId, layer: u8) {
         let calls = &self.requests.calls;

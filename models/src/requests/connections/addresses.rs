@@ -1,4 +1,5 @@
-//! How a channel selects a replica: through the service's balancer, or from the addresses that it has resolved.
+//! How a channel (one client's connections to a service) selects a replica: through the service's balancer, or from the
+//! addresses that the channel has resolved.
 
 use std::sync::Arc;
 
@@ -129,7 +130,7 @@ impl Runtime<'_, '_> {
         key.address.is_none() && self.requests.connections.route(key.channel).settings.balancing == BalancingLayer::L7
     }
 
-    /// Routes the calls that wait for any connection of a channel to open.
+    /// Routes the calls that are waiting until any one of a channel's connections opens.
     pub(super) fn serve_unrouted(&mut self, key: GroupKey) {
         while let Some(call) = self.requests.connections.groups.first_queued(key) {
             let pick = self.pick_for_request(call, key.channel);
@@ -160,8 +161,8 @@ impl Runtime<'_, '_> {
     /// Picks an address for a request, in round-robin order over the resolved addresses.
     ///
     /// gRPC skips an address that has no established connection, and connects to it in the background. It does not wait
-    /// for an address whose last connection attempt failed. A retry with `elsewhere` returns to an address that it has
-    /// already tried only if no other is usable.
+    /// for an address whose last connection attempt failed. If the retry policy sets `elsewhere`, a retry reuses an
+    /// address that was already tried only if no other is usable.
     fn pick_for_request(&mut self, call: CallId, channel: ChannelKey) -> Pick {
         let is_grpc = self.requests.connections.route(channel).settings.protocol == HttpProtocol::Grpc;
         let count = match self.resolver(channel) {

@@ -30,8 +30,8 @@ impl Runtime<'_, '_> {
         self.advance(id);
     }
 
-    /// Schedules the calls queued for a connection group to look for a free connection again, right after the current
-    /// event.
+    /// Wakes the calls queued for a connection group right after the current event, so that they look for a free
+    /// connection again.
     pub(super) fn wake_queue(&mut self, key: GroupKey) {
         if let Some(call) = self.requests.connections.groups.first_queued(key) {
             self.cx.after(SimDuration::ZERO, Subsystem::Connections.timer(QUEUE_TIMER | call.word()));

@@ -143,8 +143,8 @@ impl Connections {
         for (key, queue) in self.groups.queues() {
             waiting[self.route(key.channel).service.index()] += queue.len() as u64;
         }
-        // Count the clients that have resolved each service in each region (`clients`), and the clients whose addresses
-        // include each replica (`known`).
+        // `clients` counts, per service and region, the clients that have resolved an address there. `known` counts,
+        // per replica, the clients that have its address.
         let mut clients = BTreeMap::new();
         let mut known = vec![0; servers.replicas().len()];
         let region = |replica: ReplicaId| servers[replica].settings.place.region.0;
@@ -241,7 +241,7 @@ impl Requests {
         }
     }
 
-    /// The pooled connection that a call uses, if its task has borrowed one to that service.
+    /// If the call's task has borrowed a pooled connection to the called service, returns that connection.
     #[inline]
     pub(crate) fn borrowed_connection(&self, id: CallId) -> Option<ConnectionId> {
         if self.connections.leases.is_unused() { None } else { self.find_borrowed(id) }

@@ -27,7 +27,7 @@ pub(crate) struct Runtime<'a, 'q> {
     pub(crate) cluster: &'a Cluster,
 }
 
-/// The cause to which a connection error is attributed.
+/// Returns the kind of cause to which a connection error is attributed.
 pub(super) fn cause(error: ConnectError) -> Kind {
     match error {
         ConnectError::NameNotFound | ConnectError::StaleAddress => Kind::Unresolved,

@@ -153,8 +153,8 @@ impl Runtime<'_, '_> {
         true
     }
 
-    /// Counts an attempt in the load balancer's statistics for the replica behind its connection, unless the balancer
-    /// already counted it by picking that replica.
+    /// Counts an attempt in the load balancer's statistics for the replica at the other end of its connection. Does
+    /// nothing if the balancer picked that replica, because it has then counted the attempt already.
     pub(super) fn count_attempt(&mut self, id: CallId, connection: ConnectionId) {
         let to = self.table()[connection].to;
         if self.requests[id].picked.is_none() && self.exists(to) {

@@ -72,7 +72,7 @@ impl TaskRecord {
 }
 
 impl Requests {
-    /// The upstream task that made the call which this task serves, if any.
+    /// Returns the task that made the call that this task serves, if any.
     pub(crate) fn caller(&self, id: TaskId) -> Option<TaskId> {
         let mut call = self.calls.get(self.tasks.get(id)?.call)?;
         while let Origin::Fork(parent, _) = call.origin {

@@ -1,8 +1,9 @@
 //! The fast path for requests that need no special handling.
 //!
-//! The general path looks up the call, site, replica and service at every step, which is half the cost of a request.
-//! The fast path looks them up once in each direction, and falls back to the general path as soon as a request needs
-//! it. Both paths produce the same events, facts and random draws, in the same order.
+//! The general path looks up the call, site, replica and service at every step, and those lookups are half the cost of
+//! a request. The fast path looks them up once for the request and once for the response. It falls back to the general
+//! path as soon as a request needs special handling. Both paths produce the same events, facts and random draws, in the
+//! same order.
 
 use gameday_algorithms::balance::{Choice, Settled};
 use gameday_algorithms::ids::{CallId, ReplicaId, TaskId, WorkloadId};
@@ -157,8 +158,8 @@ impl World {
         }
     }
 
-    /// Sends the response of a task whose CPU work is done, if that was its last step. `own_core` says that the work
-    /// ran outside a control group. Returns false if the task needs the general path.
+    /// Sends the response of a task whose CPU work is done, if that was its last step. `own_core` is true if the work
+    /// ran on the worker's dedicated core, outside any cgroup. Returns false if the task needs the general path.
     #[inline(always)]
     pub(super) fn finish_fast_path(&mut self, cx: &mut Cx<'_, World>, id: TaskId, own_core: bool) -> bool {
         let World { requests, servers, transits, chaos, .. } = self;

@@ -21,7 +21,7 @@ pub(super) struct JoinState {
     pub(super) needed: u16,
     /// The number of calls already tried, in a step that makes them one at a time.
     pub(super) tried: u16,
-    /// By how many weighted votes the correct response leads. It is negative if the wrong response is ahead.
+    /// The weighted votes for the correct response minus those for the wrong response.
     lead: i32,
 }
 
@@ -103,15 +103,15 @@ impl TaskRecord {
         JoinResult::Satisfied
     }
 
-    /// Decides whether to accept the outcome of one call in a model cascade. A successful response is rejected with
-    /// probability `doubted`.
+    /// Decides whether to accept the outcome of one call in a cascade, which tries ML models in turn until a response
+    /// appears correct. A successful response is rejected with probability `doubted`.
     fn judge(&mut self, call: u32, is_last: bool, doubted: f64, outcome: Outcome) -> JoinResult {
         if outcome.is_ok() {
             self.join.lead = if outcome == Outcome::Wrong { -1 } else { 1 };
         }
         let is_doubted = !outcome.is_ok() || self.judging_rng(call).chance(doubted);
-        // After the last call, fail only if no call has responded at all: an earlier rejected response is better than
-        // none.
+        // After the last call, fail only if no call has responded at all. Otherwise use an earlier response that was
+        // rejected, which is better than none.
         if is_doubted && !is_last || self.join.lead == 0 {
             return JoinResult::Failed;
         }

@@ -1,10 +1,11 @@
 //! Least frequently used (LFU) eviction: evicts the entry with the fewest hits since it was inserted.
 //!
 //! It works well while the same keys stay popular. When popularity shifts, formerly popular entries stay cached for a
-//! long time. A count is discarded with its entry. Ties evict the entry that has had its count longest.
+//! long time. An entry's hit count is discarded when the entry is removed. In a tie, the entry that reached that count
+//! first is evicted.
 //!
 //! All entries are in one list, sorted by count with the lowest at the front, so the front entry is always the next
-//! victim. A hit moves an entry behind the last entry that already has its new count.
+//! victim. A hit increments an entry's count and moves the entry behind all others with that count.
 
 use std::collections::BTreeMap;
 
@@ -28,7 +29,7 @@ impl Settings for Lfu {
 struct ByCount {
     /// The access count of each entry, indexed by slot.
     counts: Vec<u32>,
-    /// The last entry with each count.
+    /// For each access count, the last entry in the list that has that count.
     last: BTreeMap<u32, EntryId>,
 }
 

@@ -79,7 +79,7 @@ pub trait Promote: DynClone {
     /// may have changed.
     fn look(&mut self, now: Time, view: &View<'_>, rng: &mut RequestRng) -> Verdict;
 
-    /// Whether this shard's missing leader currently makes all other shards reject requests too.
+    /// Whether all other shards currently reject requests too, because this shard has no leader.
     fn stops_all(&self, _now: Time) -> bool {
         false
     }

@@ -27,8 +27,8 @@ const AGE: SimDuration = SimDuration::from_secs(600);
 /// The minimum heartbeat interval. With a shorter one, the leader would do little but send heartbeats.
 const HEARTBEAT_MIN: SimDuration = SimDuration::from_millis(10);
 
-/// The minimum and maximum size of the Raft group that is simulated to sample election times. Larger groups take hardly
-/// longer to elect a leader. A group of two is simulated as three, because both need two votes.
+/// The minimum and maximum size of the Raft group that is simulated to sample election times. Above the maximum, the
+/// election time hardly grows. A group of two is simulated as three, because either size needs two votes.
 const MEMBERS: RangeInclusive<usize> = 3..=9;
 
 impl Settings for Raft {

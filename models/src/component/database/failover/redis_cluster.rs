@@ -121,8 +121,8 @@ impl Promote for Election {
             } else if self.fails_at == Time::MAX {
                 let replicas = view.masters * view.copies.len();
                 let takes = until_failed(node_timeout, view.masters_reached, majority, replicas, rng);
-                // Count the detection time from when the master was lost, so that a majority that becomes reachable
-                // only later marks it as failed immediately.
+                // Count the detection time from when the master was lost. If a majority becomes reachable only after
+                // that time has elapsed, it marks the master as failed immediately.
                 self.fails_at = now.max(view.lost_since + takes);
             }
             if now < self.fails_at {
@@ -247,8 +247,8 @@ mod tests {
 
     #[test]
     fn a_replica_beyond_the_validity_factor_is_not_promoted() {
-        // Reconnect the replica at 66 s, just past the 65 s (10 s plus eleven node timeouts) after which its data is
-        // too old for promotion.
+        // The replica's data is too old for promotion after 65 s (10 s plus eleven node timeouts). Reconnect it just
+        // after that, at 66 s.
         let late: &[ClusterState] = &[(0.0, 2, &[]), (66.0, 2, &[0])];
         assert_eq!(run_failover(redis(), 3, late), (Verdict::Never, 66.0));
         let (verdict, _) = run_failover(RedisCluster { replica_validity_factor: 0, ..redis() }, 3, late);

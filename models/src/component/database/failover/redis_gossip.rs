@@ -1,9 +1,9 @@
 //! Failure detection on the Redis Cluster bus: the time that nodes take to agree that a master has failed.
 //!
 //! Each node periodically pings a node that it has not heard from recently, and every ping and reply carries gossip
-//! about a few others. A failure therefore goes unnoticed until some node pings the failed one. A node that gets no
-//! reply within the node timeout marks it PFAIL and gossips that. A node that has marked it PFAIL and has reports from
-//! a majority of masters marks it FAIL and broadcasts that.
+//! about a few others. A failure therefore goes unnoticed until some node pings the failed master. If that node gets no
+//! reply within the node timeout, it marks the master PFAIL (possibly failed) and gossips its suspicion. Once it also
+//! has such reports from a majority of masters, it marks the master FAIL and tells all nodes.
 //!
 //! The message exchange determines both the detection time and its variance, so it is simulated tick by tick, from
 //! shortly before the failure until a node declares FAIL.
@@ -93,8 +93,10 @@ pub(super) fn until_failed(
 }
 
 /// Whether the time between `from` and `to` exceeds `span`, after rounding each down to whole milliseconds as Redis
-/// does. The rounding matters with a short node timeout. After five ticks, a reply never counts as older than 500 ms,
-/// but after ten ticks, a ping often counts as older than 1 s.
+/// does.
+///
+/// The rounding matters with a short node timeout. Five ticks are 500.25 ms, but a reply of that age never counts as
+/// older than 500 ms. Ten ticks are 1,000.5 ms, and a ping of that age often counts as older than 1 s.
 fn is_longer(from: u64, to: u64, span: u64) -> bool {
     (to / 1000).saturating_sub(from / 1000) > span / 1000
 }

@@ -345,7 +345,7 @@ impl Replicate for SingleLeader {
     fn changed(&mut self, env: &mut Env<'_, '_>, members: &Members) {
         self.update_states(env, members);
         // Route connections to whichever pod now has the leader's disk, because a replacement pod becomes leader
-        // without a promotion. Skip this if failover uses a leader lock, which the pod must win first.
+        // without a promotion. If failover uses a leader lock, skip this: the pod must first win the lock.
         let leader = self.copies.leader().and_then(|leader| members.get(leader));
         if let Some(leader) = leader.filter(|_| self.settings.failover.elected_by().is_none()) {
             env.point_to(leader.replica);

@@ -118,8 +118,8 @@ trait Divide: DynClone {
     /// Called for every read and write, so that the strategy can measure load.
     fn record_access(&mut self, _table: &Table, _now: Time, _key: u64) {}
 
-    /// Returns the next split or move, if one is due. Before returning it, the implementation must apply the split to
-    /// the table, or begin the move there.
+    /// Returns the next split or move, if one is due. The implementation must first apply that split to `table`, or
+    /// begin that move in `table`.
     fn due(&mut self, _table: &mut Table, _now: Time) -> Option<Due> {
         None
     }
@@ -166,8 +166,8 @@ impl Shards {
         self.table.grow(key)
     }
 
-    /// Returns the next split or move, if one is due. Call it until it returns `None`: after a move completes, after
-    /// [`Shards::set_draining`], and every few seconds (MongoDB's balancer runs every 10 s).
+    /// Returns the next split or move, if one is due. Call this after a move completes, after [`Shards::set_draining`],
+    /// and every few seconds (MongoDB's balancer runs every 10 s). Each time, repeat the call until it returns `None`.
     pub fn due(&mut self, now: Time) -> Option<Due> {
         self.divide.due(&mut self.table, now)
     }

@@ -67,7 +67,7 @@ impl Decider {
         (self.since, self.requests) = (now, 0);
     }
 
-    /// Returns the split point, which is the first position of the right half, if the range should split.
+    /// If the range should split, returns the split point: the first position of the right half.
     pub(super) fn split_at(&mut self, now: Time) -> Option<u64> {
         self.count(now);
         self.finder.as_ref().filter(|finder| now.since(finder.since) > SAMPLED_FOR)?.best()

@@ -62,7 +62,8 @@ pub enum Split {
     /// Splits at `max_size`.
     #[default]
     ConstantSize,
-    /// Splits at 2 x `flush_size` x the cube of the shard's range count, up to `max_size`, as in HBase before 2.0.
+    /// Splits at a size that grows with the number of ranges on the shard: 2 x `flush_size` x that number cubed, up to
+    /// `max_size`, as in HBase before 2.0.
     IncreasingToUpperBound {
         /// Amount of data that HBase buffers in memory before it writes a file. Default: 128MiB.
         /// Upstream: HBase `hbase.hregion.memstore.flush.size`.
