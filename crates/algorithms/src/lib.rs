@@ -23,8 +23,8 @@ pub mod support;
 mod test_settings;
 pub mod traffic;
 
-// The source folders group the modules by topic. Re-export them here, so that the folders do not appear in public
-// paths.
+// The source folders group the modules by topic. Re-export the modules here, so that the folders do not appear in
+// public paths.
 pub use delivery::{gitops, rollout};
 pub use kubernetes::{amount, api, cluster_autoscaler, node, pod, scale, schedule, self_healing, stateful};
 pub use support::slots;

@@ -20,8 +20,8 @@ use crate::run::Finished;
 /// The results of one replication of one of the configurations that a study compares.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Cell {
-    /// Each metric's key and value. The key is the kind of object measured (such as `service`), that object's name and
-    /// the metric's name. Metrics of single servers and undefined values are omitted.
+    /// Each metric's key and value. The key has three parts: the kind of object measured (such as `service`), that
+    /// object's name, and the metric's name. Per-replica metrics and undefined values are omitted.
     pub figures: Vec<([String; 3], f64)>,
     /// A hash of the events that the replication executed.
     pub digest: u64,
@@ -67,9 +67,9 @@ fn hash(before: u64, text: &str) -> u64 {
 
 /// The names of the metrics in [`derived_metrics::fixed_replicas`].
 const REPLICA_METRICS: [&str; 2] = [metric::REPLICAS_MEAN, metric::REPLICA_HOURS];
-/// The first field of the last line of a replication's stored results, which marks them as complete.
+/// The tag that starts the last line of a replication's stored results. It marks the results as complete.
 const END: &str = "end";
-/// The first field of each stored line that holds one interval of the timeline.
+/// The tag that starts each line of the stored timeline. There is one such line per interval.
 const STEP: &str = "step";
 
 impl Cell {
@@ -127,8 +127,8 @@ impl Cell {
         let mut missing = derived_metrics::fixed_replicas(scenario);
         let known = self.figures.iter().map(|(key, _)| key);
         let known: BTreeSet<_> = known.filter(|key| REPLICA_METRICS.contains(&key[2].as_str())).collect();
-        // Add only the metrics that are not stored yet. Add none to a replication without metrics: it exceeded the
-        // simulator's limits, and must stay empty.
+        // Add only the metrics that are not stored yet. A replication with no metrics at all exceeded the simulator's
+        // limits, so it must stay empty.
         missing.retain(|(key, _)| !self.figures.is_empty() && !known.contains(key));
         let is_changed = !missing.is_empty();
         self.figures.extend(missing);

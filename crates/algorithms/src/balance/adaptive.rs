@@ -134,7 +134,7 @@ impl Distances {
 struct Recent {
     calls: f64,
     failures: f64,
-    /// The number of calls that count towards latency, and their total latency in nanoseconds.
+    /// `timed` is the number of calls that count towards latency. `nanos` is their total latency in nanoseconds.
     timed: f64,
     nanos: f64,
     at: Time,

@@ -33,8 +33,8 @@ pub struct Backends {
     pub cpu: Vec<f64>,
     /// Each backend's memory utilisation at the last scrape, from 0 to 1.
     pub memory: Vec<f64>,
-    /// For each backend that represents a group, such as a region, the numbers of its members as (able to take calls,
-    /// in service). Ejected members count as in service.
+    /// For each backend that represents a group, such as a region, a pair of member counts: (able to take calls, in
+    /// service). Ejected members count as in service.
     pub(super) members: Vec<(u32, u32)>,
     /// The actual reachability of each backend, which the balancer may not know yet.
     reached: Vec<Reachability>,
@@ -49,7 +49,7 @@ pub struct Backends {
     in_flight: u64,
     /// The leader, if the service uses leader election.
     pub(super) elected: Option<BackendId>,
-    /// Whether the last leader has been deposed, and has no successor yet.
+    /// Whether the service is waiting for an election: it has lost its leader and has no new one yet.
     #[doc(hidden)]
     pub awaits_election: bool,
     /// The proxy's limit on the calls in flight to each backend.

@@ -1,14 +1,15 @@
 //! A tree of balancers, which implements `Tiers` and `Geographic`.
 //!
-//! Each node groups the backends below it, and its balancer sees each group as one backend. A group is open (able to
-//! take calls) if any member is. Its weight is the total of its open members, and its utilisation is their mean. Its
-//! calls in flight are those that passed through this node. Nodes in the last tier see the real backends.
+//! Each node divides the backends below it into groups, and its balancer sees each group as one backend. A group is
+//! open (able to take calls) if any member is. A group's weight is the total weight of its open members, and its
+//! utilisation is their mean utilisation. Its calls in flight are those that passed through this node. Nodes in the
+//! last tier see the real backends.
 //!
-//! Only [stale routing](super::region_routing) may choose a group that is not open. If the group's machines are down,
-//! one of them gets the call and never responds.
+//! Only DNS and anycast routing, which act on [stale information](super::region_routing), may choose a group that is
+//! not open. If the group's machines are down, one of them gets the call and never responds.
 //!
-//! Below a `Copies` tier, several last-tier nodes share a backend, so each call records the node that it passed
-//! through.
+//! A `Copies` tier runs several instances of the next tier's balancer. A backend is then reachable through several
+//! last-tier nodes, so each call records the node that it passed through.
 
 use std::rc::Rc;
 
@@ -26,7 +27,8 @@ pub(crate) struct Tree {
     make: Rc<dyn Fn(usize) -> Box<dyn Balance>>,
     /// The nodes, starting with the root. Each comes before its descendants.
     nodes: Vec<Node>,
-    /// The index of the leaf node that contains each backend. It is unambiguous only if there is no `Copies` tier.
+    /// For each backend, the index of the leaf node that contains it. With a `Copies` tier, several leaves contain each
+    /// backend, and this is only one of them.
     homes: Vec<usize>,
     has_copies: bool,
 }
@@ -169,8 +171,8 @@ impl Tree {
     #[inline]
     fn visit_path(&mut self, picked: Picked, mut visit: impl FnMut(&mut Node, Picked)) {
         // In a tree with a `Copies` tier, `via` is the index of the leaf node that picked the backend. A call that
-        // bypassed the balancer has `via` 0 (the root, never a leaf), so attribute it to the first of the parallel
-        // balancer instances.
+        // bypassed the balancer has `via` 0, which is the root and never a leaf. Attribute such a call to the first of
+        // the parallel balancer instances.
         let is_chosen = self.has_copies && picked.via > 0;
         let leaf = if is_chosen { picked.via as usize } else { self.homes[picked.backend.index()] };
         let part = self.nodes[leaf].part_of[picked.backend.index()].expect("a call went to a backend of this node");

@@ -1,9 +1,9 @@
 //! Automatic model selection: a multi-armed bandit sends most calls to the model with the most good responses.
 //!
 //! A response is good if it is correct and arrives within the latency limit. A caller sees failures and latency at
-//! once, but learns whether a prediction was correct only from feedback, such as a label or a user's rating. So only a
-//! percentage of the calls is scored, and a timely response only after a delay. Only the latest scores count, which
-//! lets the choice follow a model that gets better or worse.
+//! once, but learns whether a prediction was correct only from feedback, such as a label or a user's rating. Only a
+//! percentage of the calls is therefore scored. A response that arrives in time is scored after a delay. Only the
+//! latest scores count, so the bandit adapts when a model gets better or worse.
 //!
 //! Sources: the selection policies of Clipper (Crankshaw et al., 2017) and Seldon Core's bandit routers; Garivier and
 //! Moulines (2011) for the sliding window.

@@ -63,8 +63,8 @@ impl Settings for CacheAware {
     }
 }
 
-/// A segment of a prompt, as (document ID, length). The segment consists of the start of that document, up to that
-/// length.
+/// A segment of a prompt, as (document ID, length). For example, `(7, 100)` is the prefix of document 7 that has length
+/// 100.
 pub type Part = (u64, u32);
 
 /// The prompt length to assume when the balancer knows only a request's key and not its prompt.
@@ -100,8 +100,8 @@ impl Router {
         known
     }
 
-    /// Returns the backends that tie as the best for a prompt of `length` that begins with `text`. `servers` lists each
-    /// backend with its calls in flight.
+    /// Returns the best backend for a prompt, or several if they tie. The prompt begins with `text` and has a total
+    /// length of `length`. `servers` lists each backend with its calls in flight.
     pub fn best(&self, text: &[Part], length: u32, servers: &[(BackendId, u32)]) -> Vec<BackendId> {
         let calls = || servers.iter().map(|(_, calls)| *calls);
         let (Some(least), Some(most)) = (calls().min(), calls().max()) else { return Vec::new() };

@@ -1,8 +1,8 @@
 //! Weighted round robin with HAProxy's ordering.
 //!
-//! With total weight W, a backend of weight w is due every W / w positions, and the remainder carries over. Each
-//! position goes to the backend that is due first. Backends without a position fill the gaps, heaviest first. The cycle
-//! restarts after W positions. Weights {4,2,1,1} give ABACABAD.
+//! A cycle has W positions, where W is the total weight. A backend of weight w is due every W / w positions, and the
+//! remainder of that division carries over. Each position goes to the backend that is due first. Backends that have no
+//! position yet fill the gaps, heaviest first. Weights {4,2,1,1} give ABACABAD.
 //!
 //! Source: HAProxy's `lb_fwrr.c`, with its scale of 16 positions per unit of weight. A backend whose weight changes
 //! leaves the cycle and rejoins it, whereas HAProxy repositions it.
@@ -143,8 +143,8 @@ impl Balance for Schedule {
             self.place(id);
         }
         while let Some(id) = self.passed_over.pop() {
-            // Requeue each skipped backend. If a new cycle has begun, its old position is invalid, so it waits for a
-            // new one.
+            // Requeue each skipped backend. If a new cycle has begun, the backend's old position is invalid, so it
+            // waits for a new position.
             if is_new_cycle { self.wait(id, self.present) } else { self.place(id) }
         }
         found

@@ -1,7 +1,7 @@
-//! Geographic routing: the caller's region first, then the nearest region with an open backend.
+//! Geographic routing: calls go to the caller's region, or else to the nearest region with an available backend.
 //!
 //! Distance is the network latency between regions. Nearest-region routing minimises latency but does not spread load:
-//! each region takes its full local peak, and takes its neighbour's too if that fails. Region weights spread calls
+//! each region takes its full local peak, and also its neighbour's if the neighbour fails. Region weights spread calls
 //! regardless of their origin.
 
 use std::collections::BTreeMap;

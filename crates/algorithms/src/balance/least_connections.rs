@@ -99,8 +99,8 @@ struct LeastThenSmooth {
 
 impl LeastThenSmooth {
     fn new(health: Option<PassiveHealth>, scanned_max: usize) -> LeastThenSmooth {
-        // The rank index needs equal weights, so disable it with passive health checks, where a failure temporarily
-        // lowers a backend's weight.
+        // The `Ranks` index needs equal weights. Disable it if there are passive health checks, because a failed call
+        // then lowers a backend's weight temporarily.
         let can_be_ranked = health.is_none();
         LeastThenSmooth { credits: Credits::new(health), ranks: None, can_be_ranked, scanned_max }
     }

@@ -46,7 +46,7 @@ enum Scope {
 }
 
 impl Scope {
-    /// Returns the sets of backends that a caller in this zone fails over through, nearest first.
+    /// Returns the sets of backends that a caller in this zone uses, in failover order (nearest first).
     fn levels(region: RegionId, zone: ZoneId) -> [Scope; 3] {
         [Scope::Zone(zone), Scope::RestOfRegion(region, zone), Scope::OtherRegions(region)]
     }

@@ -148,10 +148,11 @@ pub trait Balance {
     /// Called when a backend returns to service, possibly as a different replica. Discard its statistics here.
     fn renewed(&mut self, _backend: BackendId) {}
 
-    /// An independent copy, usually `Some(Box::new(self.clone()))`.
+    /// Returns an independent copy, usually `Some(Box::new(self.clone()))`.
     ///
-    /// Each shard and each version of a service has its own balancer, and so does a clone of a running world. With the
-    /// default, `None`, they all share this one instance and its state, and a warning is printed when that happens.
+    /// Each shard and each version of a service needs its own balancer, and so does a clone of a running simulation. If
+    /// this method returns `None` (the default), they all share this one instance and its state, and a warning is
+    /// printed.
     fn duplicate(&self) -> Option<Box<dyn Balance>> {
         None
     }

@@ -49,10 +49,10 @@ pub struct Outliers {
     /// Number of requests that a replica must handle in an interval for its rates to be evaluated. Default: 100.
     /// Upstream: Envoy `success_rate_request_volume` and `failure_percentage_request_volume`.
     pub requests_min: u32,
-    /// The window in which routing updates are merged. If a replica is ejected or returns within this time of the
-    /// previous update, the next update is delayed by this time. A replica that fails as soon as it returns therefore
-    /// keeps its traffic that long. Default: no delay; Envoy's default is 1s. Upstream: Envoy 1.40
-    /// `common_lb_config.update_merge_window`.
+    /// The window in which routing updates are merged. If a replica is ejected or returns less than `merge_window`
+    /// after the previous update, the next update is delayed by `merge_window`. A replica that fails as soon as it
+    /// returns therefore keeps receiving traffic during that delay. Default: no delay; Envoy's default is 1s. Upstream:
+    /// Envoy 1.40 `common_lb_config.update_merge_window`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub merge_window: Option<SimDuration>,
 }

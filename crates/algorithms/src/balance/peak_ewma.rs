@@ -19,8 +19,8 @@ use super::power_of_choices::{Sample, check_choices};
 use super::regional_stats::RegionalStats;
 use super::{BackendId, Backends, Balance, BuildContext, Choice, Picked, Sampling, Settings, Settled};
 
-/// The load assigned to a backend that has a call in flight but no latency samples yet, so that it is avoided until it
-/// responds (Finagle: 2^63 / 2^16).
+/// The load of a backend that has a call in flight but no latency samples yet. The value is so high that the backend is
+/// avoided until it responds. Finagle uses the same value, 2^63 / 2^16.
 const PENALTY: f64 = (1u64 << 47) as f64;
 
 /// Peak EWMA, as in Finagle: picks the replica with the lowest expected latency, given its calls in flight.

@@ -27,7 +27,7 @@ pub struct Pool {
     outliers: Option<OutlierRecords>,
     /// Whether there are changes of which the balancer has not been notified.
     changed: bool,
-    /// Whether there are backends that the balancer has not been told of, and so has no state for.
+    /// Whether backends have been added since the balancer was last notified. The balancer has no state for them yet.
     has_new_backends: bool,
     /// The time at which the balancer was replaced while calls were in flight. The new balancer is not notified of
     /// calls sent earlier.
@@ -306,8 +306,8 @@ impl Pool {
     /// Counts a call that bypasses the balancer, such as one on a pooled connection.
     #[doc(hidden)]
     pub fn count(&mut self, now: Time, backend: BackendId) -> Picked {
-        // Tell the balancer about new backends first. Normally a pick does that, but if a database chose this
-        // connection's backend, there may have been no pick yet.
+        // Notify the balancer of new backends first. A pick normally does that, but there may have been no pick yet: a
+        // database component can choose a connection's backend without the balancer.
         if self.notifies_calls && self.has_new_backends {
             self.notify_balancer(now);
         }
@@ -407,8 +407,8 @@ impl Pool {
     #[doc(hidden)]
     pub fn hold(&mut self, id: BackendId) {
         self.backends.connect(id);
-        // `Balance::sent` is not called for a persistent connection, so make a balancer that tracks calls reread the
-        // connection counts.
+        // `Balance::sent` is not called for a persistent connection. If the balancer tracks calls, mark the pool as
+        // changed so that the balancer rereads the connection counts.
         self.changed |= self.notifies_calls;
     }
 

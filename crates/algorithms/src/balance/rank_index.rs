@@ -2,9 +2,9 @@
 //! round robin.
 //!
 //! A backend's rank is its number of calls in flight. Within each rank, the available backends are ordered by their
-//! round-robin credit. As in [`Credits`](super::smooth_round_robin::Credits), a pick credits every candidate of the
-//! lowest rank with its weight and charges the total to the chosen one. All weights are equal, so the credit is stored
-//! once per rank.
+//! round-robin credit. As in [`Credits`](super::smooth_round_robin::Credits), a pick adds each candidate's weight to
+//! its credit, and subtracts the total from the chosen backend's credit. Only backends of the lowest rank are
+//! candidates. All weights are equal, so the added credit is stored once per rank.
 
 use std::cmp::Reverse;
 

@@ -1,11 +1,11 @@
 //! Region routing on stale information, shared by [`GeoDns`](super::GeoDns) and [`Anycast`](super::Anycast).
 //!
-//! A region's failure or recovery is detected after a delay. Lookups after that return the new route, but earlier
-//! results stay in use until they expire, for retries too. A call to a region whose nodes are all down gets no
-//! response. If only the processes are down, the call fails with no backend.
+//! A region's failure or recovery is detected after a delay. Later lookups return the new route, but calls and their
+//! retries keep using cached results until those expire. A call to a region whose nodes are all down gets no response.
+//! If only the processes are down, the call fails because there is no backend.
 //!
-//! A region counts as up while any replica of the service listens in it. The detection delay starts at the first call
-//! after the change.
+//! A region counts as up while any of the service's replicas there is listening. The detection delay starts at the
+//! first call after the change.
 //!
 //! Not modelled: links that are cut while replicas are healthy, and clients that try a second address.
 
@@ -20,19 +20,19 @@ use crate::place::Reachability;
 #[derive(Clone)]
 pub(super) struct StaleRegionRouter {
     pub(super) by_region: ByRegion,
-    /// The delays until a region's failure and its recovery are detected.
+    /// The detection delays, as a pair: (time to detect a region's failure, time to detect its recovery).
     pub(super) detection_delays: (SimDuration, SimDuration),
     /// How long resolvers cache a lookup result.
     pub(super) ttl: SimDuration,
-    /// The fraction of resolvers that ignore `ttl`, and how long they cache a result instead.
+    /// A pair: (fraction of resolvers that ignore `ttl`, how long those resolvers cache a result).
     pub(super) extended: (f64, SimDuration),
     /// The health changes of each region: when each change is detected, and whether the region is then up.
     pub(super) known: Vec<Vec<(Time, bool)>>,
 }
 
 impl StaleRegionRouter {
-    /// Returns when the request's DNS resolver last refreshed its cached result. Each request uses one of very many
-    /// resolvers, each of which refreshes as soon as its result expires.
+    /// Returns when the request's DNS resolver last refreshed its cached result. The model assumes a very large number
+    /// of resolvers. Each one refreshes as soon as its result expires.
     fn lookup_time(&self, now: Time, mut resolver: RequestRng) -> Time {
         let (extended, extended_ttl) = self.extended;
         let ttl = if resolver.chance(extended) { extended_ttl } else { self.ttl };
@@ -131,7 +131,7 @@ mod tests {
         }
         // Anycast routes change for all clients at once.
         assert_eq!(shares(&Anycast::default(), &[0.0, 9.9, 10.1]), [1.0, 1.0, 0.0]);
-        // `Geographic` relies on pool membership alone, so it does not notice unreachable machines.
+        // `Geographic` only checks whether backends are in service, so it does not notice unreachable machines.
         assert_eq!(shares(&Geographic::default(), &[100.0]), [1.0]);
     }
 

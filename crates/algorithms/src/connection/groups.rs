@@ -26,7 +26,7 @@ pub enum ConnectError {
     /// The address belongs to a pod that is gone.
     StaleAddress,
     LostNode,
-    /// A partition, packet loss or latency.
+    /// A partition, packet loss or latency prevented the connection.
     Network,
 }
 

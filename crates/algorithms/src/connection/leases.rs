@@ -10,7 +10,8 @@ struct Lease {
     holder: Option<TaskId>,
     /// The previous connection that the same task borrowed and still holds, if any.
     before: Option<ConnectionId>,
-    /// Whether an abandoned response may still arrive, which makes the connection unusable for others.
+    /// Whether the response to an abandoned request may still arrive on this connection. If so, no other task can use
+    /// it.
     is_tainted: bool,
 }
 

@@ -41,8 +41,8 @@ pub struct ServerConnections {
     /// `SETTINGS_MAX_CONCURRENT_STREAMS`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub max_streams: Option<u32>,
-    /// Age, with a jitter of ±10%, at which a connection takes no more requests, so that its client reconnects and is
-    /// balanced again. Default: none. Upstream: gRPC `MAX_CONNECTION_AGE` (gRFC A9).
+    /// Age at which a connection stops taking new requests, with a jitter of ±10%. Its client then reconnects, and the
+    /// new connection is load-balanced again. Default: none. Upstream: gRPC `MAX_CONNECTION_AGE` (gRFC A9).
     #[serde(skip_serializing_if = "Option::is_none")]
     pub max_age: Option<SimDuration>,
     /// Time after `max_age` at which requests that are still in flight are reset. Default: none, so they complete.
@@ -157,9 +157,10 @@ pub struct ClientConnections {
     pub protocol: HttpProtocol,
     /// Whether a replica is selected per connection (L4) or per request (L7). Default: L4.
     pub balancing: BalancingLayer,
-    /// How the client learns of replicas. With any value but Watch, it resolves a headless Service and bypasses the
-    /// service's `balancer`: L4 connects to one address until that fails, and L7 uses all in turn. It uses the
-    /// replicas in its own region if there are any. A connection to a deleted pod times out. Default: Watch.
+    /// How the client discovers replicas. With any value but Watch, the client resolves a headless Service and bypasses
+    /// the service's `balancer`. L4 then connects to one address until that address fails, and L7 uses all addresses in
+    /// turn. The client uses the replicas in its own region if there are any. A connection to a deleted pod times out.
+    /// Default: Watch.
     pub resolve: NameResolution,
     /// For workloads only: the number of client processes in each region. Each request comes from a random one.
     /// Default: one per user of a closed workload. An open workload must set it.
@@ -222,8 +223,8 @@ impl Default for ClientConnections {
 }
 
 impl ClientConnections {
-    /// Returns settings that instantly open a new connection for each request. They are used for a caller that has no
-    /// connection settings, when its connections must still be counted.
+    /// Returns settings that instantly open a new connection for each request. They apply when a caller has no
+    /// connection settings but its connections must still be counted.
     pub fn per_request() -> ClientConnections {
         let balancing = BalancingLayer::L7;
         let keepalive = Some(0);

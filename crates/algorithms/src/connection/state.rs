@@ -131,7 +131,8 @@ pub struct Connection {
     is_draining: bool,
     pub(super) streams: u32,
     pub(super) requests: u32,
-    /// While the connection opens, when its handshake began. Once it is open, when it last became idle.
+    /// If the connection is still opening, the time at which its handshake began. If it is open, the time at which it
+    /// last became idle.
     pub(super) since: Time,
     /// When the client last heard from the server.
     heard: Time,
@@ -139,7 +140,8 @@ pub struct Connection {
     /// The time of the next handshake step or retransmission.
     step_at: Time,
     stalled_since: Option<Time>,
-    /// The request that shares this connection's slot in the replica's connection limit, if any. The two count as one.
+    /// The request that shares a slot with this connection, if any. The request and the connection together count only
+    /// once towards the replica's connection limit.
     pub(super) tenant: Option<TaskId>,
     timer: Option<(Time, EventHandle)>,
     /// This connection's neighbours in the linked list of connections to the same replica.
@@ -219,12 +221,12 @@ impl Connection {
         (self.streams == 0 && !self.is_connecting()).then_some(self.since)
     }
 
-    /// Checks whether a request sent now races with the server closing the idle connection. If so, returns the time at
-    /// which the client learns of the close.
+    /// Checks whether a request sent now would reach the server after the server has closed the idle connection. If so,
+    /// returns the time at which the client learns of the close.
     ///
     /// The server's idle timer starts half a round trip before the client receives the last response, and a new request
-    /// takes half a round trip to reach the server. A request therefore loses the race if it is sent within one round
-    /// trip before the close reaches the client.
+    /// takes half a round trip to reach the server. A request therefore loses this race if it is sent less than one
+    /// round trip before the client learns of the close.
     pub fn loses_race(&self, now: Time, server_idle: SimDuration, round_trip: SimDuration) -> Option<Time> {
         let closes = self.idle_since().filter(|_| self.is_accepted())? + server_idle;
         (now + round_trip > closes).then_some(closes.max(now))

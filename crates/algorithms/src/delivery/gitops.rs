@@ -93,7 +93,7 @@ fn next_multiple(now: Time, interval: SimDuration) -> Time {
 }
 
 /// The backoff between self-healing syncs. It holds the number of reverts since the current commit, and the time of the
-/// last one.
+/// last revert.
 #[derive(Clone, Copy, Debug, Default)]
 #[doc(hidden)]
 pub struct Backoff {

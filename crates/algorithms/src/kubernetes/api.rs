@@ -56,8 +56,8 @@ pub struct ApiSettings {
     pub dns: Option<DnsCache>,
 }
 
-/// How long DNS names still resolve during an API server outage. Cluster DNS keeps responding at first, and then each
-/// node's cache does. The node cache models the CoreDNS `cache` plugin.
+/// How long DNS names still resolve during an API server outage. Cluster DNS keeps responding at first. After that,
+/// names resolve from each node's cache, which models the CoreDNS `cache` plugin.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct DnsCache {

@@ -8,10 +8,10 @@
 //! Lagos has no cloud region, so its latencies are computed from the great-circle distance at 100 km/ms, half the speed
 //! of light in fibre. That gives a round trip of 100 ms to London, against 99 ms measured.
 //!
-//! The other cities host AWS, Google Cloud or Azure regions, whose names are accepted as aliases. The latency between
-//! two such cities is estimated from their great-circle distance. The estimate takes the measured city nearest to each,
-//! and uses the latency per kilometre between those two. If that is the same city for both, the fibre route is assumed
-//! to be twice the great-circle distance.
+//! The cities outside the table host AWS, Google Cloud or Azure regions, whose names are accepted as aliases. The
+//! latency between two such cities is estimated from their great-circle distance. Each city is matched with the nearest
+//! city in the table, and the latency per kilometre between those two matches is applied. If both have the same match,
+//! the fibre route is assumed to be twice the great-circle distance.
 
 use std::fmt;
 
@@ -188,7 +188,8 @@ fn measured(first: Option<usize>, second: Option<usize>) -> Option<u64> {
     ONE_WAY_MICROS[first.max(second)].get(first.min(second)).copied()
 }
 
-/// Estimates the latency between two cities in microseconds, from the speed between two nearby measured cities.
+/// Estimates the latency from `from` to `to` in microseconds. It multiplies their distance by the latency per kilometre
+/// between two nearby measured cities, `near_from` and `near_to`.
 fn estimated(from: City, to: City, near_from: usize, near_to: usize) -> f64 {
     let pace = measured(Some(near_from), Some(near_to))
         .map_or(MICROS_PER_KM, |micros| micros as f64 / kilometres(City(near_from as u8), City(near_to as u8)));
@@ -267,8 +268,8 @@ mod tests {
 
     #[test]
     fn estimated_latencies_are_close_to_measured_ones() {
-        // Leave-one-out check: estimate the latencies of each of the thirteen measured cities from those of its nearest
-        // neighbour.
+        // Leave-one-out check: estimate each measured city's latencies from those of its nearest neighbour. Skip the
+        // table's last city, Lagos, whose values are computed and not measured.
         let mut ratios = Vec::new();
         for from in 0..MEASURED - 1 {
             let others = (0..MEASURED - 1).filter(|&other| other != from);

@@ -18,8 +18,8 @@ fn initial_rto(round_trip: SimDuration) -> SimDuration {
     (round_trip + RTO_MIN).min(RTO_MAX)
 }
 
-/// How long a message is held up before a transmission gets through, if each is lost with
-/// probability `loss`; `None` if the sender gives up.
+/// Samples how long retransmissions delay a message, if each transmission is lost with probability `loss`. Returns
+/// `None` if the sender gives up.
 #[doc(hidden)]
 pub fn retransmission_delay(loss: f64, round_trip: SimDuration, rng: &mut impl Draw) -> Option<SimDuration> {
     let mut delay = SimDuration::ZERO;

@@ -106,7 +106,7 @@ pub fn validate_status(status: u16) -> Result<(), SettingsError> {
     Ok(())
 }
 
-/// The HTTP statuses of a service's failed responses. Callers select on them with `retry_on`.
+/// The HTTP statuses of a service's failed responses. Callers can use `retry_on` to choose which statuses they retry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 #[non_exhaustive]

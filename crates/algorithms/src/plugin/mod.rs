@@ -47,7 +47,8 @@ pub struct Registration {
     built_in: &'static [&'static str],
     settings: TypeId,
     schema: fn() -> Schema,
-    /// An `Erased` deserialiser that reads this strategy's settings into a value of the enum that it extends.
+    /// A boxed `Erased` deserialiser. It reads this strategy's settings and returns a value of the strategy enum, such
+    /// as `Balancer`.
     reader: Box<dyn Any + Send + Sync>,
 }
 

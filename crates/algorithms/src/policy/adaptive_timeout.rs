@@ -5,7 +5,7 @@
 //! service slows permanently, the timeout grows by at most the factor `times` per batch, and stays between `min` and
 //! `max`. The percentile uses the nearest-rank method, on a histogram with a precision of 1%.
 //!
-//! Not modelled: per-replica estimates. All calling replicas of a service share one.
+//! Not modelled: per-replica estimates. All replicas of the calling service share one estimate.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};

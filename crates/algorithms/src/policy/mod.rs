@@ -7,10 +7,10 @@
 //!
 //! # Contract
 //!
-//! Each pass down through a layer, whether an admitted call or a retry, gets exactly one `settle` on that layer. This
-//! includes a retry that is still in its backoff. If an outer layer gives up, the outcome is [`Outcome::Cancelled`] and
-//! the return value is ignored. A fork also gets a `settle`, until the layer that sent it delivers an outcome.
-//! Delivering cancels the layer's other attempts without further calls of `settle`.
+//! A layer gets exactly one `settle` for each call that it admits and for each retry that it starts, even if the retry
+//! is still in its backoff. If an outer layer gives up, the outcome passed to `settle` is [`Outcome::Cancelled`], and
+//! the return value is ignored. A layer also gets a `settle` for each of its forks, but only until it delivers an
+//! outcome. Delivering cancels the layer's other attempts without further calls of `settle`.
 //!
 //! One policy instance serves all calls of a call site, or of one calling replica if [`Settings::is_per_caller`] is
 //! true. Per-call state belongs in [`CallState`].
@@ -55,8 +55,9 @@ use crate::script::ScriptedRetry;
 /// Only [`admit`](Self::admit) and [`settle`](Self::settle) are required. Install policies with
 /// `models::requests::plan::Plan::site`. Take all randomness from [`CallContext::draws`].
 pub trait Policy: DynClone {
-    /// Returns whether the policy treats all successful calls alike. If it does, the simulator can skip `admit`, and
-    /// can skip `settle` for a success. The hint is read once, when the policy is installed. The default skips nothing.
+    /// Returns a hint that says whether the policy treats all successful calls alike. If it does, the simulator can
+    /// skip `admit`, and can skip `settle` for a success. The hint is read once, when the policy is installed. The
+    /// default skips nothing.
     fn habit(&self) -> FastPathHint {
         FastPathHint::None
     }
@@ -90,17 +91,17 @@ pub trait Policy: DynClone {
     }
 
     /// Switches the fraction `share` of callers, from 0 to 1, to the policy `new`. `is_next_stage` is true if this
-    /// extends the previous change to more callers.
+    /// extends the previous switch to more callers.
     ///
-    /// Returns whether the policy has handled the switch. The default returns false, and the simulator then wraps the
-    /// policy in one that handles it.
+    /// Returns whether the policy has handled the switch. The default returns false. The simulator then wraps this
+    /// policy in another policy that performs the switch.
     fn exchange(&mut self, _new: Box<dyn Policy>, _share: f64, _is_next_stage: bool) -> bool {
         false
     }
 
-    /// Returns the deadline that the call had before this policy changed it, so that a parallel attempt (such as a
-    /// hedge) from an outer policy starts with that deadline. Only policies that change [`CallContext::deadline`] need
-    /// this.
+    /// Returns the deadline that the call had before this policy changed it. If an outer policy sends a parallel
+    /// attempt, such as a hedge, that attempt starts with this deadline. Only policies that change
+    /// [`CallContext::deadline`] need to implement this method.
     fn deadline_before(&self, _memo: &CallState) -> Option<Time> {
         None
     }
@@ -143,7 +144,7 @@ impl std::ops::Add for Report {
     }
 }
 
-/// How a policy treats successful calls, if that is always the same. See [`Policy::habit`].
+/// Tells the simulator whether it can skip a policy's methods for successful calls. See [`Policy::habit`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FastPathHint {
     /// The policy must be called for every call.

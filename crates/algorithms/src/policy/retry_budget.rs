@@ -59,8 +59,8 @@ fn three() -> u32 {
 /// The number of slices into which Finagle's ten-second window is divided.
 const SLICES: usize = 10;
 const WINDOW: SimDuration = SimDuration::from_secs(10);
-/// One token in fixed-point units. In Finagle's budget, each call deposits this amount. A retry costs the same if the
-/// budget is 100%.
+/// One token in fixed-point units. In Finagle's budget, each call deposits one token. A retry costs one token if the
+/// budget is 100%, and more if it is lower.
 const UNIT: i64 = 1_000;
 /// The number of retries per window that Finagle's budget allows regardless of traffic.
 const RESERVE: i64 = 100;
@@ -118,7 +118,7 @@ pub(super) struct BudgetBalance {
     slice: u64,
     attempts: u64,
     failures: u64,
-    /// The calls in flight, and how many of them are being retried.
+    /// `calls` is the number of calls in flight. `retries` is how many of them are being retried.
     calls: u32,
     retries: u32,
 }

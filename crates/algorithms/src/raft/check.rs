@@ -1,11 +1,11 @@
 //! Checks Raft's safety properties after every step of every member.
 //!
-//! It covers the five properties in figure 3 of the Raft paper, their consequences, and the property that
-//! implementations break most often: a committed entry is on the disks of a quorum. [`Checks`] observes all members at
-//! once, and keeps its own record of every entry and of the commit index. A group that uses `()` as its observer has no
-//! overhead.
+//! The checks cover the five properties in figure 3 of the Raft paper, and their consequences. They also cover the
+//! property that implementations break most often: a committed entry is on the disks of a quorum. [`Checks`] observes
+//! all members at once, and keeps its own record of every entry and of the commit index. To run a group without the
+//! overhead of checks, use `()` as its observer.
 //!
-//! The code that drives the group reports the writes that it has acknowledged to clients. Client histories are checked
+//! The code that drives the group must report which writes it has acknowledged to clients. Client histories are checked
 //! by [`linearizable`](super::linearizable).
 //!
 //! Not checked here: liveness, which tests check with a timeout.
@@ -78,7 +78,8 @@ struct Seen {
     configuration: (Index, Configuration),
 }
 
-/// The first entry observed at an index, and the term of the entry committed there, if any.
+/// What the checker knows about one log index: the first entry observed there, and the term of the entry committed
+/// there, if any.
 #[derive(Clone, Copy, Debug)]
 struct Known {
     entry: Entry,
@@ -142,8 +143,8 @@ impl Checks {
         if first != id {
             self.report(now, Rule::ElectionSafety, || format!("{first} and {id} lead in term {term}"));
         }
-        // Check leader completeness only if the leader's term is later than the term of the latest commit. A leader
-        // with an older term may have won its election before that commit, and received the votes only now.
+        // Check leader completeness only if the leader's term is later than the term of the latest commit. Otherwise
+        // the votes for this leader may have been cast before that commit, and only arrived now.
         if term > self.committed_in
             && let Some(Known { committed: Some(committed), .. }) = self.known(self.committed).copied()
             && self.committed > member.log().start().index
@@ -266,7 +267,7 @@ impl Watch for Checks {
         if self.members.len() <= offset {
             self.members.resize(offset + 1, Seen::default());
         }
-        // Read the initial membership from the log, because no output of a member ever reports it.
+        // Read the initial membership from the log, because a member's outputs never report it.
         self.members[offset].configuration = *member.log().configuration();
     }
 

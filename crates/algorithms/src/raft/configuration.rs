@@ -171,8 +171,8 @@ impl Configuration {
                 }
                 values[place] = value;
             }
-            // The lower median is the highest value that a majority has reached: of five voters, three have reached the
-            // third-lowest value.
+            // Take the lower median, which is the highest value that a majority has reached. For example, three of five
+            // voters have reached the third-lowest value.
             values[voters.len().saturating_sub(1) / 2]
         };
         match self.outgoing.is_empty() {
@@ -195,7 +195,8 @@ impl fmt::Display for Configuration {
     }
 }
 
-/// The configurations in the log with the indices of their entries, kept so that a truncation can revert them.
+/// The membership configurations in the log, each with the index of its entry. Earlier ones are kept so that truncating
+/// the log can restore them.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Configurations(Vec<(Index, Configuration)>);
 

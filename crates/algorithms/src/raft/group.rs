@@ -64,10 +64,11 @@ pub struct GroupSettings {
     pub write: Distribution,
     /// The time to sync a write to disk.
     pub sync: Distribution,
-    /// Whether an idle group's heartbeats are skipped. This assumes that no heartbeat takes as long as an election
-    /// timeout.
+    /// Whether the simulation skips an idle group's heartbeats. Skipping assumes that no heartbeat would take as long
+    /// as an election timeout to arrive.
     pub rests: bool,
-    /// The sync time of a candidate's vote for itself, if it was measured separately from `sync`.
+    /// The time that a candidate takes to sync its vote for itself to disk, if that was measured separately from
+    /// `sync`.
     pub sync_candidate: Option<Distribution>,
 }
 
@@ -240,8 +241,7 @@ pub struct Group<W = ()> {
     now: Time,
     queue: Queue<Event>,
     in_flight: Slots<Option<Envelope>>,
-    /// The outputs, such as entries to apply, that the code driving this group has yet to fetch with `next`, oldest
-    /// first.
+    /// The outputs that the caller has not yet fetched with `next`, such as entries to apply. The oldest is first.
     for_owner: std::collections::VecDeque<(MemberId, Output)>,
     outputs: Vec<Output>,
     network: Network,

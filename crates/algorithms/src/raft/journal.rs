@@ -141,7 +141,8 @@ mod tests {
     use super::*;
     use crate::raft::{Body, Payload};
 
-    /// A follower with three synced entries of term 1. Two unsynced writes replace the last with two entries of term 2.
+    /// Builds a follower with three synced entries of term 1. Two unsynced writes then replace the third entry with two
+    /// entries of term 2.
     fn overwritten() -> Member {
         let configuration = Configuration::of(Members::first(3));
         let mut member = Member::new(MemberId(0), Settings::default(), configuration, RequestRng::new(1));

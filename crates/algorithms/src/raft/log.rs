@@ -185,8 +185,8 @@ impl Log {
         self.entries.drain(self.entries.len().min((index - self.start.index) as usize)..).collect()
     }
 
-    /// Replaces the snapshot with one of the state at `index`, and discards all but the last `trailing` entries that it
-    /// covers.
+    /// Takes a new snapshot of the state at `index`. Discards the entries that the snapshot covers, except for the last
+    /// `trailing` of them.
     pub(super) fn compact(&mut self, index: Index, state: u64, bytes: u64, trailing: u64) {
         let term = self.term(index).expect("the compacted index is in the log");
         let configuration = self.configurations.at(index);

@@ -85,8 +85,8 @@ pub enum Input<'a> {
     Compact {
         /// The last log entry that the snapshot includes.
         index: Index,
-        /// The application's ID for the snapshot. The snapshot may be requested until a later one is durable on all
-        /// members.
+        /// The application's ID for the snapshot. The application must be able to restore this snapshot until a later
+        /// one is durable on all members.
         state: u64,
         /// The size of the saved state in bytes.
         bytes: u64,
@@ -153,8 +153,8 @@ pub struct Member {
     ballot: Ballot,
     log: Log,
     journal: Journal,
-    /// The record for undoing the changes to persistent state made while handling the current input, in case a crash
-    /// loses them.
+    /// How to undo the changes that the current input has made to persistent state. It is needed if a crash loses those
+    /// changes.
     undo: Option<Undo>,
     /// The last write for which a sync has been requested.
     syncing: WriteId,
@@ -286,8 +286,8 @@ impl Member {
         self.peers.get(id.index()).filter(|_| self.role == Role::Leader)
     }
 
-    /// Whether the member is idle apart from the heartbeats of `leader`. Its whole log must be committed and applied.
-    /// If it is the leader, all members that are `up` must have that log too.
+    /// Whether the member is idle apart from the heartbeats of `leader`. The member's whole log must be committed and
+    /// applied. If this member is the leader, all members in `up` must have the whole log too.
     pub fn is_settled(&self, leader: MemberId, term: Term, up: Members) -> bool {
         let last = self.log.last_index();
         let has_all = |id: MemberId| self.peers[id.index()].matched == last;
@@ -365,8 +365,9 @@ impl Member {
         }
     }
 
-    /// Whether the member may start an election. A member whose removal is not yet committed still may, because it
-    /// could be the only one with the whole log (dissertation 4.2.2). Its own vote does not count then.
+    /// Whether the member may start an election. A removed member may still do so until its removal is committed,
+    /// because it could be the only one with the whole log (dissertation 4.2.2). Its own vote does not count in that
+    /// election.
     #[inline]
     fn may_campaign(&self) -> bool {
         self.configuration().electorate().contains(self.id) || self.log.may_vote(self.id, self.commit)
@@ -376,8 +377,8 @@ impl Member {
         cx.out.push(Output::Restore(*self.log.snapshot()));
         self.reset_election_timer(cx);
         // With lease reads, ignore vote requests for one election timeout after starting. This member may have
-        // acknowledged a leader just before it crashed, and that leader's lease assumes that it will not vote for
-        // another.
+        // acknowledged a leader just before it crashed. That leader's lease relies on this member not voting for
+        // another candidate.
         if matches!(self.settings.reads, Reads::Lease(_)) {
             self.ignore_votes_until = cx.now + self.settings.election_timeout.0;
         }
@@ -850,8 +851,8 @@ impl Member {
         }
     }
 
-    /// Sends the new commit index to the followers immediately. It normally travels with the next append, but no
-    /// entries are left to send.
+    /// Sends the new commit index to the followers that have been sent all entries. The commit index normally travels
+    /// with the next append, but no append is pending for these followers.
     fn broadcast_commit(&mut self, cx: &mut Cx<'_>) {
         let previous = self.log.last();
         let commit = self.commit;
@@ -917,8 +918,8 @@ impl Member {
         self.confirm(cx);
     }
 
-    /// Checks whether appends to member `to` were lost. This is needed only if no further append can be sent, which
-    /// would reveal the loss. It sends an empty append, which the follower rejects if it is missing entries.
+    /// Sends an empty append to member `to` to detect lost appends. The follower rejects it if entries are missing. The
+    /// next ordinary append would also reveal the loss, so the probe is sent only if no ordinary append can follow.
     fn probe_for_loss(&mut self, cx: &mut Cx<'_>, to: MemberId) {
         let peer = &mut self.peers[to.index()];
         let index = peer.next - 1;
@@ -1121,7 +1122,7 @@ impl Member {
         }
     }
 
-    /// The last heartbeat round acknowledged by one member fewer than a majority, for the `ReadQuorum` bug.
+    /// For the `ReadQuorum` bug: the latest heartbeat round that has been acknowledged by a majority minus one member.
     fn round_below_quorum(&self) -> u64 {
         let voters = self.configuration().voters;
         let mut rounds: Vec<u64> = voters.iter().map(|id| self.peers[id.index()].round.number).collect();

@@ -27,8 +27,8 @@ labelled! {
         ReadReuse = "reused read",
         /// The leader serves reads from its local state without confirming its leadership.
         LocalRead = "local read",
-        /// If the entry before an append has been compacted, sends the append with 0 as that entry's term, instead of
-        /// sending the snapshot.
+        /// Sends an append instead of the snapshot when the preceding entry has been compacted, and gives that entry's
+        /// term as 0.
         ZeroTerm = "zero term",
         /// Counts acknowledgements from earlier terms.
         StaleAcks = "stale acks",

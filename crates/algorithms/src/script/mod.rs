@@ -22,7 +22,8 @@ use crate::kubernetes::scale::Scale;
 use crate::policy::Policy;
 use crate::support::validation::refuse;
 
-/// A script that has been compiled. It builds the strategy of its [`Role`].
+/// A compiled script. Depending on its [`Role`], it builds an autoscaler, a balancer or a retry policy, or gives a
+/// canary verdict.
 pub trait Program: Send + Sync + RefUnwindSafe {
     /// Whether the script reads this variable, or calls a function of this name.
     fn uses(&self, variable: &str) -> bool;

@@ -1,15 +1,15 @@
 //! Generates arrivals from recorded request counts per interval, the form in which access logs are often published.
 //!
 //! Within an interval, the rate consists of two linear segments that meet in the middle. Their integral is the
-//! interval's count. At the boundary between two intervals, the rate is the mean of their rates. It is capped at twice
-//! the smaller one, so that no segment goes negative. The rate is therefore continuous, whereas spreading each count
-//! evenly would cause a jump at every boundary.
+//! interval's count. The rate at the boundary between two intervals is the mean of the two intervals' rates. It is
+//! capped at twice the smaller of the two, so that no segment goes negative. The rate is therefore continuous, whereas
+//! spreading each count evenly would cause a jump at every boundary.
 //!
-//! Once the count is known, Poisson arrivals are independent draws from a density proportional to the rate. They are
-//! generated in order, without storage or sorting (Bentley and Saxe 1980). Suppose that `n` arrivals remain, and `u` is
-//! a uniform random number from 0 to 1. The next arrival then leaves the fraction `u^(1/n)` of the remaining
-//! probability for the other `n - 1`. The inverse cumulative distribution converts that position to a time. Every
-//! interval gets exactly its count.
+//! Given an interval's count, Poisson arrival times are independent draws from a density proportional to the rate. They
+//! are generated in order, without storage or sorting (Bentley and Saxe 1980). Suppose that `n` arrivals remain, and
+//! `u` is a uniform random number from 0 to 1. The next arrival is placed so that the fraction `u^(1/n)` of the
+//! remaining probability mass lies after it. The inverse cumulative distribution converts that position to a time.
+//! Every interval gets exactly its count.
 
 use std::sync::Arc;
 

@@ -9,7 +9,8 @@ use sim_core::{Draw, Rng, SettingsError, SimDuration, Time, forward_check};
 use super::{Arrive, BuildContext, Settings};
 use crate::support::validation::refuse;
 
-/// The maximum requests per burst, and the maximum number of bursts. They are generous, and only catch typing errors.
+/// `COUNT_MAX` is the maximum number of requests per burst, and `TIMES_MAX` is the maximum number of bursts. Both
+/// limits are generous, and serve only to catch typing errors.
 const COUNT_MAX: u32 = 10_000_000;
 const TIMES_MAX: u64 = 1_000_000;
 
@@ -76,7 +77,8 @@ impl Arrive for Running {
             let Herd { count, within, every, .. } = self.herd;
             let begin = self.next.filter(|next| *next < self.end)?;
             self.next = every.map(|every| begin + every);
-            // Start 1 ns late, so that a burst at the very start of the measured period is included in it.
+            // Start 1 ns late. Otherwise a burst at the very start of the measured period would not be counted in that
+            // period.
             let begin = begin + SimDuration::from_nanos(1);
             self.coming.extend((0..count).map(|_| begin + within.scale(rng.unit())));
             self.coming.sort_unstable_by(|left, right| right.cmp(left));

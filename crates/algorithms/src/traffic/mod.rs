@@ -79,8 +79,8 @@ pub trait Settings {
         crate::support::validation::from_check(self.check(context))
     }
 
-    /// Returns whether the process generates arrival times without a rate, as a replay does. If so, the workload must
-    /// not set `rate`. Otherwise it must.
+    /// Returns whether the process generates arrival times without a rate, as a replay does. If it does, the workload
+    /// must not set `rate`. If it does not, the workload must set `rate`.
     fn have_own_times(&self) -> bool {
         false
     }

@@ -244,7 +244,7 @@ struct Segment {
     slope: Slope,
 }
 
-/// Converts expected numbers of arrivals into times, by integrating along a rate curve.
+/// Finds the time at which a given number of arrivals is expected, by integrating a rate curve.
 #[derive(Clone, Debug)]
 pub(super) struct Clock {
     curve: Curve,

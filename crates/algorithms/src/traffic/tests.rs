@@ -210,7 +210,8 @@ fn replay_honours_offset_and_speed() {
     assert_eq!(times(&settings("681ms", 200.0), &context, 9), [0.0, 0.0, 2.157, 4.1595]);
     assert_eq!(settings("9s", 100.0).check(&context), Ok(()));
     assert!(settings("10s", 100.0).check(&context).unwrap_err().starts_with("from: 10s is after"));
-    // Logs often use Unix time. If the run would end before the first request, the error suggests an offset.
+    // Recordings often use Unix timestamps, so their first request can fall after the end of the run. The error then
+    // suggests an offset for `from`.
     context.end = Some(Time::ZERO + SimDuration::from_secs(4));
     assert_eq!(settings("1s", 100.0).check(&context), Ok(()));
     assert!(settings("5s", 90.0).check(&context).unwrap_err().contains("write `from: \"9s\"`"));

@@ -93,8 +93,8 @@ impl Arrive for LoopedReplay {
         let times = &self.trace.times[self.first..];
         let [begin, end] = [times[0], *times.last()?];
         let mean = end.since(begin).as_secs_f64() / (times.len() - 1) as f64;
-        // When the recording restarts, use the mean gap between its last arrival and its first, because no gap was
-        // recorded there.
+        // No gap was recorded between the last arrival and the first. When the recording restarts, use the mean of the
+        // recorded gaps instead.
         let gap = if self.next == 0 { mean } else { times[self.next].since(times[self.next - 1]).as_secs_f64() };
         self.next = (self.next + 1) % times.len();
         self.clock.advance(gap / mean)

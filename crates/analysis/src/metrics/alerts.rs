@@ -32,7 +32,8 @@ const MESSAGES: &str = "messages";
 const FIRED: &str = "rang";
 const FIRING_TIME: &str = "rang_for";
 
-/// Computes the metrics of the pager, of each SLO and of each alert. An alert that cannot be evaluated gets NaN values.
+/// Computes the metrics of the pager (all notifications together), of each SLO and of each alert. An alert that cannot
+/// be evaluated gets NaN values.
 pub(super) fn metrics(
     settings: &Monitoring,
     replication: &Replication,

@@ -1,17 +1,18 @@
 //! Evaluates the `expect` entries of a scenario as pass, fail or inconclusive.
 //!
-//! A check applies to a metric over the whole run or a window of it. It passes if the whole range of the metric's
-//! [estimate](super::intervals) meets the limit, fails if the whole range misses it, and is inconclusive otherwise. The
-//! range is normally the confidence interval. If the data does not support one, a more cautious range is used, which
-//! the results do not show.
+//! A check applies to a metric over the whole run or over a time window. The metric's [estimate](super::intervals) is a
+//! range of values. The check passes if the whole range meets the limit, fails if the whole range misses it, and is
+//! inconclusive otherwise. The range is normally the confidence interval. If the data does not support a confidence
+//! interval, a more cautious range is used. The results do not show that range.
 //!
-//! A fault or an incident widens the range, but that is not sampling noise. In such a run, a check fails if its
-//! observed value misses the limit. The exception is a latency check on a queue under constant load, because the random
-//! busy periods of such a queue are sampling noise.
+//! A fault or an incident widens the range, although the variation that it causes is not sampling noise. In a run with
+//! a fault or an incident, a check therefore fails if its observed value misses the limit. The exception is a latency
+//! check on a queue under constant load, because the random busy periods of such a queue are sampling noise.
 //!
-//! A count that must be below 1 must be zero in every replication, not only on average.
+//! If a check requires a count below 1, the count must be zero in every replication, not only on average.
 //!
-//! A check on an alert or the pager passes only if there is no [objection](alerts::objection) to it.
+//! A check on an alert or on notifications passes only if there is no [objection](alerts::objection): a reason to doubt
+//! that the simulated value would hold in production.
 //!
 //! A violated consistency guarantee of a store is always reported as a failed check.
 
@@ -105,7 +106,8 @@ fn check(
     let mut is_latency = false;
     let mut occurrences = 0;
     let mut objection = None;
-    // Ignore replications whose window is empty: nothing fails in such a window, which must not pass the check.
+    // Ignore replications in which the check's window is empty. Nothing can fail in an empty window, so counting it
+    // would pass the check without evidence.
     let measured = |values: &mut dyn Iterator<Item = f64>| -> Vec<f64> {
         let values =
             values.zip(replications).filter(|(value, replication)| !value.is_nan() && !is_empty(replication, during));
@@ -163,8 +165,8 @@ fn check(
         },
     };
     let objection = objection.filter(|_| verdict != Verdict::Fail);
-    // Omit the value if an objection keeps this alerting check from passing. The value itself may meet the limit, which
-    // would mislead readers and any study that evaluates checks by value.
+    // Omit the value if this is an alerting check that cannot pass because the value is unreliable (`objection`). The
+    // value itself may meet the limit, which would mislead readers and any study that evaluates checks by value.
     let estimate = estimate.filter(|_| objection.is_none());
     let (verdict, reason) = objection.unwrap_or((verdict, reason));
     let (low, high) = estimate.and_then(|estimate| estimate.interval()).unzip();
@@ -204,8 +206,8 @@ fn doubt(support: Support) -> &'static str {
     }
 }
 
-/// Whether a latency SLO may be met only because the run happened to have no long busy period. Such a run has few or no
-/// slow requests, so the confidence interval for their percentage is narrow and too low.
+/// Whether a latency SLO may have been met by luck, because no long queue happened to form during the run. Such a run
+/// has few or no slow requests, so the confidence interval for their percentage is too narrow and too low.
 fn may_be_lucky(scenario: &Scenario, expect: &Expect, replications: &[Replication]) -> bool {
     let workload = expect.slo.as_deref().and_then(|name| scenario.workloads.get_index_of(name));
     let (Some(workload), Some(good), Some(within)) = (workload, expect.good, expect.within) else { return false };
@@ -223,8 +225,8 @@ fn is_disrupted(layout: &Layout<'_>, replication: &Replication, during: During) 
     detect_incidents(layout, replication).iter().any(|incident| incident.from_s.unwrap_or(0.0) < end)
 }
 
-/// Whether the replication is a queueing network under constant load in which nothing else happens. Its incidents are
-/// then busy periods that chance alone caused: no request failed, and the queues drained.
+/// Whether the replication is a plain queueing network under constant load, whose only incidents are random busy
+/// periods. An incident counts as a busy period if no request failed and the queues drained afterwards.
 fn is_steady(layout: &Layout<'_>, replication: &Replication) -> bool {
     let scenario = layout.scenario;
     let is_constant = |workload: &Workload| {
@@ -258,7 +260,8 @@ fn is_empty(replication: &Replication, during: During) -> bool {
     replication.measure.windows.covered(during).is_some_and(|covered| covered.ends.is_empty())
 }
 
-/// The percentage of a workload's requests that met the SLO, overall and in each batch.
+/// The percentage of a workload's requests that met the SLO. Returns the overall value and the value of each batch,
+/// from which the batch-means confidence interval is computed.
 fn good(scenario: &Scenario, replication: &Replication, workload: &str, expect: &Expect) -> (f64, Vec<f64>) {
     let Some(index) = scenario.workloads.get_index_of(workload) else { return (f64::NAN, Vec::new()) };
     let tallies = tallies(&replication.measure, Subject::Workload(index), expect.during);
@@ -266,8 +269,8 @@ fn good(scenario: &Scenario, replication: &Replication, workload: &str, expect: 
     (share(&Tally::total(tallies)).unwrap_or(f64::NAN), tallies.iter().filter_map(share).collect())
 }
 
-/// Returns the request outcomes of `subject` in the period `during`, split into batches. A time window has batches only
-/// for the subjects that its checks name.
+/// Returns the request outcomes of `subject` in the period `during`, split into batches for the batch-means confidence
+/// interval. For a time window, batches exist only for the subjects that the window's checks name.
 pub(super) fn tallies(measure: &Measure, subject: Subject, during: During) -> &[Tally] {
     match during {
         During::Whole => &subject.meter(measure).sections,

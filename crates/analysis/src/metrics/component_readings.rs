@@ -1,4 +1,5 @@
-//! Metrics and series for the readings that components, call policies and connected clients report.
+//! Metrics and time series for the values ("readings") that components, call policies and persistent clients report,
+//! such as a cache's hit ratio.
 
 use gameday_engine::measure::StepMetrics;
 use gameday_engine::measure::component_metrics::{PolicyMeter, ReadingMeter, Sum};
@@ -39,7 +40,8 @@ pub(super) fn metrics(layout: &Layout<'_>, replication: &Replication) -> Vec<Met
     let of_policy = |PolicyMeter { name, meters, .. }: &PolicyMeter| {
         // Most policy metrics are zero at most call sites, so mark them as `rare`, which omits them when they are zero.
         let reported = meters.iter().flat_map(|meter| reading_metrics("policy", name, meter));
-        // Drop the batch means: their variation reflects when policies report, not sampling error.
+        // Drop the batch means, so that no confidence interval is computed from them. Their variation depends on when
+        // the policies report, and is not sampling error.
         reported.map(|metric| MetricValue { sections: Vec::new(), ..metric.rare() }).collect::<Vec<_>>()
     };
     let clients = layout.scenario.workloads.keys().zip(&replication.measure.clients);
@@ -91,7 +93,7 @@ fn reading_metrics(subject_kind: &str, subject: &str, meter: &ReadingMeter) -> V
     }
 }
 
-/// The mean of a reading, converted to the unit used in results.
+/// The mean of a component's or policy's reported values, converted to the unit used in results.
 fn scaled(kind: Kind, sum: &Sum) -> f64 {
     match kind {
         Kind::Share => 100.0 * sum.mean(),
@@ -119,7 +121,8 @@ pub(super) fn unit_over_time(kind: Kind) -> &'static str {
     }
 }
 
-/// One series per reading, with a group for each workload, component, shard or policy that reports it.
+/// Returns one time series per reported metric. Each series has a group for every workload, component, shard or policy
+/// that reports the metric.
 pub(super) fn series(layout: &Layout<'_>, replication: &Replication) -> Vec<Series> {
     let mut list: Vec<Series> = Vec::new();
     let components = layout.scenario.components.keys().zip(&replication.measure.components);

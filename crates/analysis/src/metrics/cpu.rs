@@ -1,4 +1,4 @@
-//! Metrics of CPU throttling and of waiting for a saturated node.
+//! Metrics of CPU throttling, and of waiting for CPU on a saturated node.
 
 use gameday_engine::measure::Measure;
 use language::schema::{Scenario, Service};
@@ -21,12 +21,12 @@ pub(super) fn metrics(
     throttled.into_iter().chain(starved).collect()
 }
 
-/// The fraction of CFS periods in which a pod spent its quota.
+/// The fraction of CFS periods in which a pod used up its CPU quota and was throttled.
 pub(super) fn throttled_share(usage: &CpuUsage) -> f64 {
     usage.throttled_periods as f64 / usage.periods.max(1) as f64
 }
 
-/// The fraction of the time that runnable threads waited for a saturated node, apart from throttling.
+/// The fraction of runnable time spent waiting for CPU because the node was saturated. Throttled time is excluded.
 pub(super) fn starved_share(usage: &CpuUsage) -> f64 {
     if usage.starved > 0.0 { usage.starved / (usage.used + usage.starved) } else { 0.0 }
 }

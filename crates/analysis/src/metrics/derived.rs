@@ -1,7 +1,8 @@
-//! The values of the [derived metrics](crate::derived_metrics) in a replication, or in a window of it.
+//! The values of the [derived metrics](crate::derived_metrics) in a replication, or in a time window of it.
 //!
-//! Checks use these rather than the stored metrics, because a single replication needs batch means for its confidence
-//! interval. A window also gets the metrics of the incidents that overlap it.
+//! Checks use these values instead of deriving them from the stored metrics. The confidence interval of a single
+//! replication needs batch means, which this module also computes. For a time window, it also computes the metrics of
+//! the incidents that overlap the window.
 
 use gameday_engine::measure::subject::Subject;
 use gameday_engine::measure::windows::Covered;
@@ -24,7 +25,7 @@ pub(super) struct Totals {
     running: Running,
 }
 
-/// The mean number of running replicas, and the number in each sampling interval.
+/// The number of running replicas, as a pair: (overall mean, end time and count of each sampling interval).
 type Running = (f64, Vec<(Time, f64)>);
 
 impl Totals {
@@ -92,8 +93,8 @@ impl Part<'_> {
     fn requests(&self, subject: Subject, (kind, name): (&str, &str)) -> [MetricValue; 2] {
         let batches = tallies(self.measure, subject, self.during);
         let total = Tally::total(batches);
-        // For throughput, count the responses within the window, because a request that starts in the window may finish
-        // long after it.
+        // For throughput, count the responses that arrive within the window. A request that starts in the window may
+        // finish long after it.
         let ok = self.measure.windows.requests(self.during, subject).map_or(total.ok(), |window| window.responses);
         let percent = |tally: &Tally| tally.success_ratio(None).map(|share| 100.0 - 100.0 * share);
         let error_rate = MetricValue {

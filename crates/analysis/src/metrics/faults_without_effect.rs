@@ -74,8 +74,8 @@ impl MissDetector<'_> {
         if firings.is_empty() && pending.iter().any(|action| usize::from(action.0) == index) {
             return Some(Miss::NotApplied);
         }
-        // Apply these tests in order, each discarding the injections that hit nothing for its reason. If no injection
-        // is left, report the reason of the test that discarded the last ones.
+        // Each test is a reason why an injection had no effect. Apply the tests in order, and discard the injections
+        // that each one explains. If no injection is left, report the reason that explained the last ones.
         type Test<'t> = &'t dyn Fn(&Firing<'_>) -> bool;
         let tests: [(Miss, Test<'_>); 4] = [
             (Miss::NeverFired, &|firing| firing.begun >= self.replication.end),
@@ -94,8 +94,8 @@ impl MissDetector<'_> {
         firing.victims == 0
             && match self.spec.what.hits() {
                 Hits::Messages | Hits::Calls | Hits::Named => false,
-                // Assume that a zone or region fault had a target if there are Raft members. They go down with their
-                // zone, but are not counted among the fault's victims.
+                // If the scenario has Raft members, assume that a zone or region fault had a target. The members go
+                // down with their zone, but are not counted among the fault's victims.
                 Hits::Zones | Hits::Regions if has_members => false,
                 // These faults can do harm even if they hit nothing at first, so report them as having no target only
                 // if no incident followed. For example, an empty zone or region stays closed to new nodes, and a
@@ -118,8 +118,8 @@ impl MissDetector<'_> {
 
     fn is_unused(&self, firing: &Firing<'_>) -> bool {
         let (layout, InjectionSpec { target, from, .. }) = (self.layout, self.spec);
-        // Do not report the target as unused if it may matter without requests: to other pods on its node, or to
-        // clients that stay connected.
+        // A target can matter even without requests, for example to other pods on its node. Do not report it as unused
+        // if an incident followed, or if any workload has clients that stay connected.
         if self.may_have_harmed(firing) || layout.scenario.workloads.values().any(|workload| workload.clients.is_some())
         {
             return false;

@@ -1,4 +1,5 @@
-//! Metrics that summarise the incidents of a replication, so that checks and studies can refer to harm.
+//! Metrics that summarise the incidents of a replication, so that checks and studies can refer to the harm done, such
+//! as failed requests or lost writes.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -39,8 +40,8 @@ pub(super) fn by_subject(scenario: &Scenario, incidents: &[DegradedPeriod]) -> V
     }
     for name in scenario.workloads.keys() {
         subjects.insert((name, Harm::DegradedResponses));
-        // Omit the per-workload metric if there are several regions, because bad requests may then be attributed to a
-        // region.
+        // Omit the per-workload count of bad requests if there are several regions, because an incident may then be
+        // attributed to a region instead of a workload.
         subjects.extend((scenario.regions.len() <= 1).then_some((name, Harm::Requests)));
     }
     let mut sizes: BTreeMap<(&String, Harm), u64> = BTreeMap::new();

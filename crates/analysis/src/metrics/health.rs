@@ -1,10 +1,10 @@
 //! The health timeline: whether each part of the system was up, degraded or down in each sampling interval, and why.
 //!
-//! - Each part is degraded during the [incidents](super::detect_incidents()) that concern it. Bad requests concern the
-//!   system and its workloads. Harm to messages or data concerns a component and its consumer. A blocked drain or
-//!   rollout concerns a service.
-//! - A service is also judged by the calls to it, as a workload is by its requests. Either is down if at least 50% of
-//!   them are bad.
+//! - Each part is degraded during the [incidents](super::detect_incidents()) that affect it. Bad (failed or slow)
+//!   requests affect the system and its workloads. Harm to messages or data affects a component and its consumer. A
+//!   blocked drain or rollout affects a service.
+//! - A workload is judged by its requests, and a service also by the calls to it. Either is down if at least 50% of
+//!   those requests or calls are bad.
 //! - A service is down while no replica is ready. It is degraded while fewer than 75% are ready (the default
 //!   availability threshold of a Kubernetes Deployment), or while its p95 latency is over three times the baseline.
 //! - A node pool is down while no node is ready, and degraded while any node is not ready.
@@ -42,18 +42,19 @@ const DOWN: f64 = 0.5;
 const AVAILABLE: f64 = 0.75;
 /// A sampling interval counts as slow if its p95 latency exceeds this multiple of the baseline.
 const SLOW: f64 = 3.0;
-/// A sampling interval needs at least this many events to change the health state by itself.
+/// A sampling interval needs at least this many events, such as requests, to change the health state by itself.
 const EVENTS_MIN: u64 = 20;
-/// A noisy value, such as a percentile, affects the health state only if it is persistently worse than its baseline.
-/// These thresholds are the fractions of sampling intervals in which it must be worse.
+/// A noisy value, such as a percentile, affects the health state only if it is persistently worse than its baseline. It
+/// must be worse in at least 50% of a period's sampling intervals. Below 60%, that fraction must also be well above the
+/// background rate.
 const PERSISTENT: Tolerance = Tolerance { floor: 0.5, budget: 0.6 };
 /// A noisy value affects the health state only if it is worse than its baseline in at least this many sampling
 /// intervals. Fewer prove little, because queueing makes consecutive intervals correlated.
 const STEPS_MIN: f64 = 4.0;
 /// A health state is upgraded only after this many consecutive healthier sampling intervals.
 const SETTLED: usize = 6;
-/// The limit for a component metric where lower is better, as (factor, margin). The metric is unhealthy above `factor *
-/// baseline + margin`.
+/// The limit for a component metric where lower is better, as a pair: (factor, margin). The metric is unhealthy if it
+/// exceeds `factor * baseline + margin`.
 const MUCH: (f64, f64) = (10.0, 10.0);
 
 /// The health of a part of the system, such as a service or a node pool.
@@ -102,8 +103,8 @@ pub(super) fn table(layout: &Layout<'_>, replication: &Replication) -> Table {
     for (index, (name, meter)) in scenario.services.keys().zip(&measure.services).enumerate() {
         let pods = super::cluster::pods_over_time(layout, index, &measure.cluster);
         let ready = steps.iter().map(|step| missing("replicas", counts_at(&pods, step.end)?, AVAILABLE)).collect();
-        // Tolerate a steady error rate above the SLO's error budget for calls to a service, because its callers may
-        // retry them.
+        // Callers may retry failed calls, so a service does not count as unhealthy just because its steady error rate
+        // exceeds the SLO's error budget.
         let _span = tracing::debug_span!("health", service = name).entered();
         let calls = bad("calls", &Stream::new(&meter.calls, meter.slow.objective, BAD));
         timeline.add("service", name, &[calls, ready, incidents.of_service(name), slow(&meter.calls.steps)]);
@@ -200,7 +201,7 @@ fn slow(steps: &[StepMetrics]) -> Track {
 }
 
 /// Filters noise out of `track`. A finding is kept if `is_certain` accepts its sampling interval, or if it lies in a
-/// period in which findings are significantly frequent.
+/// period with significantly more findings than usual.
 fn significant(track: Track, is_observed: &dyn Fn(usize) -> bool, is_certain: &dyn Fn(usize) -> bool) -> Track {
     let count = |at: usize| Count { bad: f64::from(track[at].is_some()), all: f64::from(is_observed(at)) };
     let counts: Vec<Count> = (0..track.len()).map(count).collect();
@@ -245,7 +246,7 @@ fn readings(meter: &ReadingMeter, steps: &[StepMetrics]) -> Track {
     }
 }
 
-/// Reports a degraded or down state if the ready fraction of the desired replicas or nodes is below `enough`.
+/// Reports a degraded or down state if `ready / wanted` is below `enough`. The counts are of replicas or nodes.
 fn missing(what: &str, (wanted, ready): (u32, u32), enough: f64) -> Option<Finding> {
     let share = f64::from(ready) / f64::from(wanted);
     let state = if ready == 0 { State::Down } else { State::Degraded };

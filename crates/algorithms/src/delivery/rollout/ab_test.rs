@@ -72,8 +72,8 @@ pub struct AbTest {
     pub bounds: Rule,
     /// Guardrail checks that the new version must pass throughout the test. Default: none.
     pub checks: Vec<Check>,
-    /// The time between evaluations of the checks. It is also the time allowed for requests sent before the test to
-    /// finish. Default: 10s.
+    /// The time between evaluations of the checks. Measuring also starts one interval late, so that requests sent
+    /// before the test can finish. Default: 10s.
     pub interval: SimDuration,
     /// The maximum duration of the test. If there is no winner by then, the old version stays. Default: 10min.
     pub duration: SimDuration,
@@ -159,8 +159,8 @@ impl Settings for AbTest {
     }
 
     fn demands(&self) -> Vec<Demand> {
-        // Adjust the sample size for an uneven traffic split: two unequal samples have the same statistical power as
-        // two equal samples whose size is their harmonic mean.
+        // Adjust the sample size for an uneven traffic split. Samples of sizes a and b have the same statistical power
+        // as two equal samples whose size is the harmonic mean of a and b.
         let requests = (self.plan().1 / (2.0 - f64::from(self.share) / 50.0)).ceil() as u64;
         let percent = self.share.into();
         let interval = self.duration;
@@ -205,7 +205,7 @@ struct Testing {
     /// The request metrics of the old and the new version in the current interval. `all` covers the whole test.
     window: [Observed; 2],
     all: [Observed; 2],
-    /// For each interval, the `[good, total]` request counts of control and variant.
+    /// For each interval, the `[good, total]` request counts of the old version and of the new version.
     intervals: Vec<[[u64; 2]; 2]>,
     /// The number of planned interim analyses done so far.
     looks: usize,
@@ -264,8 +264,8 @@ impl Testing {
         match self.phase {
             Phase::Progressing if view.canary.available >= view.replicas => self.phase = Phase::Paused,
             Phase::Progressing if is_late => self.end(Err(Reason::ProgressDeadline)),
-            // Skip one interval, so that requests sent to the old version before the test have finished and are not
-            // counted.
+            // Skip one interval before measuring. Requests sent to the old version before the test then have time to
+            // finish, and are not counted.
             Phase::Paused if view.weight > 0 => {
                 self.phase = Phase::Analysing;
                 // Restart the clock, so that the pods' start-up time does not count towards the test's duration.
@@ -301,7 +301,7 @@ impl Testing {
         self.phase = if verdict.is_ok() { Phase::Promoting } else { Phase::RolledBack };
     }
 
-    /// Returns the `[good, total]` request counts of control and variant.
+    /// Returns the `[good, total]` request counts of the old version and of the new version.
     fn arms(&self, seen: &[Observed; 2]) -> [[u64; 2]; 2] {
         seen.each_ref().map(|seen| {
             let late = self.settings.within.map_or(0.0, |within| seen.latency.fraction_above(within.as_nanos()));

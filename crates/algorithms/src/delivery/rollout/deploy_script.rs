@@ -90,7 +90,7 @@ impl RollOut for Running {
         }
         let rolls_back = !self.healthy && self.checked == checks;
         let (new, old) = if rolls_back { (&view.stable, &view.canary) } else { (&view.canary, &view.stable) };
-        // New containers need the ports of the old ones, so they start only after those have stopped.
+        // The new containers need the old containers' ports, so they start only after the old ones have stopped.
         let is_free = view.older.iter().chain([old]).all(|set| set.pods + set.ending == 0);
         let size = if is_free { view.replicas } else { new.spec };
         let done = is_free && if rolls_back { new.available >= view.replicas } else { self.healthy };

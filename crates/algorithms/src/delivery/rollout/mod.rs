@@ -84,7 +84,8 @@ pub trait Settings {
     /// The maximum surge and the maximum number of unavailable pods, in that order, for the given desired replica
     /// count.
     ///
-    /// The simulation's invariant checks enforce the surge. The default, `None`, guarantees no limits.
+    /// The simulation's invariant checks verify that the surge is never exceeded. The default, `None`, means that the
+    /// strategy promises no limits.
     fn bounds(&self, _replicas: u32) -> Option<(u32, u32)> {
         None
     }

@@ -1,11 +1,12 @@
 //! The rolling update of a Kubernetes Deployment: replaces old pods with new ones, a few at a time.
 //!
-//! It guarantees only pod counts: at most `max_surge` above the desired count, and at most `max_unavailable` below it.
-//! Every ready pod gets traffic, so a defective version that becomes ready ends up serving all of it. As in Kubernetes,
-//! a missed progress deadline is only reported. `undo` models a pipeline that runs `kubectl rollout undo` when the
-//! deadline is missed or a check fails.
+//! A rolling update guarantees only pod counts: at most `max_surge` above the desired count, and at most
+//! `max_unavailable` below it. Every ready pod gets traffic, so a defective version that becomes ready ends up serving
+//! all traffic. As in Kubernetes, a missed progress deadline is only reported. `undo` models a pipeline that runs
+//! `kubectl rollout undo` when the deadline is missed or a check fails.
 //!
-//! For a StatefulSet it only tracks progress and decides on a rollback. The StatefulSet controller replaces the pods.
+//! For a StatefulSet, this strategy only tracks progress and decides on a rollback. The StatefulSet controller replaces
+//! the pods.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -69,7 +70,8 @@ impl Rolling {
         Rolling { max_surge: Amount::Count(0), max_unavailable: Amount::Count(1), ..Rolling::default() }
     }
 
-    /// Creates the rollout of a StatefulSet, which pauses once at most `held_back` pods have the old version.
+    /// Creates the rollout of a StatefulSet. The rollout pauses when no more than `held_back` pods still run the old
+    /// version.
     #[doc(hidden)]
     pub fn build_for_stateful_set(&self, held_back: u32) -> Box<dyn RollOut> {
         Box::new(RollingUpdate::new(self, Some(held_back)))

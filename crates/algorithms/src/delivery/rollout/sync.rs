@@ -156,9 +156,9 @@ pub fn fraction(set: Scaled, replicas: u32, surge: u32, pods: u32) -> i64 {
 
 /// Returns the sizes of the sets, newest first, when their Deployment is scaled during an update.
 ///
-/// One special case of Kubernetes is omitted: it gives all pods to a new set that already has the desired count. That
-/// case requires the desired count to be unchanged since the set was last scaled, and this function is called only when
-/// the count has changed.
+/// Kubernetes has a special case in which it gives all pods to a new set that already has the desired count. That case
+/// is omitted because it cannot arise here. It requires the desired count to be unchanged since the set was last
+/// scaled, and this function is called only when the count has changed.
 pub fn proportional(sets: &[Scaled], replicas: u32, surge: u32, pods: u32) -> Vec<u32> {
     let mut sizes: Vec<u32> = sets.iter().map(|set| set.size).collect();
     let mut active: Vec<usize> = (0..sets.len()).filter(|&index| sets[index].size > 0).collect();

@@ -230,9 +230,9 @@ fn mann_whitney_test_is_significant_only_if_the_distributions_differ() {
     assert!(!few.is_high(0.25), "five samples are not significant: {few:?}");
 }
 
-/// Runs an A/B test in which `good` of every 1,000 responses of each version are good, and `lost` of every 1,000
-/// requests to the new version never complete. Returns the final phase, its reason and the number of requests to the
-/// new version.
+/// Runs an A/B test. `good` holds the number of good responses per 1,000 for the old and the new version. `lost` of
+/// every 1,000 requests to the new version never complete. Returns the final phase, its reason and the number of
+/// requests to the new version.
 fn run_ab_test(rollout: &dyn RollOut, good: [u64; 2], lost: u64, seed: u64) -> (Phase, Option<Reason>, u64) {
     let mut rng = RequestRng::new(seed);
     let full = SetView { spec: 4, pods: 4, ready: 4, available: 4, ending: 0 };

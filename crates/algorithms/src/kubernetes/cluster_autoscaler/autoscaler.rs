@@ -104,7 +104,8 @@ impl ClusterAutoscaler {
         self.step_in_zones(now, view, &Zones::default()).0
     }
 
-    /// Runs one scan. If it adds nodes for pods with volumes, it also returns their zone, as an index of `zones.open`.
+    /// Runs one scan and returns the actions. If the scan adds nodes for pods with volumes, the second result is the
+    /// zone of those nodes, as an index into `zones.open`.
     #[doc(hidden)]
     pub fn step_in_zones(&mut self, now: Time, view: &View<'_>, zones: &Zones<'_>) -> (Vec<Action>, Option<usize>) {
         let mut actions = self.give_up(now, view);

@@ -3,8 +3,8 @@
 //! [`ClusterAutoscaler::step`] takes the current state and returns the actions to perform. It decides where a pod would
 //! fit by running the scheduler's filters on copies of the [`Cluster`](crate::kubernetes::schedule::Cluster).
 //!
-//! Follows cluster autoscaler 1.31, except for `eligibility`. Not modelled: accelerators, balancing similar node
-//! groups, and pods whose local storage blocks scale-down.
+//! Follows cluster autoscaler 1.31, except that `scale_down_eligibility` follows 1.35. Not modelled: accelerators,
+//! balancing similar node groups, and pods whose local storage blocks scale-down.
 
 mod autoscaler;
 mod expander;

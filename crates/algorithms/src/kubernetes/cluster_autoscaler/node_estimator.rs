@@ -81,8 +81,8 @@ impl Packing<'_> {
         group.pods.len()
     }
 
-    /// Places each pod on the last new node or on an additional one, until another node would not help or is not
-    /// allowed.
+    /// Places each pod on the most recently added node, or adds another node for it. Stops if a pod does not fit on an
+    /// empty node, or if `max_nodes` is reached.
     fn add_nodes(&mut self, class: ClassId, pods: &[PodKey]) {
         for &pod in pods {
             if self.place_on_last(pod, class) {

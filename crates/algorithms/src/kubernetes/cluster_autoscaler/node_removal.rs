@@ -1,7 +1,7 @@
 //! Simulates the removal of a node: its pods must fit elsewhere, and their disruption budgets must allow eviction.
 //!
-//! Candidates are removed one by one from a copy of the cluster. Moved pods stay in place for the next candidate, so
-//! all the nodes found can be removed together.
+//! Candidates are removed one by one from a copy of the cluster. Moved pods stay on their new nodes while later
+//! candidates are checked, so all the nodes that pass can be removed together.
 //!
 //! Source: `simulator/cluster.go`, `core/scaledown/planner`, `simulator/drainability/rules`.
 

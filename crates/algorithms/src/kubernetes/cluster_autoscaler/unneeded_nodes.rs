@@ -37,8 +37,8 @@ pub struct Unneeded {
 }
 
 impl Unneeded {
-    /// Replaces the set of unneeded nodes, each given with whether it needs draining. Nodes that were already unneeded
-    /// keep their start time.
+    /// Replaces the set of unneeded nodes. Each item of `nodes` is a pair: (node, whether it needs draining). Nodes
+    /// that were already unneeded keep their start time.
     pub fn update(&mut self, now: Time, nodes: impl IntoIterator<Item = (NodeId, bool)>) {
         let before = std::mem::take(&mut self.nodes);
         let since = |node| before.get(&node).map_or(now, |&(since, _)| since);

@@ -1,10 +1,10 @@
 //! The node lifecycle controller: detects unreachable nodes and evicts their pods.
 //!
 //! By default, a kubelet renews its lease every 10 s and the controller checks every 5 s. A node without a heartbeat
-//! for more than 40 s is unreachable: its pods become unready and no new pods are scheduled on it. At the next check it
-//! joins its zone's taint queue, and pods are evicted 300 s after the taint. The queue's rate depends on how much of
-//! the zone is ready. If no zone has a ready node, the controller assumes that it is itself partitioned, removes all
-//! taints and evicts nothing.
+//! for more than 40 s is unreachable: its pods become unready and no new pods are scheduled on it. At the next check,
+//! the node joins its zone's queue of nodes to taint. Its pods are evicted 300 s after it is tainted. The queue's rate
+//! limit depends on how many of the zone's nodes are ready. If no zone has a ready node, the controller assumes that it
+//! is itself partitioned, removes all taints and evicts nothing.
 //!
 //! Source: Kubernetes, pkg/controller/nodelifecycle/node_lifecycle_controller.go and pkg/controller/tainteviction.
 //!

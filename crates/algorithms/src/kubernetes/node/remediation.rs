@@ -40,7 +40,7 @@ struct LostNode {
 #[doc(hidden)]
 pub struct Remediation {
     nodes: BTreeMap<NodeId, LostNode>,
-    /// The number of collection periods that had passed at the collector's last run.
+    /// When the pod garbage collector last ran, as the number of whole `COLLECTION_PERIOD`s since the start of the run.
     collections: u64,
 }
 

@@ -8,9 +8,9 @@ fn at(secs: u64) -> Time {
     Time::ZERO + SimDuration::from_secs(secs)
 }
 
-/// Runs the controller every 5 s and returns a transcript, with equal effects grouped. `zones` gives the node count of
-/// each zone, and nodes are numbered across zones. `down` returns the interval, in seconds, in which a node does not
-/// renew its lease.
+/// Runs the controller every 5 s and returns a transcript, in which equal effects are grouped. `zones` gives the node
+/// count of each zone, and node numbers continue from one zone to the next. For each node, `down` returns the start and
+/// end, in seconds, of the time in which it does not renew its lease.
 fn script(zones: &[u32], until: u64, down: impl Fn(u16, u32) -> Option<(u64, u64)>) -> String {
     let mut lifecycle = Lifecycle::new(LifecycleSettings::default());
     let mut views = Vec::new();

@@ -79,7 +79,7 @@ pub(super) struct Zone {
     pub(super) state: ZoneState,
     pub(super) counts: NodeCounts,
     rate: Rate,
-    /// The time at which the token bucket, whose capacity is one, has its next token.
+    /// When the rate limiter's next token is available. The limiter is a token bucket with a capacity of one.
     token_at: Time,
     waiting: VecDeque<NodeId>,
 }

@@ -34,12 +34,13 @@ struct Entry {
 }
 
 impl Backoff {
-    /// Creates a backoff from `initial` to `max` that expires after twice `max`.
+    /// Creates a backoff whose delay grows from `initial` to `max`. The backoff expires if it is not updated for twice
+    /// `max`.
     pub fn new(initial: SimDuration, max: SimDuration) -> Backoff {
         Backoff { initial, max, expiry: max * 2, entry: None }
     }
 
-    /// Sets the time after which the backoff expires.
+    /// Sets how long after its last update the backoff expires.
     pub fn expiring(self, expiry: SimDuration) -> Backoff {
         Backoff { expiry, ..self }
     }
@@ -158,8 +159,8 @@ impl CrashLoop {
 mod tests {
     use super::*;
 
-    /// Takes how long the container runs before each crash, and returns the delay before each restart. Both are in
-    /// seconds.
+    /// Returns the delay before each restart, in seconds. `runs` lists how many seconds the container runs before each
+    /// crash.
     fn waits(settings: &CrashLoopSettings, runs: &[u64]) -> Vec<u64> {
         let mut crash_loop = CrashLoop::new(settings);
         let mut started = Time::ZERO;

@@ -11,8 +11,8 @@ use serde::{Deserialize, Serialize};
 use super::Phase;
 use crate::kubernetes::amount::Amount;
 
-/// A PodDisruptionBudget (PDB): limits voluntary evictions, such as those of a node drain. Percentages round up in both
-/// forms.
+/// A PodDisruptionBudget (PDB): limits voluntary evictions, such as those of a node drain. Percentages round up for
+/// both `MinAvailable` and `MaxUnavailable`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub enum DisruptionBudget {

@@ -24,8 +24,9 @@ pub enum ContainerKind {
     /// Kubernetes `spec.containers`.
     #[default]
     Sidecar,
-    /// A native sidecar. Later containers start once it runs and has passed its startup probe, and it gets SIGTERM only
-    /// after they have exited. Upstream: Kubernetes `spec.initContainers` with `restartPolicy: Always`.
+    /// A native sidecar. Later containers start once it is running and has passed its startup probe. It gets SIGTERM
+    /// only after those containers have exited. Upstream: Kubernetes `spec.initContainers` with `restartPolicy:
+    /// Always`.
     NativeSidecar,
     /// An init container. Later containers start once it has exited successfully. If it fails, it is restarted with
     /// backoff. Upstream: Kubernetes `spec.initContainers`.

@@ -189,7 +189,7 @@ pub enum Skip {
     NoContainer,
     /// Probing is paused until the container is replaced.
     OnHold,
-    /// The container waits for its start.
+    /// The container is not running. It is waiting to start or to be restarted.
     NotRunning,
     /// The initial delay has not passed.
     TooEarly,
@@ -241,7 +241,8 @@ impl Prober {
         }
     }
 
-    /// Sets the state as if the container had been running, and passing or failing this probe, for a long time.
+    /// Sets the state as if the container had been running for a long time. `passes` is whether it has been passing
+    /// this probe or failing it.
     pub fn set_steady_state(&mut self, container: ContainerId, passes: bool) {
         let (last, verdict, threshold) = match passes {
             true => (ProbeOutcome::Success, Verdict::Success, self.settings.success_threshold),

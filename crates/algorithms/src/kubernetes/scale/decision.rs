@@ -27,8 +27,8 @@ impl Decision {
 pub struct Forecast {
     /// The predicted load at the end of the horizon, in requests per second.
     pub value: f64,
-    /// The relative error of an earlier forecast, |predicted - actual| / actual. It is for the forecast whose target
-    /// time was reached since the last decision. `None` if there was no such forecast or the actual load was zero.
+    /// The relative error of an earlier forecast, |predicted - actual| / actual. That forecast is the one whose target
+    /// time has passed since the last decision. `None` if there was no such forecast or the actual load was zero.
     pub error: Option<f64>,
 }
 

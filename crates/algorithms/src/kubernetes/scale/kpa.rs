@@ -1,15 +1,15 @@
 //! The Knative Pod Autoscaler (KPA): scales on the mean number of concurrent requests, and to zero when there are none.
 //!
-//! Every 2s it computes ceil(mean concurrency / (`target` × `utilization`)) over a stable window and a shorter panic
-//! window. Panic mode starts if the panic window's count reaches `panic_threshold` times the ready pods. The larger of
-//! the two counts then applies, and no pods are removed until the load has stayed below the threshold for a whole
-//! stable window. At zero replicas, a request triggers a scale-up within 1s, whereas Knative's activator triggers an
-//! evaluation at once.
+//! Every 2s, the KPA computes a replica count as ceil(mean concurrency / (`target` × `utilization`)). It does so twice:
+//! over a stable window and over a shorter panic window. Panic mode starts if the count from the panic window reaches
+//! `panic_threshold` times the number of ready pods. The larger of the two counts then applies, and no pods are removed
+//! until the load has stayed below the threshold for a whole stable window. At zero replicas, a request triggers a
+//! scale-up within 1s, whereas Knative's activator triggers an evaluation at once.
 //!
 //! Sources: Knative Serving 1.23, `pkg/autoscaler/scaling/autoscaler.go`, `pkg/reconciler/autoscaling/kpa/scaler.go`
 //! and `config/core/configmaps/autoscaler.yaml`.
 //!
-//! The activator is taken to be in the request path at all times, so the last pod does not wait for
+//! The model assumes that the activator is always in the request path, so the last pod does not wait for
 //! `scale-to-zero-grace-period`. Not modelled: the `rps` metric, `activation-scale` and exponential averaging.
 
 use std::collections::VecDeque;
@@ -194,7 +194,7 @@ impl PodAutoscaler {
         self.recommendations[0].1
     }
 
-    /// Whether the last replica stays although zero are recommended.
+    /// Whether to keep the last replica even though the recommended replica count is zero.
     fn keeps_last(&mut self, now: Time, active_since: Time) -> bool {
         now.since(active_since) < self.settings.stable_window
             || now.since(*self.idle_since.get_or_insert(now)) < self.settings.retention

@@ -248,7 +248,8 @@ fn invalid_autoscaler_settings_are_rejected() {
     }
 }
 
-/// Sample autoscalers with 2 to 7 replicas, none of which scales to zero.
+/// Example autoscaler settings for the tests. Each has a minimum of 2 replicas and a maximum of 7, so none scales to
+/// zero.
 const SAMPLES: [&str; 6] = [
     r#"Hpa(min: 2, max: 7, metrics: [Cpu(utilization: "50%"), External(signal: Waiting(""), average: 3)])"#,
     r#"Hpa(min: 2, max: 7, behavior: (scale_down: (window: "0s"), scale_up: (policies: [Pods(value: 1, period: "1s")])))"#,

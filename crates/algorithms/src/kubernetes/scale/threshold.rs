@@ -127,7 +127,8 @@ impl Settings for Threshold {
         Some(Limits { min: self.min, max: self.max, period: ("period", self.period) })
     }
 
-    /// At zero replicas there is no utilisation to measure, so only the minimum can cause a scale-up.
+    /// At zero replicas there is no utilisation to measure, so the autoscaler scales up from zero only if `min` is
+    /// above 0.
     fn wakes(&self) -> bool {
         self.min > 0
     }

@@ -80,7 +80,7 @@ fn score(deviation: f64) -> i64 {
     ((1.0 - deviation) * MAX_NODE_SCORE as f64) as i64
 }
 
-/// The standard deviation of a whole population.
+/// The population standard deviation of `shares`.
 fn deviation(shares: &[f64]) -> f64 {
     match *shares {
         [] | [_] => 0.0,

@@ -1,8 +1,8 @@
-//! The scheduler's view of the cluster: nodes, pod classes and pod placements.
+//! The scheduler's view of the cluster: nodes, pod classes (the pods of one template) and pod placements.
 //!
-//! kube-scheduler snapshots its cache and recounts for each pod. Here all counts are updated incrementally as pods are
-//! added and removed. A clone is an independent copy, which the cluster autoscaler uses to simulate changes. This
-//! module holds only state and makes no decisions.
+//! kube-scheduler takes a snapshot of its cache and recounts the existing pods for each pod that it schedules. Here all
+//! counts are updated incrementally as pods are added and removed. Cloning a `Cluster` gives an independent copy, which
+//! the cluster autoscaler uses to simulate changes. This module holds only state and makes no decisions.
 
 use std::sync::Arc;
 
@@ -41,7 +41,8 @@ pub struct Cluster {
     pub(super) columns: Columns,
     pub(super) resource_names: Arc<Vec<String>>,
     pub(super) resources: Vec<Amounts>,
-    /// The CPU and memory requested on each node for scoring, where unset requests count as 100m and 200 MiB.
+    /// The total CPU and memory requests on each node, as used for scoring. An unset request counts as 100m of CPU or
+    /// 200 MiB of memory.
     pub(super) scored: [Vec<i64>; 2],
     pub(super) taints: TaintLists,
     pub(super) tallies: Vec<Tally>,
@@ -344,7 +345,8 @@ impl Cluster {
         Resources { cpu: Cores::milli(amount(CPU)), memory: Bytes::new(amount(MEMORY)) }
     }
 
-    /// Applies a change to a node's taints, and updates the topology spread constraints that exclude tainted nodes.
+    /// Updates the cached state after a node's taints have changed, including the topology spread constraints that
+    /// exclude tainted nodes.
     fn retaint(&mut self, node: usize) {
         self.intern_taints(node);
         self.update_domains(node, |domains| matches!(domains, Domains::Values(_, Some(rule)) if rule.by_taints));

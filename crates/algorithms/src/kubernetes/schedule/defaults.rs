@@ -6,13 +6,13 @@ use sim_core::{Bytes, Cores};
 
 /// The minimum number of feasible nodes to search for. Smaller clusters are searched in full.
 pub const MIN_FEASIBLE_NODES: usize = 100;
-/// The search for feasible nodes stops once it has found this percentage of all nodes. `NODES_A_PERCENT` lowers the
-/// percentage as the cluster grows.
+/// The search for feasible nodes stops once this percentage of all nodes has been found feasible. `NODES_A_PERCENT`
+/// lowers the percentage as the cluster grows.
 pub const NODES_TO_FIND_PERCENTAGE: usize = 50;
-/// The search for feasible nodes covers less of a larger cluster: `NODES_TO_FIND_PERCENTAGE` is lowered by one
-/// percentage point for every this many nodes. With 1,000 nodes, the search stops at 50 - 1000 / 125 = 42%.
+/// The number of nodes that lowers `NODES_TO_FIND_PERCENTAGE` by one percentage point. With 1,000 nodes, the search for
+/// feasible nodes stops at 50 - 1000 / 125 = 42%.
 pub const NODES_A_PERCENT: usize = 125;
-/// The lower limit on the percentage of feasible nodes at which the search stops. It applies to the largest clusters.
+/// The lowest value to which a large cluster can reduce `NODES_TO_FIND_PERCENTAGE`.
 pub const MIN_NODES_TO_FIND_PERCENTAGE: usize = 5;
 
 /// The best score that a plug-in gives.

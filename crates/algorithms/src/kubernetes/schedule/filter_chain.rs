@@ -6,8 +6,8 @@ use super::pod_class::ClassId;
 use super::unschedulable_reasons::{Reason, Rejection};
 use crate::place::NodeId;
 
-/// The filter index reported when a node is rejected because it cannot use the pod's volume. That check runs whichever
-/// plugins are configured.
+/// The filter index reported when a node is rejected because it cannot use the pod's volume. The volume check always
+/// runs, regardless of the configured plugins.
 pub(super) const VOLUME_FILTER: usize = 32;
 
 /// The scheduler's filter plugins. They are prepared for one class of identical pods at a time.

@@ -1,7 +1,8 @@
 //! Computes the weighted sum of all score plugins for each node.
 //!
-//! Scores that depend only on a node's own pods are cached per class and node until those pods change. Of the hundreds
-//! of nodes scored for a pod, few have changed since the previous pod.
+//! Scores that depend only on a node's own pods are cached for each pod class and node, until that node's pods change.
+//! The cache is effective because hundreds of nodes are scored for each pod, but few of them change from one pod to the
+//! next.
 
 use super::cluster::Cluster;
 use super::plugin::Score;
@@ -9,8 +10,8 @@ use super::pod_class::ClassId;
 use super::settings::WeightedScore;
 use crate::place::NodeId;
 
-/// A cached sum of the scores that depend only on a node's own pods. `changes` is the node's count of pod additions and
-/// removals when the sum was computed, which shows whether the entry is stale.
+/// A cached sum of the scores that depend only on a node's own pods. `changes` is the number of pod additions and
+/// removals that the node had seen when the sum was computed. The entry is stale if that number has changed.
 #[derive(Clone, Copy)]
 struct CachedScore {
     changes: u32,

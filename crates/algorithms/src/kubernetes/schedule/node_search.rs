@@ -74,12 +74,14 @@ impl Scheduler {
         seen
     }
 
-    /// Whether any pod is nominated for the node.
+    /// Whether any pod has this node as its nominated node, meaning that it is waiting for preempted pods there to
+    /// terminate.
     fn is_nominated(&self, node: NodeId) -> bool {
         self.nominations.values().any(|&(_, nominated)| nominated == node)
     }
 
-    /// Checks that a pod fits on a node both with and without the nominated pods of equal or higher priority.
+    /// Checks that a pod fits on a node both with and without the pods that preemption has nominated for that node.
+    /// Only nominated pods of equal or higher priority count.
     pub(super) fn fits_beside_nominated(
         &mut self,
         pod: PodKey,

@@ -105,8 +105,8 @@ pub enum WhenUnsatisfiable {
 /// Whether a topology spread constraint takes the pod's node affinity, or the nodes' taints, into account.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum NodePolicy {
-    /// Includes a node in the skew calculation only if the pod's node affinity, or the node's taints, allow the pod
-    /// there.
+    /// Includes a node in the skew calculation only if the pod is allowed on it. Depending on the field, either the
+    /// pod's node affinity or the node's taints decide that.
     Honor,
     /// Includes all nodes in the skew calculation.
     Ignore,

@@ -31,7 +31,7 @@ pub(super) struct Class {
     pub(super) tolerates_cordon: bool,
     /// Whether the node affinity allows each node. `None` if it has no requirements.
     pub(super) allowed: Option<Vec<bool>>,
-    /// Restricts this class's pods to the nodes that can use their volumes. `None` if every node can.
+    /// Restricts this class's pods to the nodes that can use their volumes. `None` if every node can use them.
     pub(super) pin: Option<Pin>,
     /// The node affinity score of each node. `None` if it has no preferred terms.
     pub(super) preference: Option<Vec<i64>>,
@@ -42,17 +42,17 @@ pub(super) struct Class {
     /// For each required pod affinity term, its topology key and the counter of matching pods.
     pub(super) affinity: Vec<(KeyId, TallyId)>,
     pub(super) matches_own_affinity: bool,
-    /// The topology key and pod counter of each required anti-affinity term of this class. `existing_anti_affinity` has
-    /// the same for other pods' terms that match this class.
+    /// The topology key and pod counter of each required anti-affinity term of this pod class. `existing_anti_affinity`
+    /// holds the same pairs for the terms that other pods declare against this class.
     pub(super) anti_affinity: Vec<(KeyId, TallyId)>,
     pub(super) existing_anti_affinity: Vec<(KeyId, TallyId)>,
     pub(super) scoring_terms: Vec<ScoringTerm>,
     pub(super) images: Vec<usize>,
     pub(super) counted_in: Vec<TallyId>,
-    /// The number of pods on each node, and how many of them are terminating.
+    /// `placed` is the number of this class's pods on each node. `ending` is how many of them are terminating.
     pub(super) placed: Vec<u32>,
     pub(super) ending: Vec<u32>,
-    /// The total number of pods.
+    /// The total number of this class's pods on all nodes.
     pub(super) pods: u64,
 }
 
@@ -185,8 +185,8 @@ impl Cluster {
         self.classes[id.index()].soft_spread = self.spread(id, &soft, !system);
     }
 
-    /// Returns a pod class's topology spread constraints, or the cluster's defaults if it has none. The flag is true
-    /// for Kubernetes' built-in defaults.
+    /// Returns a pod class's topology spread constraints, or the cluster's defaults if it has none. The second result
+    /// is true if the constraints are Kubernetes' built-in defaults.
     fn constraints(&self, id: ClassId) -> (Vec<SpreadConstraint>, bool) {
         let spec = &self.classes[id.index()].spec;
         match &spec.spread_with {
@@ -319,8 +319,8 @@ impl Cluster {
 }
 
 /// A pod's effective request for a resource (`resourcehelper.PodRequests`). It is the sum over the containers and
-/// sidecars, or the peak during startup if that is higher. The peak is an init container plus the sidecars that start
-/// before it. A missing request counts as the amount `unset`.
+/// sidecars, or the peak during startup if that is higher. The startup peak is the highest total of one init container
+/// and the sidecars that start before it. A missing request counts as the amount `unset`.
 fn effective_request(spec: &ClassSpec, amount_in: impl Fn(&Requests) -> Option<u64>, unset: u64) -> i64 {
     let mut sidecars = 0;
     let mut most = 0;

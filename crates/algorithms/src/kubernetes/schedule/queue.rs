@@ -1,9 +1,9 @@
 //! The scheduling queue: pending pods are active, in backoff, or parked as unschedulable.
 //!
 //! Models the three queues of `pkg/scheduler/backend/queue`. The active queue is ordered by priority, then by arrival.
-//! A pod that fails to schedule is parked with the filters that rejected it. It returns after a relevant cluster event
-//! or five minutes, but not before its backoff expires. Parked pods are grouped by class, so each event is evaluated
-//! once per class.
+//! A pod that fails to schedule is parked, together with a record of the filters that rejected it. It returns to the
+//! active queue after a relevant cluster event or after five minutes, but not before its backoff expires. Parked pods
+//! are grouped by class (pod template), so each event is evaluated once per class.
 //!
 //! Not modelled: scheduling gates and per-plugin queueing hints.
 

@@ -163,7 +163,8 @@ fn has_pod_slot(cluster: &Cluster, node: usize) -> bool {
     cluster.nodes.pods[node].len() < cluster.nodes.slots[node] as usize
 }
 
-/// Builds a rejection that lists all insufficient resources. It is unresolvable if even the empty node is too small.
+/// Builds a rejection that lists all insufficient resources. The rejection is marked unresolvable if the pod would not
+/// fit even on the empty node.
 #[cold]
 fn shortage(cluster: &Cluster, requests: &[(usize, i64)], node: usize) -> Rejection {
     let mut short =

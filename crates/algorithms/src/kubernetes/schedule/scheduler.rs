@@ -31,8 +31,8 @@ use crate::place::NodeId;
 pub enum Attempt {
     /// The pod is bound to the node, and the scheduler's state already includes it.
     Bind { pod: PodKey, class: ClassId, node: NodeId },
-    /// The pod fits on the node once the caller has evicted the victims. Until then it stays pending, and its room is
-    /// reserved against lower-priority pods.
+    /// The pod fits on the node once the caller has evicted the victims. Until then the pod stays pending, and
+    /// lower-priority pods cannot take the resources reserved for it.
     Preempt { pod: PodKey, node: NodeId, victims: Vec<PodKey> },
     /// The pod fits on no node for the given reasons, and stays pending.
     Unschedulable { pod: PodKey, unfit: Unfit },
@@ -209,7 +209,7 @@ impl Scheduler {
         self.queue.wake_at()
     }
 
-    /// Tries to place one pod; `None` if none is to be tried now.
+    /// Tries to schedule the next pending pod. Returns `None` if no pod is due for an attempt.
     pub fn next(&mut self, now: Time) -> Option<Attempt> {
         self.queue.wake(now);
         let (pod, class) = self.queue.pop()?;

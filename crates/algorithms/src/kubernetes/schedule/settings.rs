@@ -96,8 +96,9 @@ pub struct SchedulerSettings {
     pub scores: Vec<WeightedScore>,
     /// How ties between the highest-scoring nodes are broken. Default: `Random`.
     pub ties: Ties,
-    /// The search for feasible nodes stops once it has found this percentage of all nodes, and only those are scored.
-    /// Default: 0, which adapts to the size of the cluster. Upstream: kube-scheduler `percentageOfNodesToScore`.
+    /// The search for feasible nodes stops once this percentage of all nodes has been found feasible. Only those nodes
+    /// are scored. Default: 0, which adapts to the size of the cluster. Upstream: kube-scheduler
+    /// `percentageOfNodesToScore`.
     pub percentage_of_nodes_to_score: u32,
     /// The topology spread constraints for services that define none. Default: `System`.
     /// Upstream: kube-scheduler `PodTopologySpreadArgs.defaultingType`.

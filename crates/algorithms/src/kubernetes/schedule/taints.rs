@@ -100,7 +100,7 @@ impl TaintLists {
         self.0.iter().map(Vec::as_slice)
     }
 
-    /// Whether every node has always been free of taints.
+    /// Whether no node has ever had a taint.
     pub(super) fn none(&self) -> bool {
         self.0.len() == 1
     }
@@ -109,7 +109,7 @@ impl TaintLists {
 /// The result of matching one class's tolerations against one taint list.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Tolerance {
-    /// The index of the first hard taint that the class does not tolerate.
+    /// The index of the first `NoSchedule` or `NoExecute` taint that the pod class does not tolerate.
     pub(super) refused_by: Option<u32>,
     /// The number of `PreferNoSchedule` taints that the class does not tolerate.
     pub(super) untolerated_soft: u32,

@@ -1,8 +1,8 @@
 //! The PodTopologySpread plugin: spreads matching pods evenly across zones and hosts.
 //!
-//! A hard constraint rejects a node if its domain would exceed the emptiest domain by more than `max_skew` pods. Soft
-//! constraints score domains by their pod counts. Each is weighted by the logarithm of its number of domains, so that
-//! many hosts do not outweigh a few zones.
+//! A hard (`DoNotSchedule`) constraint rejects a node if its domain would exceed the emptiest domain by more than
+//! `max_skew` pods. Soft (`ScheduleAnyway`) constraints score domains by their pod counts. Each soft constraint is
+//! weighted by the logarithm of its number of domains, so that many hosts do not outweigh a few zones.
 //!
 //! Source: `framework/plugins/podtopologyspread/{filtering,scoring}.go`. Not modelled: `matchLabelKeys`. Put those
 //! labels in the selector instead.

@@ -100,7 +100,8 @@ impl Controller {
         !pods.contains_key(&ordinal) && !self.creating.contains_key(&ordinal)
     }
 
-    /// The lowest ordinal that must become available before the pod of `ordinal` is created.
+    /// Returns the lowest ordinal whose pod must still become available before the pod of `ordinal` can be created.
+    /// Returns `None` if there is nothing to wait for.
     pub fn predecessor(&self, ordinal: u32, pods: &Members) -> Option<u32> {
         self.is_ordered().then(|| (0..ordinal).find(|lower| !is_available(pods, *lower))).flatten()
     }

@@ -152,7 +152,8 @@ impl VolumeScope {
     }
 }
 
-/// A period in which the rules of a StatefulSet kept one of its ordinals from running.
+/// A period in which one of a StatefulSet's pods could not run because of the StatefulSet's rules, for example while
+/// its volume was still attached to a lost node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Stall {

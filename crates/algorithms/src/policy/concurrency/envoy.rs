@@ -111,7 +111,8 @@ struct Controller {
 }
 
 impl Controller {
-    /// Performs the limit updates and starts the minRTT measurement that were due by `now`.
+    /// Catches up with the timers that have expired by `now`: performs the limit updates, and starts a minRTT
+    /// measurement if one is due.
     fn catch_up(&mut self, now: Time) {
         while self.measurement.is_none() && self.changes_at.min(self.measures_at) <= now {
             if self.measures_at <= self.changes_at {

@@ -2,9 +2,9 @@
 //!
 //! Unlike a [`Bulkhead`](super::Bulkhead), an adaptive limit needs no knowledge of the callee's capacity, which changes
 //! with releases and faults. By Little's law, concurrency is rate times latency, so rising latency at a constant rate
-//! indicates a growing queue. An [`Estimate`] derives the limit from that. Calls over the limit are rejected
-//! immediately. The estimator sees a timeout only if the timeout policy is listed after this one, and so runs inside
-//! it.
+//! indicates a growing queue. An [`Estimate`] derives the limit from that signal. Calls over the limit are rejected
+//! immediately. The estimator sees timeouts only if the timeout policy runs inside this policy, which means that it is
+//! listed later.
 //!
 //! Sources: Netflix's concurrency-limits, whose decisions the `adaptive-limits` conformance tests replay; Envoy's
 //! adaptive concurrency filter.

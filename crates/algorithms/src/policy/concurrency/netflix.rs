@@ -187,9 +187,10 @@ pub struct Vegas {
     /// Percentage of each computed change that is applied. Default: 100%. Upstream: Netflix concurrency-limits
     /// `smoothing`.
     pub smoothing: Ratio,
-    /// How often the lowest observed latency is reset, as a multiple of the concurrency limit. With 30 and a limit of
-    /// 20, it is reset after 600 calls times a random factor from 0.5 to 1. A value of 0 disables resets. Default: 30.
-    /// Upstream: Netflix concurrency-limits `probeMultiplier`.
+    /// The number of calls between resets of the lowest observed latency, as a multiple of the concurrency limit. That
+    /// number is multiplied by a random factor from 0.5 to 1. For example, a value of 30 and a limit of 20 give a reset
+    /// after 300 to 600 calls. A value of 0 disables resets. Default: 30. Upstream: Netflix concurrency-limits
+    /// `probeMultiplier`.
     pub forget: u32,
 }
 

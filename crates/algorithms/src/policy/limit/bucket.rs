@@ -104,9 +104,11 @@ impl LimitSettings for LeakyBucket {
 #[derive(Clone, Copy, Debug)]
 struct Bucket {
     interval: SimDuration,
-    /// The burst allowance: how far calls may run ahead of the steady rate's schedule before they are rejected.
+    /// The burst allowance. A call is rejected if the calls admitted before it need longer than this to drain at the
+    /// steady rate.
     max_ahead: SimDuration,
-    /// How far calls may run ahead of the steady rate's schedule without being delayed.
+    /// A call proceeds without delay if the calls admitted before it need no longer than this to drain at the steady
+    /// rate.
     undelayed: SimDuration,
     /// When all calls admitted so far will have drained at the steady rate, so that the full burst is available again.
     clear: Time,

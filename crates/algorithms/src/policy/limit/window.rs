@@ -28,8 +28,8 @@ pub struct SlidingWindow {
     pub limit: u32,
     /// Length of the window.
     pub window: SimDuration,
-    /// Whether to estimate the count from two fixed windows, assuming evenly spread calls in the earlier one, instead
-    /// of logging every call. Default: false.
+    /// Whether to estimate the count from two fixed windows instead of logging every call. The estimate assumes that
+    /// the calls in the earlier window were evenly spread. Default: false.
     #[serde(default)]
     pub estimated: bool,
 }

@@ -1,8 +1,8 @@
 //! Searches for a fault schedule that exposes a deliberate Raft bug, using the algorithm of `gameday search`. The
 //! search is either random or coverage-guided.
 //!
-//! Coverage is measured in abstract states. These summarise a member's state when it receives each kind of message, and
-//! how far the members have diverged. They are not tailored to any bug.
+//! Coverage counts abstract states, which are coarse summaries of the group. They record the state of a member when it
+//! receives each kind of message, and how far the members have diverged. They are not tailored to any bug.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
@@ -15,8 +15,8 @@ use crate::raft::group::{Host, Watch};
 use crate::raft::{Body, Input, Loss, Member, MemberId, Mutant, Output, Role};
 
 const PLANS: Plans = Plans { members: 5, faults: 20 };
-/// Limits of the second pass that shrinks a failing fault plan, as (maximum trials, fault count). While a plan has more
-/// faults than that count, the pass tries each simplification with many seeds.
+/// Limits for the second pass of shrinking a failing fault plan, as a pair: (maximum number of trials, fault
+/// threshold). While the plan has more faults than the threshold, the pass tries each simplification with many seeds.
 const SECOND_PASS: (u32, usize) = (1_500, 10);
 
 #[derive(Default)]
@@ -24,7 +24,7 @@ struct States {
     coverage: Coverage,
     /// The member's role, term and last log term before the current step.
     before: [u64; 3],
-    /// The latest term that had a leader, and the term in which each member last crashed.
+    /// `led` is the latest term that had a leader. `crashed` holds the term in which each member last crashed.
     led: u64,
     crashed: [u64; PLANS.members],
 }

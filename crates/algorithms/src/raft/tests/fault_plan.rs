@@ -21,7 +21,7 @@ pub(super) enum Fault {
     Clock,
     Transfer,
     Reconfigure,
-    /// A crash just after the next election has begun: the moment at which most bugs show.
+    /// A crash just after the next election has begun, which is when most bugs appear.
     CrashInElection,
     /// The next leader reaches only some members and soon fails, so that the logs diverge across several terms.
     ShortLivedLeader,
@@ -89,8 +89,8 @@ impl Space for Plans {
         self.continued(plan, from, vec![Fault::Heal], rng)
     }
 
-    /// Mutates a plan. It keeps the faults up to `moment` or shortly before, and generates new faults from then on.
-    /// Their kinds are those of the last faults kept, plus some random kinds.
+    /// Mutates a plan: keeps its faults up to `moment` or shortly before, and generates new faults from then on. The
+    /// new faults have the same kinds as the last few faults that were kept, plus some random kinds.
     fn vary(&self, plan: &Plan, moment: Time, rng: &mut RequestRng) -> Plan {
         let back = SimDuration::from_millis([0, 20, 200][rng.below(3)]).scale(rng.unit());
         let from = Time::ZERO + moment.since(Time::ZERO).saturating_sub(back);

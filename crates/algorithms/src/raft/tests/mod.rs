@@ -84,7 +84,7 @@ fn number(name: &str, default: u64) -> u64 {
     std::env::var(name).map_or(default, |value| value.parse().expect("a whole number"))
 }
 
-/// Search for one deliberate bug in every test run, to prove that the checks can fail.
+/// Every test run searches for one deliberate bug, to prove that the checks can fail.
 #[test]
 fn search_finds_the_local_read_bug_and_shrinks_it_to_at_most_five_faults() {
     let found = bug_search::find(Mutant::LocalRead, 0, true, 200).expect("200 trials find the bug");

@@ -73,10 +73,11 @@ struct RaftTrial<W> {
     answered: usize,
     /// Whether all faults are over.
     faults_cleared: bool,
-    /// The future injections. `waiting` holds those that are due, but wait for an election or a new leader.
+    /// The injections that are not yet due. `waiting` holds those that are due but are waiting for an election or a new
+    /// leader.
     injections: VecDeque<Injection>,
     waiting: Vec<Injection>,
-    /// The highest term of any member, and the last term whose leader was made to fail early.
+    /// A pair: (highest term of any member, latest term whose leader the trial has made to fail early).
     terms: (u64, u64),
     /// The member that each client called last.
     last_called: [MemberId; CLIENTS],
@@ -162,8 +163,8 @@ impl<W: Watch> RaftTrial<W> {
         self.run_until(clear_at)?;
         self.clear_faults();
         self.run_until(clear_at + timeout / 2)?;
-        // Start the current members and stop the removed ones again. A membership change may have been reverted since
-        // the faults were cleared, which would leave a current member stopped.
+        // Repeat the membership sync, which starts the current members and stops the removed ones. A membership change
+        // may have been reverted since the faults were cleared, which would leave a current member stopped.
         self.sync_membership();
         self.run_until(clear_at + timeout)?;
         if self.check_liveness().is_err() {

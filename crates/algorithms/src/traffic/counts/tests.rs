@@ -113,8 +113,8 @@ proptest! {
         prop_assert!(shifted.is_sorted());
         prop_assert_eq!(intervals(&shifted, from.as_nanos()), intervals(&whole, from.as_nanos()));
         if from < INTERVAL {
-            // If the offset lies in the first interval, both runs use the same random numbers, so their remaining
-            // arrivals must be identical.
+            // If the start offset `from` lies in the first interval, both runs use the same random numbers. Their
+            // arrivals from that offset on must then be identical.
             let kept: Vec<u64> = whole.into_iter().filter(|&time| time >= from.as_nanos()).collect();
             prop_assert_eq!(shifted, kept);
         }

@@ -1,7 +1,8 @@
-//! Decides whether the value of an alerting metric can be trusted to meet the limits of a check.
+//! Decides whether a check on an alerting metric can be trusted when the simulated value meets its limits.
 //!
-//! An upper limit on firings or notifications passes only if the rules were able to fire in the simulation. A lower
-//! limit counts only the firings that the faults caused and that would also occur in production.
+//! A check with an upper limit on firings or notifications passes only if the rules were able to fire in the
+//! simulation. A check with a lower limit counts only the firings that the faults caused and that would also occur in
+//! production.
 
 use gameday_engine::alerting::Alerting;
 use language::layout::Layout;
@@ -49,8 +50,8 @@ fn rules<'a>(metric: &'a Metric, alerts: &'a Alerting) -> impl Iterator<Item = &
     alerts.seen.statuses.iter().filter(|status| metric.kind == PAGER || status.name == metric.subject)
 }
 
-/// Returns a reason, if there is one, why the alerts could fire in production although the simulated value of `metric`
-/// is low or missing.
+/// Checks whether the alerts could fire in production even though the simulated value of `metric` is low or missing. If
+/// they could, returns the reason.
 fn blind_spot(metric: &Metric, (alerts, incidents): &AlertRun<'_>) -> Option<String> {
     let of_pager = metric.kind == PAGER;
     let is_firing = |status| alerts.of_rule(status).any(|alert| alert.firing_since.is_some() && alert.ended.is_none());
@@ -74,8 +75,9 @@ fn blind_spot(metric: &Metric, (alerts, incidents): &AlertRun<'_>) -> Option<Str
     })
 }
 
-/// Checks that `metric` exceeds the lower limit `least` without the alerts that are uncertain or that also fire without
-/// the faults. If it does not, returns a verdict and a reason.
+/// Checks that `metric` still exceeds the lower limit `least` after two kinds of alert are excluded: those that also
+/// fire without the faults, and those that might not fire in production. If it does not, returns a verdict and a
+/// reason.
 fn too_few(metric: &Metric, runs: &[AlertRun<'_>], least: f64) -> Option<(Verdict, String)> {
     let mut caused = 0.0;
     let mut certain = 0.0;

@@ -20,7 +20,8 @@ pub(super) struct Firing<'a> {
     fires_in_control: bool,
 }
 
-/// The alerts and incidents of a replication, indexed so that no incident has to search the notifications.
+/// The alerts and incidents of a replication. Each alert's first notification is looked up in advance, so that the
+/// notifications need not be searched again for each incident.
 pub(super) struct Detections<'a> {
     pub(super) alerts: &'a Alerting,
     pub(super) incidents: &'a [DegradedPeriod],
@@ -52,8 +53,8 @@ impl<'a> Detections<'a> {
     }
 
     /// Whether this incident counts towards the time-to-page metric, `pager.delay`. If a run has outages (incidents of
-    /// failed or slow requests), only the outages count. Another kind of incident can last for hours, so the page for
-    /// an outage would be mistaken for a very late page for that incident.
+    /// failed or slow requests), only the outages count. Other kinds of incident can last for hours. If they counted,
+    /// the page for an outage could be mistaken for a very late page for one of them.
     pub(super) fn is_timed(&self, incident: &DegradedPeriod) -> bool {
         incident.harm() == Harm::Requests || !self.has_outage
     }

@@ -46,7 +46,8 @@ fn rule(alerts: &Alerting, status: &Status, incidents: &[DegradedPeriod]) -> Ale
     rule
 }
 
-/// Describes how close a rule came to firing, from the longest time that one of its alerts was pending.
+/// Describes how close a rule came to firing, by comparing the longest time that one of its alerts was pending with the
+/// rule's `for` duration.
 fn closest(pending: &[&Alert], status: &Status) -> Option<String> {
     let longest = pending.iter().filter_map(|alert| Some(alert.ended?.since(alert.pending_since))).max()?;
     Some(format!("pending for {longest} of the required {}", status.hold))

@@ -98,14 +98,14 @@ impl PagingCheck<'_> {
             let doubt = self.doubt(incident, &new)?;
             return Some((Verdict::Inconclusive, format!("may not page in time: {doubt}")));
         }
-        // Do not fail the check here for this late page. The metric `pager.delay` includes its delay, and the check
-        // already evaluates that metric across replications.
+        // This page was late, but do not fail the check here. The delay is included in the metric `pager.delay`, which
+        // the check already evaluates across replications.
         if waited.is_some() && detections.is_timed(incident) {
             return None;
         }
         if let Some(Firing { alert, .. }) = earlier.iter().find(|firing| detections.first_page(&[firing]).is_some()) {
-            // An incident that is not an outage (failed or slow requests) needs no page of its own if it starts during
-            // an outage. The outage is checked separately.
+            // An outage is an incident of failed or slow requests. Any other kind of incident needs no page of its own
+            // if it starts during an outage. The outage is checked separately.
             let is_outage = |other: &DegradedPeriod| {
                 other.harm() == Harm::Requests
                     && (other.from_s.unwrap_or(0.0)..other.to_s.unwrap_or(f64::INFINITY)).contains(&start)

@@ -5,8 +5,8 @@ use monitoring::rules::{Alert, History, Status};
 use sim_core::Time;
 use sim_core::results::DegradedPeriod;
 
-/// Returns a caveat if the rule might fire more often in a longer run, or if the same incidents happened later in the
-/// run.
+/// Returns a caveat if the run's timing may have kept the rule from firing. That is the case if the rule might fire
+/// more often in a longer run, or if the incidents began before the rule had enough history.
 pub(super) fn silence_caveat(alerts: &Alerting, status: &Status, incidents: &[DegradedPeriod]) -> Option<String> {
     let end = alerts.end;
     let hold = status.hold;
@@ -24,9 +24,9 @@ pub(super) fn silence_caveat(alerts: &Alerting, status: &Status, incidents: &[De
         let why = if lookback.as_nanos() == 0 { "it is not evaluated in time" } else { &needs };
         return Some(format!("{why}, so the run must last at least {earliest}"));
     }
-    // The start of the run lacks the history that the rule's range selectors need. That matters only if the rule
-    // compares periods, or if its `for` timer may have started late. Otherwise the first complete range covers all
-    // earlier events.
+    // Early in the run, the rule's range selectors lack the history that they need. That matters only if the rule
+    // compares two periods, or if its `for` timer may have started late as a result. In other cases nothing is missed,
+    // because the first complete range covers all earlier events.
     let is_affected = compares_periods || pending().any(|alert| alert.pending_since <= complete_from);
     if lookback.as_nanos() > 0 && is_affected {
         let complete = complete_from.since(Time::ZERO);
@@ -48,8 +48,8 @@ pub(super) fn silence_caveat(alerts: &Alerting, status: &Status, incidents: &[De
 
 /// Returns the time by which the rule would have fired in production too, or an error that says why it might not have.
 ///
-/// A range selector that reaches back before the start of the run lacks the healthy samples from that time. This
-/// exaggerates ratios and averages.
+/// If a range selector reaches back before the start of the run, it lacks the healthy samples that production would
+/// have. Ratios and averages over that range therefore exaggerate an incident.
 pub(super) fn confirmed(alerts: &Alerting, status: &Status, alert: &Alert) -> Result<Time, String> {
     if status.is_excessive {
         return Err(status.reasons.join("; "));

@@ -190,8 +190,8 @@ impl Run {
         self.window.iter_mut().for_each(Observed::clear);
         let limits = self.settings.limits();
         let statuses: Vec<Status> = self.checks.iter().map(|(counters, _)| limits.assess(counters, false)).collect();
-        // If any check has ended without success, the whole analysis stops, so reassess the other checks as
-        // terminating.
+        // If any check has ended without success, the whole analysis stops. Assess the checks again with `terminating`
+        // set, so that the unfinished ones end too.
         let terminating = statuses.iter().any(|status| status.is_bad());
         let statuses = self.checks.iter().map(|(counters, _)| limits.assess(counters, terminating));
         let statuses: Vec<Status> = statuses.collect();

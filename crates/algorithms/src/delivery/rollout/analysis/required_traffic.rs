@@ -22,8 +22,9 @@ pub struct Demand {
 }
 
 impl Demand {
-    /// Returns the traffic that an analysis needs per interval. Returns `None` if there is no minimum, because all its
-    /// measurements may be inconclusive, or because all its checks use the requests since the analysis began.
+    /// Returns the traffic that an analysis needs per interval. Returns `None` if there is no minimum. That is the case
+    /// if the analysis tolerates every measurement being inconclusive, or if all its checks accumulate requests across
+    /// intervals.
     pub(in crate::delivery::rollout) fn for_analysis(place: &str, percent: u32, analysis: &Analysis) -> Option<Demand> {
         let Analysis { interval, min_requests: requests, count, inconclusive_limit, .. } = *analysis;
         let accumulates = analysis.checks.iter().all(|check| matches!(check, Check::MannWhitney(_)));

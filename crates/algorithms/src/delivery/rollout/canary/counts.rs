@@ -199,8 +199,9 @@ impl Routed {
     }
 }
 
-/// The rollback of an aborted canary whose stable set has scaled down. Traffic returns through the steps in reverse, so
-/// that the stable set need not start all its pods at once.
+/// The gradual rollback of an aborted canary, used when the stable replica set has been scaled down. The canary's
+/// traffic weight falls through the release's steps in reverse, so that the stable set need not start all its pods at
+/// once.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Retreat<'a> {
     /// The desired total number of pods.

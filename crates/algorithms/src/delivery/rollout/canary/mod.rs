@@ -197,8 +197,8 @@ impl Settings for Canary {
 }
 
 impl Canary {
-    /// Rejects `max_surge` and `max_unavailable`, which have no effect with a router: the pod counts follow the
-    /// traffic.
+    /// Returns an error if `max_surge` or `max_unavailable` differs from its default. Neither has any effect with a
+    /// router, because the pod counts then follow the traffic weights.
     fn check_unbounded(&self) -> Result<(), SettingsError> {
         let default = Canary::default();
         let name = match self {

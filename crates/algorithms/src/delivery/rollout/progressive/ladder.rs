@@ -1,8 +1,8 @@
-//! Flagger's state machine for weights and phases, advanced once per analysis interval.
+//! Flagger's state machine for weights and phases. It advances by one tick per analysis interval.
 //!
-//! Each tick tests, in order, whether the release is being promoted, is finishing, or has failed too often. Only then
-//! do the checks run, and they are skipped while the canary has no traffic. A failure that reaches the threshold
-//! therefore takes effect at the next tick.
+//! Each tick first tests, in order, whether the release is being promoted, is finishing, or has failed too often. The
+//! checks run only after that, and are skipped while the canary has no traffic. When the number of failed checks
+//! reaches the threshold, the rollback therefore starts at the next tick.
 //!
 //! Source: fluxcd/flagger, pkg/controller/scheduler.go (advanceCanary, runCanary, runAB, runBlueGreen,
 //! runPromotionTrafficShift). Not modelled: webhooks and gates.

@@ -1,9 +1,10 @@
 //! Progressive delivery: shifts more traffic at each interval while the checks pass. Models Flagger.
 //!
-//! At the maximum weight, Flagger updates the primary to the new version and shifts traffic back to it. Here the new
-//! version's replica set scales up and gets all traffic instead, which is equivalent for requests.
+//! Flagger calls the stable Deployment the primary. When the canary reaches the maximum weight, Flagger updates the
+//! primary to the new version and shifts traffic back to it. Here the new version's replica set scales up and gets all
+//! traffic instead. The effect on requests is the same.
 //!
-//! As in Flagger, a check without requests fails, so a version without traffic is never promoted.
+//! As in Flagger, a check fails if there were no requests, so a version without traffic is never promoted.
 
 pub mod ladder;
 

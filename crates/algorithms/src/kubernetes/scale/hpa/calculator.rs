@@ -41,7 +41,7 @@ pub struct Proposal {
     pub replicas: u32,
     /// The usage as a percentage of the resource requests, for utilisation metrics.
     pub utilization: Option<i32>,
-    /// The total for a [`Measure::Value`], otherwise the mean per pod.
+    /// The metric's current value: the total for a [`Measure::Value`], otherwise the mean per pod.
     pub usage: i64,
 }
 

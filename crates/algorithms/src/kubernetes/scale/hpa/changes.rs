@@ -36,8 +36,8 @@ impl Changes {
         self.slots.iter().filter(|change| now.since(change.at) < period).map(|change| i64::from(change.replicas)).sum()
     }
 
-    /// Records a scaling event. It overwrites the last entry that is older than the longest policy period, if there is
-    /// one. Without `rules`, events are never read, so nothing is recorded.
+    /// Records a scaling event. If any entries are older than the longest policy period, the event overwrites the last
+    /// of them. Without `rules`, events are never read, so nothing is recorded.
     pub fn record(&mut self, now: Time, replicas: u32, rules: Option<&Rules>) {
         let Some(rules) = rules else { return };
         let longest = rules.policies.iter().map(|policy| policy.period()).max().unwrap_or(SimDuration::ZERO);

@@ -1,7 +1,7 @@
-//! Metrics and their targets in the controller's integer units.
+//! Metrics and their targets in the HPA controller's integer units.
 //!
-//! The controller computes in thousandths (of a core, a request or a byte) and in whole percentages. The settings are
-//! converted once.
+//! The controller computes in thousandths (of a core, a request or a byte) and in whole percentages. The scenario's
+//! settings are converted to these units once.
 
 use std::fmt;
 

@@ -247,8 +247,8 @@ impl Settings for Hpa {
                 Metric::Object { signal, .. } | Metric::External { signal, .. } => {
                     needs.push((format!("{place}.signal"), Need::Signal(signal.clone())));
                 }
-                // Skip container metrics: their requirements depend on the named container, and are exposed through
-                // `resource_metrics`.
+                // Skip container metrics, because the inputs that they need depend on the named container.
+                // `resource_metrics` reports those metrics instead.
                 Metric::ContainerCpu { .. } | Metric::ContainerMemory { .. } => {}
                 Metric::Cpu { .. } | Metric::Requests { .. } | Metric::InFlight { .. } => {}
             }

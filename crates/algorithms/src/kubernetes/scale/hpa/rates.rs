@@ -11,8 +11,8 @@ use crate::kubernetes::scale::{Bounds, Reason};
 
 /// For an HPA without a `behavior` field, one scale-up multiplies the replica count by at most this factor.
 pub const LEGACY_SCALE_UP_FACTOR: u32 = 2;
-/// For an HPA without a `behavior` field, one scale-up may always reach this replica count, even if that exceeds
-/// `LEGACY_SCALE_UP_FACTOR`.
+/// For an HPA without a `behavior` field, one scale-up may always reach this replica count, even if that multiplies the
+/// count by more than `LEGACY_SCALE_UP_FACTOR`.
 pub const LEGACY_SCALE_UP_MINIMUM: u32 = 4;
 
 /// The recent scaling events in both directions.

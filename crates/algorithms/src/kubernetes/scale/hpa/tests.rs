@@ -13,7 +13,8 @@ fn secs(secs: u64) -> Time {
     Time::ZERO + SimDuration::from_secs(secs)
 }
 
-/// A pod that has long been ready and uses `used` of the `requested` thousandths of a core.
+/// Creates a pod that has been ready for a long time. `used` is its CPU usage and `requested` its CPU request, both in
+/// millicores.
 fn pod(now: Time, used: u64, requested: u64) -> PodReading {
     PodReading {
         phase: Phase::Running,
@@ -54,8 +55,8 @@ fn replica_counts(
     times.iter().map(evaluate).collect()
 }
 
-/// Replays the HPA test of the Kubernetriks simulator (tests/test_hpa.rs). The total CPU load alternates between two
-/// levels: 8 times one pod's CPU request for 500 s, and 2 times for 200 s. The HPA evaluates every minute once the pods
+/// Replays the HPA test of the Kubernetriks simulator (tests/test_hpa.rs). The total CPU load alternates between 8
+/// times one pod's CPU request for 500 s and twice that request for 200 s. The HPA evaluates every minute once the pods
 /// run, with a 60% target and no stabilisation.
 fn kubernetriks(target: Metric) -> Vec<u32> {
     let settings = Hpa { metrics: vec![target], downscale_stabilization: SimDuration::ZERO, ..Hpa::up_to(100) };

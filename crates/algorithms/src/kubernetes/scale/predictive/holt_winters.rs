@@ -1,9 +1,11 @@
 //! Holt-Winters forecasting: exponential smoothing with trend and seasonality.
 //!
-//! Until a whole season has been observed, it uses Holt's linear method (1957), with a smoothed level and trend. After
-//! that it uses the multiplicative Holt-Winters method (1960), which multiplies the level by an index for each step of
-//! the season, because traffic varies in proportion to its volume. The first season initialises the level and the
-//! indices (each step's value divided by the season's mean), and the trend restarts at zero.
+//! Until a whole season has been observed, the forecaster uses Holt's linear method (1957), with a smoothed level and
+//! trend. After that it uses the multiplicative Holt-Winters method (1960), which multiplies the level by a seasonal
+//! index for each step of the season. The indices are multiplicative because seasonal swings grow with traffic volume.
+//!
+//! At the end of the first season, that season's values initialise the level and the indices, and the trend restarts at
+//! zero. Each index starts as its step's value divided by the season's mean.
 //!
 //! Source: Hyndman and Athanasopoulos, Forecasting: Principles and Practice, 3rd edition, sections 8.2 and 8.3.
 
