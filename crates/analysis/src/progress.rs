@@ -2,11 +2,11 @@
 
 /// Receives the progress of a study. Its methods are called from several threads.
 pub trait Progress: Sync {
-    /// Reports that `cells` more replications were planned.
+    /// Reports that the study has planned more replications. `cells` is their number.
     fn planned(&self, _cells: usize) {}
 
-    /// Reports that `share` more replications (possibly a fraction) were completed, by executing `events` events.
-    /// `events` is zero for a stored replication.
+    /// Reports further progress. `share` is the number of replications completed since the last report, and may be a
+    /// fraction. `events` is the number of events that this took, or zero if a stored result was reused.
     fn advanced(&self, _share: f64, _events: u64) {}
 }
 

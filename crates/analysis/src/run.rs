@@ -112,7 +112,7 @@ pub fn single(
     is_over.then_some((metrics, finished))
 }
 
-/// Runs replication `index` again, and reports it to `progress` as one of its planned runs. Returns `None` if it did
+/// Runs replication `index` again, and reports its progress to `progress` as part of a study. Returns `None` if it did
 /// not complete.
 #[doc(hidden)]
 pub fn replay(
@@ -375,8 +375,8 @@ fn results(scenario: &Scenario, finished: Vec<(u32, Finished)>) -> Results {
         indices.into_iter().zip(&replications).map(|indexed| (indexed, metrics::detect_incidents(&layout, indexed.1)));
     let affected: Vec<_> = detected.filter(|(_, found)| !found.is_empty()).collect();
     let incident_replications = affected.len() as u32;
-    // Report the incidents of the replication with the most kinds of permanent harm, such as data loss. Reporting the
-    // first replication could hide that harm.
+    // Report the incidents of whichever replication has the most kinds of permanent harm, such as data loss. The first
+    // replication may have none of that harm.
     let permanent = |found: &[DegradedPeriod]| {
         Harm::ALL
             .iter()

@@ -4,9 +4,9 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// Sets `SOURCE_HASH` for the compiler to a hash of this package's simulation sources.
+/// Sets the compile-time environment variable `SOURCE_HASH` to a hash of this package's simulation sources.
 ///
-/// It covers the files below `included`, except those below `excluded`, and is the same on every machine.
+/// The hash covers the files below `included`, except those below `excluded`, and is the same on every machine.
 pub fn export_source_hash(included: &[&str], excluded: &[&str]) {
     for path in excluded {
         assert!(Path::new(path).exists(), "{path} no longer exists: remove it from build.rs");

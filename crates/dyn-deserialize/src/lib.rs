@@ -41,8 +41,8 @@ impl<'de, T: DeserializeOwned> Deserialize<'de> for Dynamic<T> {
 /// Deserializes an intermediate type and converts it to a `T`. The intermediate type is hidden behind a trait object.
 pub struct Erased<T>(Box<Read<T>>);
 
-/// A type-erased deserializer of `T`. It passes a serde seed to the callback, and returns the value, or `None` on
-/// failure.
+/// A type-erased function that deserializes a `T`. It passes a serde seed to its callback, which runs the seed on the
+/// input. It returns the value, or `None` on failure.
 type Read<T> = dyn Fn(&mut dyn FnMut(protocol::Seed<'_>) -> Result<(), ()>) -> Option<T> + Send + Sync;
 
 impl<T> Erased<T> {

@@ -18,7 +18,7 @@ use sim_core::{SimDuration, Time};
 use crate::monitor::Alerts;
 
 /// An alert still belongs to an incident if it fires up to this many seconds after the incident ends. This allows for a
-/// 5 min window and a 5 min `for` clause.
+/// rule with a 5 min range and a 5 min `for` clause.
 const LATE_MAX_S: f64 = 600.0;
 
 /// The alerts of a replication, and what is needed to interpret them.
@@ -34,7 +34,7 @@ pub struct Alerting {
     /// The longest time until an alert rule sees a change: the scrape interval, plus the scrape's delay, plus the
     /// evaluation interval.
     pub reaction: SimDuration,
-    /// The end of the warm-up, if the rate of some workload is not constant.
+    /// If any workload's rate varies over time, this is the time at which the warm-up ends. Otherwise it is `None`.
     pub traffic_varies_from: Option<Time>,
     /// The simulated time at which the replication ended.
     pub end: Time,
@@ -80,7 +80,7 @@ impl Alerting {
         Some(self.end.min(self.fired().filter_map(|alert| alert.firing_since).max()? + COINCIDENCE))
     }
 
-    /// Converts the alerts and `incidents` of a fault-free run into the control with which the faulty run is compared.
+    /// Builds a `Control` from these alerts and from `incidents`. Both must come from the fault-free run.
     pub fn into_control(self, incidents: Vec<DegradedPeriod>) -> Control {
         let is_false = |alert: &&Alert| !incidents.iter().any(|incident| self.detects(alert, incident));
         let false_alarms = self.fired().filter(is_false).cloned().collect();
@@ -103,8 +103,8 @@ impl Alerting {
         self.detects_given(alert, incident, || self.fires_in_control(alert), || self.is_in_control(incident))
     }
 
-    /// Whether `alert` belongs to `incident`, like [`detects`](Self::detects). The caller supplies the look-ups in the
-    /// fault-free control run, so that it can cache them.
+    /// Whether `alert` belongs to `incident`, like [`detects`](Self::detects). The two closures say whether the alert
+    /// and the incident also occur in the fault-free control run, so that the caller can cache those answers.
     pub fn detects_given(
         &self,
         alert: &Alert,

@@ -13,7 +13,8 @@ use crate::live_metrics::LiveMetrics;
 use crate::measure::Measure;
 use crate::monitor::{Monitor, run_watched};
 
-/// The stop flag is checked after this many events and emitted `Fact`s, which take at most a millisecond.
+/// The amount of work between checks of the stop flag, counted in events plus emitted `Fact`s. This much work takes at
+/// most a millisecond.
 const WORK_PER_POLL: usize = 4_096;
 
 /// The number of checks of the stop flag between progress reports.
@@ -22,10 +23,10 @@ const POLLS_PER_REPORT: u64 = 32;
 /// A running replication with its observers: the measurements, the optional monitoring, and a custom observer.
 pub type MonitoredSim<O> = Sim<World, (Measure, Option<Box<Monitor>>, O)>;
 
-/// An additional observer for which this crate has an event loop.
+/// An observer that can be added to a monitored simulation. The trait provides the event loop for that observer.
 ///
-/// Each implementation is compiled in this optimised crate. A generic function would be compiled in the unoptimised
-/// calling crate.
+/// It is a trait so that each event loop is compiled in this crate, which is optimised. A generic function would be
+/// compiled in the calling crate, which is not.
 pub trait EventLoop: Observer<World> + Sized {
     /// Runs until `end`, and calls `report` periodically. Returns false if `stop` or a size limit ended the run early.
     fn run(sim: &mut MonitoredSim<Self>, end: Time, stop: &AtomicBool, report: &dyn Fn(&MonitoredSim<Self>)) -> bool;

@@ -1,9 +1,10 @@
 //! Live request metrics over a short sliding window. The sampling intervals of a run's time series are too long for
 //! watching a failure develop.
 //!
-//! Time is divided into shorter fixed intervals. The window is the last complete interval plus the current partial one,
-//! so it depends only on the simulation time and not on how the session reached it. A call counts when it ends or when
-//! it exceeds its latency threshold, whichever comes first, so calls that hang show as late.
+//! Time is divided into shorter fixed intervals. The window is the last complete interval plus the current partial one.
+//! It therefore depends only on the simulated time, and not on how an interactive session stepped to that time. A call
+//! is counted when it ends or when it exceeds its latency threshold, whichever comes first, so calls that hang show as
+//! late.
 
 use std::collections::BTreeMap;
 
@@ -72,9 +73,9 @@ impl LiveMetrics {
         metrics
     }
 
-    /// Updates the latency thresholds to match incident detection, which raises them for a system that is slow by
-    /// design. The thresholds settle quickly and are costly to compute, so they are updated only each time the number
-    /// of sampling intervals doubles.
+    /// Updates the latency thresholds to match those of incident detection, which are higher for a system that is slow
+    /// by design. The thresholds settle quickly and are costly to compute, so they are recomputed only when the number
+    /// of completed sampling intervals has doubled.
     pub fn update_thresholds(&mut self, scenario: &Scenario, measure: &Measure) {
         let steps = measure.run.steps.len();
         if std::mem::replace(&mut self.steps, steps) != steps && steps.is_power_of_two() {

@@ -45,7 +45,8 @@ pub struct TelemetryStats {
     pub spans: Fraction,
     /// The number of traces that the collector evicted before its sampling decision.
     pub forgotten: u64,
-    /// For each service, the number of times it broke a trace by not propagating the context or not being traced.
+    /// For each service, the number of traces that it broke, either because it does not propagate the trace context or
+    /// because it is not traced.
     pub broken_by: Vec<u64>,
     /// The fractions of log lines that were delivered, for successful calls and for failed calls.
     pub lines: [Fraction; 2],

@@ -4,7 +4,8 @@ use std::io;
 
 use crate::File;
 
-/// Larger files are data or generated, so they are not searched for settings and addresses.
+/// A file of more than this many bytes is assumed to be data or generated, and is not searched for settings and
+/// addresses.
 const BYTES_MAX: u64 = 1 << 20;
 
 /// The files that readers may open. Paths use `/`, and are relative to the same folder as the names of the inputs.

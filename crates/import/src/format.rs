@@ -205,8 +205,8 @@ fn is_compose(outline: &Outline, name: &str, text: &str) -> bool {
     let is_services = |key: &String| typo_detection::resembles(key, "services");
     let is_valid = outline.keys.iter().all(|key| is_top_level(key) || is_services(key));
     let has_image = text.contains("image:") || text.contains("build:");
-    // Trust a standard Compose file name unless the file is a top-level list, as Ansible task files with such names
-    // are.
+    // Trust a standard Compose file name, unless the file's top level is a list. Such a file is probably a list of
+    // Ansible tasks.
     let is_usual_name = (name.starts_with("docker-compose.") || name.starts_with("compose.override."))
         && !text.lines().any(|line| line.starts_with("- "));
     outline.has("services") && (is_valid || is_named)
@@ -247,8 +247,8 @@ pub fn is_configuration(name: &str, start: &str) -> bool {
     const KEYS: [&str; 6] = ["apiVersion", "services", "groups", "include", "static_resources", "containerDefinitions"];
     let start = start.trim_start_matches('\u{feff}').trim_start();
     let Some(inner) = start.strip_prefix('{') else {
-        // Use full format detection, because configuration lines such as `maxconn 256` are also valid Prometheus
-        // samples.
+        // Run the full format detection here. A simpler test would take configuration lines such as `maxconn 256` for
+        // Prometheus samples.
         let is_yaml = name.ends_with(".yaml") || name.ends_with(".yml");
         return is_yaml || !start.starts_with('[') && !matches!(detect(Path::new(name), start), Format::Other(_));
     };

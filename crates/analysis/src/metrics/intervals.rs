@@ -18,8 +18,8 @@ use super::{LEVEL, PROBABILITY, Replication};
 /// No confidence interval is reported if the lag-1 autocorrelation of the batch means exceeds this value. Twenty
 /// independent batches exceed it in about one run in 200.
 const CORRELATED: f64 = 0.5;
-/// The cap on the estimated autocorrelation of batch means, because twenty batches cannot measure a higher one. At the
-/// cap, an estimate's range is widened by a factor of 3.
+/// The cap on the estimated autocorrelation of batch means. Twenty batches are too few to measure a higher value. At
+/// the cap, the correction for autocorrelation makes an estimate's range three times as wide.
 const CORRELATION_MAX: f64 = 0.8;
 
 /// The estimate of a metric.
@@ -74,7 +74,8 @@ pub(super) fn estimate(
     Some(pooled.flatten().unwrap_or(plain))
 }
 
-/// The mean of `values`, one per replication. `batches` are the batch means of a single replication.
+/// Estimates the mean of `values`, which has one entry per replication. If there is only one replication, the range is
+/// computed from its batch means, `batches`.
 pub(super) fn from_values(values: &[f64], batches: &[f64], replications: usize, unit: &str) -> Option<Estimate> {
     if values.is_empty() {
         return None;
@@ -172,9 +173,9 @@ impl SamplingError {
             let mean = rows.iter().map(|row| row[batch]).sum::<f64>() / count;
             rows.iter_mut().for_each(|row| row[batch] -= mean);
         }
-        // Cap the variance between batches, which a fault at a random time still inflates. The cap is a multiple of
-        // `between`, the variance between replications. With five or more replications, the true variance exceeds the
-        // cap in less than 1% of runs (by the chi-squared distribution).
+        // Cap the variance between batches, because a fault at a random time still inflates it. The cap is a multiple
+        // of `between`, the variance between replications. With five or more replications, the true variance exceeds
+        // the cap in less than 1% of runs (by the chi-squared distribution).
         let most = if rows.len() >= 5 { between * (1.0 + 50.0 / freedom) } else { f64::INFINITY };
         let within = (squares(&rows) * count / freedom).min(most);
         let variance = between.max(within);

@@ -87,7 +87,7 @@ pub struct Replication {
     pub node_hours: Vec<f64>,
     /// The node-hours of each pool that are charged at the on-demand price.
     pub on_demand_hours: Vec<f64>,
-    /// The end of the warm-up, and the on-demand hours up to then.
+    /// The time at which the warm-up ended, paired with the on-demand node-hours used until then.
     pub warm: (Time, Vec<f64>),
     /// The pods that are unschedulable at the end: their replica set, their number and the reason.
     pub unplaced: Vec<(ReplicaSetId, u32, Unfit)>,

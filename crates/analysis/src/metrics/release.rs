@@ -14,9 +14,8 @@ use sim_core::results::{DegradedPeriod, Group, Series, Table};
 
 use super::{PROBABILITY, Replication, detect_incidents, explain, triggers};
 
-/// The root causes by which a rollout can make requests fail, even though the new version is healthy and enough pods
-/// are ready. These failures cannot be attributed to the release request by request, so they are counted from
-/// incidents.
+/// The root causes of failures that a rollout can produce even if the new version is healthy and enough pods are ready.
+/// The individual failed requests cannot be traced to the release, so their number is taken from the incidents.
 const UNTRACED: [&str; 5] = ["warm-up", "stale addresses", "pinned connections", "uneven load", "cold cache"];
 
 /// The metrics of each release that no pipeline deploys.

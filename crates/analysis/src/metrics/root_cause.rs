@@ -1,8 +1,8 @@
 //! Root-cause analysis: follows each incident from the symptom that requests saw to its root cause.
 //!
-//! Every failed or slow request is attributed to an immediate cause. The `waits` module follows that cause through
-//! queues, pools and circuit breakers. The `chain` module then looks for the deeper cause of the last link, by asking
-//! these modules:
+//! Every failed or slow request is attributed to an immediate cause. The `resource_waits` module follows that cause
+//! through queues, pools and circuit breakers. The `chain` module then looks for the deeper cause of the last link, by
+//! asking these modules:
 //!
 //! | Module | Question |
 //! |---|---|
@@ -14,7 +14,7 @@
 //! | `cold_start` | Has the service scaled to zero? |
 //! | `components` | Why does a pool, lock or model make requests wait? |
 //! | `slowness` | What takes longer than before? |
-//! | `limits` | Which limit was reached? |
+//! | `capacity_limits` | Which limit was reached? |
 //!
 //! The root cause that explains the most requests is reported. It is certain if it explains at least two thirds of
 //! them, and likely if it explains at least one third. Below that, no root cause is reported. The chain is inferred
@@ -125,8 +125,8 @@ struct Analysis<'a> {
     during: Range<usize>,
     /// The sampling interval at which the problem began. Earlier intervals form the baseline.
     onset: usize,
-    /// The service whose pod terminations are already reported earlier in the causal chain, so that they are not
-    /// repeated.
+    /// A service whose pod terminations an earlier link of the causal chain already reports. Later links do not repeat
+    /// them.
     counted: Option<ServiceId>,
 }
 
@@ -224,8 +224,8 @@ impl<'a> Analysis<'a> {
         (Why { until_s: until_s.filter(|_| root.is_some()), ..why }, root)
     }
 
-    /// Cuts the analysed period short when operators throttle a workload, because that is a reaction and not a cause.
-    /// Returns the time of the cut.
+    /// Ends the analysed period at the moment when an operator throttles a workload, because the throttling is a
+    /// reaction to the incident and not its cause. Returns the new end time in seconds.
     fn leave_out_throttling(&mut self) -> Option<f64> {
         let specs: Vec<_> = self.layout.scenario.injections().collect();
         let throttles = self

@@ -43,8 +43,8 @@ fn each_time_window_is_measured_separately() {
         assert!((whole - (before + faults + after) / 3.0).abs() < 2.0, "{values:?}");
         let verdicts: Vec<Verdict> = checks.iter().map(|check| check.verdict).collect();
         assert_eq!(verdicts[1..], [Verdict::Pass, Verdict::Fail, verdicts[3], Verdict::Fail]);
-        // With one replication, expect no confidence interval for time windows in which the outage starts, because the
-        // outage correlates the batch means.
+        // With one replication, a time window that contains the start of the outage has no confidence interval, because
+        // the outage makes its batch means correlated.
         let has_interval: Vec<bool> = checks.iter().map(|check| check.low.is_some() && check.high.is_some()).collect();
         assert_eq!(has_interval, [replications > 1, true, replications > 1, true, true], "{checks:?}");
         assert_eq!(verdicts[0], Verdict::Fail);

@@ -71,7 +71,8 @@ fn every_shard_has_a_replica_in_each_zone() {
 
 #[test]
 fn replica_reads_are_stale_in_proportion_to_replication_lag() {
-    // 100 writes per second to 100 keys take 50 ms to replicate, so 1 in 20 reads from a remote replica is stale.
+    // Each key is written once per second and takes 50 ms to replicate, so 1 in 20 reads from a remote replica is
+    // stale.
     let workloads = r#""writers": (to: "data/write", rate: "100/s", keys: Uniform(keys: 100)),
                        "readers": (to: "data/read", rate: "1000/s", keys: Uniform(keys: 100))"#;
     let stale = |reads: &str| {
@@ -132,8 +133,8 @@ fn transactions_lock_rows_and_abort_if_the_coordinator_crashes() {
     let groups = r#"(region: "here", replicas: 6)"#;
     let baseline = run("2min", database, groups, workloads, "");
     assert_eq!((value(&baseline, "workload", "writers", "failed"), of_rows(&baseline, "aborted")), (0.0, 0.0));
-    // Each row is locked twice per second for 100 ms. A write that arrives then waits for half of that, and possibly
-    // for other writes.
+    // Each row is locked twice per second, for 100 ms each time. A write to a locked row waits 50 ms on average, or
+    // longer if other writes are waiting too.
     near(value(&baseline, "workload", "writers", "latency.p99"), 200.0, 0.5);
     let results = run("2min", database, groups, workloads, crash);
     assert!(of_rows(&results, "aborted") > 0.0);

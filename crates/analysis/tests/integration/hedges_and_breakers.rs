@@ -35,8 +35,8 @@ fn hedging_lowers_tail_latency_at_the_cost_of_a_few_more_attempts() {
     let (plain, once) = run("");
     near(plain, 69.1, 0.02);
     assert_eq!(once, 1.0);
-    // The hedge starts at the p95 latency of 30 ms and halves the remaining tail. Without it, p99.9 is 69.1 ms, so with
-    // it p99.9 is (30 + 69.1) / 2 ms.
+    // Without a hedge, p99.9 is 69.1 ms. The hedge starts at the p95 latency of 30 ms, and two attempts in parallel
+    // halve the time that remains, so p99.9 is 30 + (69.1 - 30) / 2 ms.
     let (hedged, attempts) = run("Hedge()");
     near(hedged, 49.5, 0.02);
     near(attempts, 1.05, 0.01);

@@ -45,9 +45,10 @@ fn majority_vote_accuracy_matches_theory_for_correlated_errors() {
     }
 }
 
-/// When two models disagree, a vote picks at random, whereas averaging follows the more confident model. The expected
-/// accuracy of averaging is the probability that two logistic variables sum to less than ln 16, which is twice the
-/// log-odds of each model's 80% accuracy.
+/// When two models disagree, a vote picks at random, whereas averaging follows the more confident model.
+///
+/// With averaging, the expected accuracy is the probability that two standard logistic variables sum to less than 2 ln
+/// 4 = ln 16. Here ln 4 is the log-odds of one model's 80% accuracy.
 #[test]
 fn two_models_gain_accuracy_by_averaging_but_not_by_voting() {
     for (average, expected) in [(false, 0.8), (true, 16.0 * (15.0 - libm::log(16.0)) / 225.0)] {
@@ -76,7 +77,7 @@ fn weighted_vote_accuracy_matches_theory() {
 fn a_vote_can_finish_after_two_of_three_responses() {
     let results = run(r#"Vote(of: [(to: "a/ask"), (to: "b/ask"), (to: "c/ask")], enough: 2)"#, ["80%"; 3], "0%");
     assert_accuracy(&results, "workload", "crowd", majority(0.8, 0.0, 2));
-    // The second fastest of three exponential responses takes 1/3 + 1/2 of the mean.
+    // On average, the second of three exponential responses arrives after (1/3 + 1/2) times the mean response time.
     crate::helpers::near(value(&results, "workload", "crowd", "latency.mean"), 10.0 * (1.0 / 3.0 + 1.0 / 2.0), 0.02);
 }
 
@@ -112,8 +113,8 @@ fn routing_by_difficulty_improves_accuracy_at_the_same_load() {
 
 #[test]
 fn routing_by_length_separates_short_prompts() {
-    // Split at the median of the log-normal prompt length, 100 / sqrt(1 + cv^2) or about 71, so that half of the
-    // requests go to `a`.
+    // Split at 71 tokens, the median of the log-normal prompt length, so that half of the requests go to `a`. The
+    // median is 100 / sqrt(1 + cv^2), where cv is the coefficient of variation.
     let steps = r#"ByLength([(under: 71, steps: [Call(to: "a/ask")]), (steps: [Call(to: "b/ask")])])"#;
     let results = run(steps, ["80%"; 3], "0%");
     crate::helpers::near(value(&results, "service", "a", "requests"), 100_000.0, 0.02);

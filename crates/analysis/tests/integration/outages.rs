@@ -65,8 +65,8 @@ fn recovery_seconds(needs: impl Fn(&str) -> String, faults: &str) -> f64 {
 fn startup_dependencies_prolong_recovery_from_a_total_outage() {
     // Without startup dependencies, recovery takes only the minute that the database needs to start.
     crate::helpers::near(recovery_seconds(|_| String::new(), POWER_CUT), 60.0, 0.05);
-    // The API exits after 5, 20 and 45 s, backs off for 40 s, and reaches the database after 90 s. The web server has
-    // just exited again at 86 s, so it backs off for another 80 s.
+    // Times count from the return of power. The API exits at 5, 20 and 45 s, backs off for 40 s, and reaches the
+    // database at 90 s. The web server exits again at 86 s, just before that, and so backs off for another 80 s.
     crate::helpers::near(recovery_seconds(|of| format!("needs: [\"{of}\"]"), POWER_CUT), 170.0, 0.05);
     // A service that waits for its dependency instead of exiting recovers as early as possible.
     crate::helpers::near(recovery_seconds(|of| format!("needs: [\"{of}\"], waits: true"), POWER_CUT), 71.0, 0.05);

@@ -62,8 +62,8 @@ fn requests_to_a_dead_server_fail_until_detected_unless_redispatched() {
     // Only the request that the server was processing when it crashed can fail.
     assert!(failed(&retry("same_server: 2, elsewhere: true"), "()") <= 1.0);
     assert!(failed(&retry("elsewhere: true"), "()") <= 1.0);
-    // Frequent health checks detect the crash sooner. Infrequent ones take 12 to 18 s, by when the server is
-    // restarting.
+    // Frequent health checks detect the crash sooner. Infrequent ones take 12 to 18 s, and by then the server is
+    // already restarting.
     assert!(failed("", r#"(inter: "500ms", fall: 2)"#) < 14.0);
     let seldom = failed("", r#"(inter: "6s", fall: 3)"#);
     assert!((144.0..216.0).contains(&seldom), "{seldom}");

@@ -29,8 +29,8 @@ fn run_all(rollout: &str, releases: &str, policies: &str, more: &str) -> Results
 
 /// Releases a healthy version after 30 s, with graceful shutdown and with `lag` before balancers see endpoint changes.
 fn healthy(replicas: u32, rollout: &str, lag: &str, probes: &str) -> Results {
-    // Use more replications for fewer pods: with a single pod, balancers see its removal before its replacement in only
-    // about half of the runs.
+    // Use more replications for fewer pods. With a single pod, the test needs balancers to see the old pod's removal
+    // before they see the new pod, and that happens in only about half of the runs.
     let runs = 8 / replicas;
     let text = format!(
         r#"Scenario(
@@ -237,8 +237,8 @@ fn a_rollback_reuses_old_pods_where_possible() {
         // All pods of the first version have to start again.
         ("Rolling()", "3min", "Rolling()", 3.0..60.0),
         ("BlueGreen()", "3min", "BlueGreen()", 3.0..6.0),
-        // The old pods still run, so traffic returns as soon as balancers are updated. The new pods stay until their
-        // delay ends.
+        // The old pods are still running, so traffic returns to them as soon as balancers are updated. The new pods
+        // stay until their `scale_down_delay` ends.
         (stays, "1min", "BlueGreen(scale_down_delay: \"0s\")", 0.0..1.5),
         // This rollback is fast: the old pods still serve 80% of the traffic, and take back the rest at once.
         (&format!("Canary({steps})"), "1min", "BlueGreen()", 0.0..1.5),

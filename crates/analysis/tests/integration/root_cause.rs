@@ -7,8 +7,8 @@ use language::text::Source;
 use sim_core::results::{DegradedPeriod, Results};
 use sim_core::root_cause::Evidence;
 
-/// A healthy shop scenario. The stock service and the database each have a capacity of 400 req/s and a load of 100
-/// req/s, but the cache absorbs most of the database's load.
+/// A healthy shop scenario. The stock service and the database each have a capacity of 400 req/s. The load is 100
+/// req/s, and a cache keeps most of it from the database.
 const SHOP: &str = r#"Scenario(
     name: "why", duration: "3min", sample_every: "2s",
     regions: { "europe": (city: "frankfurt", zones: 3), "asia": (city: "singapore", zones: 1) },

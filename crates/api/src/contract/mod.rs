@@ -49,7 +49,8 @@ pub fn policy(strategy: &str) {
     }
 }
 
-/// Tests an autoscaler. It must stay within the limits that its settings declare. Give it a maximum of at most 100.
+/// Tests an autoscaler. It must stay within the limits that its settings declare. The settings in `strategy` must not
+/// allow more than 100 replicas.
 pub fn autoscaler(strategy: &str) {
     let set = format!("services.api.autoscaler={strategy}");
     let unchecked = Source::new("contract.ron", SYSTEM)

@@ -83,7 +83,7 @@ impl Assembly<'_> {
         }
     }
 
-    /// Adds one replica set for each of a service's groups.
+    /// Adds one replica set for each of a service's replica groups.
     pub(super) fn add_replica_sets(
         &self,
         world: &mut World,
@@ -138,7 +138,7 @@ impl Assembly<'_> {
         template
     }
 
-    /// The pod template of one of a service's groups.
+    /// Builds the pod template for one of a service's replica groups.
     pub(super) fn template(&self, service: &Service, group: &Group, sites: &ProbeSites) -> Template {
         let recordings = &self.inputs.recordings;
         let pod = service.filled_pod();

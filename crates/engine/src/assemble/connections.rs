@@ -12,8 +12,8 @@ impl Assembly<'_> {
     pub(super) fn add_connections(&self, world: &mut World) {
         let services = &self.scenario.services;
         let has_limit = |service: &Service| service.server.worker_connections.is_some();
-        // If `worker_connections` applies, give callers without connection settings one connection per request, so that
-        // they count towards the limit.
+        // If either service sets `worker_connections`, a caller without connection settings opens one connection per
+        // request, so that its requests count towards that limit.
         let mut connect = |caller, to: &str, settings: Option<&ClientConnections>, is_limited: bool| {
             let counted = (is_limited || has_limit(&services[to])).then(ClientConnections::per_request);
             if let Some(settings) = settings.copied().or(counted) {

@@ -13,8 +13,8 @@ use models::world::World;
 
 use super::Assembly;
 
-/// The maximum length of the repeating list of regions and zones to which a pool's nodes are assigned round-robin. With
-/// a few zones per region, the list is much shorter.
+/// A pool's nodes are assigned round-robin to a list of regions and zones. This is the maximum length of that list.
+/// With a few zones per region, the list is much shorter.
 const PLACES_MAX: usize = 10_000;
 
 /// The Kubernetes resource name for GPUs.

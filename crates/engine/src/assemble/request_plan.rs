@@ -23,7 +23,7 @@ pub(super) struct Planned {
     pub(super) components: Vec<Vec<SiteId>>,
 }
 
-/// The status of each step that responds with an error, depth first.
+/// Collects the status code, if any, of each step that responds with an error, in depth-first order.
 fn answer_statuses(steps: &[Step]) -> Vec<Option<u16>> {
     let mut statuses = Vec::new();
     walk("", steps, &mut |_, step| match step {
@@ -131,8 +131,8 @@ impl Assembly<'_> {
                 caught: caught.fraction(),
                 false_alarms: false_alarms.fraction(),
             }),
-            // Compile `Balance` as a `Cascade`, which tries its calls one at a time. With both rates at zero, the
-            // cascade rejects no response, so it takes the first success and does not mark it as degraded.
+            // Compile `Balance` as a `Cascade`, which tries its calls one at a time. With `caught` and `false_alarms`
+            // at zero, the cascade takes the first successful response and does not mark it as degraded.
             Step::Balance(_) => self.calls(plan, step, |_| Wanted::Cascade { caught: 0.0, false_alarms: 0.0 }),
             Step::Predict { accuracy, correlation } => {
                 Compiled::Predict(Skill::new(accuracy.fraction(), correlation.fraction()))
@@ -189,8 +189,8 @@ impl Assembly<'_> {
             return vec![1; calls.iter().map(times).sum()].into();
         }
         let total: f64 = calls.iter().zip(weights).map(|(call, weight)| times(call) as f64 * weight).sum();
-        // Cap each vote weight at 1.5 times the sum of the others. Such a vote wins either way, and the cap keeps the
-        // smaller weights precise as integers.
+        // Cap each weight at 1.5 times the sum of the other weights. A weight that large decides the vote anyway, and
+        // the cap leaves the smaller weights enough precision when they are scaled to integers.
         let capped = |weight: &f64| if total > *weight { weight.min(1.5 * (total - weight)) } else { 1.0 };
         let weights: Vec<f64> = weights.iter().map(capped).collect();
         let total: f64 = calls.iter().zip(&weights).map(|(call, weight)| times(call) as f64 * weight).sum();

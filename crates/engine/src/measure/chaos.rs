@@ -272,7 +272,8 @@ impl ChaosMeter {
     fn healed(&mut self, now: Time, since: Time) {
         let last = self.injections.partition_point(|record| record.begun <= since);
         if let Some(record) = last.checked_sub(1).map(|index| &mut self.injections[index]) {
-            // A restart implies that the failure was detected when it happened.
+            // If no detection was recorded, use the start of the failure, because a restart implies that the failure
+            // was noticed at once.
             record.detected.get_or_insert(since);
             record.recovered = Some(now);
         }

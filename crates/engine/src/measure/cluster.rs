@@ -33,11 +33,12 @@ pub struct ClusterMeter {
     pub healed: BTreeMap<(Cause, Action), RecoveryStats>,
     pub scalings: Log<Scaling>,
     pub commands: u64,
-    /// The longest time from a decision to its effect, including decisions still pending at the end of the run.
+    /// The longest time from a control plane decision to its effect, including decisions still pending at the end of
+    /// the run.
     pub decision_wait_max: SimDuration,
     /// The API server's statistics at each sample time.
     pub api: Vec<(Time, api::Reading)>,
-    /// For each node pool, the total and ready node counts at each sample.
+    /// For each node pool, one tuple per sample: (time, total nodes, ready nodes).
     pub pools: Vec<Vec<(Time, u32, u32)>>,
     /// The leadership history of each consensus group.
     pub leaders: BTreeMap<ConsensusGroupId, LeaderMeter>,
@@ -55,7 +56,7 @@ pub struct ClusterMeter {
     pub violations: Log<(ConsensusGroupId, Rule)>,
     /// Pods that could not start, each with the unavailable service that it depends on.
     pub missing_dependencies: Log<(Affected, ServiceId)>,
-    /// Attempts to place a pod that found no node.
+    /// The number of times that the scheduler found no node for a pod.
     pub unschedulable: u64,
     /// The number of requested nodes for which the provider had no capacity.
     pub sold_out: u64,
@@ -73,7 +74,7 @@ pub struct ClusterMeter {
     pub reverted: Vec<Reverted>,
     /// The services with a change that was not reverted yet at the end of the run.
     pub pending_reverts: Vec<ServiceId>,
-    /// The commits that a suspended GitOps controller did not apply, each with the time since which it has waited.
+    /// The commits that a suspended GitOps controller did not apply, each with the time at which it began to wait.
     pub suspended: Vec<(Command, Time)>,
     /// The operator actions that were not applied yet at the end of the run.
     pub pending_actions: Vec<FaultId>,
@@ -150,7 +151,7 @@ impl MemberLog {
 /// The measurements of a replica set.
 #[derive(Clone, Debug, Default)]
 pub struct ReplicaSetMeter {
-    /// Desired and ready replicas at each sample.
+    /// One tuple per sample: (time, desired replicas, ready replicas).
     pub counts: Vec<(Time, u32, u32)>,
     pub scaled_out: u64,
     pub scaled_in: u64,
@@ -281,7 +282,7 @@ impl ClusterMeter {
         self.unready = world.unready_pods().collect();
     }
 
-    /// Records how long a decision waited before it took effect.
+    /// Records how long a control plane decision waited before it took effect.
     pub(crate) fn record_decision_wait(&mut self, waited: SimDuration) {
         self.decision_wait_max = self.decision_wait_max.max(waited);
     }

@@ -26,7 +26,8 @@ pub struct ReadingMeter {
     pub warm_up: Vec<Sum>,
 }
 
-/// A weighted sum. The weight is the number of values or, for a gauge, how long they lasted.
+/// A weighted sum of values. For a gauge, a value's weight is how long it lasted. For other metrics, each value has a
+/// weight of 1.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Sum {
     pub sum: u128,

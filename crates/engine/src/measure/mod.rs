@@ -594,8 +594,8 @@ impl Measure {
     }
 
     fn read(&mut self, now: Time, service: ServiceId, gauge: Gauge, integral: u64) {
-        // End the previous sampling interval when the first service's first gauge arrives, because that sample starts
-        // each round of sampling.
+        // Each round of sampling starts with the first gauge of the first service. When that reading arrives, end the
+        // previous sampling interval.
         if (service, gauge) == (ServiceId(0), GAUGES[0]) && (now > self.stepped || now == Time::ZERO) {
             self.end_step(now);
         }

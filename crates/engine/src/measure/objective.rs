@@ -35,9 +35,9 @@ pub struct Objective {
 pub enum SlowBudget {
     /// The scenario states no budget for slow requests, and the latency threshold is only a default.
     Unstated,
-    /// The budget of a latency percentile, which ignores failed requests.
+    /// The budget comes from a check on a latency percentile. Failed requests do not count against it.
     Percentile(f64),
-    /// The budget of an SLO, which failed requests use up too.
+    /// The budget comes from an SLO. Failed requests also count against it.
     Slo(f64),
 }
 
@@ -129,9 +129,9 @@ impl Objective {
     }
 }
 
-/// Returns a check's metric name without its prefix, if the check concerns `workload`. The prefix must then name that
-/// workload, the whole run, or the `entry` service that receives all of the workload's requests. Any other name is
-/// returned whole, and so matches no known metric.
+/// Returns a check's metric name without its prefix, if that prefix concerns `workload`. The prefix may name the
+/// workload, the whole run, or `entry`, the service that receives all of the workload's requests. A name with any other
+/// prefix is returned unchanged, and so matches no known metric.
 fn metric_of<'a>(workload: &str, entry: Option<&str>, expect: &'a Expect) -> Option<&'a str> {
     let text = expect.metric.as_deref()?;
     let below = |text: &'a str, name: &str| text.strip_prefix(name)?.strip_prefix('.');

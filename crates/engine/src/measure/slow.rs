@@ -22,16 +22,17 @@ use super::objective::{Objective, SlowBudget};
 const SEVERE_DOUBLINGS: u32 = 3;
 /// A default latency threshold is kept if less than this fraction of successful requests exceeds it.
 const USUALLY_SLOW_MAX: f64 = 0.02;
-/// A period without slow requests is significant only if, at the run's average rate, it would have had at least this
-/// many.
+/// A period without slow requests is significant only if it would be expected to have at least this many slow requests,
+/// given the run's average rate.
 const EXPECTED_MIN: f64 = 7.0;
 /// A healthy start of the run counts only if it lasts at least this many sampling intervals. The first interval proves
 /// little, because all queues start empty.
 const QUIET_STEPS_MIN: usize = 3;
-/// A backlog grows without limit if its delay rises by this factor whenever the elapsed time doubles.
+/// A backlog counts as growing without limit if its delay rises by more than this factor whenever the elapsed time
+/// doubles.
 const GROWTH_MIN: f64 = 1.3;
-/// Backlog growth is significant if it reaches this multiple of the square root of the arrivals, which is about how
-/// much a stable queue fluctuates.
+/// Backlog growth is significant if it reaches this multiple of sqrt(n), where n is the number of arrivals. A stable
+/// queue fluctuates by about sqrt(n).
 const SIGNIFICANT: f64 = 4.0;
 /// If at least this fraction of requests fails, queueing is not treated as normal: the queue may be steady only because
 /// it is full.
@@ -82,11 +83,11 @@ pub(super) struct Slow {
     pub(super) ended: usize,
     /// The sampling interval in which the requests exceeded the objective's latency threshold.
     pub(super) passed: usize,
-    /// The severity of the slowness: how many times the latency threshold can be doubled and still be below the
-    /// requests' latency.
+    /// How slow the requests were, as the number of times that the latency threshold can be doubled and stay below
+    /// their latency.
     pub(super) doublings: u32,
     pub(super) ending: Ending,
-    /// For client requests, their origin and first cause.
+    /// For client requests, the region that they came from and the first cause of their delay or failure.
     pub(super) client: Option<(RegionId, DegradationCause)>,
 }
 
@@ -102,8 +103,8 @@ impl Slow {
 pub(super) struct Placed {
     pub(super) slow: Slow,
     pub(super) count: u64,
-    /// The sampling interval in which the requests exceeded the effective latency threshold, or `None` if they ended
-    /// within it.
+    /// The sampling interval in which the requests exceeded the effective latency threshold, or `None` if they never
+    /// exceeded it.
     pub(super) step: Option<usize>,
     is_severe: bool,
 }
@@ -222,14 +223,14 @@ impl SlowLog {
             counts
         };
         let doublings = (0..u64::BITS).find(|doublings| is_usually_met(&slower(*doublings), &all)).unwrap_or(0);
-        // If most requests exceed the default threshold, double it once more to allow for their normal variation.
+        // If most requests exceed the default threshold, add one more doubling to allow for their normal variation.
         let is_rule = doublings > 0 && 2 * slower(0).iter().sum::<u64>() > all.iter().sum();
         doublings + u32::from(is_rule)
     }
 }
 
-/// Whether the latency threshold is met in normal operation. It is if few requests are slow over the whole run, or at
-/// its start, or in at least one quarter of it.
+/// Whether the latency threshold is met in normal operation. That is the case if few requests are slow in one of these
+/// periods: the whole run, its start, or any stretch of a quarter of its length.
 fn is_usually_met(slow: &[u64], all: &[u64]) -> bool {
     let mut sums = vec![(0.0, 0.0)];
     for (at, (slow, all)) in slow.iter().zip(all).enumerate() {
@@ -247,7 +248,8 @@ fn is_usually_met(slow: &[u64], all: &[u64]) -> bool {
         || (0..steps - steps / 4).any(|from| is_quiet(from, from + steps / 4))
 }
 
-/// Whether the time needed to complete the requests in flight rises throughout the run, and ends above `threshold`.
+/// Whether the backlog grows throughout the run and ends above `threshold`. The backlog is measured as the time needed
+/// to complete the requests in flight.
 fn backlog_grows(steps: &[StepMetrics], threshold: SimDuration) -> bool {
     let backlog = |until: usize| {
         let sum = |of: &dyn Fn(&StepMetrics) -> u64| steps[..until].iter().map(of).sum::<u64>();
@@ -262,8 +264,8 @@ fn backlog_grows(steps: &[StepMetrics], threshold: SimDuration) -> bool {
     };
     let delays = [8, 4, 2, 1].map(|fraction| delay(steps.len() / fraction));
     let grows_by = |factor: f64| delays.windows(2).all(|pair| pair[1] > factor * pair[0]);
-    // After a warm-up the delay is already high, so it may grow by only a small factor. Also accept growth that clearly
-    // exceeds the fluctuation of a stable queue.
+    // Accept growth below `GROWTH_MIN` too, if it clearly exceeds the fluctuation of a stable queue. After a warm-up
+    // the delay is already high, so it may grow by only a small factor.
     let added = backlog(steps.len()).saturating_sub(backlog(steps.len() / 8)) as f64;
     let is_significant = added >= SIGNIFICANT * (steps.iter().map(|step| step.begun).sum::<u64>() as f64).sqrt();
     backlog(steps.len()) >= BACKLOG_MIN

@@ -89,7 +89,7 @@ pub(super) struct Request {
     pub(super) limit: SimDuration,
 }
 
-/// A continuous part of a window.
+/// A continuous period within a check's time window. A window can consist of several, such as one per fault.
 #[derive(Clone, Copy, Debug)]
 struct Span {
     from: Time,

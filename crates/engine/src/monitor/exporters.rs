@@ -32,8 +32,8 @@ pub(super) struct Losses {
 }
 
 impl Losses {
-    /// Whether the probability of losing a scrape is zero. Callers can then skip building target names, which decide
-    /// which scrapes are lost.
+    /// Whether the probability of losing a scrape is zero. Callers can then skip building the target names, which are
+    /// needed only to seed the random decision.
     pub(super) fn are_none(&self) -> bool {
         self.probability <= 0.0
     }

@@ -20,8 +20,8 @@ use super::nodes::{Node, NodeKey};
 use super::scrape::{Key, STATUSES, Scrape, Subject, flag, status};
 
 const CFS_PERIOD_MICROS: f64 = 100_000.0;
-/// The exported pod phases. `Failed` and `Unknown` are omitted, because evicted pods simply disappear in the model.
-/// Omitting them ensures that a rule that selects only those phases is reported as not evaluable.
+/// The exported pod phases. `Failed` and `Unknown` are omitted, because evicted pods simply disappear in the model. A
+/// rule that selects only those two phases is therefore reported as not evaluable.
 const PHASES: &[&str] = &["Pending", "Running", "Succeeded"];
 
 /// A pod during one scrape.

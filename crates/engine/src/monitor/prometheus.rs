@@ -27,7 +27,7 @@ pub(super) struct Prometheus {
     pending: VecDeque<(Time, Samples)>,
     /// The time of the latest scrape. It is reset to `None` once the rules have been evaluated up to that time.
     scraped: Option<Time>,
-    /// The samples of each series of each group, if they are recorded.
+    /// The recorded samples, indexed by group and then by series. `None` if recording is off.
     pub(super) recording: Option<Vec<Vec<Recorded>>>,
 }
 

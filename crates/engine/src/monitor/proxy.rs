@@ -25,7 +25,7 @@ pub(super) struct Proxy {
     /// The calls that have been sent to a pod, indexed by `CallId::index`. Each has the replica that started processing
     /// it, if any.
     calls: Vec<Option<(CallId, Option<ReplicaId>)>>,
-    /// For each service, the number of running processes and the number of pods in each of its replica sets.
+    /// For each service, a pair: its number of running processes, and the pod count of each of its replica sets.
     services: Vec<(u64, BTreeMap<ReplicaSetId, u32>)>,
     /// The service of each replica set.
     owners: Vec<ServiceId>,
@@ -102,8 +102,8 @@ impl Proxy {
                 let is_seen = match outcome {
                     // If pods are running, `NoBackend` means a DNS failure, so the call never reached the proxy.
                     Outcome::NoBackend => *running == 0,
-                    // A certificate has expired. If all pods are running, the client must have rejected the
-                    // certificate, so the proxy saw no request.
+                    // A client's call was refused while a certificate is expired. If all pods are running, the client
+                    // must have rejected the certificate, so the proxy saw no request.
                     Outcome::Refused if customer.is_some() && self.expired > 0 => {
                         *running < pods.values().map(|count| u64::from(*count)).sum()
                     }

@@ -117,8 +117,8 @@ impl RequestScrape<'_> {
         for (key, counts) in proxy.unanswered.counts() {
             if (self.responds)(&self.names[self.callee(key).0].name) {
                 let targets = self.response(scrape, source, None, key);
-                // Do not flag rejected requests as visible only to the proxy, because an overloaded process also counts
-                // the requests that it rejects.
+                // The last argument marks requests that only the proxy counted. It is false for rejected requests,
+                // because an overloaded process also counts the requests that it rejects.
                 cuts.observe(scrape, targets, counts, source == Source::Http && !key.outcome.is_refusal());
             }
         }

@@ -1,8 +1,8 @@
 //! Runs a simulation together with its monitoring.
 //!
-//! The simulation pauses for each scrape. It waits for the rules only if a fault or an operator action waits for an
-//! alert. Otherwise the rules lag one scrape behind, so that a second thread can evaluate them meanwhile. They see the
-//! same samples at the same times either way.
+//! The simulation pauses for each scrape. If a fault or an operator action is triggered by an alert, the simulation
+//! also waits for the rules to be evaluated. Otherwise the rules lag one scrape behind, so that a second thread can
+//! evaluate them in parallel. In both cases, the rules see the same samples at the same times.
 
 use std::sync::atomic::AtomicBool;
 

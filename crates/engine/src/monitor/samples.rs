@@ -17,8 +17,8 @@ struct Entry {
     group: usize,
     /// The range of the group's values in `Samples::values`.
     values: Range<usize>,
-    /// The offset in `Samples::values` of a second set of the group's values, which excludes the requests that only a
-    /// proxy counted. `None` if only a proxy counted any of the group's requests.
+    /// The offset in `Samples::values` of a second set of the group's values. That set excludes the requests that only
+    /// a proxy counted, and is `None` if no other requests remain.
     without_proxy: Option<usize>,
 }
 

@@ -1,4 +1,4 @@
-//! Exports the series of kube-state-metrics for workloads, their autoscalers and their disruption budgets.
+//! Exports the series of kube-state-metrics for Kubernetes workloads, their autoscalers and their disruption budgets.
 //!
 //! A service's replica groups are exported together as one Deployment or DaemonSet. StatefulSets, autoscalers and
 //! disruption budgets are exported per group.
@@ -22,7 +22,7 @@ pub(super) struct Workloads {
     bounds: Vec<Option<(u32, u32)>>,
 }
 
-/// The replica counts of one or more workloads.
+/// The summed replica counts of one or more Kubernetes workloads, such as Deployments.
 struct Replicas {
     desired: u32,
     current: u32,

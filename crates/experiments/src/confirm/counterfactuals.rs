@@ -87,8 +87,8 @@ impl<'a> Counterfactuals<'a> {
         let scenario = removable_events::remove(self.scenario, &self.timings, &removed);
         let index = self.replication.wrapping_add(trial.offset);
         let replication = replay(&scenario, self.inputs, index, self.progress, self.stop)?;
-        // In the original replication, also count an incident that has moved to another time. In other replications, do
-        // not, because random faults also occur at other times there.
+        // When replaying the original replication, also count an incident that has moved to another time. Do not do so
+        // for other replications, because their random faults occur at different times anyway.
         Some(incident_overlap::for_incidents(&Layout::of(&scenario), &replication, self.incidents, trial.offset == 0))
     }
 
@@ -101,7 +101,7 @@ impl<'a> Counterfactuals<'a> {
         Some(self.extent(trial, incident)?.relative_to(&self.original[incident]))
     }
 
-    /// Whether `trial` removed all the traffic that an incident affected, so that it could not have occurred.
+    /// Whether the clients that an incident affected send no requests in `trial`. The incident then cannot occur there.
     pub(super) fn is_idle(&self, trial: &Counterfactual, incident: usize) -> bool {
         self.extent(trial, incident).is_some_and(Extent::is_idle)
     }

@@ -142,10 +142,12 @@ fn remove_defects(version: &mut Version) {
     };
 }
 
-/// Keeps a fault at its times from the original run if a removed event would have started or ended it. Otherwise,
-/// removing a harmless event would also remove the fault that follows it, and the harmless event would be blamed.
+/// If a removed event would have started or ended a fault, schedules that fault at its times from the original run.
+/// Otherwise, removing a harmless event would also remove the fault that follows it, and the harmless event would be
+/// blamed.
 ///
-/// An operator action that a removed event starts is a response to that event, so it disappears with the event.
+/// Operator actions are not kept in this way. An action that a removed event starts is a response to that event, so it
+/// disappears with the event.
 fn keep_timing(scenario: &mut Scenario, original: &Scenario, timings: &Timings, removed: &[&Removable]) {
     let layout = Layout::of(original);
     let specs: Vec<_> = original.injections().collect();

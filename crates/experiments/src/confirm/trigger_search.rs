@@ -133,8 +133,8 @@ impl Search<'_, '_> {
     /// Finds a minimal set of events whose removal leaves at most the fraction `target` of the incident. Returns `None`
     /// if the run budget is exhausted.
     ///
-    /// Each round uses bisection to find the shortest prefix of the candidates that reaches `target` when it is removed
-    /// together with the set so far. The last event of that prefix joins the set.
+    /// Each round tries removing the set so far plus a prefix of the candidates. Bisection finds the shortest prefix
+    /// that reaches `target`, and the last event of that prefix joins the set.
     fn minimal_set(&mut self, target: f64) -> Option<Vec<usize>> {
         let mut set = Vec::new();
         let mut rest = self.candidates.clone();

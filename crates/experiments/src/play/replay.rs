@@ -23,10 +23,11 @@ use super::Branch;
 
 /// The minimum and maximum number of checkpoints per run, in addition to the one at time zero.
 const CHECKPOINTS: (usize, usize) = (4, 16);
-/// Limits the memory for checkpoints: the number of checkpoints times the number of services is at most this. Each
-/// service takes about 100 kB per checkpoint. The minimum number of checkpoints takes precedence.
+/// The maximum value of checkpoints times services, which limits the memory that checkpoints use. Each service takes
+/// about 100 kB per checkpoint. The minimum in `CHECKPOINTS` takes precedence over this limit.
 const CLONED_SERVICES: usize = 4_000;
-/// A world with more calls or events than this is not checkpointed: 16 copies of an overload would exhaust memory.
+/// A world with more calls or events than this is not checkpointed, because 16 copies of an overloaded world would
+/// exhaust memory.
 const CLONED_MAX: usize = 100_000;
 
 /// One data point of the charts, with rates per second. A request that exceeds its latency threshold is `late`, even if

@@ -184,8 +184,8 @@ fn links(layout: &Layout<'_>, sites: &[Calls]) -> BTreeMap<(String, String), Cal
     links
 }
 
-/// Encodes the pods of each service and zone as one letter per pod, oldest first. The letter is the initial of the
-/// pod's state, in upper case if a release deployed the pod's version.
+/// Encodes the pods of each service and zone as one letter per pod, oldest first. The letter is the first letter of the
+/// pod's state. It is upper case if the pod runs a newly released version.
 fn pods(layout: &Layout<'_>, world: &World) -> Value {
     let mut all: Vec<_> = world.pod_states().collect();
     all.sort_unstable_by_key(|&(set, serial, ..)| (set.0, serial));

@@ -30,7 +30,8 @@ impl Trials<'_> {
         (0..self.sites.len()).filter(is_client).filter(are_many)
     }
 
-    /// Returns the fault-injection runs for which `select(fault)` is `Some(value)`, as (value, fault, statistics).
+    /// Passes the fault of each fault-injection run to `select`. For each result that is `Some(value)`, yields (value,
+    /// fault, statistics).
     pub(super) fn select<T>(
         &self,
         select: impl Fn(&TrialFault) -> Option<T>,

@@ -31,7 +31,8 @@ use crate::study::Progress;
 const SERVICES: u64 = 6;
 /// The maximum number of trials per service.
 const TRIALS_PER_SERVICE: u64 = 3;
-/// The budget for all of the scorecard's trials, in simulation events. It takes a few minutes on two cores.
+/// The budget for all of the scorecard's trials, in simulation events. Simulating this many takes a few minutes on two
+/// cores.
 const EVENTS: u64 = 1_000_000_000;
 
 /// Runs the trials and scores each principle. `run` holds the results of the unmodified scenario. Returns `None` if

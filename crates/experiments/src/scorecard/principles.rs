@@ -22,8 +22,8 @@ const WAIT_LIMITS: [f64; 2] = [1.0, 10.0];
 /// Goodput counts as fully maintained at this fraction of the expected value, because some requests are always slow
 /// under high load.
 const ALL_SERVED: f64 = 0.95;
-/// The highest load amplification factors at which the retry budget principle is `[fully met, partly met]`. A factor of
-/// 1.25 allows for a 20% retry budget, and 2 allows for one retry per request.
+/// Two upper limits on the load amplification factor: the retry budget principle is fully met up to the first, and
+/// partly met up to the second. A factor of 1.25 allows for a 20% retry budget, and 2 allows for one retry per request.
 const AMPLIFIED: [f64; 2] = [1.25, 2.0];
 /// Retries count as having no backoff if the mean gap between two attempts is below this many seconds.
 const NO_WAIT: f64 = 0.01;
@@ -64,8 +64,8 @@ pub(super) fn scores(trials: &Trials<'_>, run: &Results) -> Vec<Score> {
         trials.client_sites().map(baseline_calls).any(|calls| 100.0 * share(calls.good, calls.begun) < MOST);
     let score = |(principle, judge): (&str, Judge)| {
         let PrincipleResult { mark, mut finding, advice } = match judge(trials, run) {
-            // Give no credit if the baseline is already broken: a fault can add little harm, which is no sign of
-            // resilience.
+            // Give no credit if the baseline is already broken. A fault then has little left to harm, so a small effect
+            // does not show resilience.
             PrincipleResult { mark: Mark::Kept | Mark::InPart, .. } if is_broken => PrincipleResult::new(
                 Mark::Unmeasured,
                 "most requests of a workload are failed or late even without a fault",
@@ -102,7 +102,7 @@ fn below(value: f64, [kept, in_part]: [f64; 2]) -> Mark {
     }
 }
 
-/// Grades a principle that was checked in `all` cases and met in `kept` of them.
+/// Grades a principle by the number of cases in which it was met (`kept`), out of the number checked (`all`).
 fn of_places(kept: usize, all: usize) -> Mark {
     match kept {
         kept if kept == all => Mark::Kept,
@@ -126,8 +126,8 @@ fn plural(count: u64, what: &str) -> String {
     if count == 1 { format!("one {what}") } else { format!("{count} {what}s") }
 }
 
-/// Whether the fault spares the service that `site` calls directly, and so can only affect that service's dependencies.
-/// No client could tolerate losing the called service itself.
+/// Whether the fault leaves the service that `site` calls running, and so can affect the caller only through that
+/// service's dependencies. The distinction matters because no client can tolerate losing the service that it calls.
 fn is_dependency(trials: &Trials<'_>, fault: &TrialFault, site: usize) -> bool {
     !matches!(fault, TrialFault::Down(service) | TrialFault::Paused(service) if *service == trials.called(site))
 }
@@ -490,8 +490,8 @@ fn rate_limiting(trials: &Trials<'_>, _: &Results) -> PrincipleResult {
             "",
         );
     };
-    // The overload comes from adding copies of each workload. The copies have the same goodput as the original, so
-    // multiply its goodput by the overload factor.
+    // The overload trial adds copies of each workload, but only the original's goodput is counted here. Each copy has
+    // the same goodput, so multiply by the overload factor.
     let served = OVERLOAD_FACTOR as f64 * good(stats) as f64 / good(&trials.baseline).max(1) as f64;
     if served >= ALL_SERVED * OVERLOAD_FACTOR as f64 {
         return PrincipleResult::not_applicable(&format!(

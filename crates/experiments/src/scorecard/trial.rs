@@ -36,7 +36,8 @@ pub(super) enum TrialFault {
     OnePaused(usize),
     /// One zone is down.
     Zone,
-    /// The component with this index loses its leader if it is a replicated store. Otherwise it is flushed.
+    /// A fault on the component with this index. A replicated store loses its leader, and any other component is
+    /// flushed.
     Component(usize),
 }
 

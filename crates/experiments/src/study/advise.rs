@@ -50,7 +50,7 @@ use super::factor::Factor;
 use super::prepare::{Prepared, Study};
 use super::request::Request;
 
-/// The default budget of `gameday advise`, in simulation events. It takes a few minutes on two cores.
+/// The default budget of `gameday advise`, in simulation events. Simulating this many takes a few minutes on two cores.
 const EVENTS: u64 = 1_500_000_000;
 /// The most replications of each candidate in the first round.
 const FIRST_MAX: u64 = 10;

@@ -314,8 +314,8 @@ impl Comparator<'_> {
     }
 
     fn verdict(&self, comparison: &Comparison) -> Verdict {
-        // Percentages are compared by absolute difference, because one request in 1,000 matters. Other metrics are
-        // compared by ratio.
+        // Compare percentages by absolute difference, because even 0.1 percentage points (one request in 1,000) can
+        // matter. Compare other metrics by ratio.
         let is_share = self.metrics[comparison.metric].unit == "%";
         let matters = |difference: f64, relative: f64| match is_share {
             true => difference.abs() >= SHARE_MARGIN,
@@ -367,9 +367,9 @@ impl Comparator<'_> {
     }
 }
 
-/// Chooses the axes of the Pareto frontier: one metric for each of the [trade-off units](TRADED). It must be a metric
-/// for which higher or lower is better. If several match, the last is used, because the plan lists tail latency after
-/// mean latency, and cost after hours.
+/// Chooses the axes of the Pareto frontier: one metric for each of the [trade-off units](TRADED). Metrics without a
+/// preferred direction are skipped. If several metrics have the same unit, the last is used, because the plan lists
+/// tail latency after mean latency, and cost after hours.
 fn frontier_metrics(plan: &Plan) -> Vec<usize> {
     let is_traded = |metric: &Metric| metric.subject.is_empty() && metric.better != Better::Neither;
     let of = |units: &&[&str]| {
@@ -411,7 +411,8 @@ mod tests {
         Point { label: String::new(), levels: Vec::new(), replications: 20, digest: 0, estimates }
     }
 
-    /// Twenty samples: noise that all points share, multiplied by `factor`, plus independent noise of width `scatter`.
+    /// Generates twenty samples. Each is a random value that all configurations share, multiplied by `factor`, plus
+    /// independent noise of width `scatter`.
     fn paired_samples(factor: f64, scatter: f64, seed: u64) -> Vec<f64> {
         let mut shared = RequestRng::new(1);
         let mut own = RequestRng::new(seed);

@@ -18,7 +18,7 @@ use sim_core::SimDuration;
 /// The limit on the total text size of the scenarios that stay in memory, in bytes. A loaded scenario takes about ten
 /// times its text size.
 const KEPT_BYTES: usize = 2 << 20;
-/// The number of bytes that each of a scenario's data files counts towards the memory limit.
+/// Each of a scenario's data files counts as this many bytes towards `KEPT_BYTES`.
 const FILE_BYTES: usize = 64 << 10;
 
 /// The valid scenario of each point of a study.
@@ -27,7 +27,7 @@ pub struct Configurations {
     points: Vec<Configuration>,
     /// The files that [`add_file`](Self::add_file) has read, keyed by path and by the `common` overrides.
     templates: BTreeMap<(String, Vec<String>), Arc<Template>>,
-    /// Replaces the warm-up of every scenario.
+    /// If set, this warm-up period replaces that of every scenario.
     warm_up: Option<SimDuration>,
 }
 

@@ -18,7 +18,8 @@ pub(super) struct Constraint {
 /// The comparison operators. Two-character operators come first, so that `<=` is not read as `<`.
 const SIGNS: [&str; 6] = ["<=", ">=", "==", "!=", "<", ">"];
 
-/// A sum of signed products. Each term of a product is stored with the operator before it, `*` or `/`.
+/// An arithmetic expression, as a list of (sign, product) pairs that are added up. Each product is a list of (operator,
+/// term) pairs, where the operator is `*` or `/`.
 #[derive(Clone, Debug, PartialEq)]
 struct Sum(Vec<(f64, Vec<(char, Term)>)>);
 

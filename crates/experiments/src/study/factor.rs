@@ -40,7 +40,7 @@ impl Level {
     }
 
     /// Parses this level's label as a quantity, and returns its value in the base unit (seconds, per second, bytes or
-    /// cores), if it has one.
+    /// cores). Returns `None` if the label is not a quantity.
     pub fn magnitude(&self) -> Option<f64> {
         magnitude(&self.label)
     }

@@ -107,8 +107,8 @@ impl Observed {
             Scenario { expect: applicable_with(&loaded.scenario, &loaded.inputs, checks), ..loaded.scenario.clone() };
         let layout = Layout::of(&scenario);
         let store = if scenario.expect == loaded.scenario.expect { store } else { &() };
-        // Stored replications lack the data that checks need, so reuse them only if the scenario has no checks. This
-        // includes the automatic checks of consensus guarantees.
+        // Stored replications lack the data that checks need, so reuse them only if the scenario has no checks. The
+        // automatic checks of consensus guarantees count as checks too.
         let has_consensus = scenario.components.values().any(|component| component.group().is_some());
         let has_checks = !scenario.expect.is_empty() || has_consensus || scenario.raft_group().is_some();
         let replications = replications.min(REPLICATIONS_MAX);
@@ -249,8 +249,8 @@ pub fn checks(baseline: &Observed, other: &Observed) -> Vec<CheckChange> {
                 Change::Regression
             }
             (before, after) if before == after => Change::Unchanged,
-            // Treat an inconclusive check as unchanged if its value is identical in both, because an older gameday
-            // version may have judged the same value differently.
+            // If the check was inconclusive in the baseline but has the same value in both runs, treat it as unchanged.
+            // An older gameday version may have judged that value differently.
             (Some(Verdict::Inconclusive), _) if value(&baseline).is_some() && value(&baseline) == value(&other) => {
                 Change::Unchanged
             }

@@ -108,8 +108,8 @@ impl Range {
         Some(list)
     }
 
-    /// Returns the value at the fraction `share` (0 to 1, exclusive) of the range. In a linear integer range, a uniform
-    /// `share` makes every integer equally likely.
+    /// Returns the value that lies the fraction `share`, in [0, 1), of the way through the range. In a linear integer
+    /// range, a uniformly random `share` makes every integer equally likely.
     pub(crate) fn at(&self, share: f64) -> String {
         match self.unit {
             Unit::Whole if !self.log => self.write((self.low + share * (self.high - self.low + 1.0)).floor()),

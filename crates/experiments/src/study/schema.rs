@@ -72,6 +72,7 @@ impl Default for Precision {
 pub enum WarmUp {
     /// A fixed duration. A bare duration is shorthand for this.
     Constant(SimDuration),
-    /// Detected with MSER from the number of requests in the system. The longest warm-up of any point applies to all.
+    /// Detects the warm-up from the number of requests in the system, with the marginal standard error rule (MSER). The
+    /// longest warm-up of any configuration applies to all.
     Auto,
 }

@@ -9,8 +9,8 @@
 /// The number of bits in a coordinate.
 const BITS: usize = 32;
 
-/// For each dimension from the second on, (the inner coefficients of its primitive polynomial, its first direction
-/// numbers).
+/// One pair for each dimension except the first: (the inner coefficients of its primitive polynomial, its initial
+/// direction numbers).
 const DIRECTIONS: &[(u32, &[u32])] = &[
     (0, &[1]),
     (1, &[1, 3]),

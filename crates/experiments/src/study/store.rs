@@ -97,8 +97,8 @@ impl<T> ClaimResult<T> {
     }
 }
 
-/// Loads the record `name` from the store and calls `reused`, or else computes it with `make` and stores it. `make`
-/// returns `None` if it was stopped.
+/// Loads the record `name` from the store and calls `reused`. If the record is not stored, computes it with `make` and
+/// stores it. `make` returns `None` if it was stopped.
 ///
 /// # Errors
 ///

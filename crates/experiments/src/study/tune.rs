@@ -108,7 +108,8 @@ pub fn tune_on(work: &Work<'_>, configurations: &Configurations, search: &Search
     let selected = if candidates.is_empty() { Some((None, Vec::new())) } else { race.select(&candidates, search)? };
     let Some((best, mut rivals)) = selected else { return Ok(None) };
     // Drop the remaining finalists that are significantly worse than the best. The selection procedure may have kept
-    // them, because its tolerance is relative to the best value and vanishes near zero.
+    // them: its indifference zone is proportional to the best value, so it eliminates little when that value is near
+    // zero.
     let level = 1.0 - (1.0 - search.probability) / rivals.len().max(1) as f64;
     rivals.retain(|rival| best.is_some_and(|best| !race.is_clearly_better(best, *rival, level)));
     let runs = race.samples.iter().map(|samples| samples.len() as u64).sum();

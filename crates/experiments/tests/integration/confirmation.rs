@@ -220,8 +220,8 @@ fn assert_identical_until_removed(loaded: &Loaded, event: &trigger::Event) -> [F
 
 #[test]
 fn removing_an_event_changes_no_earlier_event_and_no_other_random_draw() {
-    // Give the first two faults the same default name. The name seeds a fault's random times and targets, so removing
-    // one fault could disturb the other.
+    // The first two faults share a default name on purpose. A fault's name seeds its random times and targets, so this
+    // tests that removing one fault does not disturb the other.
     let loaded = shop(
         r#"faults: [
             (what: Slow(1.1), target: (service: "store", count: 1), when: Random(mean: "20s"), lasts: "5s"),

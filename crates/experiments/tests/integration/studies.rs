@@ -249,8 +249,8 @@ fn tuning_finds_the_fastest_mmc_configuration() {
 
 #[test]
 fn tuning_finds_a_configuration_within_the_latency_limit_in_few_runs() {
-    // Find the fewest replicas that keep p99 latency below 60 ms. Mean latency falls as replicas are added, so
-    // maximising it selects the fewest.
+    // Find the fewest replicas that keep p99 latency below 60 ms. Mean latency falls as replicas are added, so the goal
+    // of maximum mean latency selects the fewest replicas.
     let more = r#"set: ["duration=5s", "warm_up=1s", "workloads.crowd.rate=250/s", "services.web.balancer=LeastConnections()"],
     metrics: ["p99"], goal: "max latency.mean", subject_to: ["p99 < 60ms"],
     factors: { "services.web.replicas": "1..32" }, design: LatinHypercube(points: 32),"#;

@@ -145,8 +145,8 @@ pub(super) fn runs(command: &[Word], programs: &[usize], product: &Product) -> b
     product.list("commands").iter().any(|pattern| {
         let (program, rest) = pattern.split_once(' ').unwrap_or((pattern, ""));
         programs.iter().filter(|at| glob(program, base_name(&command[**at].text))).any(|at| {
-            // The pattern `*` means that the image's entry point is the program, so start looking for the subcommand at
-            // the first word.
+            // A program pattern of `*` means that the image's entry point is the program. The first word is then
+            // already an argument, so do not skip it.
             let mut words = command[at + usize::from(program != "*")..].iter();
             rest.split_whitespace().all(|wanted| words.any(|word| glob(wanted, &word.text)))
         })

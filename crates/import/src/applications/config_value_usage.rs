@@ -1,9 +1,9 @@
 //! Records whether each environment variable, command-line option and configuration key was used. The record goes to
 //! the import ledger, which lists the settings that the import omits.
 //!
-//! The file readers cannot do this, because one shell command holds many options, and the product determines which of
-//! them are used. `fields/process.txt` lists the names that look like resilience settings. All others are treated as
-//! harmless.
+//! The file readers cannot track this themselves, because one shell command holds many options, and the product
+//! determines which of them are used. `fields/process.txt` lists the names that look like resilience settings. An
+//! unused value with any other name is treated as harmless.
 
 use std::collections::BTreeMap;
 

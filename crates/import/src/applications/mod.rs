@@ -1,7 +1,9 @@
 //! Recognises the product that each workload runs, such as gunicorn or Redis, from the table in `products.txt`.
 //!
-//! `product_detection` finds the product, and `settings` looks up its settings among the `inputs` of the process.
-//! `capacity`, `clients` and `stores` interpret those settings. `input_usage` reports the inputs that no product reads.
+//! `product_detection` finds the product. `config_values` lists the options, variables and file keys of its process,
+//! and `settings` looks up the product's settings among them. `capacity`, `clients` and `stores` interpret those
+//! settings. `config_value_usage` reports the values that no product reads.
+//!
 //! Images are never opened, so a setting in application code or in a file of the image is unknown, and is guessed.
 
 mod capacity;

@@ -162,7 +162,7 @@ impl Values<'_> {
 }
 
 /// Copies a field of a custom resource, and marks the original as handled so that it is not reported as unmodelled. The
-/// copy keeps the source position, and is reported instead if it goes unused.
+/// copy keeps the source position, so the field is still reported if nothing uses the copy.
 fn take(field: &Node) -> Node {
     field.accept();
     field.clone()

@@ -96,9 +96,9 @@ impl<'a> Launch<'a> {
         let shared = || self.program.lists.iter().flat_map(|list| list.iter()).map(|variable| &variable.name);
         let matching = |product: &'static Product| {
             let is_identifying = |name: &&String| product.matches("variables", name);
-            // A variable from `envFrom` or `env_file` may be shared between workloads, so accept it as evidence only
-            // for a runtime or an application server. Other products, such as databases, share their variables with
-            // their clients, which would be misidentified.
+            // Accept a variable from `envFrom` or `env_file` as evidence only for a runtime or an application server.
+            // Such variables may be shared between workloads. A database's variables, for example, are often given to
+            // its clients too, which would then be mistaken for databases.
             let is_runtime = product.role().is_none_or(|role| role == Role::Server);
             let name = own().find(is_identifying).or_else(|| shared().filter(|_| is_runtime).find(is_identifying))?;
             Some(weak(product, &format!("its variable {name}")))

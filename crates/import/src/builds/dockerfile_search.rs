@@ -31,8 +31,8 @@ struct Candidate<'a> {
     file: String,
     /// The words in the file's folder path below `root`, and in its variant name, such as `api` in `Dockerfile.api`.
     words: Vec<String>,
-    /// The number of `words`, counted from the end, that must match the end of an image's name. They are the variant
-    /// name, or else the name of the project's folder.
+    /// How many of the last `words` must match the end of an image's name. Those words are the variant name, or else
+    /// the name of the project's folder.
     name_length: usize,
     /// Breaks ties between the files of one folder. The lowest rank wins.
     rank: u8,
@@ -187,8 +187,8 @@ fn build(image: &str, candidate: &Candidate<'_>, files: &dyn FileSystem, notes: 
     Some(Build { file, dockerfile: Some(dockerfile) })
 }
 
-/// Guesses the build context. The candidates are the Dockerfile's folder and its ancestors up to the repository's root.
-/// The one that contains the most files that the Dockerfile copies is chosen, and the nearest wins a tie.
+/// Guesses the build context. It considers the Dockerfile's folder and its ancestors up to the repository's root, and
+/// picks the folder that contains the most of the copied files. The nearest folder wins a tie.
 fn context(candidate: &Candidate<'_>, text: &str, files: &dyn FileSystem) -> String {
     let sources = copies(text);
     let exists = |path: String| {

@@ -74,8 +74,8 @@ pub(super) struct Mention {
 pub(super) struct Clue {
     pub(super) mention: Rc<Mention>,
     pub(super) strength: Strength,
-    /// If the address is in a variable or argument: the container's index, and whether it comes from an `envFrom` or
-    /// `env_file`.
+    /// Set if the address is in a variable or argument. Holds the container's index, and whether the address comes from
+    /// an `envFrom` or `env_file`.
     pub(super) container: Option<(usize, bool)>,
 }
 

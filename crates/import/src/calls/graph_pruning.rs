@@ -28,8 +28,8 @@ pub(super) fn break_cycles(survey: &Survey<'_>, nodes: &mut [Node], entries: &[u
             cyclic.extend((!inside.is_empty()).then_some((link.strength, from, at, inside)));
         }
     }
-    // Treat addresses from `envFrom`, `env_file` and mounted files as equally strong evidence as the workload's own
-    // variables, so that distance from the entry points decides among them.
+    // Rank addresses from `envFrom`, `env_file` and mounted files the same as the workload's own variables. Ties among
+    // them are then decided by the distance from the entry points.
     cyclic.sort_by_key(|(strength, ..)| match strength {
         Strength::Listed | Strength::Mounted => Strength::Own,
         other => *other,

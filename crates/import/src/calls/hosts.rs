@@ -22,15 +22,15 @@ pub(crate) struct Known {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Host<'a> {
     Service(&'a str),
-    /// Probably this Service. The host name's last label is assumed to be the Service's namespace, which the imported
-    /// files do not state.
+    /// The name probably refers to this Service. Its last label is assumed to be the Service's namespace, which the
+    /// imported files do not state.
     LikelyService(&'a str),
     /// A public host name that an Ingress or route maps to this Service.
     Public(&'a str),
     /// A name inside the cluster or the Compose network that is not in the files.
     Missing,
     External,
-    /// The machine itself, the Kubernetes API, or no host name at all.
+    /// The name refers to the local machine or the Kubernetes API, or is not a host name at all.
     Local,
 }
 

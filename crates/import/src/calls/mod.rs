@@ -3,11 +3,12 @@
 //! Configuration rarely declares calls, but a caller needs the address of its dependency:
 //!
 //! ```text
-//! evidence ─▶ shared_address_lists ─▶ links ─▶ guessed_calls ─▶ graph_pruning ─▶ entry_points ─▶ CallGraph
+//! dependency_evidence ─▶ shared_address_lists ─▶ address_resolution
+//!   ─▶ guessed_calls ─▶ graph_pruning ─▶ entry_points ─▶ CallGraph
 //! ```
 //!
-//! An address does not say how often it is used, and one in source code or in a service registry is not seen.
-//! `docs/import/calls.md` lists the rules.
+//! An address does not say how often it is used. Addresses in a service registry are not seen, nor are those in source
+//! code that the importer cannot find. `docs/import/calls.md` lists the rules.
 
 mod address_resolution;
 mod addresses;

@@ -2,8 +2,8 @@
 
 use crate::system::{Engine, is_one_of};
 
-/// Words in a setting's name that show that its address is not called: the process listens on it, advertises it, trusts
-/// it or gives it to a browser, or it belongs to a peer.
+/// Words in a setting's name that show that the process does not call the address. For example, the process listens on
+/// the address, advertises it, trusts it or gives it to a browser, or the address belongs to a peer.
 const NOT_CALLED: &str = "ADVERTISE ADVERTISED ALLOW ALLOWED ALLOWLIST ANNOUNCE AUDIENCE BIND BROWSER CALLBACK CORS \
     CSP CSRF GATSBY GOSSIP IMAGE_NAME LETSENCRYPT LISTEN LISTENER LISTENERS NO_PROXY NOPROXY NON_PROXY ORIGINS PEER \
     PEERS PUBLIC REACT_APP REDIRECT REFERER SEEDS SELF SERVER_NAME TRUSTED VIRTUAL_HOST VITE VOTERS VUE_APP WHITELIST";

@@ -12,8 +12,8 @@ use super::{Exposure, Survey};
 use crate::origin::Location;
 use crate::system::Role;
 
-/// A shared address list is short if it names at most this many services. Any other workload that has a short list is
-/// assumed to call all the listed services.
+/// A shared address list is short if it names at most this many services. A workload that has a short list is assumed
+/// to call every service in it, unless a shared list names that workload too.
 const SHORT_LIST: usize = 2;
 /// The maximum number of callers inferred for each service in a shared address list longer than `SHORT_LIST`.
 const CALLERS_MAX: usize = 4;
@@ -29,7 +29,7 @@ enum Rank {
     ExposedMember,
     /// An entry point or a proxy calls the workload.
     Fronted,
-    /// Another workload has this workload's address, and no shared address list names this workload.
+    /// Another workload has this workload's address, but no shared address list contains it.
     Called,
     Uncalled,
     Member,
@@ -55,8 +55,8 @@ pub(super) fn mark(survey: &Survey<'_>, clues: &mut [Vec<Clue>]) {
                 set.insert(service);
             }
         }
-        // Also compare the set with the workload's own name added. This detects lists in which each workload names
-        // every service except itself.
+        // Also compare each workload's set of addresses after adding its own name. This detects lists in which each
+        // workload names every service except itself.
         let with_holder: BTreeSet<&str> = set.iter().copied().chain([holder]).collect();
         let both = if set.len() > SHORT_LIST { vec![set, with_holder] } else { Vec::new() };
         both.iter().for_each(|set| _ = sets.entry(set.clone()).or_default().insert(holder));
@@ -67,8 +67,8 @@ pub(super) fn mark(survey: &Survey<'_>, clues: &mut [Vec<Clue>]) {
         let is_shared = |clue: &Clue| {
             let Mention { origin, by, .. } = &*clue.mention;
             let holders = clue.mention.service().and_then(|to| Some((to, variables.get(&(by.as_str(), to))?)));
-            // Treat an address variable as shared if its target has the variable too, such as `CART_URL` in `cart`
-            // itself. That normally happens only when all services get the same variables.
+            // Treat an address variable as shared if the service that it points to has the variable too, as when `cart`
+            // has `CART_URL`. That normally happens only when all services get the same variables.
             let is_copied = holders
                 .is_some_and(|(to, all)| is_identical || (all.len() > COINCIDENT_HOLDERS_MAX && all.contains(to)));
             let has_others = origin.location().and_then(|place| places.get(place)).is_some_and(|all| all.len() > 1);
@@ -177,8 +177,8 @@ pub(super) fn prune(survey: &Survey<'_>, clues: &mut [Vec<Clue>]) -> Vec<usize> 
     lost
 }
 
-/// For each workload, returns (how likely it is to call the services in a shared address list, whether it is absent
-/// from all shared lists).
+/// Returns a pair for each workload: how likely it is to call the services in a shared address list, and whether no
+/// shared list names it.
 fn ranks(survey: &Survey<'_>, clues: &[Vec<Clue>]) -> Vec<(Rank, bool)> {
     let mut members = BTreeSet::new();
     let mut called = BTreeSet::new();

@@ -10,8 +10,8 @@ use crate::{File, kubernetes, ledger, pipeline};
 
 /// The maximum number of (removed, added) object pairs compared during rename detection.
 const RENAMES_MAX: usize = 40_000;
-/// The minimum number of values per difference for a removed and an added object to count as a rename. With 3, at most
-/// a third of their values may differ.
+/// A removed and an added object count as a rename only if they have at least this many values for each difference.
+/// With 3, at most a third of their values may differ.
 const RENAME_VALUES_PER_DIFFERENCE: usize = 3;
 
 /// The documents of all YAML files, each with the index of its file. Lists of objects are replaced by their items.

@@ -42,8 +42,9 @@ impl Networks {
 
     /// Reports each call in `system` between services that share no network.
     ///
-    /// The problem is reported as minor if the call may never be made: that is, if it was guessed from the startup
-    /// order, from source code, or from a shared address setting that another service can use.
+    /// The problem is reported as minor if the call may never be made. That applies to a call that was guessed from the
+    /// startup order or from source code. It also applies if the address is in a shared setting, and another service
+    /// with that setting can reach it.
     pub(crate) fn check(&self, system: &mut System) {
         let addresses = system.used_addresses.iter().filter(|address| !address.is_guess);
         let (blocked, open): (Vec<_>, Vec<_>) =

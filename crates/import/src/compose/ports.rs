@@ -78,8 +78,8 @@ pub(super) fn conflicts(services: &[Started<'_>]) -> Vec<Omission> {
         for node in service.node.key("ports").items().unwrap_or_default() {
             let mapping = Mapping::parse(node);
             let Some(outer) = mapping.outer.clone() else { continue };
-            // If a range of host ports maps to one container port, Docker picks a free one, so each port in the range
-            // allows one replica.
+            // If a range of host ports maps to one container port, Docker picks a free port for each replica. The
+            // service can then have as many replicas as the range has ports.
             let choices = if mapping.inner.as_ref().is_some_and(|inner| inner.len() == 1) { outer.len() } else { 1 };
             let mut mistake = (service.replicas as usize > choices).then(|| {
                 let port = shown(*outer.start(), mapping.is_private);

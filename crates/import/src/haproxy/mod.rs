@@ -18,8 +18,8 @@ use crate::proxy::servers::{self, Resolver};
 use crate::system::{Allowance, Product, Proxy, ProxyEndpoint, ProxyLimit, System, name_and_tag};
 use crate::{File, Reading};
 
-/// The supported directives and parameters, which are never reported as unsupported. If the importer does not read one
-/// of them, it is because it is overridden or has no effect.
+/// The supported directives and parameters. They are never reported as unsupported, because the importer skips one only
+/// if it is overridden or has no effect.
 const INHERITED: &str = "balance retries retry-on maxconn default_backend default-server timeout.connect \
     timeout.server timeout.queue option.redispatch option.allbackups weight inter fall rise check no-check backup \
     no-backup disabled enabled";
@@ -38,7 +38,7 @@ fn default<T>(value: T) -> Sourced<T> {
     Sourced::default_of(Product::HaProxy.name(), value)
 }
 
-/// The longest chain of `defaults` sections that inherit from each other.
+/// The maximum length of a chain of `defaults` sections that inherit from each other.
 const DEFAULTS_MAX: usize = 64;
 
 /// The number of positional arguments that a server directive takes before its parameters. For example, `server` takes

@@ -65,7 +65,7 @@ pub(super) fn template(object: &Object<'_>, reading: &mut Reading<'_>) -> Result
     Ok(())
 }
 
-/// Marks an AnalysisTemplate that no Rollout uses as handled. It has no effect, so its fields need not be reported.
+/// If no Rollout uses this AnalysisTemplate, marks it as handled. It has no effect, so its fields need not be reported.
 pub(super) fn close(object: &Object<'_>, reading: &Reading<'_>) {
     if !reading.kubernetes.templates.used.contains(&(object.own_name().to_owned(), scope(object))) {
         object.node.accept();

@@ -56,7 +56,7 @@ pub(super) fn number(node: &Node, range: RangeInclusive<f64>) -> Given<f64> {
     Ok(within(node, node.setting("a number", parse)?, range))
 }
 
-/// The range of all numbers from `low`.
+/// Returns the range from `low` to infinity.
 pub(super) fn from(low: f64) -> RangeInclusive<f64> {
     low..=f64::INFINITY
 }

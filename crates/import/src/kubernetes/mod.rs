@@ -57,7 +57,7 @@ pub(crate) struct State {
     knative: knative::Defaults,
     machines: Vec<nodes::Machine>,
     blueprints: Vec<nodes::Blueprint>,
-    /// For Pods whose controller is not in the files: the index of their workload, keyed by namespace and owner.
+    /// Maps (namespace, owner) to a workload index, for Pods whose controller is not in the files.
     pod_owners: BTreeMap<(String, String), usize>,
     pending: mistakes::Pending,
 }

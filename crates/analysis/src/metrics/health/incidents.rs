@@ -57,8 +57,8 @@ impl<'a> Incidents<'a> {
         Incidents { run: &replication.measure.run, all, by_part }
     }
 
-    /// Marks the sampling intervals of each incident of failed or slow requests with the system-wide fraction of bad
-    /// requests.
+    /// Marks the sampling intervals of the incidents of failed or slow requests as degraded or down, depending on the
+    /// system-wide fraction of bad requests.
     pub(super) fn requests(&self) -> Track {
         let count = |step: &Outcomes| Count { bad: (step.failed + step.late) as f64, all: step.all() as f64 };
         let counts: Vec<Count> = self.run.outcomes.iter().map(count).collect();

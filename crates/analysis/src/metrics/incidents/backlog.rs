@@ -18,17 +18,17 @@ const SAMPLES_MIN: f64 = 20.0;
 const MESSAGES_MIN: f64 = 10.0;
 /// A wait is harmful once it reaches twice the normal delay plus this many seconds.
 const WAIT: f64 = 30.0;
-/// Replaces [`WAIT`] as the margin, in seconds, for a backlog that is still growing when the run ends and has lasted at
-/// least `WAIT` seconds. The wait is then harmful from twice the normal delay plus this margin.
+/// A smaller margin, in seconds, that replaces [`WAIT`] for a growing backlog. It applies if the backlog has lasted at
+/// least `WAIT` seconds and is still growing when the run ends.
 const WAIT_GROWING: f64 = 5.0;
-/// A backlog is significant if its size reaches this multiple of sqrt(n), where n messages arrived while it grew. A
-/// stable queue fluctuates by about sqrt(n).
+/// A backlog is significant if its size reaches this multiple of sqrt(n), where n is the number of messages that
+/// arrived while it grew. A stable queue fluctuates by about sqrt(n).
 const SIGNIFICANT: f64 = 4.0;
 /// Processed messages count as bypassing the backlog if the backlog's wait exceeds this multiple of their delay. By
 /// Little's law, the two are normally equal.
 const BYPASSED: f64 = 4.0;
-/// The limits for a backlog to count as a harmless batch, as (maximum fraction of its duration that it spends growing,
-/// maximum duration in seconds).
+/// A pair of limits for a backlog to count as a harmless batch. The backlog may grow for at most the first value's
+/// fraction of its duration, and may last at most the second value in seconds.
 const BATCH: (f64, f64) = (0.2, 1_800.0);
 /// Each limit on message waiting time is this multiple of the normal delay, plus a fixed margin.
 const DELAY_FACTOR: f64 = 2.0;
@@ -101,7 +101,8 @@ impl Backlog<'_> {
         waits.map(|(wait, _)| wait).chain(delays).fold(0.0, f64::max)
     }
 
-    /// The periods in which messages are held up.
+    /// Returns the periods in which queued messages wait over a second longer than `normal`, or are bypassed by newer
+    /// messages.
     fn periods(&self, normal: f64, waits: &[f64]) -> Vec<Range<usize>> {
         let mut periods: Vec<Range<usize>> = Vec::new();
         let is_held_up = |at: &usize| {
@@ -238,8 +239,8 @@ impl Backlog<'_> {
         let arrived = self.arrived();
         let rate = arrived[arrived.len() - 1] / (self.times[self.times.len() - 1].1 - self.times[0].0);
         let wait = |at: usize| {
-            // Add half a message, so that a rounding error cannot place the oldest message's arrival before an idle
-            // period.
+            // `oldest` is the oldest waiting message's position in the order of arrival. Add 0.5, because a rounding
+            // error could otherwise select the previous message, which may have arrived much earlier.
             let oldest = (arrived[at] - self.arrivals[at] / 2.0 - self.waiting[at] + 0.5).min(arrived[at]);
             // If the queue was empty in the previous sampling interval, assume that the oldest message arrived in this
             // one. Otherwise a burst early in the interval, which raises the mean queue length, would look like older

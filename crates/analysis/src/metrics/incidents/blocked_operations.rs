@@ -30,8 +30,8 @@ const UNRESOLVED: f64 = 120.0;
 /// A drain that stalls but later resumes counts as blocked if it waited this many seconds plus a pod's startup time.
 const RESOLVED: f64 = 300.0;
 
-/// Finds the blocked drains, and returns each incident with the evictions that a disruption budget refused. These are
-/// `None` if the drain is waiting for the control plane instead.
+/// Finds the blocked drains. Each incident is paired with the evictions that a disruption budget refused, or with
+/// `None` if the drain is waiting for the control plane.
 pub(in crate::metrics) fn drains<'a>(
     layout: &Layout<'_>,
     replication: &'a Replication,

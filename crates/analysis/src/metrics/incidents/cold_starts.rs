@@ -19,8 +19,8 @@ const START: (f64, f64) = (2.0, 5.0);
 #[derive(Clone, Copy)]
 enum Phase {
     Running,
-    /// The service is scaled to zero, or its first replica is starting. If the autoscaler has a reason to scale up,
-    /// this holds the time at which that reason appeared.
+    /// The service is scaled to zero, or its first replica is starting. Holds the time since which a scale-up has been
+    /// needed, if one is needed.
     Cold(Option<f64>),
     /// Scaling from zero has taken longer than the autoscaler's polling interval plus the allowed start-up time.
     Overdue,
@@ -66,8 +66,8 @@ pub(super) fn steps(layout: &Layout<'_>, measure: &Measure, id: ServiceId, queue
 fn peak(earlier: &[f64]) -> f64 {
     match *earlier {
         [.., last] if last < 1.0 => 0.0,
-        // Take the higher of the last two backlog sizes. In the sampling interval in which the consumer starts, the
-        // backlog keeps growing until that start.
+        // Take the higher of the last two sizes, because the backlog still grows during part of the sampling interval
+        // in which the consumer starts.
         [.., before, last] => before.max(last),
         _ => 0.0,
     }

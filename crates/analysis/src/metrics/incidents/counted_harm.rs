@@ -25,8 +25,8 @@ const SIGNIFICANT: f64 = 4.0;
 const FAILURES_MIN: f64 = 3.0;
 /// A gap without harmful events never ends an incident if it lasts at most this many sampling intervals.
 const PAUSE_STEPS_MIN: f64 = 2.0;
-/// A gap without harmful events ends an incident even with little or no traffic, if it exceeds this multiple of the
-/// usual gap limit (`PAUSE`).
+/// With little or no traffic, a gap without harmful events must be longer to end an incident. It must exceed this
+/// multiple of the usual gap limit (`PAUSE`).
 const IDLE_PAUSES: f64 = 10.0;
 /// Harmful events count as frequent if their rate in the rest of the run exceeds `floor / FREQUENT_DIVISOR`, where
 /// `floor` is the lowest rate that can be an incident.
@@ -95,7 +95,7 @@ impl Counts<'_> {
     }
 
     /// Finds the incidents for kinds of harm where a low rate of events is normal. An incident is a period in which
-    /// that rate is high or has risen. If the period has repeated `failures`, any rate is enough.
+    /// that rate is high or has risen. A period with repeated `failures` is an incident at any event rate.
     pub(super) fn rate(&self, harm: Harm, subject: &str, failures: &[f64]) -> Vec<DegradedPeriod> {
         let _span = tracing::debug_span!("harm", kind = harm.id(), subject).entered();
         let limits = RateThresholds::for_harm(harm);

@@ -45,8 +45,8 @@ const FEW: f64 = 10.0;
 const OUTAGE: (f64, f64, f64) = (0.5, 3.0, 30.0);
 /// A period is large enough for an incident if its bad requests are at least this fraction of all requests of the run.
 const OF_ALL: f64 = 0.001;
-/// An alternative to `OF_ALL` for a period to be large enough for an incident, as (minimum fraction of its requests
-/// that are bad, minimum duration in seconds).
+/// A period that does not reach `OF_ALL` is still large enough for an incident if it reaches both of these minimums:
+/// (fraction of its requests that are bad, duration in seconds).
 const OF_PERIOD: (f64, f64) = (0.1, 5.0);
 /// A period before or after an incident counts as healthy only if it has enough traffic to tell: at the incident's
 /// error rate, it would have had at least this many bad requests.

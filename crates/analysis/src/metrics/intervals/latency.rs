@@ -37,8 +37,8 @@ const TAIL_EXTENSION: f64 = 1.5;
 const NARROW: f64 = 0.05;
 /// The upper end of an interval is capped at this multiple of the slowest request's latency.
 const BEYOND_MAX: f64 = 3.0;
-/// Correlation is also measured among the slowest 50%, 20% and 5% of requests, because the requests above a high
-/// percentile span too few busy periods to show how long those periods are.
+/// The fractions of the slowest requests among which correlation is also measured. The few requests above a high
+/// percentile come from too few busy periods to show how long such periods last.
 const BODY: [f64; 3] = [0.5, 0.2, 0.05];
 /// Requests count as clustered if the design effect (their variance relative to that of independent requests) exceeds
 /// this value.
@@ -221,8 +221,8 @@ impl<'a> Sample<'a> {
         let tail = 1.0 - q;
         let Some((own, t)) = self.clustering(tail) else { return Estimate::alone(value) };
         let evidence = self.evidence(tail, own);
-        // Compute a score (Wilson) confidence interval for the odds that a request exceeds the percentile. The result
-        // is a factor: the interval runs from the odds divided by it to the odds multiplied by it.
+        // Compute a score (Wilson) confidence interval for the odds that a request exceeds the percentile. The closure
+        // returns a factor `f`, and the interval runs from `odds / f` to `odds * f`.
         let odds_factor = |design_effect: f64| {
             let half = t / 2.0 / (self.count * q * tail / design_effect).sqrt();
             let root = half + (1.0 + half * half).sqrt();

@@ -53,8 +53,8 @@ impl Analysis<'_> {
             || is_main(self.replicas(id, |states| states.lost)) && self.explain_lost_nodes(chain, id)
             || self.explain_scale_in(chain, id)
             || !is_pending && self.explain_rollout(chain, id);
-        // Mention a sidecar or init container that pods are waiting for only if no replica is serving. A rollout's
-        // surge pods also wait for containers, but no request depends on those pods.
+        // If no replica is serving, mention the sidecar or init container that the pods are waiting for. Otherwise omit
+        // it: the waiting pods may be a rollout's surge pods, on which no request depends.
         let lacks_pods = is_explained && chain.part() == at && self.serving(id, &self.during) < REPLICA_PRESENT;
         if let Some(blocking) = self.blocking_container(id).filter(|_| lacks_pods) {
             chain.root().evidence.push(Evidence::Seen(blocking.claim));
@@ -308,8 +308,8 @@ impl Analysis<'_> {
             }
             _ => {
                 let claim = format!("the rollout of {release} replaces its pods");
-                // The rollout is only a likely cause if the service has an autoscaler, which also starts and stops
-                // pods.
+                // If the service has an autoscaler, mark the rollout as likely rather than certain, because the
+                // autoscaler also starts and stops pods.
                 let is_certain = !self.layout.scenario.is_scaled(self.service(id));
                 Cause { is_certain, ..self.finding("rollout", at, claim, Vec::new()) }
             }

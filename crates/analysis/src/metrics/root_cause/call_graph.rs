@@ -13,7 +13,8 @@ use super::Analysis;
 /// The indices of a service and of one of its endpoints.
 type Endpoint = (usize, usize);
 
-/// The calling and the called endpoint of a call site, and the components that enclose it.
+/// A call site's position in the call graph: the calling endpoint, the called endpoint and the components that enclose
+/// the call.
 pub(super) struct SitePlace {
     /// The endpoint that makes the call. Workloads, probes and components have none.
     from: Option<Endpoint>,
@@ -68,7 +69,7 @@ impl Analysis<'_> {
         self.sites(&|caller, callee| callee == id && caller != Caller::Probes)
     }
 
-    /// The call sites that call the endpoint that contains `site`.
+    /// Finds the endpoint that contains `site`, and returns the call sites that call this endpoint.
     pub(super) fn sites_into_endpoint_of(&self, site: SiteId) -> Vec<SiteId> {
         let mut sites = self.endpoint_of(site).map_or_else(Vec::new, |(id, _)| self.sites_to(ServiceId(id as u16)));
         sites.retain(|other| self.places[usize::from(other.0)].to == self.endpoint_of(site));

@@ -26,8 +26,8 @@ impl<'a> Analysis<'a> {
         self.blocked_hpa(id).is_some_and(|cause| chain.push(cause, Part::Service(id))) || is_limited
     }
 
-    /// Appends to the causal chain the capacity limit that the service reached, if any, followed by the underlying
-    /// cause that `explain` finds.
+    /// Extends `chain` with the deeper cause that `explain` finds. If the service has reached a capacity limit, that
+    /// limit is added before the deeper cause.
     pub(super) fn behind_limit(&self, chain: &mut Chain, id: ServiceId, explain: &dyn Fn(&mut Chain) -> bool) -> bool {
         match self.limit(id) {
             // If the HPA could not scale, blame that and look no further, because it should have absorbed the load.

@@ -97,8 +97,8 @@ impl<'a> Analysis<'a> {
         let Some(&(at, share)) = roots.first().filter(|(_, share)| *share >= LIKELY) else { return Default::default() };
         let mut causes: Vec<Cause> = chains[at].causes.iter().map(|(cause, _)| cause.clone()).collect();
         evidence::deduplicate(&mut causes);
-        // Mark the symptom as certain if the chain explains enough requests, unless an uncertain cause has replaced the
-        // symptom.
+        // The first cause is the symptom. Mark it as certain if the chain explains enough requests, unless the analysis
+        // has replaced it with an uncertain cause.
         causes[0].is_certain = share >= CERTAIN && (causes[0].is_certain || !met[at].is_certain);
         let besides = roots.get(1).filter(|(_, share)| *share >= MENTIONED);
         let besides = besides.and_then(|(at, share)| Some((chains[*at].causes.last()?.0.claim.clone(), *share)));
@@ -182,8 +182,8 @@ impl<'a> Analysis<'a> {
         }
     }
 
-    /// Attributes a network cause to the calling service instead of the callee, if calls to the calling service are
-    /// affected too. The calling service is then what the affected routes have in common.
+    /// Blames a network problem on the calling service instead of the callee, if the caller's incoming calls are
+    /// affected too. All affected routes then pass through the caller.
     fn locate_network_fault(&self, chain: &mut Chain, last: &DegradationCause) {
         let caller = match (last.at, last.site.map(|site| self.layout.sites[usize::from(site.0)].caller)) {
             // The previous link of the chain names the service that uses this component.

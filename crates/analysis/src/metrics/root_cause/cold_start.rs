@@ -41,9 +41,9 @@ impl Analysis<'_> {
         }
         let counts = |step: usize| self.desired_and_ready(id, &(step..step + 1));
         let is_idle = |step: &usize| self.demand(id, &(*step..step + 1)) == 0.0 && counts(*step).0 == 0.0;
-        // Search backwards for the last time that the service was idle. The cold start can begin well before the
-        // incident, which shows only when the first requests end. That can be as late as when the first replica is
-        // ready.
+        // Search backwards for the last time that the service was idle, because the cold start can begin well before
+        // the incident. The incident shows only when the first requests end, and they may wait until the first replica
+        // is ready.
         let recent = self.lead_up(start).start;
         let mut earlier = (0..start).rev().take_while(|step| *step >= recent || counts(*step).1 == 0.0);
         let first = match earlier.find(is_idle) {

@@ -1,6 +1,6 @@
 //! Explains why a component delays or rejects requests.
 //!
-//! This applies if nothing else delays the requests inside the component.
+//! This analysis is used when the requests that occupy the component are not themselves waiting for something else.
 
 use std::ops::Range;
 
@@ -72,7 +72,8 @@ impl Analysis<'_> {
         }
     }
 
-    /// Blames the network if more requests than before are in transit to a shared lock, which also delays its releases.
+    /// Blames the network if more requests than before are in transit to a shared lock. A slow network also delays the
+    /// messages that release the lock.
     fn explain_round_trips(&self, chain: &mut Chain, id: ComponentId) {
         let at = Part::Component(id);
         let in_transit = |steps: &Range<usize>| {

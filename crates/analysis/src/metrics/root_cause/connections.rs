@@ -78,8 +78,8 @@ impl<'a> Analysis<'a> {
         }
     }
 
-    /// Describes how an unreachable replica affects the caller's connections. The result goes before `cause` in the
-    /// chain.
+    /// Describes how an unreachable replica affects the caller's connections. In the causal chain, the result is placed
+    /// before `cause`, nearer the symptom.
     pub(super) fn connection_symptom(&self, cause: &DegradationCause) -> Option<Cause> {
         let (Kind::LostNode | Kind::Network, Part::Service(id)) = (cause.kind, cause.at) else { return None };
         let from = caller(self.layout, cause);

@@ -19,7 +19,7 @@ use crate::metrics::cpu::{starved_share, throttled_share};
 /// A sidecar is blamed if its wait for CPU exceeds this fraction of the CPU time used, or if it causes more than this
 /// fraction of the failed calls.
 const SIGNIFICANT: f64 = 0.25;
-/// A proxy is saturated from this utilisation of its threads.
+/// A proxy counts as saturated if the utilisation of its threads is at least this fraction.
 const SATURATED: f64 = 0.9;
 
 impl Analysis<'_> {

@@ -32,9 +32,10 @@ const DRAINING_ONE_IN: usize = 3;
 /// An error rate or a fraction of downtime below this value is not reported as evidence.
 const SHARE_MIN: f64 = 0.01;
 
-/// Removes evidence that is repeated on neighbouring causes of a chain. If both causes are at the same service or
-/// component, the deeper one keeps the evidence. Otherwise the one nearer the symptom keeps it, except that both keep
-/// evidence of a changed value.
+/// Removes evidence that two neighbouring causes of a chain have in common.
+///
+/// If both causes are at the same service or component, the deeper cause keeps the evidence. Otherwise the cause nearer
+/// the symptom keeps it, and `Evidence::Changed` stays on both.
 pub(super) fn deduplicate(chain: &mut [Cause]) {
     for at in (1..chain.len()).rev() {
         let [upper, lower] = chain.get_disjoint_mut([at - 1, at]).expect("both causes are in the chain");
@@ -306,8 +307,8 @@ impl Analysis<'_> {
         self.changed(&what, unit, meter.reading.better, &self.during, mean_value).filter(|_| matters)
     }
 
-    /// Collects two kinds of evidence about a service or component: the other workloads that occupy it, and any healthy
-    /// dependency that it waits for.
+    /// Collects evidence about the requests that occupy a service or component: whether they belong to other workloads
+    /// or have already been abandoned, and whether they wait for a healthy dependency.
     fn holder_evidence(&self, degradation: &DegradationCause, affected: Option<WorkloadId>) -> Vec<Evidence> {
         let holders = || self.holders(Held::Place(degradation.at));
         let all: f64 = holders().map(|(_, count)| count).sum();

@@ -17,8 +17,8 @@ use crate::metrics::mean;
 
 /// Load is uneven if, on average, this fraction of the replicas is idle.
 const UNEVEN: f64 = 0.25;
-/// A replica counts as saturated if its mean queue reaches this length, which random arrivals do not cause below 90%
-/// utilisation.
+/// A replica counts as saturated if its mean queue reaches this length. With random arrivals, such a queue needs a
+/// utilisation of at least 90%.
 const LONG_QUEUE: f64 = 10.0;
 
 impl Analysis<'_> {

@@ -50,7 +50,8 @@ impl Analysis<'_> {
         share(Gauge::Busy, places.map(f64::from)).max(share(Gauge::Working, service.usable_cores()))
     }
 
-    /// The workers per replica that an operator action has set, if one is in effect in the middle of `steps`.
+    /// Returns the number of workers per replica, if an operator action overrides that setting at the midpoint of
+    /// `steps`.
     fn pushed_workers(&self, id: ServiceId, steps: &Range<usize>) -> Option<u32> {
         let scenario = self.layout.scenario;
         let mut in_effect = self.measure.chaos.actions.iter().rev().filter(|action| {
@@ -260,7 +261,8 @@ impl Analysis<'_> {
         (was_triggered && !is_changed).then_some(steps)
     }
 
-    /// The longest period of the incident in which no fault is active and `holds` is true, if it is long enough.
+    /// Returns the longest period of the incident in which no fault is active and `holds` returns true. Returns `None`
+    /// if that period is too short to count as a metastable failure.
     fn sustained(&self, holds: &dyn Fn(&Range<usize>) -> bool) -> Option<Range<usize>> {
         let is_quiet = |step: usize| {
             let from = self.time(step);

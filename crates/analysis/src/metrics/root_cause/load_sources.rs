@@ -82,8 +82,8 @@ impl Analysis<'_> {
             None => ("traffic", format!("traffic from {at} has increased")),
         };
         let evidence = vec![change("request rate", "1/s", (self.before(rate), self.settled(&rate)))];
-        // Locate the root cause at the overloaded service or component, because the location type (`Part`) cannot refer
-        // to a workload.
+        // Keep the root cause's location at the overloaded service or component, because a location (`Part`) cannot be
+        // a workload.
         chain.push(Cause { kind: kind.to_owned(), at, claim, from_s: None, is_certain: true, evidence }, chain.part())
     }
 

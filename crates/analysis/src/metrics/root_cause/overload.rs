@@ -1,8 +1,9 @@
-//! Why is a service overloaded?
+//! Explains why a service is overloaded.
 //!
-//! Utilisation is load times service time, divided by the number of replicas. The factor that has changed the most
-//! since the baseline is followed. The first seconds are examined first, because retries, OOM kills and failing probes
-//! change the other factors later, and can keep an overload going after its trigger has ended.
+//! Utilisation is load times service time, divided by the number of replicas. The analysis follows whichever of these
+//! three factors has changed the most since the baseline. It starts with the first seconds of the overload, because
+//! retries, OOM kills and failing probes change the other factors later. They can also keep an overload going after its
+//! trigger has ended.
 
 use std::ops::Range;
 

@@ -48,7 +48,8 @@ impl Analysis<'_> {
             Kind::Contention => {
                 return self.kept_by(Held::Place(cause.at)).filter(|link| link.cause.at == cause.at);
             }
-            // End the chain here: a request that waits for a model to load is not waiting for other requests.
+            // End the chain at a component that hosts machine learning models. A request there waits for its model to
+            // load, not for other requests.
             Kind::Wait if self.is_host(cause.at) => return None,
             Kind::Queue | Kind::FullQueue | Kind::Shed | Kind::NoConnection | Kind::Wait => Held::Place(cause.at),
             _ => return None,

@@ -1,7 +1,7 @@
-//! Why do requests take long although they do not queue?
+//! Explains why requests are slow although they do not queue.
 //!
-//! The slowest part of a request may always have been slow, so the analysis blames what takes longer than in the
-//! baseline.
+//! The slowest part of a request may always have been slow, so the analysis blames the part that takes longer than in
+//! the baseline.
 
 use std::ops::Range;
 
@@ -21,8 +21,8 @@ use super::{Analysis, Link, MENTIONED, ranked, versioned};
 const RISE_RATIO_MAX: f64 = 2.0;
 
 impl Analysis<'_> {
-    /// Extends `chain` with the deeper cause of slow replicas, long processing, network distance or an expired time
-    /// limit at a service.
+    /// Extends `chain` with the deeper cause of `last`. That cause is one of: slow replicas, long processing, network
+    /// distance, or an expired time limit at the service.
     pub(super) fn explain_slowness(&self, chain: &mut Chain, id: ServiceId, last: &DegradationCause) {
         if last.kind == Kind::LongWork && self.explain_cold_cache(chain, &self.sites_to(id)) {
             return;
@@ -51,9 +51,11 @@ impl Analysis<'_> {
         }
     }
 
-    /// Finds the service at which a slowdown originates. The candidates are the `reached` services whose service time
-    /// rose the most, and the origin is one that calls no other candidate. Callers of `distant` are skipped, because
-    /// only their long-distance or retried calls to it make them slow.
+    /// Finds the service at which a slowdown originates.
+    ///
+    /// The candidates are the `reached` services whose service time rose the most. The origin is a candidate that calls
+    /// no other candidate. `distant` names a service whose callers are slow only because of network distance or
+    /// retries, so those callers are skipped too.
     pub(super) fn slower(&self, reached: &[bool], distant: Option<ServiceId>) -> Option<(ServiceId, Cause)> {
         let rise = |id: ServiceId| {
             let each = |steps: &Range<usize>| self.ms_per_request(id, Gauge::Busy, steps);
@@ -68,8 +70,8 @@ impl Analysis<'_> {
         let calls_such = |id: &ServiceId| {
             self.layout.sites.iter().any(|site| site.caller == Caller::Service(*id) && explains(site.callee))
         };
-        // Require service time evidence, which rules out requests that take longer only because more of them share the
-        // cores.
+        // Require evidence of a longer service time. This excludes a service whose requests are slower only because
+        // more of them share its cores.
         let id = most().find(|id| !calls_such(id) && self.service_time_evidence(*id, &self.during).is_some())?;
         let at = Part::Service(id);
         let claim = format!("{} is slower than before", versioned(self.layout, at, self.new_version(id)));

@@ -23,8 +23,8 @@ use crate::metrics::incidents::requests::step_counts;
 
 /// Harm to messages and data can surface this many seconds after its trigger has ended, as after a visibility timeout.
 const LINGERS: f64 = 900.0;
-/// The points that a candidate trigger scores if its symptoms match the incident, and again if it is severe. For
-/// comparison, a recent candidate scores 1 point.
+/// A candidate trigger scores this many points if its symptoms match the incident, and the same again if it is severe.
+/// For comparison, being recent is worth 1 point.
 const FIT_POINTS: u8 = 2;
 /// A traffic surge defined in the scenario is measured up to this many sampling intervals after the incident starts.
 const SURGE_LOOKAHEAD_STEPS: f64 = 2.0;
@@ -195,8 +195,8 @@ impl Ranking<'_> {
         }
         let log = scope.replication.measure.releases.log.iter();
         let log = log.take_while(|(at, ..)| at.as_secs_f64() < scope.onset + scope.step);
-        // Track the release's latest rollout: (start time, time of its last phase change, whether that phase is final,
-        // time at which it was replaced).
+        // `latest` describes the release's latest rollout as (start time, time of its last phase change, whether that
+        // phase is final, time at which the version was rolled back or replaced).
         let mut latest: Option<(Time, Time, bool, Option<Time>)> = None;
         for (at, id, entry) in log {
             let is_final = matches!(entry.phase, Phase::Promoted | Phase::RolledBack);
@@ -438,8 +438,8 @@ fn lost_replicas(scope: &Scope<'_>, id: ServiceId, at: Time) -> bool {
     running.steps[after..].iter().take(REPLICA_LOSS_STEPS).any(|(_, mean)| *mean < before - REPLICA_LOSS_MIN)
 }
 
-/// How closely the service or workload changed by a setting, such as "services.shop.queue=20", is involved in the
-/// incident.
+/// Finds the service or workload that an override such as "services.shop.queue=20" changes, and returns how closely it
+/// is involved in the incident.
 fn setting(scope: &Scope<'_>, value: &str) -> Involvement {
     let scenario = scope.layout.scenario;
     let is_below = |kind: &str, name: &str| {

@@ -21,9 +21,10 @@ pub struct Extent {
 }
 
 impl Extent {
-    /// This incident size as a fraction of `original`, from 0 to 1.
+    /// Returns this incident's size as a fraction of the size of `original`, from 0 to 1.
     ///
-    /// Requests are compared by their percentage, because less traffic alone would lower their number.
+    /// If this run had less traffic, the original size is scaled down to match, because less traffic alone would mean
+    /// fewer bad requests.
     pub fn relative_to(&self, original: &Extent) -> f64 {
         let traffic = match (self.sent, original.sent) {
             (Some(sent), Some(originally)) if sent > 0.0 && sent < originally => sent / originally,

@@ -32,8 +32,8 @@ pub(super) struct Context<'a> {
     calls: Vec<OnceCell<Vec<(f64, f64)>>>,
     /// For each workload, where and why its failed or slow requests first went wrong.
     causes: Vec<Vec<Observed<(Part, Kind)>>>,
-    /// For each service or component, samples of the requests that occupied it, and of the causes that delayed calls to
-    /// it or made them fail.
+    /// For each service or component, two kinds of sample: the requests that occupied it, and the causes of slow or
+    /// failed calls to it.
     holders: BTreeMap<Part, Vec<Observed<&'a Holder>>>,
 }
 
@@ -98,8 +98,8 @@ impl<'a> Context<'a> {
         within(&self.causes[workload], steps)
     }
 
-    /// Returns the samples taken at `part` in the sampling intervals `steps`. They show the requests that occupied it,
-    /// and the causes that delayed calls to it or made them fail.
+    /// Returns the samples taken at `part` in the sampling intervals `steps`. They show the requests that occupied the
+    /// part, and the causes of slow or failed calls to it.
     pub(super) fn holders(&self, part: Part, steps: &Range<usize>) -> &[Observed<&'a Holder>] {
         self.holders.get(&part).map_or(&[], |all| within(all, steps))
     }

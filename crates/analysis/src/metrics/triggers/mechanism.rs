@@ -181,8 +181,8 @@ impl Mechanism {
             Mechanism::Outage => (is_in_chain || scope.shows(services, DOWN), true),
             Mechanism::Drain if harm == Harm::BlockedDrain => (true, true),
             Mechanism::Churn | Mechanism::Drain => {
-                // Pod churn harms requests if fewer or cold replicas overload the root-cause service. It harms messages
-                // and data through rebalancing and failover.
+                // Pod churn harms requests if it overloads the root-cause service, by leaving it with too few replicas
+                // or with cold ones. It harms messages and data by causing rebalances and failovers.
                 let is_exposed = match harm {
                     Harm::Requests | Harm::DegradedResponses => place == Involvement::Root && is_overloaded(),
                     _ => place == Involvement::Root || (is_in_chain && scope.incident.why.chain.len() <= 1),

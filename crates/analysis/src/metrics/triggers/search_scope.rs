@@ -20,8 +20,8 @@ use crate::metrics::root_cause::lease_store;
 /// A symptom counts only if it accounts for at least this fraction of the bad requests, or of the requests that occupy
 /// one resource.
 const NOTABLE: f64 = 0.15;
-/// Sets how long before an incident an event still counts as recent. That time is this multiple of the gap that ends an
-/// incident (`PAUSE`), or of one sampling interval if that is longer.
+/// An event counts as recent if it occurred shortly before the incident. The length of that window is this multiple of
+/// the gap that ends an incident (`PAUSE`), or of one sampling interval if that is longer.
 const DELAY_PAUSES: f64 = 2.0;
 /// A symptom must be observed this many times to count.
 const SYMPTOM_COUNT_MIN: f64 = 3.0;
@@ -39,7 +39,8 @@ pub(super) enum Involvement {
     Root,
 }
 
-/// The time window, involved parts and symptoms of one incident.
+/// What the search for a trigger knows about one incident: its time window, its symptoms, and the services and
+/// components involved.
 pub(super) struct Scope<'a> {
     pub(super) context: &'a Context<'a>,
     pub(super) layout: &'a Layout<'a>,
@@ -120,8 +121,8 @@ impl<'a> Scope<'a> {
         *known = place.max(*known);
     }
 
-    /// Marks the services that the affected clients depend on and whose calls also failed or were slow, and the
-    /// components that these clients use.
+    /// Marks the affected clients' dependencies as `Near`. These are the components that the clients use, and the
+    /// services whose calls also failed or were slow.
     fn mark_affected(&mut self) {
         let context = self.context;
         let from = self.onset;
@@ -166,7 +167,8 @@ impl<'a> Scope<'a> {
         }
     }
 
-    /// Marks the parts in the causal chain, and the callers of its root, which may have sent it more load.
+    /// Marks the services and components in the causal chain. Also marks the callers of the root cause, because they
+    /// may have sent it more load.
     fn mark_chain(&mut self) {
         let chain = &self.incident.why.chain;
         for (index, cause) in chain.iter().enumerate() {
@@ -219,7 +221,8 @@ impl<'a> Scope<'a> {
         topology.users_of(id).iter().copied().chain(topology.callees(Caller::Component(id))).chain(server).collect()
     }
 
-    /// Collects what failed or delayed the affected requests, and the calls and workers in the causal chain.
+    /// Collects the incident's symptoms: the causes that failed or delayed the affected requests, and those seen at the
+    /// calls and workers in the causal chain.
     fn collect_symptoms(&mut self) {
         let context = self.context;
         let steps = &self.replication.measure.run.steps;

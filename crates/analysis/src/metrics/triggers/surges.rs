@@ -1,7 +1,7 @@
-//! Finds increases in traffic: those that a workload's settings define, and those that a run measured.
+//! Finds increases in traffic, both those that a workload's settings define and those measured in a run.
 //!
-//! An increase that the settings define can be removed for a counterfactual run, by keeping the earlier rate until the
-//! rate profile falls back to it. Recorded and bursty arrivals have no such increases.
+//! A counterfactual run can remove an increase that the settings define. It then holds the earlier rate until the
+//! increase is over. Recorded and bursty arrivals have no such increases.
 
 use language::schema::{Scenario, Workload};
 use models::traffic::{Arrivals, Profile, Shape};

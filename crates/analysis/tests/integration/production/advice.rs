@@ -87,8 +87,8 @@ fn advice_fixes_a_slow_start_with_a_startup_probe_and_keeps_the_liveness_probe()
     assert_eq!(offered(&slow, "probes.liveness").len(), 0);
     let impatient = [&slow[..], &["services.api.probes.startup=()"]].concat();
     assert_fixes(&impatient, "probes.startup.failure_threshold=30");
-    // A liveness change is suggested if the probe calls an endpoint: it can then fail under load, where a startup probe
-    // does not help.
+    // If the liveness probe calls an endpoint, a change to that probe is suggested. Such a probe can fail under load,
+    // which a startup probe does not prevent.
     let calling = [&slow[..], &[r#"services.api.probes.liveness.endpoint="get""#]].concat();
     assert_eq!(offered(&calling, "probes.liveness").len(), 1);
 }

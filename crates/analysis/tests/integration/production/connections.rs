@@ -24,7 +24,7 @@ fn load(fields: &str) -> Loaded {
     gameday_analysis::parse(&source, Path::new(".")).unwrap_or_else(|errors| panic!("{}", errors.render(false)))
 }
 
-/// The end time in seconds, the outcome and the latency in milliseconds of each workload request.
+/// Records one tuple per workload request: (end time in seconds, outcome, latency in milliseconds).
 #[derive(Clone, Default)]
 struct Responses(Vec<(f64, Outcome, f64)>);
 

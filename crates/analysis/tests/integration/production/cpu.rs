@@ -76,8 +76,8 @@ fn a_cpu_bound_start_up_takes_longer_under_a_cpu_limit() {
         let results = run("idle-limit", &[&pod, crash, "services.proxy.discipline=Sharing(cores: 2)"]);
         results.troubles[0].failed as f64
     };
-    // A start-up of 10 CPU seconds takes 50 s under a 200m limit instead of 10 s. At one request per second, the longer
-    // downtime affects 40 more requests.
+    // Start-up needs 10 s of CPU time, so it takes 50 s under a 200m limit. At one request per second, the extra 40 s
+    // of downtime affects 40 more requests.
     assert_near(downtime("200m") - downtime("2"), 40.0, 0.03);
     assert_eq!(downtime("1100m"), downtime("2"));
 }

@@ -21,8 +21,8 @@ fn the_hit_ratio_is_steady_from_the_first_second() {
 
 #[test]
 fn entries_expire_evenly_over_the_first_ttl() {
-    // Expect a 17% hit ratio over 100,000 keys: on average, 15,000 preloaded entries have not expired yet, and requests
-    // have added 2,000.
+    // Expect a hit ratio of 17%, because the cache holds 17,000 of the 100,000 keys on average: 15,000 preloaded
+    // entries that have not expired yet, and 2,000 that requests added.
     let found = hit_ratio(r#"shared: true, ttl: "1s""#, &[]);
     assert!((found - 17.0).abs() < 2.0, "{found}");
 }

@@ -135,7 +135,7 @@ impl Cluster {
         format!("(name: \"dropped\", what: Flush(\"rows\"), when: At(\"{at}s\")),\n")
     }
 
-    /// `Deploy` faults for the releases that have no start time.
+    /// Generates a `Deploy` fault for each release that has no start time.
     fn deploys(&mut self) -> String {
         let deployed = std::mem::take(&mut self.deployed);
         let deploy = |(number, release): (usize, String)| {

@@ -28,7 +28,7 @@ pub(crate) struct Cluster {
     pub(crate) members: bool,
     /// Whether the API server is modelled, and so can be overloaded.
     pub(crate) api: bool,
-    /// The services that have one set of pods, which a release can replace.
+    /// The services without replica groups. Each has a single set of pods, which a release can replace.
     pub(crate) uniform: Vec<usize>,
     /// The names of the releases, such as "s0 n1". The next field, `deployed`, lists the releases that have no start
     /// time, so that a fault must start them.
@@ -467,7 +467,7 @@ impl Cluster {
         )
     }
 
-    /// Generates a rollout strategy. A database service gets none that splits traffic by version.
+    /// Generates a rollout strategy. For a database service, it never picks one that splits traffic by version.
     fn rollout(&mut self, hosts_database: bool) -> String {
         let checks = self.pick(&[
             "[ErrorRate(max: \"5%\")]",

@@ -1,9 +1,9 @@
 //! Fuzzes scenario files. Each must either run or be rejected with a source location, and must never panic, hang or
 //! exhaust the machine's resources.
 //!
-//! Each seed yields one mutant of a library or swarm scenario. It is parsed, validated and, if accepted, run for tens
-//! of thousands of events. Files that exposed bugs are kept in `tests/mistakes/`, with the expected outcome in their
-//! first line.
+//! Each seed yields one mutant of a built-in or randomly generated scenario. The mutant is parsed, validated and, if
+//! accepted, run for tens of thousands of events. Files that exposed bugs are kept in `tests/mistakes/`, with the
+//! expected outcome in their first line.
 
 use std::collections::BTreeSet;
 use std::fs;

@@ -403,7 +403,8 @@ impl Generator {
         format!("(to: \"s{to}/e0\", times: {}, policies: [{}])", 1 + self.rng.below(2), self.policies())
     }
 
-    /// A database read or write: of the request's key, of another key, or on each shard.
+    /// Generates a call that reads from or writes to the database. It uses the request's key or another key, or goes to
+    /// every shard.
     fn database_call(&mut self) -> String {
         let endpoint = self.pick(&["e0", "e1", "e1"]);
         let key = self.pick(&[

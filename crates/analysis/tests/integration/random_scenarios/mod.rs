@@ -45,7 +45,7 @@ const PROPAGATION: SimDuration = SimDuration::from_secs(60);
 /// Long enough for every pod to become ready again, after the longest back-off and the slowest start.
 const RECOVERY: SimDuration = SimDuration::from_secs(1_800);
 
-/// The fewest and the most replicas that each replica set's autoscaler may want.
+/// Returns the minimum and maximum replica counts that each replica set's autoscaler may request.
 fn bounds(loaded: &Loaded) -> Vec<Option<(u32, u32)>> {
     let limits_of = |autoscaler: &Autoscaler| match autoscaler {
         Autoscaler::None(_) => None,

@@ -121,7 +121,7 @@ impl Tokens {
         found
     }
 
-    /// The name of a field, and where its value begins.
+    /// If `element` is a field, returns its name and the index of the token after its colon.
     fn field(&self, element: &Range<usize>) -> Option<(&str, usize)> {
         let colon = element.clone().find(|&index| self.0[index] == ":")?;
         let name = self.0[element.start..colon].iter().find(|token| !token.trim().is_empty())?;

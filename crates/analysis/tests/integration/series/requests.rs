@@ -64,8 +64,8 @@ fn servers_count_the_attempts_that_retries_hide() {
     let istio = |reporter| total(&all, "istio_requests_total", &[("reporter", reporter), ("response_code", "502")]);
     assert_eq!(istio("source"), failed);
     assert_eq!(total(&all, "nginx_ingress_controller_requests", &[("status", "502")]), failed);
-    // Of 8 requests, 4 fail the first attempt, 2 the second and 1 the third: about 7 failed attempts per failed
-    // request.
+    // Half of all attempts fail. Of 8 requests, 4 fail the first attempt, 2 also fail the second and 1 also fails the
+    // third. That makes about 7 failed attempts per failed request.
     assert!((5.0..9.0).contains(&(istio("destination") / failed)), "{} of {failed}", istio("destination"));
     assert_eq!(total(&all, "http_server_requests_seconds_count", &[("status", "502")]), istio("destination"));
 }

@@ -26,7 +26,7 @@ const INCIDENTS: usize = 3;
 /// run.
 const BUSY: f64 = 60.0;
 
-/// The indices of the candidates in the order of testing.
+/// The indices of the candidates in the order of testing, split by whether they are related to the incident.
 pub(super) struct Ordered {
     pub(super) related: Vec<usize>,
     pub(super) unrelated: Vec<usize>,
@@ -57,8 +57,8 @@ pub(super) fn by_cause(offers: &[Offer], configs: &ConfigurationSet, baseline: &
     let shares: BTreeSet<Vec<String>> = scenario.cpu_share_changes().chunks(1).map(overrides).collect();
     let mut causes = baseline.troubles.iter().flat_map(|incident| &incident.why.chain);
     let is_starved = causes.any(|cause| cause.kind == "node cpu");
-    // No candidate changes the traffic. If the causal chain starts at a workload, also treat the first service or
-    // component on it as a root cause.
+    // If the root cause is a workload, also treat the nearest service or component in the causal chain as a root cause,
+    // because no candidate changes the traffic.
     let root = chain.iter().position(|name| !scenario.workloads.contains_key(name)).unwrap_or(0);
     let priority = |offer: &Offer| {
         let Level { label, settings } = &offer.change;

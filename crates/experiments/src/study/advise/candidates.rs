@@ -23,9 +23,9 @@ use crate::study::{Factor, Level, Plan, Request, Study};
 
 /// The number of values to test from a parameter range that gives no step count.
 const SPREAD: u32 = 5;
-/// The size limit for loading all candidates up front, as the number of candidates times the number of services,
-/// workloads and components. Loading them takes a fraction of a second, makes the candidate count exact, and reports
-/// every invalid candidate.
+/// All candidates are loaded up front if the problem size is within this limit. The size is the number of candidates
+/// times the number of services, workloads and components. Loading up front then takes a fraction of a second, makes
+/// the candidate count exact, and reports every invalid candidate.
 const SMALL: usize = 10_000;
 
 /// The baseline and the candidate changes, ready to be tested.
@@ -41,8 +41,8 @@ pub(super) struct Offers {
     pub(super) all: Vec<Offer>,
     /// The candidates that were rejected without a run.
     pub(super) rejected: Vec<Rejection>,
-    /// The distinct values of the scenario's `releases` among the baseline and the loaded candidates, used to detect
-    /// duplicates.
+    /// Each distinct `releases` list that occurs in the baseline or in a loaded candidate. It is used to detect
+    /// duplicate candidates.
     releases: Vec<Vec<Release>>,
 }
 

@@ -17,7 +17,7 @@ use crate::study::Plan;
 
 /// The metric kind under which check values are recorded. Only replications run by `advise` store them.
 pub(in crate::study) const CHECK: &str = "expect";
-/// The name of the implicit check that counts the stores which violated their guarantees.
+/// The name of the implicit check that counts how many data stores violated their consistency guarantees.
 const GUARANTEES: &str = "violated consistency guarantees";
 
 /// Evaluates each check on one replication, and returns the values as rows to store with its metrics.
@@ -84,9 +84,11 @@ impl CheckRule {
         }
     }
 
-    /// Returns the mean of a check's per-replication `values`, and its verdict. `gameday run` uses only the first `own`
-    /// replications. If the check fails on those but not on all `values`, the mean and verdict of those first
-    /// replications are returned.
+    /// Returns the mean of a check's per-replication `values`, and its verdict.
+    ///
+    /// `own` is the scenario's `replications` setting, so `gameday run` would see only that many values. If the check
+    /// fails on those first values but not on all of them, the mean and verdict of the first values are returned
+    /// instead.
     pub(super) fn judge(&self, values: &[f64], own: usize) -> (f64, Verdict) {
         let first = &values[..own.min(values.len())];
         let only_first_fail = self.verdict(values) != Verdict::Fail && self.verdict(first) == Verdict::Fail;

@@ -105,7 +105,7 @@ pub(super) fn for_advice(fingerprint: Fingerprint) -> Fingerprint {
 pub(super) struct Differences {
     /// For each release of the baseline, whether its rollout strategy is different.
     pub(super) new_strategies: Vec<bool>,
-    /// The first service with a memory leak whose memory limit this configuration raises.
+    /// The first service that leaks memory and gets a higher memory limit in this configuration.
     pub(super) postponed_leak: Option<String>,
     /// The number of `Ledger` components that deduplicate operations by idempotency key.
     pub(super) idempotent: usize,

@@ -18,8 +18,8 @@ use crate::study::{Limit, Plan};
 /// A metric that rises by this fraction of its baseline counts as worse, even if there are too few replications for
 /// statistical significance.
 const LARGE: f64 = 0.25;
-/// The ranking weight of the kind of harm that the goal measures. It is large so that it outweighs all other kinds of
-/// harm that a candidate leaves.
+/// The ranking weight of the harm that the goal measures. It is large enough to outweigh all other kinds of remaining
+/// harm together.
 const GOAL_WEIGHT: u32 = 100;
 
 /// The checks and the kinds of harm by which every candidate is judged. Each metric is given by its index in the plan's
@@ -188,12 +188,12 @@ impl Criteria {
         let fails = |rule: &&CheckRule| rule.judge(&values(point, rule.metric), self.own).1 == Verdict::Fail;
         let remaining = |harm: &Harm| {
             let [before, after] = [0, point].map(|point| mean(&values(point, self.metric_of(*harm))));
-            // Penalise remaining harm here only if there are several kinds. With one kind, the goal already measures
-            // it.
+            // The weighted penalty applies if over half of this harm remains, and only if the baseline has several
+            // kinds of harm. With one kind, the goal already measures it.
             let mostly_remains = self.present.len() > 1 && after > before / 2.0;
             let weight = if Some(*harm) == self.target { GOAL_WEIGHT } else { 2 };
-            // Add a penalty if any of this harm remains. Exempt failed or slow requests, because a cheaper fix may
-            // leave a few of them as long as it meets the SLO.
+            // Add a further penalty of 1 if any of this harm remains. Failed or slow requests are exempt, because a
+            // cheaper fix may leave a few of them and still meet the SLO.
             weight * u32::from(mostly_remains) + u32::from(*harm != Harm::Requests && after > 0.0)
         };
         let harm = if self.is_default_goal { self.present.iter().map(remaining).sum() } else { 0 };
@@ -241,8 +241,9 @@ impl Criteria {
     }
 
     /// Whether a rise in `metric` only means that an existing fallback catches more failures, which is an improvement.
-    /// This holds if `metric` counts degraded responses and the baseline already serves some. In addition, their
-    /// increase under the candidate `point` must not exceed the decrease in failed or slow requests.
+    ///
+    /// This requires that `metric` counts degraded responses, and that the baseline already serves some. The candidate
+    /// `point` must also remove at least as many failed or slow requests as it adds degraded responses.
     fn replaces_bad_requests(&self, runner: &Runner<'_>, point: usize, metric: usize) -> bool {
         let increase = |harm: Harm| {
             let (before, after) = runner.paired(point, self.metric_of(harm));

@@ -41,8 +41,8 @@ impl CandidateSearch<'_> {
         Ok(screened)
     }
 
-    /// Returns how many candidates the first round may test: two thirds of the run budget that is left after `before`
-    /// runs.
+    /// Returns how many candidates the first round may test. That is two thirds of the remaining run budget, where
+    /// `before` is the number of runs spent before the round.
     fn room(&self, before: u64) -> usize {
         usize::try_from(self.runs.saturating_sub(before).saturating_mul(2) / 3).unwrap_or(usize::MAX)
     }

@@ -35,8 +35,9 @@ pub(super) fn choose(runner: &mut Runner<'_>, criteria: &Criteria, baseline: &Re
     let check = criteria.failed_check(runner).filter(|_| worst.is_none()).map(|index| &plan.metrics[index]);
     let p99 = plan.metrics.iter().find(|metric| metric.label() == metric::LATENCY_ALL_P99);
     let has_threshold = scenario.workloads.keys().any(|name| scenario.limit(name).is_some());
-    // If no latency threshold is configured, the default threshold may not suit the system. Use the success rate as the
-    // goal instead if almost all successful requests are slow, or if most are slow and failures outnumber them.
+    // If no latency threshold is configured, the default may not suit the system. Use the success rate as the goal
+    // instead in two cases: almost all successful requests are slow, or most are slow and there are more failed
+    // requests than slow ones.
     let is_slow = !has_threshold && ok >= 1.0 && (good < 1.0 || good < ok / 2.0 && ok - good < 100.0 - ok);
 
     let (metric, standing) = match (loss.or(harm).or(check), p99) {

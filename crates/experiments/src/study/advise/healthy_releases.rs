@@ -116,8 +116,8 @@ impl<'a> Controls<'a> {
         self.runner.extend(&[control], affordable.unwrap_or(0)).map(drop)
     }
 
-    /// The reasons to reject the candidate at `point` because of its effect on releases. They take account of its rerun
-    /// with defect-free releases only after that has been [tested](Self::test).
+    /// Returns the reasons to reject the candidate at `point` because of its effect on releases. The result of its
+    /// rerun with defect-free releases is included only once the candidate has been [tested](Self::test).
     pub(super) fn reasons(&self, candidates: &Runner<'_>, criteria: &Criteria, point: usize) -> Vec<Reason> {
         let reason = |effect: Effect<'_>| {
             let name = effect.rule.name.clone();

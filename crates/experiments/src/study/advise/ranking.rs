@@ -59,8 +59,7 @@ pub(super) fn replica_hours(service: &str) -> Metric {
 impl CandidateSearch<'_> {
     /// Runs more replications of the best changes, and ranks them on the replications that they have in common.
     ///
-    /// `reported` is the number of the plan's metrics, from the start of its list, to include in the results. The
-    /// goal's metric is always included.
+    /// The results include the first `reported` metrics of the plan, and always the goal's metric.
     pub(super) fn rank(&mut self, baseline: &Results, reported: usize) -> io::Result<Ranking> {
         let mut verified: Vec<usize> = Vec::new();
         for _ in 0..PASSES {

@@ -16,9 +16,9 @@ pub struct Recommendation {
     pub advice: Advice,
     /// The run without a change, with its incidents, root causes and confirmed triggers.
     pub baseline: Results,
-    /// The faults and operator actions that had no effect in any replication of the baseline. `advise` may diagnose the
-    /// baseline from only its first replications. The list is then empty, because a fault could still have an effect in
-    /// a later replication.
+    /// The faults and operator actions that had no effect in any replication of the baseline. The list is empty if
+    /// `advise` diagnosed only some of the replications, because a fault could still have an effect in one of the
+    /// others.
     pub missed: Vec<Missed>,
     /// The error message if the baseline exceeded the simulator's size limit, in which case no candidate is tested.
     pub overload: Option<String>,
@@ -49,8 +49,8 @@ pub struct Advice {
     pub standing: Standing,
     /// The latency threshold of a good request, if it is the same for all workloads.
     pub within: Option<SimDuration>,
-    /// The number of candidates tested, and the total number of candidates. In a large scenario, the total includes
-    /// untested ones that would turn out to be invalid or duplicates.
+    /// A pair: (candidates tested, all candidates). In a large scenario, the second number includes untested candidates
+    /// that would turn out to be invalid or duplicates.
     pub tried: (usize, usize),
     /// The number of follow-up candidates tested, each of which combines the best changes or makes one of them larger.
     pub pairs: usize,
@@ -124,8 +124,10 @@ pub struct CheckResult {
     pub is_slo: bool,
     /// The unit of the value.
     pub unit: String,
-    /// The check's mean over all replications, or `None` if the metric has no observations. `gameday run` may use fewer
-    /// replications. If the check fails only on those, this is their mean instead.
+    /// The check's mean over all replications, or `None` if the metric has no observations.
+    ///
+    /// `gameday run` may use only the first few of these replications. If the check fails on those but not on all, this
+    /// is the mean of those first replications.
     pub value: Option<f64>,
     /// Whether the value meets the limit. It is inconclusive only if there is no value.
     pub verdict: Verdict,

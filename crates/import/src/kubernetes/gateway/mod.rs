@@ -30,7 +30,7 @@ pub(super) struct State {
 #[derive(Debug)]
 struct Gateway {
     router: Router,
-    /// The default timeout in seconds, for an implementation without its own `Router` variant.
+    /// The default request timeout in seconds. It is used for implementations that are classed as `Router::Other`.
     timeout: Option<Sourced<f64>>,
     namespace: String,
     /// Whether a listener accepts routes of other namespaces.

@@ -94,8 +94,8 @@ fn router(object: &Object<'_>, state: &State) -> Router {
     let annotations = object.node.at("metadata.annotations");
     let has = |prefix: &str| annotations.entries().is_ok_and(|all| all.iter().any(|(key, _)| key.starts_with(prefix)));
     match controller(state.controllers.get(class).map_or(class, String::as_str)) {
-        // A class name such as `internal` does not identify the controller, so fall back to annotation prefixes unless
-        // the class is known to use another controller.
+        // A class name such as `internal` does not identify the controller. Fall back to the annotation prefixes,
+        // unless the class is known to use another controller.
         Router::Other
             if state.controllers.contains_key(class) || matches!(class, "traefik" | "gce" | "haproxy" | "kong") =>
         {

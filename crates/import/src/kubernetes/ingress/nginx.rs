@@ -83,7 +83,8 @@ impl Settings<'_> {
         }
     }
 
-    /// The retry policy from `proxy-next-upstream`. The controller's balancer does not avoid pods already tried.
+    /// Reads the retry policy from `proxy-next-upstream`. A retry may go to a pod that has already been tried, as in
+    /// ingress-nginx.
     fn next_upstream(&self) -> RetryPolicy {
         let node = self.get("proxy-next-upstream");
         let words: Vec<&str> = node.text().unwrap_or("error timeout").split_whitespace().collect();

@@ -183,7 +183,7 @@ fn status(node: &Node) -> Result<Option<Sourced<u16>>, ParseError> {
     node.setting("an HTTP status", |text| text.parse().ok().filter(|status| (200..600).contains(status)))
 }
 
-/// Reads injected faults. Without a percentage they affect no request.
+/// Reads a rule's fault injection settings. A fault without a percentage affects no requests.
 fn fault(node: &Node, rule: &mut RouteRule) -> Result<(), ParseError> {
     let delay = node.key("delay");
     let abort = node.key("abort");

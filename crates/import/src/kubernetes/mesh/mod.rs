@@ -81,8 +81,9 @@ pub(super) fn weight(node: &Node, product: &'static str, default: f64) -> Result
     Ok(node.count_setting()?.map_or(Sourced::default_of(product, default), |weight| weight.map(f64::from)))
 }
 
-/// Drops the matches that require a header or a query parameter, if another rule serves requests without them. Such
-/// matches are mostly for testers. Each rule comes with its own YAML node and the nodes of its matches.
+/// Drops the matches that require a header or a query parameter, provided that some rule accepts requests that have
+/// neither. Such matches are mostly for testers. Each entry of `rules` is (rule, its YAML node, the YAML nodes of its
+/// matches).
 pub(super) fn drop_header_matches(rules: Vec<(RouteRule, &Node, &[Node])>) -> Vec<RouteRule> {
     const REASON: &str = "only requests with this header or query parameter match, and none is assumed to have it";
     let is_open = |rule: &RouteRule| {

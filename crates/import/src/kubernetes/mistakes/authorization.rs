@@ -36,7 +36,8 @@ enum Action {
     Deny,
 }
 
-/// A rule of an AuthorizationPolicy. Each of its two lists matches a request if it is empty or if any item matches.
+/// A rule of an AuthorizationPolicy. A request must match both `sources` and `operations`. Each list matches if it is
+/// empty or if any of its items matches.
 #[derive(Debug)]
 struct Rule {
     sources: Vec<Conditions>,

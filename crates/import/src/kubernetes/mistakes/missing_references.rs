@@ -1,8 +1,8 @@
 //! Reports missing ConfigMaps, Secrets and ServiceAccounts, which prevent a pod from starting.
 //!
 //! Secrets and ServiceAccounts are often created by other means. A missing one is therefore reported only if the files
-//! define an unused one that was probably intended. That is one in another namespace, or one whose name differs by one
-//! character.
+//! define an unused object that was probably meant instead. Such an object is in another namespace, or has a name that
+//! differs by one character.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -41,8 +41,8 @@ pub(super) struct Policies {
 /// The merged ingress or egress rules of all NetworkPolicies that have the same namespace and pod selector.
 #[derive(Debug)]
 struct Policy {
-    /// The location to cite in a warning: the last of the merged NetworkPolicies that has rules, or the very last if
-    /// none has.
+    /// The NetworkPolicy to cite in a warning. It is the last of the merged policies that has rules or, if none has
+    /// rules, the last of all.
     place: Omission,
     namespace: String,
     rules: Vec<Rule>,
@@ -205,7 +205,8 @@ impl PortRange {
         self.has(53, None) || self.has(5353, None) || self.first.as_deref().is_some_and(|name| name.starts_with("dns"))
     }
 
-    /// Whether the range allows any of the TCP `ports` of `server`. Unknown ports are assumed to be any port but DNS.
+    /// Whether the range allows any of the TCP `ports` of `server`. If `ports` is empty, the ports are unknown, and
+    /// every TCP range counts unless it allows only DNS.
     fn admits(&self, ports: &[u16], server: Option<&Workload>) -> bool {
         let is_only_dns = self.first.is_some() && self.last.is_none() && self.is_dns();
         self.protocol == "TCP"

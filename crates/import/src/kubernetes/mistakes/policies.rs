@@ -39,8 +39,8 @@ impl Match {
 /// The namespace and selector of a policy. A policy without a namespace applies in every namespace.
 pub(super) type Scope = (Option<String>, Vec<Requirement>);
 
-/// An index from workloads to the policies that select them. Policies with the same `Scope` are stored as one group,
-/// because a scope can cover all workloads.
+/// An index from workloads to the policies that select them. Policies with the same `Scope` are stored once, as a
+/// group, because a scope can cover all workloads.
 #[derive(Debug)]
 pub(super) struct ByWorkload<T> {
     groups: Vec<Vec<T>>,

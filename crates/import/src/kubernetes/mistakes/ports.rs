@@ -84,8 +84,8 @@ impl Evidence {
             || self.suggests(workload, number)
     }
 
-    /// Returns the port on which a single-container pod listens instead of port `number`, if its `PORT` or
-    /// `SERVER_PORT` variable sets another one.
+    /// If a single-container pod's `PORT` or `SERVER_PORT` variable makes it listen on a port other than `number`,
+    /// returns that port.
     pub(super) fn moved_port(&mut self, workload: &Workload, number: u16) -> Option<u16> {
         let [program] = &workload.process.containers[..] else { return None };
         let remote = remote_prefixes(&program.variables);

@@ -20,8 +20,8 @@ const ADDED_LABELS: [&str; 6] = [
     "deploymentconfig",
 ];
 
-/// The defects of a Service. At this stage, callers are unknown, so a report's `affects_traffic` is set only if the
-/// defect matters even without a known caller.
+/// The defects of a Service. Its callers are not known yet, so `affects_traffic` is set only on defects that matter
+/// even without a known caller.
 #[derive(Debug, Default)]
 pub(super) struct Defects {
     selector: Option<Omission>,
@@ -119,7 +119,7 @@ fn single_pod(
 }
 
 /// Checks that a Service's `port`, which forwards to the target port `target`, reaches one of `workloads`. If not,
-/// returns the reason. The second value is the port number if it should be rechecked once the images are known.
+/// returns a pair: the reason, and the port number if it should be rechecked once the images are known.
 fn target_port(
     target: &str,
     port: &Node,

@@ -13,7 +13,7 @@ use crate::yaml::Node;
 
 /// The smallest memory limit with which runc starts a container.
 const MEMORY_BYTES_MIN: f64 = 6.0 * 1024.0 * 1024.0;
-/// Round CPU counts in this range were probably meant as millicores.
+/// A CPU count in this range was probably meant as millicores, if it is a round number.
 const LIKELY_MILLICORES: std::ops::RangeInclusive<u16> = 100..=1_000;
 /// A CPU count is suspected of lacking the `m` suffix only if it is a multiple of this.
 const ROUND_MILLICORES: u16 = 50;

@@ -158,7 +158,8 @@ impl Analysis<'_> {
         Some(self.found("network", Part::Service(id), claim).certain_if(false))
     }
 
-    /// The name of the last fault that satisfies `predicate`, was active during the incident and can hit `part`.
+    /// Returns the name of the last fault that satisfies `predicate`, was active during the incident and can affect
+    /// `part`.
     fn active_fault(&self, part: Part, predicate: &dyn Fn(Hits) -> bool) -> Option<&str> {
         let specs: Vec<_> = self.layout.scenario.injections().collect();
         let at = name(self.layout, part);

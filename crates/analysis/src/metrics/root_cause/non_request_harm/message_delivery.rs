@@ -22,8 +22,8 @@ const STALLED_THROUGHPUT: f64 = 0.5;
 /// A slow batch is blamed for a consumer's expulsion from its group if it takes this fraction of the maximum poll
 /// interval.
 const SLOW_POLL_SHARE: f64 = 0.7;
-/// The expulsion of consumers from their group counts as self-sustaining if it still happens near the end of the run:
-/// within this multiple of the time that one poll takes.
+/// Expulsions from a consumer group count as self-sustaining if they still occur near the end of the run. "Near" means
+/// within this many poll durations.
 const FINAL_POLLS: f64 = 2.0;
 
 impl Analysis<'_> {
@@ -31,7 +31,8 @@ impl Analysis<'_> {
         let Some(service) = consumer(self.layout, id) else { return Chain::default() };
         let (at, settings) = self.settings_of(id);
         let consumer = name(self.layout, Part::Service(service));
-        // Look further back by the visibility timeout, because a failed SQS message is redelivered only after it.
+        // Extend the search back by the visibility timeout, because SQS redelivers a failed message only after that
+        // timeout.
         let hidden = if let Component::Queue(queue) = settings { queue.visibility_timeout } else { None };
         let recent = self.looking_back(LOOKBACK + hidden.unwrap_or_default().as_secs_f64());
         let sites = self.deliveries(id);
@@ -194,8 +195,8 @@ impl Analysis<'_> {
         let slow_poll = self
             .found("poll interval", Part::Component(id), claim)
             .noting(format!("{records} records (max_poll_records) take {}", duration(poll)));
-        // If extra traffic only kept the consumer busy, blame the slow poll rather than the traffic. Any backlog would
-        // make each poll return a full batch, which takes too long.
+        // If extra traffic only kept the consumer busy, blame the slow poll rather than the traffic. A full batch of
+        // records takes too long, so any backlog would have the same effect.
         let is_only_busy = trigger.0.chain.split_last().is_some_and(|(root, effects)| {
             root.kind == "traffic" && effects.iter().all(|effect| effect.at == consumer)
         });

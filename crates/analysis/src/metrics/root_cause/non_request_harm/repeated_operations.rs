@@ -95,7 +95,8 @@ impl Analysis<'_> {
         };
         let [from, to] = [caller, callee].map(|id| name(self.layout, Part::Service(id)));
         let chain = self.explain_calls(&[site]);
-        // Count together the fallbacks that share a root cause, because several often hide the same failing dependency.
+        // Add up the fallbacks that share a root cause, because one failing dependency often triggers several
+        // fallbacks.
         let has_same_root = |other: &SiteId| *other == site || self.explain_calls(&[*other]).1 == chain.1;
         let mut same = 0.0;
         let mut all = 0.0;

@@ -53,7 +53,8 @@ fn other_consumers_take_over_from_a_partitioned_one() {
         let queue = run(broker, r#"what: Partition, target: (service: "worker", count: 1)"#, &[]);
         delay_s(&queue, "p99")
     };
-    // Kafka waits for the session timeout, while an SQS consumer just stops polling.
+    // Kafka reassigns the unreachable consumer's messages only after the session timeout. SQS has no such delay,
+    // because the consumer just stops polling.
     assert_between(worst(STREAM), 25.0, 50.0);
     assert!(worst(SQS) < 1.0);
     // RabbitMQ keeps delivering to the unreachable consumer up to its prefetch limit, and requeues those messages after
@@ -79,7 +80,8 @@ fn rabbitmq_requeues_the_messages_of_a_paused_or_lost_consumer_after_the_heartbe
 
 #[test]
 fn a_partitioned_stream_consumer_cannot_commit() {
-    // The consumer fetches a burst of 150 records, and needs 15 s for them. The partition begins after a third of that.
+    // The consumer fetches a burst of 150 records, and needs 15 s to process them. The network partition begins 5 s
+    // into that time.
     let overrides = [
         "components.orders.commit=Records(1)",
         r#"services.worker=(workers: 1, endpoints: { "do": [Sleep("100ms")] })"#,

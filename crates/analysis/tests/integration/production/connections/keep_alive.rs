@@ -50,7 +50,8 @@ fn pooled_connections_are_reset_by_the_keep_alive_race() {
             workloads: {{ "users": (to: "proxy/get", users: (count: 1, think: Exponential(mean: "1s"))) }}"#
         ))
     };
-    // The pool's connection is idle for the think time plus the user's round trip.
+    // The proxy's pooled connection is idle for the user's think time plus the round trip between the user and the
+    // proxy.
     let short = run("1s");
     let chance = libm::exp(-0.8) - libm::exp(-0.9);
     assert_near(short.failed() as f64 / short.responses.len() as f64, chance / (1.0 + chance), 0.2);

@@ -114,7 +114,7 @@ fn containers_share_the_grace_period() {
         ("10s", r#"(name: "a", kind: NativeSidecar, pre_stop: "15s")"#, 15.0),
         ("10s", r#"(name: "a", pre_stop: "5s")"#, 10.0),
         ("10s", r#"(name: "a", kind: NativeSidecar, on_term: Ignore)"#, 30.0),
-        // A native sidecar that is not stopped until the grace period ends gets two more seconds.
+        // A native sidecar gets two more seconds if it is told to stop only when the grace period ends.
         ("10s", r#"(name: "a", kind: NativeSidecar, on_term: Ignore), (name: "b", on_term: Ignore)"#, 32.0),
         // Native sidecars stop in reverse order.
         (
@@ -142,8 +142,8 @@ fn the_pod_cpu_request_is_the_larger_of_the_init_phase_and_the_running_container
                 .filled_pod();
         assert_eq!(pod.requests().unwrap().cpu.as_milli(), expected, "{containers}");
     }
-    // Only three of the five `api` pods fit on the node, although they are scheduled first. Without the init
-    // container's CPU request, all five would fit.
+    // Only three of the five `api` pods fit on the node, even though they are scheduled before any other pod. Without
+    // the init container's CPU request, all five would fit.
     let service = format!("replicas: 5, workers: 1, pod: (containers: [{init}])");
     let results = run(&scenario(&service, r#"nodes: { "n": (count: 1, cpu: "7", memory: "8GiB") }"#));
     assert_eq!(metric(&results, "service", "api", "replicas.ready.max"), 3.0);

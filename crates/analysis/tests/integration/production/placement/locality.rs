@@ -101,7 +101,7 @@ fn a_queue_moves_to_other_zones_when_its_zone_loses_its_last_replica() {
         "services.api.probes.readiness.period=1s",
         "services.api.pod.termination.pre_stop=5s",
     ]);
-    // The first zone serves under 20 of the 30 req/s, so it has a queue when its replica is deregistered.
+    // The first zone receives 30 req/s but serves fewer than 20, so it has a queue when its replica is deregistered.
     assert!(metric(&results, "workload", "users", "latency.p99") > 1_000.0);
     // The queue of about 50 requests has drained, so only requests in progress are unfinished at the end.
     assert!(results.metric("workload", "users", "unfinished").is_none_or(|unfinished| unfinished.value < 10.0));

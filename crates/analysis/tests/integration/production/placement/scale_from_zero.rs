@@ -99,9 +99,9 @@ fn knative_scales_to_zero_after_the_stable_window_and_any_configured_delay() {
 
 #[test]
 fn panic_mode_follows_a_burst_and_does_not_scale_in() {
-    // After 1, 3 and 5 s of the burst, the mean concurrency over the 6 s panic window is 175, 385 and 595. Only the
-    // first two need at least twice the ready replicas, so panic mode ends 60 s after second 103. The replica count
-    // then halves at each evaluation.
+    // After 1, 3 and 5 s of the burst, the mean concurrency over the 6 s panic window is 175, 385 and 595. The first
+    // two values call for at least twice the ready replicas, which triggers panic mode, but the third does not. Panic
+    // mode therefore ends 60 s after second 103. The replica count then halves at each evaluation.
     let load = |second| if (101..=106).contains(&second) { 700 } else { 70 };
     let expected = [(1, 1), (101, 3), (103, 6), (105, 9), (165, 4), (167, 2), (169, 1)];
     assert_eq!(changes(&Kpa::default(), 300, load), expected);

@@ -8,7 +8,8 @@ use sim_core::{RequestRng, SimDuration, Time};
 use super::{assert_rejected, failed, is_offered};
 use crate::support::incidents::run;
 
-/// The share of calls that a new backend gets beside a warm one, `age` seconds after it entered service.
+/// Returns the share of calls that a new backend gets, `age` seconds after it entered service. The only other backend
+/// is fully warmed up.
 fn share(balancer: &Balancer, settings: SlowStart, age: u64) -> f64 {
     const CALLS: u32 = 2_000;
     let balancer = balancer.with_slow_start().unwrap().build(&BuildContext::default());
