@@ -47,8 +47,8 @@ fn majority_vote_accuracy_matches_theory_for_correlated_errors() {
 
 /// When two models disagree, a vote picks at random, whereas averaging follows the more confident model.
 ///
-/// With averaging, the expected accuracy is the probability that two standard logistic variables sum to less than 2 ln
-/// 4 = ln 16. Here ln 4 is the log-odds of one model's 80% accuracy.
+/// With averaging, the expected accuracy is the probability that two standard logistic variables sum to less than
+/// 2 ln 4 = ln 16. Here ln 4 is the log-odds of one model's 80% accuracy.
 #[test]
 fn two_models_gain_accuracy_by_averaging_but_not_by_voting() {
     for (average, expected) in [(false, 0.8), (true, 16.0 * (15.0 - libm::log(16.0)) / 225.0)] {
