@@ -258,8 +258,8 @@ impl World {
             in_flight[usize::from(of.service.0)][usize::from(of.upstream)][picked.backend.index()] += 1;
         }
         self.requests.check_connections();
-        // For each replica, count the connections that take up a slot of its connection limit and, separately, those of
-        // long-lived clients.
+        // Keep two counts for each replica: the connections that count towards its connection limit, and the
+        // connections of long-lived clients.
         let mut counts = vec![(0, 0); self.servers.replicas().len()];
         for connection in self.requests.connections.accepted() {
             let replica = &self.servers[connection.to.replica];
@@ -302,8 +302,8 @@ impl World {
                 assert!(!serves, "superseded {other:?} must receive no traffic");
             }
             // Scaling down during a rollout can temporarily exceed the surge limit, so measure the surge from the
-            // highest desired size. Versions left over from an earlier release can exceed it too, so skip the check
-            // while any remain.
+            // highest desired size. Pods of versions left over from an earlier release can also exceed the limit, so
+            // skip the check while any such version remains.
             let asked: u32 = deployment.requested_sizes.iter().sum();
             if let Some((surge, _)) = release.rollout.bounds(deployment.wanted_max).filter(|_| active.older.is_empty())
             {

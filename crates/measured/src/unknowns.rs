@@ -11,13 +11,14 @@ use crate::formatting::{listed, percent, significant, time};
 use crate::load_profile::rate_text;
 use crate::model::{Body, Cpu, Model, Unknown, Workload};
 
-/// Guessed calls are reported as contradicting the recording if they leave less than this fraction of the caller's
-/// measured latency for the caller's own work.
+/// A warning says that guessed calls contradict the recording if the calls take up nearly all of the caller's measured
+/// latency, leaving less than this fraction for the caller's own work.
 const OWN_SHARE_MIN: f64 = 0.01;
 /// Guessed downstream calls are reported as contradicting the recording only if the caller's measured latency exceeds
 /// this many seconds.
 const CONTRADICTING_LATENCY_MIN_S: f64 = 1e-3;
-/// CPU usage above this multiple of what requests explain is reported as background work.
+/// If a service's CPU usage exceeds this multiple of the CPU usage of its requests, the excess is reported as
+/// background work.
 const BACKGROUND_CPU_FACTOR: f64 = 1.2;
 /// An allowance, in cores, for a service's idle CPU usage. Only unexplained usage beyond it is reported as background
 /// work.

@@ -163,8 +163,8 @@ impl Settings for Buffer {
     }
 }
 
-/// The number of fixed-point units in one byte of buffered logs. It is chosen so that a rate in bytes per second equals
-/// the number of units drained per nanosecond.
+/// Buffered bytes are counted in billionths of a byte, and this is one byte in that unit. A rate of N bytes per second
+/// then drains exactly N units per nanosecond.
 const BYTE: u128 = 1_000_000_000;
 
 #[derive(Clone, Copy, Debug)]

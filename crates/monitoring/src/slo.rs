@@ -77,8 +77,8 @@ impl Burn {
 
 const MINUTE: SimDuration = SimDuration::from_secs(60);
 
-/// The SRE Workbook's alerts with Sloth's factors: a page if the budget would run out within days, and a ticket if it
-/// would not last the period.
+/// Returns the SRE Workbook's two alerts, with the burn rates that Sloth uses. One pages if the error budget would run
+/// out within days. The other opens a ticket if the budget would run out before the period ends.
 pub fn workbook(period: SimDuration) -> [BurnAlert; 2] {
     let is_week = period < MINUTE * (28 * 24 * 60);
     let shares = if is_week { [0.08, 0.125, 0.2, 0.42] } else { [0.02, 0.05, 0.1, 0.1] };

@@ -83,8 +83,9 @@ impl Watch {
         }
     }
 
-    /// Switches off the rules, and the parts of rules, that need series which the simulation does not export. The
-    /// other rules that need series start at `first_scrape`, when the first samples arrive. Call it once, before a run.
+    /// Disables the rules, and the parts of rules, that need series which the simulation does not export. The remaining
+    /// rules that read series are first evaluated at `first_scrape`, when the first samples arrive. Call this once,
+    /// before a run.
     pub fn restrict(&mut self, exported: Exported<'_>, first_scrape: Time) {
         let original = self.rules.clone();
         let mut resolver = Resolver::new(&original, exported);

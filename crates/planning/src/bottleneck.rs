@@ -22,7 +22,8 @@ pub(crate) const RELIEF: f64 = 4.0;
 /// capacity. A suspect is eliminated if the checks still fail.
 const ROUNDS: [f64; 4] = [1.1, 1.3, 1.7, 2.5];
 const SUSPECTS_MAX: usize = 4;
-/// A bottleneck below this utilisation, in percent, is limited by a setting instead of by its workers or CPU.
+/// If a bottleneck's utilisation is below this percentage, its limit is taken to be a setting, such as a rate limit,
+/// rather than its workers or CPU.
 const IDLE: f64 = 30.0;
 /// At most this many services or components from the incident's causal chain are tested as bottlenecks.
 const CAUSES_MAX: usize = 2;

@@ -16,8 +16,8 @@ use crate::{bottleneck, guess_sensitivity, recovery, sizing};
 
 /// The loads at which the load curve is sampled, as multiples of the maximum sustainable load.
 const CURVE: [f64; 11] = [0.1, 0.25, 0.4, 0.55, 0.7, 0.8, 0.9, 1.0, 1.1, 1.25, 1.5];
-/// A guessed input is reported as decisive if varying it moves the maximum load by more than this fraction, and out of
-/// its confidence interval.
+/// A guessed input is reported as decisive if varying it changes the maximum load by more than this fraction. The new
+/// maximum must also lie outside the confidence interval of the original one.
 const DECISIVE: f64 = 0.1;
 /// A resource counts as saturated at this utilisation, in percent, because its queue can then keep growing.
 const SATURATED: f64 = 98.0;
@@ -173,7 +173,7 @@ impl<'a> CapacityAnalysis<'a> {
     }
 
     /// Returns the request rate in `outcome` divided by its load multiplier. This equals the scenario's current rate,
-    /// except with closed-loop users.
+    /// except for closed workloads (`users`), whose rate depends on the latency.
     fn unit_rate(&self, outcome: &PointOutcome) -> f64 {
         self.system.load.rate(outcome.factor, &outcome.trial) / outcome.factor
     }
@@ -245,8 +245,8 @@ impl<'a> CapacityAnalysis<'a> {
         }
         capacity.bottleneck = Some(first.name.clone());
         capacity.bottlenecks.push(first);
-        // Search for the next bottleneck on a clone of the system. A search can add to the system's list of pod, node
-        // or zone losses to simulate, and the original list must stay as it was for the first bottleneck.
+        // Search for the next bottleneck on a clone of the system. The search may add to the system's list of pod, node
+        // or zone losses to simulate, and the original list must not change.
         let system = self.system.clone();
         let search = Search { system: &system, grid: &self.grid, set: &self.knobs.relieve(&relieved) };
         if self.knobs.has(&relieved[0])

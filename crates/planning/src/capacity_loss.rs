@@ -10,7 +10,8 @@ use crate::runner::Error;
 /// The time allowed for a lost node to be detected and its pods to leave the load balancers. It is excluded from the
 /// metrics.
 pub(crate) const SETTLING: SimDuration = SimDuration::from_secs(90);
-/// The maximum measured time after [`SETTLING`]. Any later, Kubernetes would replace the pods of the lost nodes.
+/// The longest period that is measured after [`SETTLING`]. In a longer run, Kubernetes would replace the pods of the
+/// lost nodes.
 pub(crate) const MEASURED_MAX: SimDuration = SimDuration::from_secs(180);
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -82,8 +83,8 @@ impl Loss {
     }
 }
 
-/// Whether a scenario has no faults, actions, releases or checks on a time window. Only then can it be lengthened by
-/// [`SETTLING`] without changing its meaning.
+/// Whether a scenario has no faults, actions or releases, and no check that applies only to a time window. Only then
+/// can the run be lengthened by [`SETTLING`] without changing its meaning.
 pub(crate) fn can_settle(scenario: &Scenario) -> bool {
     scenario.faults.is_empty()
         && scenario.actions.is_empty()

@@ -103,8 +103,8 @@ pub(crate) struct Limit {
     /// The outcome at the highest passing load. `above` is the outcome at the next higher load, which fails.
     pub(crate) below: PointOutcome,
     pub(crate) above: PointOutcome,
-    /// The limit's confidence interval: the multiples of the current load at which the checks pass (`low`) and fail
-    /// (`high`) with statistical significance.
+    /// The confidence interval of the load limit, as multiples of the current load. The checks pass at `low` and fail
+    /// at `high`, both with statistical significance.
     pub(crate) low: Option<f64>,
     pub(crate) high: Option<f64>,
     pub(crate) replications: u32,
@@ -171,8 +171,8 @@ impl Search<'_> {
             let is_certain = last.trial.is_certain();
             from = last.factor;
             if let Found::Limit(limit) = found {
-                // Choose how many grid steps to search for each end of the confidence interval. With only the initial
-                // two replications, which can agree by chance, -1 skips the search.
+                // Choose how many grid steps to search for each end of the confidence interval. Skip the search (-1) if
+                // only the initial two replications have run, because they can agree by chance.
                 let steps = if replications >= most {
                     INTERVAL_STEPS_MAX
                 } else if replications > INITIAL_REPLICATIONS {

@@ -1,8 +1,8 @@
 //! Finds the highest constant load at which a system recovers by itself from a short overload.
 //!
-//! A minute before the overload is compared with a minute well after it, in the same run. Failures and latency are
-//! compared, not the scenario's checks, which fail by chance in half of all minutes near the limit. A long queue
-//! that is still draining counts as recovering.
+//! The test compares the error rate and latency in two minutes of the same run: one before the overload, and one well
+//! after it. It does not use the scenario's checks, because near the maximum load they fail by chance in half of all
+//! minutes. A system whose long queue is still draining counts as recovering.
 
 use std::rc::Rc;
 

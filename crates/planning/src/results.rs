@@ -32,8 +32,8 @@ pub struct Capacity {
     pub checks: Vec<CheckValue>,
     /// Whether the scenario has no checks, so that a default SLO was used.
     pub default_checks: bool,
-    /// The pod, node or zone loss that determines the maximum load, such as "zone 1 of europe". If no load passes,
-    /// every loss that alone makes the checks fail.
+    /// The pod, node or zone loss that determines the maximum load, such as "zone 1 of europe". If the checks fail at
+    /// every load, this lists each loss that is enough to make them fail.
     pub worst_losses: Vec<String>,
     /// The first bottleneck, followed by the one that appears once the first has more capacity.
     pub bottlenecks: Vec<Bottleneck>,
@@ -87,7 +87,7 @@ pub struct CheckValue {
     pub passes: bool,
     /// Whether the pass or failure is statistically significant.
     pub is_certain: bool,
-    /// The part of the limit or error budget that is unused. It is negative if the value misses the limit.
+    /// The unused fraction of the check's limit or error budget. It is negative if the value violates the limit.
     pub margin: Option<f64>,
     /// Why the check has no value or no certain verdict. Otherwise empty.
     pub reason: String,

@@ -1,4 +1,4 @@
-//! A RON text as a tree that can be edited. What is not edited keeps its layout and its comments.
+//! An editable tree of RON text. The parts that are not edited keep their layout and comments.
 
 use std::ops::Range;
 

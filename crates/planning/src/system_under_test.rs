@@ -138,8 +138,8 @@ impl<'a> System<'a> {
         }
     }
 
-    /// Tests `point` under the pod, node or zone losses that searches do not yet simulate. Adds the worst to `active`
-    /// if it fails the checks or `active` is empty. Returns whether a loss was added.
+    /// Tests `point` under the pod, node or zone losses that are not yet in `active`. The worst of these is added to
+    /// `active` if the checks fail under it, or if `active` is empty. Returns whether a loss was added.
     pub(crate) fn add_worst_loss(&self, point: &Point, replications: u32) -> Result<bool, Halt> {
         let others: Vec<Loss> =
             self.losses.iter().filter(|loss| !self.active.borrow().contains(loss)).cloned().collect();

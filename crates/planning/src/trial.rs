@@ -26,8 +26,8 @@ const SATURATED: f64 = 90.0;
 const GROWTH: f64 = 1.5;
 /// The number of intervals into which a run is split. The busiest interval gives the peak CPU use.
 const PARTS: usize = 10;
-/// Sets the noise level for detecting a backlog, which is `sqrt(total requests) / BACKLOG_NOISE_DIVISOR`. A run may end
-/// with that many extra requests in flight by chance.
+/// A run may end with some extra requests in flight by chance. This noise level is estimated as `sqrt(total requests) /
+/// BACKLOG_NOISE_DIVISOR`, and is allowed for when detecting a backlog.
 const BACKLOG_NOISE_DIVISOR: f64 = 2.0;
 /// A growing backlog is statistically significant if the excess in-flight requests exceed this multiple of the noise
 /// level.

@@ -21,7 +21,7 @@ pub(crate) const INPUTS: [&str; 2] = ["now", "key"];
 struct View {
     backends: Vec<Backend>,
     open: Vec<BackendId>,
-    /// The available backends that this call may use, if it must avoid some of them. `None` allows all.
+    /// If this call must avoid some backends, the available backends that it may still use. `None` allows all of them.
     allowed: Option<Vec<BackendId>>,
     region: RegionId,
 }

@@ -138,7 +138,8 @@ impl ScriptAnalysis {
         self.calls.into_iter().map(|call| call.name).collect()
     }
 
-    /// Whether the script could produce a value that Rhai does not compare correctly with a number.
+    /// Whether the script could produce a value, such as a string or infinity, that Rhai's own operators compare
+    /// incorrectly with a number.
     pub(crate) fn needs_strict_operators(&self) -> bool {
         self.has_strings || self.compares_booleans || self.may_lack_value || self.may_be_infinite
     }

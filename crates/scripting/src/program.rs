@@ -122,8 +122,8 @@ pub fn compile(script: &Script<'_>, text: Text) -> Result<Arc<dyn Program>, Stri
         analysis.check_outcomes().map_err(describe)?;
     }
     check_result(&text, &ast).map_err(describe)?;
-    // Use strict comparison operators by default. They are slower, so skip them for a balancer script that does not
-    // need them, because such a script runs for every call.
+    // Use the strict comparison operators, except in a balancer script that does not need them. They are slower, and a
+    // balancer script runs for every call.
     let needs_strict_operators = script.role != Role::Balancer
         || analysis.needs_strict_operators()
         || script.params.values().any(|parameter| !constant(parameter).is_float());

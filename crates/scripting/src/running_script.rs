@@ -16,8 +16,8 @@ use crate::program::{Checked, lower_first};
 pub(crate) const COMMON: [&str; 2] = [STATE, FIRST];
 pub(crate) const STATE: &str = "state";
 pub(crate) const FIRST: &str = "first";
-/// The total size of the script's `state` is checked once in this many evaluations, and after each of the first ones.
-/// The check is needed because Rhai itself limits only single values.
+/// The total size of the script's `state` is checked after each of the first `MEASURED_EVERY` evaluations, and from
+/// then on once per `MEASURED_EVERY` evaluations. Rhai itself limits only the size of single values.
 const MEASURED_EVERY: u64 = 32;
 
 #[derive(Clone)]

@@ -1,9 +1,11 @@
 //! Traces the first request that violated a goal, step by step.
 //!
-//! A request has the same number in every run with the same seed. One run finds the requests that are affected even
-//! without the faults, a second finds the first that is affected only with them, and a third traces it. The trace
-//! continues after the response, because work can outlive its caller. Metrics that do not belong to a request, such as
-//! cost, have no trace.
+//! This takes three runs, and relies on a request having the same number in every run with the same seed. The first run
+//! has no faults, and finds the requests that violate the goal anyway. The second has the faults, and finds the first
+//! other request that violates the goal. The third traces that request.
+//!
+//! The trace continues after the response, because work can outlive its caller. Metrics that do not belong to a
+//! request, such as cost, have no trace.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::AtomicBool;
@@ -110,8 +112,8 @@ impl<W: EffectObserver> Observer<World> for EffectForwarder<'_, W> {
     }
 
     fn fact(&mut self, now: Time, fact: &Fact) {
-        // Forward pending side effects before a response. They then appear in the trace before the response to the
-        // request that caused them, even if both have the same timestamp.
+        // Forward pending side effects before a response, so that the trace lists a request's side effects before its
+        // response, even if they have the same timestamp.
         if let Fact::Returned { .. } = fact {
             self.forward_effects();
         }

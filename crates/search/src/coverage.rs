@@ -1,8 +1,9 @@
-//! Coverage for the search: the abstract states that a run reaches. They are coarse, so most runs reach no new one.
+//! Measures the coverage of a search as the set of abstract system states that a run reaches. The states are coarse, so
+//! most runs reach no new one.
 //!
 //! States describe Raft roles and term gaps, circuit breakers, ready replicas and queue lengths. They also describe the
-//! metrics of components: a level by its order of magnitude, a ratio (such as a hit ratio) in steps of 25%, and a
-//! harmful event by whether it occurred.
+//! metrics of components. A level is reduced to its order of magnitude, a ratio (such as a hit ratio) to steps of 25%,
+//! and a harmful event to whether it occurred.
 //!
 //! Coverage records each change of state between two samples. It also records pairs of changes that occur in the same
 //! sampling interval.

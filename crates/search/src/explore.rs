@@ -32,9 +32,9 @@ const ROUND: (u64, u64) = (2, 16);
 const OBVIOUS_MAX: usize = 32;
 /// The search gives up if this many proposed schedules include none that is new.
 const PROPOSALS_MAX: usize = 2_000;
-/// Lets guided search treat a closer miss of a goal as new coverage. The fraction of the goal's error budget that a run
-/// used is squared and multiplied by this value. Each doubling of that fraction, from 1/32 upwards, then gives a new
-/// coverage state.
+/// Guided search counts it as new coverage when a run comes closer to violating a goal. To measure this, the fraction
+/// of the goal's error budget that the run used is squared and multiplied by this value. Each doubling of that
+/// fraction, from 1/32 upwards, then gives a new coverage state.
 const NEARNESS_SCALE: f64 = 1_024.0;
 
 /// When a search ends, and where it reports progress.

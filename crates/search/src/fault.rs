@@ -144,8 +144,8 @@ impl ScheduledFault {
         self.kind == Kind::Load
     }
 
-    /// Whether a check's time window, such as `Recovered`, can be measured from this fault. False for operator actions,
-    /// which such windows ignore, and for drains, which the search never ends.
+    /// Whether this fault can define a check's time window, such as `Recovered`. Operator actions cannot, because such
+    /// windows ignore them. Nor can drains, because the search never ends a drain.
     pub(crate) fn defines_windows(&self) -> bool {
         !self.is_action() && self.kind != Kind::Drain
     }

@@ -252,7 +252,7 @@ impl Goal {
         }
     }
 
-    /// Whether the goal can be met although every request fails during a fault.
+    /// Whether the goal can still be met if every request fails while a fault is active.
     pub(crate) fn tolerates_outage(&self) -> bool {
         self.kind != Kind::Limit || self.recovery_time().is_some() || self.harm().is_some_and(Harm::is_permanent)
     }

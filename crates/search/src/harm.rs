@@ -62,8 +62,8 @@ pub(crate) struct HarmGoal {
     pub(crate) harm: Harm,
     /// The time allowed for recovery after the last fault. `None` for permanent harm.
     pub(crate) within: Option<SimDuration>,
-    /// When the last incident of this kind of harm ends in a run without faults. Faults are not blamed for anything
-    /// that is over by then.
+    /// The time at which the last incident with this kind of harm ends in a run without faults. Faults are not blamed
+    /// for incidents that end by then.
     baseline_end: SimDuration,
 }
 
@@ -113,7 +113,8 @@ impl HarmGoal {
         of_kind.reduce(|worst, other| if rank(other) > rank(worst) { other } else { worst })
     }
 
-    /// The size of permanent harm, or the time from the last fault until the last incident ended.
+    /// Measures the goal's result. For permanent harm, this is the total size of the incidents. For other harm, it is
+    /// the time from the end of the last fault to the end of the last incident.
     pub(crate) fn measure(&self, incidents: &[Incident], timing: Timing) -> Measured {
         let Some(deadline) = self.deadline(timing) else {
             let of_kind = incidents.iter().filter(|incident| incident.harm == self.harm);

@@ -4,8 +4,8 @@
 //! goal, schedule_space ──▶ searched_scenario ──▶ explore ──▶ counterexample
 //! ```
 //!
-//! Each run depends only on overrides of the scenario and a replication number. A finding is saved as the text with its
-//! overrides, so `gameday run` reproduces it. [`sim_core::search`] chooses the next schedule.
+//! Each run depends only on overrides of the scenario and a replication number. A finding is saved as a scenario file
+//! with those overrides applied, so `gameday run` reproduces it. [`sim_core::search`] chooses the next schedule.
 //!
 //! # Entry points
 //!

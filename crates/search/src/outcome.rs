@@ -69,7 +69,7 @@ impl Finding {
 pub struct Outcome {
     /// The goals that are violated without faults.
     pub missed: Vec<Missed>,
-    /// The number of schedules that were tried, by their number of faults.
+    /// Maps each schedule length, in faults, to the number of schedules of that length that were tried.
     pub tried: BTreeMap<usize, u64>,
     /// The number of tried schedules that came from earlier searches.
     pub known: u64,
@@ -81,7 +81,8 @@ pub struct Outcome {
     /// The number of schedules that could not be evaluated: the run exceeded the size limit, or a goal's metric had no
     /// data.
     pub unjudged: u64,
-    /// The schedule that used most of a goal's error budget.
+    /// The schedule that came closest to violating a goal, with that goal and its result. Closeness is the fraction of
+    /// the goal's error budget that was used.
     pub closest: Option<(Vec<ScheduledFault>, Goal, Measured)>,
     /// The search's coverage: the number of distinct abstract system states that its runs reached.
     pub states: usize,

@@ -20,7 +20,7 @@ pub(crate) const UNCONFINED: [Kind; 4] = [Kind::Drain, Kind::MemoryStress, Kind:
 pub(crate) struct Redundancy {
     /// The services that must keep a replica.
     pub(crate) single_points: Vec<String>,
-    /// The remote components that some client requests always use.
+    /// The remote components, such as brokers, that some kinds of client request cannot avoid using.
     pub(crate) used_components: Vec<String>,
     /// Whether [`UNCONFINED`] faults may take down all of a service in `single_points` or a component in
     /// `used_components`.
@@ -150,7 +150,7 @@ fn takes_down(scenario: &Scenario, fault: &ScheduledFault) -> bool {
     memory.is_some_and(|memory| memory.base.count().saturating_add(fault.strength << 20) >= memory.limit.count())
 }
 
-/// How many of the `replicas` that can serve a request to `service` a fault takes down at worst.
+/// The most replicas of `service` that `fault` can take down, out of the `replicas` that can serve a given request.
 fn pods_lost(scenario: &Scenario, fault: &ScheduledFault, service: &str, replicas: u32) -> u32 {
     let regions = || scenario.regions_with(&scenario.services[service]);
     let zones = || regions().iter().map(|name| u32::from(scenario.regions[*name].zones)).sum::<u32>();

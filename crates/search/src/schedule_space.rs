@@ -131,8 +131,8 @@ pub(crate) fn possible_targets(scenario: &Scenario, kind: Kind, share: u32) -> V
 
 /// Returns the services whose nodes can be the target of a `Drain` fault.
 ///
-/// The cluster needs a second node. Without node pools, each pod has a node of its own, and a drain differs from
-/// deleting the pod only if the service has a disruption budget.
+/// With node pools, the cluster must be able to have at least two nodes. Without them, each pod has a node of its own,
+/// and a drain differs from deleting the pod only if the service has a disruption budget.
 fn drainable(scenario: &Scenario) -> impl Iterator<Item = &String> {
     let sizes = scenario.nodes.values().map(|pool| pool.scale.map_or(pool.count, |scale| scale.max.max(pool.count)));
     let nodes = sizes.fold(0, u32::saturating_add);

@@ -26,15 +26,15 @@ const LEAD_IN_DIVISOR: u64 = 10;
 const FAULT_QUARTERS: u64 = 3;
 /// A run continues for at least this many sampling intervals after the system should have recovered.
 const OBSERVED_STEPS_MIN: u64 = 5;
-/// After a goal's recovery deadline, the run continues for at least the goal's recovery time divided by this constant.
+/// A run continues past a goal's recovery deadline for at least the allowed recovery time divided by this constant.
 const OBSERVED_DIVISOR: u64 = 4;
 /// When a run is shortened to less than this many seconds, its duration is rounded to [`SHORT_GRAIN_S`] instead of
 /// whole minutes.
 const SHORT_RUN_S: u64 = 120;
 /// The duration of a short run is a multiple of this many seconds.
 const SHORT_GRAIN_S: u64 = 10;
-/// Shrinking tries run durations that exceed the minimum by these numbers of minutes, rounded up. For a short run, the
-/// unit is `SHORT_GRAIN_S` instead of a minute.
+/// To shorten a run, shrinking tries the minimum duration plus each of these numbers of minutes, rounded up to a whole
+/// minute. For a short run, the unit is `SHORT_GRAIN_S` instead of a minute.
 const EXTRA_GRAINS: [u64; 3] = [1, 3, 9];
 /// Minimising a failing case never reduces a shard or consensus group below this many members.
 const MEMBERS_MIN: u32 = 3;
@@ -109,7 +109,8 @@ fn goals(asked: &[String], template: &Template, scenario: &Scenario) -> Result<V
 }
 
 /// Returns the scenario's SLOs that are not search goals, with their targets lowered to 1%. They are kept because they
-/// define latency thresholds. The low target lets a saved finding pass once the violated goal is met.
+/// define latency thresholds. Their low target keeps them from failing a saved finding after the violated goal has been
+/// fixed.
 fn limits(scenario: &Scenario, goals: &[Goal]) -> Vec<Expect> {
     let is_goal = |own: &Expect| goals.iter().flat_map(|goal| &goal.expect).any(|expect| expect.slo == own.slo);
     let others = scenario.expect.iter().filter(|own| own.within.is_some() && !is_goal(own));

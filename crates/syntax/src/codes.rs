@@ -43,16 +43,17 @@ pub enum Code {
     Override = 17,
     /// The load on a service exceeds its capacity. This is a warning, because the overload may be intended.
     Overload = 18,
-    /// A deadlock is possible: services have a circular startup dependency, requests nest their uses of a pool or lock
-    /// that is too small for that, or a disruption budget never allows an eviction. It also reports idle timeouts that
-    /// allow a keep-alive race. This is a warning, because the system works until the deadlock or race occurs.
+    /// A deadlock is possible, because services have a circular startup dependency, a pool or lock is too small for the
+    /// nested uses that requests make of it, or a disruption budget never allows an eviction. This code also reports
+    /// idle timeouts that allow a keep-alive race. This is a warning, because the system works until the deadlock or
+    /// race occurs.
     StartOrder = 19,
     /// The scenario contains placeholder values marked `// guess`. This is a warning; the run uses them as written.
     Guess = 20,
-    /// Something is not simulated: a metric that a rule queries, an Alertmanager setting, or the effect of a fault on
-    /// its target. Or a default is more optimistic than the named product, as for a proxy that holds requests or a
-    /// stream consumer with several threads. Or a setting has no effect or an implausible value. This is a warning; the
-    /// rest of the scenario still works.
+    /// Part of the scenario may not behave as intended. Something may not be simulated: a metric that a rule queries,
+    /// an Alertmanager setting, or the effect of a fault on its target. A default may be more optimistic than the named
+    /// product, as for a proxy that holds requests or a stream consumer with several threads. A setting may have no
+    /// effect or an implausible value. This is a warning; the rest of the scenario still works.
     Unmeasured = 21,
 }
 

@@ -122,7 +122,8 @@ impl Diagnostic {
         self.excerpt.as_ref().map(|excerpt| excerpt.line.as_str())
     }
 
-    /// The message as a terminal shows it, without a final line break; with escape codes if `color`.
+    /// Renders the diagnostic for a terminal, without a final line break. The text has ANSI escape codes if `color` is
+    /// true.
     pub fn render(&self, color: bool) -> String {
         let level = if self.code.is_warning() { Level::WARNING } else { Level::ERROR };
         let mut group = Group::with_title(level.primary_title(self.message.as_str()).id(self.code.to_string()));
@@ -151,7 +152,8 @@ impl Diagnostic {
 pub struct Problem {
     /// The diagnostic code.
     pub code: Code,
-    /// The value's path; keys as [`key`](crate::path::key) writes them. Empty for the whole file.
+    /// The path of the value, with its map keys formatted by [`key`](crate::path::key). Empty if the problem concerns
+    /// the whole file.
     pub path: String,
     /// The byte range of the problem, if the path does not identify it.
     #[doc(hidden)]
@@ -175,7 +177,7 @@ impl Problem {
     }
 }
 
-/// The diagnostics from one validation pass. The list can be empty only if that pass checked for warnings alone.
+/// The diagnostics from one validation pass. The list is never empty, unless the pass looked only for warnings.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(transparent)]
 pub struct Diagnostics(pub Vec<Diagnostic>);

@@ -44,9 +44,10 @@ impl Document {
         Ok(())
     }
 
-    /// Returns the source with only the top-level fields, and the entries of top-level maps, that `keeps` accepts.
+    /// Returns a copy of the source with some top-level fields, or entries of top-level maps, removed.
     ///
-    /// `keeps` receives the name of a field and, for an entry, its key. Diagnostics keep their original locations.
+    /// `keeps` decides what stays. It receives the name of a field and, for a map entry, its key. Diagnostics keep
+    /// their original locations.
     pub fn excerpt(&self, keeps: &dyn Fn(&str, Option<&str>) -> bool) -> Source {
         let Some(root) = &self.root else { return self.source.clone() };
         let mut removed: Vec<Range<usize>> = Vec::new();

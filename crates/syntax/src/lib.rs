@@ -1,8 +1,8 @@
-//! Scans and edits RON text, and locates diagnostics in it. Nothing here knows the fields of a scenario.
+//! Scans and edits RON text, and locates diagnostics in it. This crate does not know the fields of a scenario.
 //!
 //! A [`Source`](source::Source) is the text of a file, and its [`Outline`](outline::Outline) gives the position of each
-//! value. [`set`] applies `--set` overrides to the text. The [`outages`] are here because a source can be read by the
-//! name of one.
+//! value. [`set`] applies `--set` overrides to the text. The built-in [`outages`] are in this crate because an outage's
+//! name can be given in place of a file path.
 //!
 //! This crate is internal to gameday. Programs use it through `language::text`.
 

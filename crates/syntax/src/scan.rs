@@ -19,7 +19,7 @@ fn syntax_error(span: Range<usize>, message: impl Into<String>) -> Problem {
     Problem { span: Some(span), ..Problem::new(Code::Syntax, "", message) }
 }
 
-/// Reads a whole text: attributes, then exactly one value.
+/// Scans a whole RON text: any attributes (`#![...]`), followed by exactly one value.
 pub(crate) fn document(text: &str) -> Result<Node, Problem> {
     let mut scanner = Scanner::new(text, 0);
     scanner.blank()?;

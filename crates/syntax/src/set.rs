@@ -232,7 +232,7 @@ impl Slot {
     fn find(node: &Node, missing: &Segment, text: &str) -> Option<Slot> {
         let (name, group) = match (missing, &node.kind) {
             (Segment::Key(name), Kind::Group(group)) => (name, group),
-            // A bare variant name, which has no parentheses yet.
+            // The value is a bare variant name, so the new field needs parentheses around it.
             (Segment::Key(name), Kind::Word) if is_identifier(name) && is_identifier(&text[node.span.clone()]) => {
                 let at = node.span.end;
                 let key = Some(name.clone());

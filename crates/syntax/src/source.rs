@@ -38,8 +38,8 @@ pub(crate) enum Origin {
     File(usize),
     /// An override: its index, and the starting byte offset in its argument.
     Argument(usize, usize),
-    /// Punctuation that an override added, such as a quote or comma: the override's index, and the offset in its
-    /// argument that diagnostics point to.
+    /// Punctuation that an override added, such as a quote or comma. The fields are the override's index, and the
+    /// offset in its argument that diagnostics should point to.
     Glue(usize, usize),
 }
 

@@ -32,7 +32,7 @@ pub(crate) enum OptionError {
     InvalidDurationUnit,
 }
 
-/// Why a reply of Prometheus has no series.
+/// Why a Prometheus API reply has no series.
 #[derive(Debug, PartialEq, thiserror::Error)]
 pub(crate) enum ReplyError {
     #[error("the result must be a matrix or a vector, but its type is {kind}")]

@@ -84,8 +84,8 @@ fn is_identifier(segment: &str) -> bool {
     let is_escaped = segment.contains('%');
     let stem = segment.split('.').next().unwrap_or(segment);
     let is_number = !stem.is_empty() && stem.bytes().all(|byte| byte.is_ascii_digit());
-    // Require at least two digits that make up half the segment, so that `s3`, `ec2`, `oauth2` and `base64` are not
-    // taken for IDs.
+    // Require at least two digits, and at least as many digits as other characters, so that `s3`, `ec2`, `oauth2` and
+    // `base64` are not taken for IDs.
     let is_mostly_digits = digits * 2 >= segment.len() && digits >= 2;
     is_escaped || is_number || is_mostly_digits || segment.split(['-', '_', '.']).any(is_random)
 }

@@ -15,7 +15,8 @@ enum Outage {
     Component(ComponentId),
 }
 
-/// The locations of all remote components. Outages stack, so they can end in any order.
+/// The locations and outages of all remote components. Overlapping outages are recorded separately, so they can end in
+/// any order.
 #[derive(Clone, Default)]
 pub(crate) struct Hosts {
     hosts: BTreeMap<ComponentId, Host>,

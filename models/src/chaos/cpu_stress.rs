@@ -1,7 +1,7 @@
 //! CPU stress: another process takes a percentage of the target pods' CPU, like the stressors of Chaos Mesh and Litmus.
 //!
-//! A stressor that competes equally with the service takes 50%. If requests share cores, it takes that percentage of
-//! the cores and of the CPU limit. Otherwise each worker is slower.
+//! For example, 50% models a stressor that competes equally with the service. If requests share cores, the stressor
+//! takes its percentage of the cores and of the CPU limit. Otherwise it slows each worker down.
 //!
 //! Not modelled: the stressor's own usage does not appear in CPU metrics.
 

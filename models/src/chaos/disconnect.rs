@@ -2,8 +2,8 @@
 //!
 //! Typical causes are a proxy restart, a firewall that loses its state, or a load balancer's idle timeout.
 //!
-//! Requests in flight are reset on the connections of `upstreams` and of a workload's `connection`. Other requests
-//! complete.
+//! A request in flight is reset if it uses a connection from a service's `upstreams` or a workload's `connection`
+//! setting. Other requests complete.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};

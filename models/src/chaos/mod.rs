@@ -125,15 +125,15 @@ pub enum Hits {
     Calls,
     /// Raft members of the control plane or of a component, leader first.
     Members,
-    /// Positions in a Raft group, whether or not the member in that position is running. Those of lost members are
-    /// selected first, and the leader's last.
+    /// Positions (seats) in a Raft group, whether or not their members are running. The seats of lost members are
+    /// selected first, and the leader's seat last.
     Seats,
     /// An object named in the fault's own settings, such as a release or a component. No victims are selected.
     Named,
 }
 
 impl Hits {
-    /// Returns whether the victims are Raft members or their slots.
+    /// Returns whether the victims are Raft members, or seats in a Raft group.
     pub fn are_members(self) -> bool {
         matches!(self, Hits::Members | Hits::Seats)
     }
@@ -498,8 +498,8 @@ impl Chaos {
         (&mut self.links, &mut self.hosts, &mut self.transits)
     }
 
-    /// Whether a service's capacity was changed during the run, so its replicas may hold more requests than they now
-    /// admit.
+    /// Whether a service's capacity was changed during the run. If so, its replicas may hold more requests than the new
+    /// limits allow.
     pub(crate) fn has_resized(&self, service: ServiceId) -> bool {
         self.resized.contains(&service)
     }

@@ -105,8 +105,8 @@ impl Rule {
                 seed.branch(self.fault).chance(*share) && self.applies_to_call(ends, servers, cluster)
             }
             // A cluster DNS outage affects only calls from replicas, because external clients use DNS outside the
-            // cluster. A lookup fails if the caller's node is too new to have a DNS cache, or if its cache entry has
-            // expired, which happens at a different time on each node.
+            // cluster. A lookup fails if the caller's node is too new to have a DNS cache, or if the node's cache entry
+            // has expired. Entries expire at a different time on each node.
             (&Disturbance::DnsOutage { since, cache }, (Side::Replica(client), service)) => {
                 let node = servers[client].settings.place.node;
                 let entry = hash_words(&[cluster.identity_of_node(node), servers[service].settings.identity]);
@@ -163,7 +163,7 @@ impl Links {
     }
 }
 
-/// A message that did not arrive, and when it was sent for the first time.
+/// A dropped message that awaits retransmission, with the time of its first transmission.
 #[derive(Clone, Copy, Debug)]
 pub struct Resend {
     message: Message,

@@ -129,8 +129,8 @@ pub(super) fn identity_of_zone(
 }
 
 impl Target {
-    /// Whether a message's sender or receiver matches this target. If the target picked random victims (`drawn`), it
-    /// must be one of them.
+    /// Whether `side`, the sender or receiver of a message, matches this target. If the target picked random victims
+    /// (`drawn`), `side` must be one of them.
     pub(super) fn has(&self, drawn: Option<&Drawn>, side: Side, servers: &Servers, cluster: &Cluster) -> bool {
         let replica = match side {
             Side::Client(workload, region) => {

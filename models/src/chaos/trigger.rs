@@ -25,7 +25,8 @@ pub enum Occurrence {
     Scaled(ServiceId),
     /// A node failed.
     NodeLost,
-    /// The new version's percentage of traffic changed, or its percentage of ready pods if no router splits traffic.
+    /// The new version's percentage of traffic changed. If no router splits traffic, its percentage of ready pods is
+    /// used instead.
     Share { release: ReleaseId, from: u32, to: u32 },
     /// A release entered this phase.
     Phase(ReleaseId, Phase),

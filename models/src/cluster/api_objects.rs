@@ -52,8 +52,8 @@ pub struct ContainerObject {
     pub restarts: u32,
     /// Why the container last exited, if it has restarted.
     pub last_exit: Option<Cause>,
-    /// The container's cumulative CPU statistics, if it is running. Replica ids are reused, and for a main container,
-    /// `used` includes the CPU time of earlier pods with the same replica id.
+    /// The container's cumulative CPU statistics, if it is running. For a main container, `used` includes the CPU time
+    /// of earlier pods that had the same replica id, because ids are reused.
     pub cpu: Option<CpuUsage>,
     /// The container's memory use. Zero if it is not running, or its memory is not modelled.
     pub memory: Bytes,

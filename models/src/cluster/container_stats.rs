@@ -23,14 +23,14 @@ pub struct ContainerStats {
     pub refused_starting: u64,
     /// Requests that this proxy refused or reset in a terminating pod, although the main container was still serving.
     pub failed_stopping: u64,
-    /// Outgoing calls of the main container that failed because this sidecar did not listen.
+    /// The number of the main container's outgoing calls that failed because this sidecar was not listening.
     pub refused_egress: u64,
-    /// Startups of the main container that failed because this proxy did not listen yet.
+    /// The number of times that the main container failed to start because this proxy was not listening yet.
     pub failed_startups: u64,
     /// The number of pods in which this container was blocking the main container's start or the pod's readiness, at
     /// the end of the interval.
     pub blocking: u64,
-    /// The requests that this proxy held at the end of the interval.
+    /// The number of requests that were in this proxy at the end of the interval.
     pub held: u64,
     /// CPU statistics. Those of the main container are in [`World::cpu_history`](crate::world::World::cpu_history).
     pub cpu: CpuUsage,

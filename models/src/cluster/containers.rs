@@ -27,8 +27,8 @@ use crate::world::{Event, World};
 
 /// The index of the main container, whose process is the pod's replica.
 pub(crate) const MAIN: u8 = 0;
-/// Selects a container's random substream when combined with the container's index. The substream keeps the container's
-/// random draws independent of its pod's.
+/// Combined with a container's index, this constant selects the container's random substream. The substream keeps the
+/// container's random draws independent of its pod's.
 pub(super) const CONTAINER_RNG_BRANCH: u64 = 1 << 42;
 
 /// The state of a container.
@@ -57,7 +57,8 @@ enum Stage {
 /// One container of one pod.
 #[derive(Clone, Debug)]
 pub(crate) struct ContainerRecord {
-    /// Determines when the container starts and stops. The main container has the kind of an ordinary sidecar.
+    /// The container's kind, which determines when it starts and stops. The main container is treated as an ordinary
+    /// (non-native) sidecar here.
     kind: ContainerKind,
     state: Container,
     /// Whether the kubelet has reached this container in the pod's start order.
@@ -324,7 +325,8 @@ impl Containers {
         }
     }
 
-    /// Whether a container of a terminating pod may get SIGTERM.
+    /// Whether a container of a terminating pod may get SIGTERM now. A native sidecar must wait until the containers
+    /// that stop before it have exited.
     fn has_turn(&self, index: u8) -> bool {
         let goes_first = |other: u8| self[other].kind == ContainerKind::Sidecar || other > index;
         self[index].kind != ContainerKind::NativeSidecar

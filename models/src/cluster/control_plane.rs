@@ -1,6 +1,6 @@
-//! The control plane: applies commands immediately, after a delay, or once its members have committed them.
+//! The control plane: applies commands immediately, after a delay, or once a Raft group has committed them.
 //!
-//! With members, each command is an entry in their [`raft`](gameday_algorithms::raft) log. It takes effect when the
+//! With a Raft group, each command is an entry in the [`raft`](gameday_algorithms::raft) log. It takes effect when the
 //! first member applies it, which is after a majority has written it to disk. Without a leader, nothing is scheduled,
 //! scaled or rolled back, no lost node is detected and no endpoint is updated, but requests are still served. Commands
 //! wait for the next leader, because controllers retry until they succeed. A command that appears twice in the log
@@ -46,8 +46,8 @@ pub(super) struct Decisions {
 }
 
 impl Decisions {
-    /// Creates the Raft group of a control plane that all regions share. The list is empty if the control plane does
-    /// not use Raft.
+    /// Creates the Raft group of a control plane that all regions share. Returns a list with that one group, or an
+    /// empty list if the control plane does not use Raft.
     pub(super) fn shared(settings: &ControlPlane, seed: Seed) -> Vec<Decisions> {
         let ControlPlane::Agreed(settings) = settings else { return Vec::new() };
         vec![Decisions::new(ConsensusGroupId::ControlPlane, settings, seed)]

@@ -8,8 +8,8 @@ use sim_core::{SimDuration, Time};
 use super::{Cluster, Command, ControlPlane};
 use crate::world::World;
 
-/// A command is reported as delayed if it takes this much longer than configured. This is well above the few seconds of
-/// a leader election.
+/// A command is reported as delayed if it takes at least this much longer than the control plane's configured delay.
+/// The value is well above the few seconds that a leader election takes.
 const DELAY_MIN: SimDuration = SimDuration::from_secs(30);
 
 /// A command that waited for the control plane.

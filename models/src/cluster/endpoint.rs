@@ -52,8 +52,8 @@ impl World {
         let record = &mut self.cluster.pods[pod];
         let Some(replica) = record.replica else { return };
         if self.servers.checks_of(replica).is_some() {
-            // The proxy's health checks will detect the change. Schedule that detection unless one is already pending,
-            // which will see this change too.
+            // The proxy's health checks will detect the change, so schedule that detection. If a detection is already
+            // pending, it will see this change too.
             return if self.servers[replica].detection_timer.is_none() {
                 self.schedule_health_detection(cx, replica)
             };

@@ -22,9 +22,10 @@ pub enum ClusterGauge {
     Nodes,
     /// The number of nodes that the control plane considers ready.
     ReadyNodes,
-    /// Pods that have no node yet, or whose image is being fetched.
+    /// The number of pods that have no node yet, or whose image is being pulled.
     PendingPods,
-    /// Pods whose container has started, now or before.
+    /// The number of pods in the `Running` phase, excluding terminating ones. Their containers have started, but need
+    /// not be running now.
     RunningPods,
     /// The number of terminating pods.
     EndingPods,
@@ -36,7 +37,7 @@ pub enum ClusterGauge {
     CpuUsed,
     /// The allocatable memory of ready nodes, in bytes.
     MemoryAllocatable,
-    /// Memory that pods on ready nodes request.
+    /// The memory requests of pods on ready nodes, in bytes.
     MemoryRequested,
     /// The memory usage of pods on ready nodes, in bytes.
     MemoryUsed,

@@ -33,8 +33,8 @@ struct Application {
     /// The replica count that Git declares for each initial replica set of the service. Empty if the manifests set
     /// none.
     replicas: Vec<(ReplicaSetId, u32)>,
-    /// The release that deploys the version declared in Git. While Git declares the initial version, this is a release
-    /// that rolls back to that version, if there is one.
+    /// The release that deploys the version declared in Git. If Git declares the initial version, this is the release
+    /// that rolls back to it, or `None` if there is no such release.
     release: Option<ReleaseId>,
     has_other_version: bool,
     /// The `Set` actions that changed the cluster directly, without a commit.
@@ -77,9 +77,9 @@ impl Application {
 }
 
 impl Controllers {
-    /// Returns the commits that were fetched from Git but not applied yet, each with its fetch time. `is_suspended`
-    /// selects either the suspended controllers or the active ones. In an active controller, commits wait only while an
-    /// earlier operator action is being applied.
+    /// Returns the commits that were fetched from Git but not applied yet, each with its fetch time. They come from the
+    /// suspended controllers if `is_suspended` is true, and otherwise from the active ones. In an active controller,
+    /// commits wait only while an earlier operator action is being applied.
     pub(super) fn waiting_commits(&self, is_suspended: bool) -> impl Iterator<Item = (Command, Time)> {
         let applications = self.applications.values().filter(move |app| app.is_suspended == is_suspended);
         applications.flat_map(|app| &app.polled).map(|(commit, at)| (commit.command(), *at))

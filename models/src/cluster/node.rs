@@ -21,8 +21,8 @@ pub(crate) struct Node {
     pub(crate) place: Place,
     /// The resources available to pods.
     pub(crate) allocatable: Resources,
-    /// The node's pool, or `None` for a dedicated node. For a node of a pool, `identity` is the hash of its name, and
-    /// seeds its random choices.
+    /// The node's pool, or `None` for a node dedicated to one pod. If the node is in a pool, `identity` is the hash of
+    /// its name, and seeds its random choices.
     pub(crate) pool: Option<PoolId>,
     pub(crate) identity: u64,
     pub(crate) created: Time,
@@ -113,8 +113,8 @@ impl World {
     pub(crate) fn revive_node(&mut self, cx: &mut Cx<'_, World>, id: NodeId) {
         let was_fenced = self.cluster.remediation.forget(id);
         let node = &self.cluster.nodes[id];
-        // Release the node's volumes, even if it is a dedicated node that was removed together with its pod. Its
-        // machine still comes back and unmounts them.
+        // Release the node's volumes, even if it is a dedicated node that was removed together with its pod, because
+        // the machine still comes back and unmounts them.
         if !node.removed || node.pool.is_none() && !was_fenced {
             self.release_volumes(cx, id);
         }
@@ -145,7 +145,8 @@ impl World {
         }
     }
 
-    /// Taints a node that is down out-of-service: evicts its pods, and allows its volumes to be detached.
+    /// Adds the out-of-service taint to a node that is down. This evicts its pods, and allows its volumes to be
+    /// detached.
     pub(crate) fn take_out_of_service(&mut self, cx: &mut Cx<'_, World>, id: NodeId) {
         self.cluster.remediation.taint(id);
         self.cluster.set_schedulable(cx.now, id, false);
@@ -228,7 +229,7 @@ impl World {
         cx.after(again, Event::MonitorNodes);
     }
 
-    /// Sets the Ready condition of a node. Its pods are ready only if it is.
+    /// Sets the Ready condition of a node. The pods on a node that is not ready are not ready either.
     fn set_node_ready(&mut self, cx: &mut Cx<'_, World>, id: NodeId, ready: bool) {
         let node = self.cluster.node(id);
         if std::mem::replace(&mut node.ready, ready) == ready {

@@ -38,7 +38,8 @@ pub(crate) struct PodRecord {
     pub(crate) deleting: Option<Time>,
     /// Whether a command to delete the pod has been issued.
     pub(crate) marked: bool,
-    /// The ongoing failure of this pod, or of the pod that it replaces. The incident ends when this pod starts serving.
+    /// The open incident that records the failure of this pod, or of the pod that it replaces. The incident ends when
+    /// this pod starts serving.
     pub(crate) incident: Option<Incident>,
     /// The timer that launches the pod's containers, for example at the end of the image pull.
     pub(crate) timer: Option<EventHandle>,

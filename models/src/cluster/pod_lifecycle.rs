@@ -78,7 +78,7 @@ impl World {
         }
     }
 
-    /// Binds a pod to a node, and gives it a replica and control groups there.
+    /// Binds a pod to a node, and creates the pod's replica and the cgroups of its containers on that node.
     pub(crate) fn occupy(&mut self, cx: &mut Cx<'_, World>, pod: PodId, node: NodeId) {
         self.cluster.node(node).pods.push(pod);
         let place = self.cluster.node(node).place;
@@ -148,8 +148,11 @@ impl World {
     }
 
     /// Chooses the backend pool (upstream) that a new replica at `place` joins, among the pools of the traffic subset
-    /// `subset`. It prefers a pool in the replica's region, then one with less than an even share of the replicas, then
-    /// the one with the fewest replicas in the same zone. Terminating replicas do not count.
+    /// `subset`.
+    ///
+    /// The first preference is a pool in the replica's region. The second is a pool with less than an even share of the
+    /// replicas, and the third is the pool with the fewest replicas in the same zone. Terminating replicas do not
+    /// count.
     pub(crate) fn emptiest_upstream(&self, service: ServiceId, subset: u8, place: Place) -> u16 {
         let owner = &self.servers[service];
         let of_subset = (u16::from(subset)..owner.upstreams.len() as u16).step_by(usize::from(owner.subsets()));
@@ -271,7 +274,8 @@ impl World {
         self.start_defects(cx, pod);
     }
 
-    /// Ends a startup: the process fails, listens or, in an init container, exits successfully.
+    /// Finishes a container's startup. The process either crashes or starts listening. An init container that does not
+    /// crash exits successfully instead.
     fn finish_startup(&mut self, cx: &mut Cx<'_, World>, pod: PodId, container: u8) {
         if container == MAIN {
             self.end_startup_load(cx.now, pod);

@@ -12,19 +12,19 @@ use crate::model::Model;
 use crate::normalise::{Cause, Request};
 use crate::samples::{mean, variance};
 
-/// A sampling ratio above this counts as 1. The shortfall is attributed to recordings that start and end at different
-/// times.
+/// A sampling ratio above this value is rounded up to 1. The missing traces are put down to recordings that start and
+/// end at different times.
 const COMPLETE: f64 = 0.9;
 /// The Unix time of 1980. Earlier timestamps are taken to be relative to the start of the recording, as in a Chrome
 /// trace, so their real date is unknown.
 const UNDATED: f64 = 315_532_800.0;
-/// A log or counter is considered incomplete if the number of traces reaches this multiple of its request count, plus
-/// sampling error.
+/// A log or counter is considered incomplete if there are clearly more traces than the requests that it counted: at
+/// least this multiple of its count, plus an allowance for sampling error.
 const UNDERCOUNT_FACTOR: f64 = 1.1;
 /// The sampling error allowed in a number of traces, in standard deviations.
 const COUNT_SIGMAS: f64 = 4.0;
-/// Request counts are restricted to the time range of the traces only if they cover at least this fraction of that
-/// range.
+/// Request counts from logs or metrics are cut to the time range of the traces, provided that they cover at least this
+/// fraction of that range.
 const COMMON_PERIOD_MIN: f64 = 0.5;
 /// Trace sampling counts as biased if the traced error rate exceeds this multiple of the rate in logs or metrics, plus
 /// sampling error.
@@ -49,7 +49,8 @@ pub(super) fn infer(evidence: Evidence<'_>, traced: &Traced<'_>, counted: &mut [
     let mut by_service: BTreeMap<usize, Vec<&Counted>> = BTreeMap::new();
     counted.iter().for_each(|counts| by_service.entry(counts.service).or_default().push(counts));
     let endpoints = model.by_service();
-    // Estimate the sampling ratio at the service with the most traced requests that logs or metrics also cover.
+    // Estimate the sampling ratio at one service that has both traces and request counts from logs or metrics. Choose
+    // the service with the most traced requests.
     let pairs = by_service.iter().map(|(service, counted)| {
         let is_counted = |index: &&usize| counted.iter().any(|counts| counts.endpoint.is_none_or(|own| own == **index));
         let requests: Vec<&Request> =

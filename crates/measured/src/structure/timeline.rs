@@ -1,9 +1,9 @@
-//! Splits a traced request into stages of outgoing calls and its own time between them, and finds when it holds a
+//! Splits a traced request into stages of outgoing calls and the time between them, and finds when the request holds a
 //! database connection.
 //!
-//! Calls that overlap form one stage. A connection is held from its checkout or the start of a transaction until the
-//! last query before the next checkout, the end of the transaction, or its release. Without such spans, each query
-//! holds one.
+//! Calls that overlap form one stage. A connection is acquired at its checkout from the pool, or at the start of a
+//! transaction. It is held until it is released, the transaction ends, or the last query before the next checkout
+//! finishes. If no spans show these events, each query holds a connection only while it runs.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,8 +14,8 @@ use super::proxies::Targets;
 use super::retries_and_timeouts::{LogicalCall, logical_calls};
 use crate::normalise::{Request, resolution, seconds};
 
-/// A service's own work while it holds a database connection is modelled as holding the connection only if it lasts at
-/// least this many seconds.
+/// The time between a request's queries counts as holding the database connection only if it totals at least this many
+/// seconds.
 const HELD_MIN: f64 = 3e-4;
 
 /// A summary of where one traced request spent its time, and which database connections it held.
@@ -56,7 +56,8 @@ pub(super) struct Item {
     pub(super) gap: f64,
     /// For parallel calls, the (endpoint, start, end) of each call.
     pub(super) calls: Vec<(usize, u64, u64)>,
-    /// For a held connection, the steps made while holding it. `held` is the time spent between those steps.
+    /// For a held connection, `inner` has the steps that run while it is held, and `held` is the total time between
+    /// those steps, in seconds.
     pub(super) inner: Vec<Item>,
     pub(super) held: f64,
 }
@@ -219,8 +220,9 @@ fn stages(request: &Request, calls: &[LogicalCall<'_>], traced: &Traced<'_>) -> 
     stages
 }
 
-/// The upcoming events in a request's use of one database, up to its next connection checkout. The fields are the stage
-/// indices of the next connection release, the next transaction begin and end, and the last use.
+/// The next events in a request's use of one database, up to its next connection checkout. Each field is the index of a
+/// stage. `release`, `begin` and `end` are the next connection release, transaction start and transaction end. `last`
+/// is the last use of the database.
 #[derive(Clone, Copy, Default)]
 struct Later {
     release: Option<usize>,
@@ -229,8 +231,8 @@ struct Later {
     last: Option<usize>,
 }
 
-/// Finds how long connections are held. For each stage, returns the index of the last stage that still holds a
-/// connection acquired in it, or `None` if the stage uses no database.
+/// Finds how long connections are held. For each stage that acquires a connection, returns the index of the last stage
+/// that still holds that connection. The entry is `None` if the stage uses no database.
 fn last_held(stages: &[Stage]) -> Vec<Option<usize>> {
     let mut lasts = vec![None; stages.len()];
     let mut by_database = BTreeMap::<usize, Later>::new();

@@ -32,11 +32,11 @@ const SPACED_MIN: usize = 5;
 /// The requests of one workload, as seen in traces and in logs or metrics.
 #[derive(Default)]
 struct Traffic<'a> {
-    /// For each traced route: the endpoint that clients call (possibly a proxy), the endpoint that handles the
-    /// requests, and those root requests.
+    /// For each traced route, a triple: the endpoint that clients call (possibly a proxy), the endpoint that handles
+    /// the requests, and the root requests of the route's traces.
     traced: Vec<(usize, usize, Vec<&'a Request>)>,
-    /// The request counts from logs or metrics, as (endpoint that clients call if it is known, count, fraction of the
-    /// count that comes from external clients).
+    /// The request counts from logs or metrics. Each entry is a triple: the endpoint that clients call (if it is
+    /// known), the counts, and the fraction of the counted requests that come from external clients.
     counted: Vec<(Option<usize>, &'a Counted, f64)>,
 }
 

@@ -27,8 +27,8 @@ const UNCOMPARED_MAX: f64 = 0.5;
 /// A measured percentile is precise enough to confirm a match only if its upper bound is within this factor of its
 /// lower bound.
 const RANGE_RATIO_MAX: f64 = 3.0;
-/// A measured percentile still counts as precise if its upper bound exceeds the `RANGE_RATIO_MAX` limit by less than
-/// this multiple of [`LATENCY_FLOOR`].
+/// Extra slack for the `RANGE_RATIO_MAX` test, as a multiple of [`LATENCY_FLOOR`]. It is added to the highest upper
+/// bound that the test accepts, so that very short latencies can pass.
 const RANGE_FLOORS: f64 = 2.0;
 /// A service's request rate from traces is compared with the simulation only if it has at least this many requests.
 const TRACED_REQUESTS_MIN: f64 = 50.0;
@@ -157,7 +157,8 @@ impl Comparison {
             let text =
                 route_rate(row, scale).or_else(|| route_errors(row, observed)).or_else(|| route_p50(row, observed))?;
             tracing::debug!("route mismatch: {text}");
-            // Give a route's mismatch size 0, so that the report ranks it behind any mismatch at an entry point.
+            // Set the size of a route's mismatch to 0, so that the report lists it after any mismatch at an entry
+            // point.
             Some(Miss { size: 0.0, text, workload: None })
         };
         let misses: Vec<Miss> =

@@ -55,8 +55,8 @@ fn excess_load(service: &str, rows: &[(Row, &Endpoint)], scale: f64) -> Option<S
     is_higher.then(|| format!("{} instead of {}", rate_text(simulated), rate_text(real)))
 }
 
-/// Returns the service with the most queueing and its mean wait. A wait counts only if it exceeds [`WAIT_SHARE_MIN`] of
-/// the latency, which is unlikely under normal load.
+/// Returns the service with the most queueing, and its mean waiting time. The waiting time must exceed
+/// [`WAIT_SHARE_MIN`] of the latency, because that much waiting is unlikely under normal load.
 fn queueing<'a>(
     model: &'a Model,
     simulation: &Simulation,
@@ -89,8 +89,8 @@ fn furthest(rows: &[(Row, &Endpoint)], is_reached: &dyn Fn(&str) -> bool) -> Opt
         let real = row.measured.latency[0]?;
         let simulated = row.simulated.latency[0]?;
         let (low, high) = range(observed.latency.as_ref()?, 0)?;
-        // Also weight by the relative difference. Callers inherit a callee's absolute error, so the relative error is
-        // largest at its source.
+        // Weight by the relative difference as well as the absolute one. Callers inherit their callee's absolute error,
+        // so the relative error is largest at the endpoint that causes it.
         let weight = (simulated - real).abs() * libm::log(simulated.max(1e-9) / real.max(1e-9)).abs() * observed.count;
         let differs = (simulated / real - 1.0).abs() > P50_TOLERANCE && !(low..=high).contains(&simulated);
         let text = || format!("{} has a p50 of {} instead of {}", row.place, time(simulated), time(real));

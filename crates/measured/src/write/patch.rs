@@ -9,8 +9,8 @@ use crate::base::Base;
 struct Edit {
     range: Range<usize>,
     text: String,
-    /// For a replaced value, the new `// guess` or `// measured:` comment of its line. `Some(None)` removes that
-    /// comment.
+    /// If the edit replaces a value, this is the new `// guess` or `// measured:` comment for the value's line.
+    /// `Some(None)` removes the comment.
     mark: Option<Option<String>>,
 }
 

@@ -17,9 +17,10 @@ const RESUME: f64 = 1e-4;
 const RESUME_UTILISATION: f64 = 0.03;
 /// Resuming a request on an event loop after its calls takes at most this fraction of the request's CPU time.
 const RESUME_SHARE_MAX: f64 = 0.3;
-/// A `// measured:` comment says that queueing was subtracted only if it exceeds this fraction of the measured time.
+/// A `// measured:` comment mentions the subtracted queueing time only if that time exceeds this fraction of the
+/// measured time.
 const NOTED_QUEUEING_SHARE: f64 = 0.02;
-/// A `// measured:` comment says that queueing was subtracted only if it exceeds this many seconds.
+/// A `// measured:` comment mentions the subtracted queueing time only if that time exceeds this many seconds.
 const NOTED_QUEUEING_S: f64 = 1e-4;
 /// A `// measured:` comment says that time in calls was subtracted if less than this fraction of the latency remains.
 const NOTED_OWN_SHARE: f64 = 0.9;

@@ -192,8 +192,8 @@ impl<'b> Writer<'_, 'b> {
         items.extend(turn().filter(|_| flow.time_position > 0));
         for position in 0..=flow.nodes.len() {
             if position == flow.time_position {
-                // If the endpoint's main work directly follows a call, it also covers resuming the request on the event
-                // loop. Drop the separate step that was written for that.
+                // If the endpoint's main work directly follows a call, that work includes the time to resume the
+                // request on the event loop. Drop the separate resume step that was just written.
                 let follows_call =
                     position > 0 && matches!(flow.nodes[position - 1], Node::Call(_) | Node::Parallel(_));
                 items.truncate(items.len() - usize::from(resume > 0.0 && follows_call));

@@ -90,7 +90,8 @@ fn network_time_counts_in_both_measured_and_simulated_latency() {
 
 #[test]
 fn assumed_cpu_time_is_reduced_if_latency_is_steady_under_random_arrivals() {
-    // Move a third of the timestamps down to an even second, so that the arrivals vary as much as random ones.
+    // Round a third of the timestamps down to an even second, so that the arrivals per second vary as much as random
+    // arrivals would.
     let requests = log(10, 120, |number, time| {
         let line = combined(time, "GET /", 200, &format!("0.{}", 100 + number % 9));
         if number / 10 % 3 == 0 {

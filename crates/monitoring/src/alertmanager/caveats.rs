@@ -36,8 +36,8 @@ impl Alertmanager {
         let mut inhibitions = self.config.inhibitions.iter().filter(|rule| rule.target.hold(labels));
         let source = inhibitions.find_map(|rule| {
             unevaluated.iter().find(|source| {
-                // A label that the rule does not set comes from its series, so assume that it could have any value. The
-                // exception is `severity`, which only rules set.
+                // An alerting rule's other labels come from its series, so assume that a label that the rule does not
+                // set could have any value. The exception is `severity`, which only rules set.
                 let is_open = |name: &str| name != "severity" && !source.contains_key(name);
                 let holds =
                     |matcher: &Matcher| is_open(&matcher.label) || matcher.matches(value_of(source, &matcher.label));

@@ -254,9 +254,9 @@ impl Activity {
         if !covers(self.from) && !covers(self.until) {
             return self;
         }
-        // Keep the previous end time only if it is later than the new one. In addition, it must either have passed
-        // already, or have been posted explicitly (not derived from `resolve_timeout`) while the new post is still
-        // firing.
+        // Keep the previous end time if it is later than the new one, and one of two conditions holds. Either the
+        // previous end time has passed, or it was posted explicitly (not derived from `resolve_timeout`) and the newly
+        // posted alert is still firing.
         let keeps_end =
             before.until > self.until && (before.has_ended(now) || !self.has_ended(now) && !before.times_out);
         Activity { from: self.from.min(before.from), until: if keeps_end { before.until } else { self.until }, ..self }
@@ -366,7 +366,8 @@ mod tests {
         assert_eq!(posted(&mut pager, 0, 8), ["30s pagerduty: Down | "]);
         pager.silence(Silence { matchers: "alertname=Down".parse().unwrap(), starts_at: at(8), ends_at: at(20) });
         assert_eq!(lines(pager.advance(at(30))), [""; 0]);
-        // Firing again soon sends nothing either, because the notification log still shows the alert as firing.
+        // If the alert fires again soon, nothing is sent either, because the notification log still shows the alert as
+        // firing.
         assert_eq!(posted(&mut pager, 30, 40), [""; 0]);
     }
 

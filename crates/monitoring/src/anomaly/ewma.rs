@@ -14,7 +14,8 @@ use super::{Detect, Settings, in_deviations, values_in};
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Ewma {
-    /// Averaging window. Samples older than this contribute about one seventh of the mean. Default: 10min.
+    /// Averaging window. Samples older than this have about one seventh of the total weight in the mean. Default:
+    /// 10min.
     pub window: SimDuration,
 }
 

@@ -1,7 +1,8 @@
 //! Anomaly detection on time series, for alerting without a fixed threshold.
 //!
-//! A [`Detector`] learns a baseline, and scores each sample by its distance from it in multiples of the typical
-//! deviation. All detectors share an alert threshold and a cooldown, which suppresses repeated alerts for one anomaly.
+//! A [`Detector`] learns a baseline and the typical deviation from it, such as a mean and a standard deviation. A
+//! sample's score is its distance from the baseline, divided by the typical deviation. Every detector has an alert
+//! threshold and a cooldown, which suppresses repeated alerts for one anomaly.
 //!
 //! [`Score`] evaluates a detector on series with labelled anomalies.
 
@@ -65,7 +66,8 @@ pub trait Settings {
 
 /// A running anomaly detector.
 pub trait Detect: DynClone + Debug + Send + Sync {
-    /// Scores the next sample: its distance from the baseline in typical deviations, or 0 while still training.
+    /// Returns the score of the next sample: its distance from the baseline, divided by the typical deviation (such as
+    /// the standard deviation). Returns 0 while the detector is still training.
     fn deviation(&mut self, value: f64) -> f64;
 
     /// Called when the last sample fired an alert.
@@ -84,8 +86,8 @@ pub struct Watch {
 }
 
 impl Watch {
-    /// Fires when a sample is more than `threshold` typical deviations from the baseline, and then not again for the
-    /// duration `silence`.
+    /// Wraps `detector`, so that an alert fires when a sample's anomaly score exceeds `threshold`. After an alert, no
+    /// other can fire for the duration `silence`.
     pub fn new(detector: Box<dyn Detect>, threshold: f64, silence: SimDuration) -> Watch {
         Watch { detector, threshold, silence, silent_until: Time::ZERO }
     }

@@ -17,7 +17,7 @@ pub struct Score {
     /// The raw score: 1 for each anomaly detected immediately, -1 for each one missed, minus the penalties for false
     /// alarms.
     pub points: f64,
-    /// For each anomaly the number of rows until the first alarm; `None` if there was none.
+    /// For each anomaly, the number of rows from its start to its first alert. `None` if the anomaly was missed.
     pub delays: Vec<Option<usize>>,
     /// The number of alerts inside anomaly windows.
     pub true_alarms: usize,

@@ -19,7 +19,8 @@ pub struct Anomalies {
     pub query: Query,
     /// The detection algorithm.
     pub by: Detector,
-    /// The distance from the baseline, in typical deviations, above which an alert fires.
+    /// An alert fires if a sample's distance from the baseline exceeds this multiple of the typical deviation, such as
+    /// the standard deviation.
     pub threshold: f64,
     /// The cooldown after an alert, during which the same series cannot fire again.
     pub silence: SimDuration,

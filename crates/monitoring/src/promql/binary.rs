@@ -158,8 +158,8 @@ pub(super) struct Join {
     included: Option<Vec<Symbol>>,
     /// The labels of the result for each pair of series.
     results: Memo<(Identity, Identity), Identity>,
-    /// The matches made so far, used to detect duplicates: the matching labels and, with `group_left` or `group_right`,
-    /// the result labels.
+    /// The matches made so far, for detecting duplicates. Each key is a pair: the labels that matched, and the labels
+    /// of the result. The second is empty without `group_left` or `group_right`.
     matched: Positions<(Identity, Identity)>,
 }
 

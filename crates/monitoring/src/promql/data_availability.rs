@@ -33,11 +33,11 @@ pub(crate) struct Coverage {
     pub(crate) data: Data,
     /// Why the expression, or a part of it, has no data. Without duplicates.
     pub(crate) gaps: Vec<String>,
-    /// Whether part of the expression, such as one side of `or`, has no data, so that production could have results
-    /// that the simulation lacks.
+    /// Whether the simulation could miss results that the expression has in production. This happens if part of it,
+    /// such as one side of `or`, has no data.
     pub(crate) is_partial: bool,
-    /// Whether the expression could have results that it would not have in production, as when the right side of
-    /// `unless` has no data.
+    /// Whether the simulation could give results that the expression lacks in production. This happens if the right
+    /// side of `unless` has no data, for example.
     pub(crate) is_excessive: bool,
 }
 
@@ -130,8 +130,8 @@ impl Query {
     /// Returns the value that `label` has in every result of the query, if the query's selectors fix it to a single
     /// value.
     pub(crate) fn only_value(&self, label: &str) -> Option<String> {
-        // Find the selectors that supply the label by pushing a matcher with a sentinel value down through the query,
-        // and seeing which selectors it reaches.
+        // To find the selectors that supply the label, push a matcher with a sentinel value down through the query, and
+        // see which selectors it reaches.
         let probe = [Matcher::new(label, Comparison::Equal, "\0").ok()?];
         let mut values = BTreeSet::new();
         let found = self.coverage(&probe, &mut |selector| {

@@ -62,8 +62,8 @@ impl Obstacles {
         works
     }
 
-    /// Records whether `histogram_quantile` had no buckets, or returned a value capped at `ceiling`, the highest finite
-    /// bucket bound.
+    /// Records two possible problems of a `histogram_quantile` call: its input had no buckets, or a result was capped
+    /// at `ceiling`, the highest finite bucket bound.
     pub(super) fn quantiles(&mut self, ceiling: Option<f64>, quantiles: &[Item]) {
         if quantiles.iter().any(|quantile| Some(quantile.value) == ceiling) {
             self.ceiling = ceiling;

@@ -73,7 +73,8 @@ pub struct Status {
     pub history: History,
     /// The (label, value) pairs that the rule's selectors require.
     pub selected: Vec<(String, String)>,
-    /// A reason why one of the rule's alerts could send a notification in production that the simulation did not send.
+    /// A reason why one of the rule's alerts could send a notification in production, although it sent none in the
+    /// simulation.
     pub may_notify: Option<String>,
     /// A reason why the rule's notifications could be muted in production.
     pub may_be_muted: Option<String>,

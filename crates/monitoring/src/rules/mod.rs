@@ -121,7 +121,8 @@ const SHOWN_ANNOTATIONS: [&str; 2] = ["summary", "description"];
 
 /// The name and template of each annotation of an alerting rule.
 ///
-/// `Debug` lists only the [`SHOWN_ANNOTATIONS`], for the same reason as that of [`Line`] omits the number.
+/// `Debug` lists only the [`SHOWN_ANNOTATIONS`]. As with [`Line`], this gives a rule file and its extracted copy the
+/// same `Debug` text, whose hash identifies stored runs.
 #[derive(Clone, Default)]
 struct Annotations(Vec<(String, Template)>);
 

@@ -64,8 +64,8 @@ impl Writer {
         }
         let (old, new) = self.written.split_at(before);
         if old != new {
-            // Mark all previous series as stale. This is safe for those just written, because the store ignores a
-            // second sample at the same time.
+            // Mark all of the previous evaluation's series as stale. Series that were just written again are
+            // unaffected, because the store ignores a second sample with the same timestamp.
             old.iter().for_each(|series| store.end(*series, at));
         }
         self.written.drain(..before);

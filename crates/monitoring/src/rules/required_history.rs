@@ -22,8 +22,8 @@ pub struct History {
     pub lookback: SimDuration,
     /// The time of the rule's first evaluation that needs no data from before the start of the run.
     pub complete_from: Time,
-    /// Whether the rule combines different time windows, for example by using `offset`. Such a rule can miss an
-    /// incident that occurs before it has enough history, even if it is evaluated again later.
+    /// Whether the rule compares different time windows, for example by using `offset`. If an incident occurs before
+    /// such a rule has enough history, later evaluations may not detect the incident either.
     pub compares_periods: bool,
 }
 

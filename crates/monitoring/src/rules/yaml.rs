@@ -19,7 +19,7 @@ pub(super) struct Node {
 pub(super) enum Value {
     Null,
     Text(String),
-    /// A number or boolean in the YAML parser's normalised form. [`parse`] then restores its original source text.
+    /// A number or boolean, as normalised by the YAML parser. [`parse`] later replaces it with the text from the file.
     Typed(String),
     List(Vec<Node>),
     Map(Vec<(String, Node)>),

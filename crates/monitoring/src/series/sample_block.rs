@@ -73,8 +73,8 @@ impl Block {
         }
     }
 
-    /// Drops the rows up to `time`, but only if they are over a quarter of the block, to amortise the cost of shifting
-    /// the rest.
+    /// Drops the rows up to `time`, but only if they make up more than a quarter of the block. This amortises the cost
+    /// of moving the remaining rows.
     fn expire(&mut self, time: i64) {
         let count = self.rows_until(time);
         if count > self.times.len() / 4 {

@@ -23,7 +23,8 @@ pub(super) fn general(value: f64, digits: Option<usize>) -> String {
     }
 }
 
-/// Scales a value to between 1 and `base`, and appends the prefix. Only base 1,000 has prefixes for small values.
+/// Divides a value by `base` until it is below `base`, and appends the matching unit prefix, such as `k` or `Mi`.
+/// Values below 1 get a prefix such as `m` only if `base` is 1,000.
 pub(super) fn humanize(mut value: f64, base: f64, prefixes: [&str; 9]) -> String {
     if value == 0.0 || !value.is_finite() {
         return general(value, Some(4));

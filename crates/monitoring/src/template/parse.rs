@@ -40,7 +40,7 @@ pub(super) enum Block {
 #[derive(Clone, Debug)]
 pub(super) struct Pipeline {
     pub(super) variables: Vec<String>,
-    /// Whether the variables exist already: `=` instead of `:=`.
+    /// Whether the pipeline assigns to existing variables (`=`) instead of declaring new ones (`:=`).
     pub(super) assigns: bool,
     pub(super) commands: Vec<Vec<Operand>>,
 }

@@ -144,8 +144,8 @@ pub(crate) fn rename_workloads(scenario: &mut Item, names: &[(String, String)]) 
 /// A predicate that decides whether two workloads from different files describe the same traffic.
 type Rule<'a> = &'a dyn Fn(&Item, &Item) -> bool;
 
-/// Pairs the names of corresponding workloads in `own` and `other`. The names can differ: an import calls a single
-/// workload `customers`, but names each after its service if there are several.
+/// Pairs the names of corresponding workloads in `own` and `other`. The names can differ, because the importer names a
+/// sole workload `customers`, but names each workload after its service if there are several.
 pub(crate) fn match_workloads(own: &[Item], other: &[Item]) -> Vec<(String, String)> {
     let is_alias = |short: &Item, long: &Item| short.name == "customers" && long.name.ends_with("-customers");
     let rules: [Rule<'_>; 4] = [

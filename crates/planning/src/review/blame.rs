@@ -14,8 +14,9 @@ use super::shared_conditions::{Candidate, Conditions};
 use super::versions::{Versions, new_flaws};
 use crate::runner::{Halt, TrialRunner};
 
-/// The fraction of a regression or improvement that a change must explain to be held responsible, as (when the change
-/// is reverted from the new version, when it is applied alone to the old version).
+/// A change is held responsible for a regression or improvement if it explains a large enough fraction of it. The first
+/// fraction applies when the change is reverted from the new version. The second applies when the change is applied
+/// alone to the old version.
 const SHARES: (f64, f64) = (0.25, 0.5);
 const LEVEL: f64 = 0.9;
 /// The maximum number of seeds used to test whether a change is responsible for a difference.
@@ -50,7 +51,8 @@ impl<'a> IntermediateVersions<'a> {
     }
 
     /// Returns the changes among `indices` that affect the simulated system, or that add or remove a configuration
-    /// mistake. They are found by bisection, because most changes in a large set affect only labels and versions.
+    /// mistake. It searches by bisection, because such changes are rare: most changes in a large set affect only labels
+    /// and versions.
     pub(super) fn modelled(&self, runner: &TrialRunner<'_>, indices: &[usize]) -> Result<Vec<usize>, Halt> {
         runner.check_stop()?;
         let is_like_head = |candidate: Candidate| {

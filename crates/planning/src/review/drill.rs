@@ -110,8 +110,8 @@ impl Drill {
         all.extend(
             surges.iter().map(|surge| drill(Kind::Surge(surge.clone()), Part::Service(surge.service.clone()), false)),
         );
-        // Also drain under a higher load: a guessed load is so low that one pod can handle it, which would hide lost
-        // capacity.
+        // Also drain a node under a higher load. A guessed load is so low that one pod can handle it, so the normal
+        // drain drill would not reveal lost capacity.
         for surge in surges.iter().filter(|surge| has_cluster && surge.is_guessed && !surge.is_scaled) {
             all.push(drill(Kind::BusyDrain(surge.clone()), Part::Service(surge.service.clone()), false));
         }

@@ -21,8 +21,8 @@ const HARMS: [Harm; 7] = [
 /// Two versions count as different only if the harm in one exceeds that in the other by at least this fraction. For
 /// scale, adding a third replica reduces the impact of a crash by a third.
 const MARGIN: f64 = 0.25;
-/// The smallest increase in failed or slow requests that counts as a difference: (requests per run, fraction of the
-/// requests to the targeted service).
+/// The smallest increase in failed or slow requests that counts as a difference. The increase must reach both values of
+/// the pair: a number of requests per run, and a fraction of the requests to the targeted service.
 const REQUESTS_MIN: (f64, f64) = (0.25, 2e-4);
 /// In a zone outage, failed or slow requests count as a difference only if they increase by this fraction of the
 /// requests to the targeted service.
@@ -33,8 +33,8 @@ const ZONE_MIN: f64 = 0.03;
 /// The smallest increase in the time that requests hang, in seconds, that counts as a difference.
 const HANGING_MIN: f64 = 5.0;
 const BACKLOG_MIN: f64 = 10.0;
-/// The confidence levels for comparing two versions, as (level to conclude that they differ, level to conclude that
-/// they do not).
+/// The confidence levels for comparing two versions. The first is needed to conclude that they differ, and the second
+/// to conclude that they do not.
 const LEVELS: (f64, f64) = (0.99, 0.8);
 /// The smallest increase per run that counts as a difference between versions, for failed checks and for harm other
 /// than a backlog.

@@ -65,8 +65,8 @@ pub(super) fn find(base: &Item, head: &Item, assumptions: Option<&Assumptions>) 
     renames
 }
 
-/// Maps each service and component to its callers. Workloads, and callers that are not `common` to both versions,
-/// appear as the empty name.
+/// Maps each service and component to the names of its callers. The empty string stands for a workload, and for any
+/// caller that is not in `common`, the names that both versions have.
 fn callers(scenario: &Item, common: &BTreeSet<String>) -> BTreeMap<String, BTreeSet<String>> {
     let mut callers: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
     for section in ["services", "components", "workloads"] {

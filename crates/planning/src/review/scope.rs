@@ -39,8 +39,8 @@ pub(super) struct Scope {
     pub(super) changed: Vec<String>,
     /// The unchanged services that directly call a changed service.
     pub(super) callers: Vec<String>,
-    /// The targets of dependency faults (the changed services and their dependencies), each with the callers whose
-    /// calls to it are tested.
+    /// The targets of dependency faults: the changed services and their dependencies. Each target maps to the callers
+    /// whose calls to it are tested.
     pub(super) dependencies: BTreeMap<Part, BTreeSet<Part>>,
 }
 

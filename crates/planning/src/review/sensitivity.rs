@@ -44,12 +44,13 @@ const SEEDS_MAX: u32 = 10;
 /// confirmed regression makes the review inconclusive.
 const SEEDS_CONFIRMING: u32 = 40;
 
-/// The review's verdict before the sensitivity analysis, with the fault drills in which different guessed inputs could
-/// reverse it.
+/// The review's verdict before the sensitivity analysis. Each variant holds the fault drills to repeat with different
+/// guessed inputs, to see whether the verdict changes.
 pub(super) enum ProvisionalVerdict<'a> {
     /// No regression was found, but these fault drills could show one with different guessed inputs.
     Passed(&'a [Drill]),
-    /// For each regression, the change that is responsible and the drills that show it.
+    /// Regressions were found. Each entry has the index of the responsible change, if there is one, and the drills that
+    /// show its regression.
     Failed(Vec<(Option<usize>, Vec<Drill>)>),
 }
 
@@ -120,8 +121,8 @@ impl Variation<'_> {
     /// Returns the first of `drills` in which the new version is worse. `were_worse` means that these drills showed a
     /// regression with the original guesses. An undecided result then also counts as worse.
     fn first_worse<'a>(&self, drills: &'a [Drill], were_worse: bool) -> Result<Option<&'a Drill>, Halt> {
-        // Identify the drills whose result this guess cannot change. A guessed traffic surge is sized to reach a fixed
-        // utilisation, so only a different request rate affects it.
+        // Identify the drills whose result this guess cannot change. If a surge drill's inputs are guessed, the surge
+        // is sized to reach a fixed utilisation, so only a different request rate affects its result.
         let is_fixed = |drill: &Drill| match &drill.kind {
             Kind::Surge(surge) => surge.is_guessed && !self.is_of_rates,
             kind => matches!(kind, Kind::BusyDrain(_)),

@@ -20,8 +20,8 @@ use crate::ron_tree::Item;
 use crate::runner::{Halt, TrialRunner};
 use crate::trial::Trial;
 
-/// The number of seeds with which a fault drill starts, as (if it targets a changed service, if it targets a caller of
-/// one).
+/// The number of seeds in the first round of a fault drill. The first value applies if the drill targets a changed
+/// service, and the second if it targets a caller of a changed service.
 const FIRST_SEEDS: (u32, u32) = (3, 2);
 /// The number of fault drills that are run in one parallel batch.
 const BATCH: usize = 8;
@@ -196,8 +196,8 @@ impl<'a> ReviewStages<'a> {
         Ok(())
     }
 
-    /// Whether the new version fails so many more requests, even without a fault, that every fault drill would show the
-    /// same regression.
+    /// Whether the new version already fails many more requests than the old one without a fault. Every fault drill
+    /// would then show the same regression.
     fn is_outage(&self, difference: &Difference) -> bool {
         let runs = self.comparison.run(self.sides[0], &difference.drill, 1).ok();
         let requests = runs.map_or(f64::MAX, |runs| self.comparison.traffic(&runs).0);
@@ -220,10 +220,11 @@ impl<'a> ReviewStages<'a> {
                 finding.changes.iter().map(|index| Some(*index)).chain(finding.changes.is_empty().then_some(None));
             changes.for_each(|change| regressions.entry(change).or_default().push(difference.drill.clone()));
         }
-        // Select the fault drills to repeat with other values of the guessed inputs. Skip drills in which the versions
-        // already differ, because every value would show the same trade-off. Also skip the drill that releases a
-        // failing version. Its result depends on a race with the probes, so any timing change looks better or worse for
-        // some value.
+        // Select the fault drills to repeat with other values of the guessed inputs. Skip the drills that target
+        // callers, and those in which the versions already differ, where every value would show the same trade-off.
+        //
+        // Also skip the drill that releases a failing version. Its result depends on a race with the probes, so any
+        // change in timing looks better or worse for some value.
         let is_open = |drill: &&Drill| {
             !drill.is_of_caller
                 && drill.kind != Kind::Fails

@@ -35,7 +35,7 @@ const SCALE_OUT_BASE_MIN: f64 = 3.0;
 const PEAK_TOLERANCE: f64 = 0.1;
 /// Above this utilisation a service counts as saturated, so its utilisation understates the offered load.
 const SATURATED: f64 = 0.95;
-/// The load on a saturated service is taken as this multiple of its utilisation.
+/// When a service is saturated, its offered load is estimated as this multiple of its utilisation.
 const SATURATED_LOAD_FACTOR: f64 = 2.0;
 /// When a traffic surge is sized, a guessed service time is never scaled below this fraction of its original value.
 const STRETCH_MIN: f64 = 0.01;
@@ -45,8 +45,8 @@ pub(super) struct Surge {
     pub(super) service: String,
     /// The surge's peak rate, as a multiple of the normal load.
     factor: f64,
-    /// The multiplier on this service's guessed CPU time. The guessed CPU times of other services shrink as the load
-    /// grows.
+    /// The factor by which the surge multiplies this service's guessed CPU time. The guessed CPU times of other
+    /// services are reduced as the load grows.
     stretch: f64,
     pub(super) is_scaled: bool,
     /// Whether the surge is sized to a target utilisation, because the load or service time is guessed.

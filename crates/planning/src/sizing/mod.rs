@@ -1,7 +1,8 @@
 //! Finds the cheapest replica counts, pool sizes and node counts with which the checks pass under a target load.
 //!
-//! Pods are sized first, on ample nodes. Their CPU requests are then fitted, and the nodes are sized for those. The result
-//! is confirmed on a fresh seed, and raised if it fails there.
+//! The pod counts are chosen first, with more than enough nodes. Next, the pods' CPU requests are fitted to their
+//! usage, and the node counts are chosen to fit those requests. The result is then tested on a new seed, and the sizes
+//! are raised if that test fails.
 
 mod cost;
 mod cpu_requests;
@@ -92,8 +93,8 @@ fn has_room(outcome: &PointOutcome) -> bool {
         || outcome.trial.metric("cluster", "", "pods.pending").is_none_or(|pending| pending < PENDING_MAX)
 }
 
-/// Returns overprovisioned capacity settings, and the cheapest settings that pass the checks under every pod, node or
-/// zone loss. If none pass, returns the outcome of the largest valid configuration.
+/// Returns a pair of configurations: an overprovisioned one, and the cheapest one that passes the checks under every
+/// pod, node or zone loss. If no configuration passes, the inner error holds the outcome of the largest valid one.
 fn size_pods(pods: &Optimiser<'_>) -> Result<Result<(Vec<u32>, Tried), PointOutcome>, Halt> {
     loop {
         let generous = generous(pods)?;
@@ -127,8 +128,8 @@ fn generous(pods: &Optimiser<'_>) -> Result<Tried, Halt> {
     Ok(best.expect("at least one size was tried"))
 }
 
-/// Tests `values` on fresh seeds and under every loss, and raises them after a failure. Returns the last test, and
-/// whether it passed.
+/// Tests the capacity settings `values` on new seeds and under every pod, node or zone loss. After a failed test, it
+/// raises the values and tries again. Returns the last test, and whether it passed.
 fn confirm(mut all: Optimiser<'_>, mut values: Vec<u32>, generous: &[u32]) -> Result<(Tried, bool), Halt> {
     let mut round = 0;
     loop {

@@ -35,8 +35,8 @@ pub(super) enum Kind {
     Minimum {
         starts: Vec<(String, u32)>,
     },
-    /// An autoscaler's maximum. It is never set below the preceding setting in the list: the minimum replica count or
-    /// the initial node count.
+    /// An autoscaler's maximum. It is never set below the setting that precedes it in `Knobs`, which is the minimum
+    /// replica count or the initial node count.
     Maximum,
     /// The CPU target of an HPA. A setting value of N means a target of `highest - N * TARGET_STEP` percent.
     Target {

@@ -9,8 +9,8 @@ use crate::searched_scenario::{Case, Edits};
 
 /// The maximum number of replications that are run to make a violated goal's check fail.
 const REPLICATIONS_MAX: u32 = 4;
-/// The maximum number of other seeds that are tried to reproduce a violation that outlasts the run. Such a violation
-/// may depend on a race or on a randomly chosen target.
+/// If a violation is still going on at the end of a run, at most this many other seeds are tried to reproduce it. Such
+/// a violation may depend on a race or on a randomly chosen target.
 const SEEDS_MAX: u32 = 12;
 /// The confidence level of a check.
 const LEVEL: f64 = 0.95;
@@ -25,7 +25,8 @@ pub(super) struct Proof {
 }
 
 impl FaultSearch<'_> {
-    /// Whether a violation outlasts the run. One occurrence of such a violation cannot be dismissed as noise.
+    /// Whether a violation is still in effect at the end of the run. Even one occurrence of such a violation cannot be
+    /// dismissed as noise.
     pub(super) fn is_lasting(&self, goal: usize, measured: &Measured) -> bool {
         self.subject.goals[goal].is_never() || measured.is_ongoing
     }

@@ -22,7 +22,8 @@ const BAD_SHARE_NOISE: f64 = 0.001;
 
 /// Whether a `smaller` system is as healthy as the `original`, both without faults.
 ///
-/// Incidents alone do not decide this: an unschedulable pod, or a service that is always slow, may raise none.
+/// Comparing incidents is not enough, because an unschedulable pod or a service that is always slow may cause no
+/// incident.
 fn is_as_healthy(smaller: &CompletedRun, original: &CompletedRun) -> bool {
     let harm = |run: &CompletedRun, harm: Harm| {
         let of_kind = || run.incidents.iter().filter(|incident| incident.harm == harm);

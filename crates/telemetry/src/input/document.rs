@@ -18,7 +18,8 @@ pub(super) fn has_trace_key(start: &[u8]) -> bool {
     rest.starts_with(b"\"resourceSpans\"") || rest.starts_with(b"\"resource_spans\"")
 }
 
-/// Whether an object holds records, as opposed to being one. Log entries can have keys such as `data` and `spans` too.
+/// Whether an object is a document that contains records, rather than a single record. Values are checked as well as
+/// keys, because log entries can also have keys such as `data` and `spans`.
 fn is_document(object: Node<'_>) -> bool {
     object.entries().any(|(key, value)| match key.scalar() {
         b"resourceSpans" | b"resource_spans" | b"batches" | b"traceEvents" => value.is_array(),
@@ -46,10 +47,10 @@ fn exported_series(keys: &Map<String, Value>) -> Option<Value> {
 #[derive(Default)]
 struct Document {
     is_known: bool,
-    /// The keys of a reply of Prometheus, without its series.
+    /// The fields of a Prometheus API reply, other than its series.
     envelope: Map<String, Value>,
     has_result: bool,
-    /// The keys of a series that VictoriaMetrics has exported.
+    /// The fields of a series in VictoriaMetrics' export format.
     exported: Map<String, Value>,
     trace: Option<jaeger::Trace>,
 }

@@ -85,7 +85,7 @@ struct File<'a> {
     name: &'a str,
     stream: Stream<'a>,
     records: Records<'a>,
-    /// The number of lines and outermost values that were complete and recognised.
+    /// The number of text lines and top-level JSON values that were read completely and recognised.
     complete: u64,
     /// Whether the last complete JSON value was on one line.
     has_json_lines: bool,

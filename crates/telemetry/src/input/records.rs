@@ -15,7 +15,7 @@ pub(super) struct Records<'a> {
     pub(super) error: Option<ReadError>,
     /// A message about unsupported content. It is reported as an error if the file has no records.
     pub(super) unsupported: Option<String>,
-    /// Whether the file has a valid reply of Prometheus, which may be empty.
+    /// Whether the file contains a valid Prometheus API reply, even one without series.
     pub(super) has_reply: bool,
     /// The line on which the current record starts.
     pub(super) line: u64,

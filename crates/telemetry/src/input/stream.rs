@@ -63,7 +63,8 @@ impl<'a> Stream<'a> {
         }
     }
 
-    /// Reads more input into the buffer, at least doubling its unconsumed part. Returns false at the end of the input.
+    /// Reads more input into the buffer, enough to at least double the number of unconsumed bytes. Returns false at the
+    /// end of the input.
     fn fill(&mut self) -> bool {
         if self.is_at_end {
             return false;

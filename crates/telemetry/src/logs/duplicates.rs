@@ -173,8 +173,8 @@ impl Hops<'_> {
         }
     }
 
-    /// Whether two log lines with the same request ID describe the same request. They need not, because a service mesh
-    /// passes the ID on to downstream calls.
+    /// Whether two log lines with the same request ID describe the same request. The ID alone does not prove this,
+    /// because a service mesh passes it on to downstream calls.
     fn is_same_request(&self, a: usize, b: usize) -> bool {
         let first = &self.entries[a];
         let second = &self.entries[b];

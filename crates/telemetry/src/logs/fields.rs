@@ -142,8 +142,8 @@ impl<'a> Fields<'a> {
         }
     }
 
-    /// Adds the members of a JSON object as fields. `path` is the hash of the object's key path. If `is_open`, members
-    /// also match by their own key, without that path.
+    /// Adds the members of a JSON object as fields. `path` is the hash of the keys that lead to the object. A member is
+    /// recognised by its full path or, if `is_open` is true, by its own key alone.
     fn add_object(&mut self, object: &'a Value, path: u64, is_open: bool, depth: usize) {
         const OPEN: [&str; 9] =
             ["request", "req", "response", "res", "http", "httpRequest", "headers", "fields", "jsonPayload"];

@@ -38,7 +38,7 @@ pub struct Logs {
     monitoring: u64,
     /// The number of requests that a proxy answered by itself.
     own_responses: u64,
-    /// The number of requests that failed at a frontend of HAProxy, without a backend.
+    /// The number of requests that failed at an HAProxy frontend before they were routed to a backend.
     unrouted: u64,
     /// The hashed names of the HAProxy frontends that have served a request themselves, as a `listen` section with its
     /// own servers does.

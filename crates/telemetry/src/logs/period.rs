@@ -13,14 +13,14 @@ const MIN_GAP: f64 = 30.0;
 /// The time range that the log lines cover, excluding lines with outlying dates.
 #[derive(Clone, Debug)]
 pub(super) struct Period {
-    /// The times in the first and the last line.
+    /// The timestamps of the earliest line (`first`) and the latest line (`last`).
     first: f64,
     last: f64,
     /// The period in which the lines were written.
     written: Range<f64>,
     /// The median delay from a request's arrival to the timestamp of its log line.
     lead: f64,
-    /// The longest time without a line, if it is a large part of the period.
+    /// The longest gap between lines, in seconds. It is set only if the gap is a large part of the period.
     pub(super) gap: Option<f64>,
 }
 

@@ -83,8 +83,8 @@ impl Logs {
     pub(crate) fn line(&mut self, text: &str) -> bool {
         self.file.line += 1;
         let (container, text) = tokeniser::container(text);
-        // Parse the line without a leading timestamp, then with it: in a Classic Load Balancer log, it is part of the
-        // entry.
+        // First parse the line without its leading timestamp, which container tools may have added. If that fails,
+        // parse the whole line, because in a Classic Load Balancer log the timestamp is part of the entry.
         tokeniser::after_timestamp(text).is_some_and(|rest| self.payload(container, rest))
             || self.payload(container, text)
     }

@@ -13,9 +13,9 @@ pub(super) enum Format {
     Caddy,
     IngressNginx,
     Envoy,
-    /// Istio's sidecar of the caller.
+    /// The Istio sidecar of the calling service.
     IstioOutbound,
-    /// Istio's sidecar of the service.
+    /// The Istio sidecar of the called service.
     IstioInbound,
     /// nginx or Apache, whose default formats are the same.
     #[default]

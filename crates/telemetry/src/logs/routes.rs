@@ -28,7 +28,7 @@ pub(super) struct Collapsed {
 struct Path<'a> {
     number: usize,
     count: u64,
-    /// The segments that are still to be looked at.
+    /// The path segments that have not been processed yet.
     rest: &'a str,
 }
 

@@ -27,7 +27,7 @@ pub(super) struct Entry {
     pub(super) time: f64,
     /// A hash of the request ID if `has_id`, or else the same as `content`.
     pub(super) key: u64,
-    /// A hash of the line, and of the number of equal lines just before it.
+    /// A hash of the line's text, combined with the number of identical lines just before it.
     pub(super) content: u64,
     /// The delay from the request's arrival to its logged timestamp (`time`), in microseconds.
     pub(super) lead: u32,
@@ -86,7 +86,7 @@ pub(super) struct Store {
     pub(super) backends: Table,
     /// The sampling level: one request in 2^`level` is kept.
     pub(super) level: u32,
-    /// The number of requests in each period of 2 to the power of `tick_level` seconds.
+    /// The number of requests in each time bucket. A bucket is 2^`tick_level` seconds long.
     ticks: BTreeMap<i64, u32>,
     tick_level: u32,
     /// Whether routes were collapsed while reading.
@@ -157,7 +157,7 @@ impl Store {
     }
 }
 
-/// Counts how often a hash was seen lately.
+/// Counts how often each hash has been seen recently, in a table of fixed size.
 #[derive(Debug, Default)]
 pub(super) struct Recent(Vec<(u64, u64)>);
 

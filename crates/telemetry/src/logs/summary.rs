@@ -14,8 +14,8 @@ use crate::{Interval, Latency, RequestStats, Resolver, ServiceName, Vantage};
 /// The maximum number of distinct routes.
 pub(super) const MAX_ROUTES: usize = 300;
 const MAX_SAMPLES: usize = 2_000;
-/// The maximum number of time intervals in which arrivals are counted, as (limit per route, limit for all routes
-/// together).
+/// Two limits on the number of time intervals in which arrivals are counted. The first applies to each route, and the
+/// second to all routes together.
 const MAX_INTERVALS: (usize, usize) = (3_600, 300_000);
 
 /// Cached analysis of the logs that is independent of the time window and of how service names are resolved.

@@ -70,7 +70,8 @@ pub(super) fn usage(service: ServiceName, group: &Group<'_>, window: Option<&Ran
     Some(CpuUsage { service, cores: seconds / length, replicas, source: group.family.source("") })
 }
 
-/// Whether a series is about a container, so that its `job` and `instance` are those of the kubelet or cAdvisor.
+/// Whether a series describes a container. If so, its `job` and `instance` labels name the kubelet or cAdvisor, not the
+/// service.
 fn is_container(family: &Family, labels: &Labels) -> bool {
     let is_named = [POD, CONTAINER, COMPOSE, "name"].iter().any(|names| labels.first(names).is_some());
     family.kind.origin == Origin::Container || family.kind.origin == Origin::Expression && is_named

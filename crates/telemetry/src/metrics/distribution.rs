@@ -60,7 +60,8 @@ pub(super) fn from_buckets(buckets: &[Bucket], mean: Option<f64>) -> Option<Late
     let last = buckets.len().checked_sub(1)?;
     let mut edges = vec![0.0];
     buckets.iter().for_each(|bucket| edges.push(edges[edges.len() - 1] + bucket.count / count));
-    // Estimate each bucket's log-normal sigma from its bounds. The first and last buckets use their neighbour's.
+    // Estimate the log-normal sigma of each bucket from its bounds. The first and last buckets use the sigma of the
+    // bucket next to them.
     let sigma = |index: usize| {
         let index = (last >= 2).then(|| index.clamp(1, last - 1))?;
         let sigma =

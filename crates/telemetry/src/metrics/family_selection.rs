@@ -81,8 +81,8 @@ fn trust(group: &Group<'_>) -> usize {
     }
 }
 
-/// Whether this metric counts less than half as many requests as a well-known metric of the same service, as with the
-/// admin requests of a gRPC service.
+/// Whether this metric counts fewer than half as many requests as a well-known metric of the same service. For example,
+/// the HTTP metric of a gRPC service may count only its admin requests.
 fn is_minor(group: &Group<'_>, all: &[Group<'_>]) -> bool {
     let is_reference = |other: &&Group<'_>| match other.family.kind.origin {
         Origin::Guessed | Origin::Expression => false,

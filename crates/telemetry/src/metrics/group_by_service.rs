@@ -123,8 +123,8 @@ pub(super) fn by_service<'a>(
     let mut services: BTreeMap<Option<ServiceName>, Vec<Member<'a>>> = BTreeMap::new();
     for (labels, parts) in &family.members {
         let (method, mut route) = labels.operation();
-        // Ignore the route for Caddy and upstream metrics: Caddy's `handler` is a module, and an Ingress's `path` is a
-        // rule's prefix.
+        // Ignore the route label of Caddy's metrics and of a proxy's upstream metrics, because it is not a real route.
+        // Caddy's `handler` names a module, and an Ingress's `path` is the prefix of a rule.
         if matches!(origin, Origin::Caddy | Origin::Upstream) {
             route.clear();
         }

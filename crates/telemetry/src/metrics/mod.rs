@@ -91,8 +91,9 @@ impl Metrics {
         ranges.reduce(|a, b| a.start.min(b.start)..a.end.max(b.end))
     }
 
-    /// The requests in `window`, or in all samples without one. Each service has one metric family for its rate and one
-    /// for its latency. Health checks and scrapes are left out, as are routes without requests.
+    /// Returns the request statistics in `window`, or over all samples if `window` is `None`. Each service has one
+    /// metric family for its rate and one for its latency. Health checks and scrapes are left out, as are routes
+    /// without requests.
     ///
     /// A family with a single sample of each series gives the same result in every window.
     pub fn requests(&self, window: Option<&Range<f64>>, resolve: Resolver<'_>) -> Vec<RequestStats> {

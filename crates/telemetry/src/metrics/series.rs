@@ -4,12 +4,13 @@ use std::ops::Range;
 
 use sim_core::order::Order;
 
-/// Data counts as missing between samples that are more than this many seconds, and more than five steps, apart. This
-/// is Prometheus' default lookback delta.
+/// Data counts as missing between two samples if they are more than this many seconds apart, and also more than five
+/// sampling intervals apart. The value is Prometheus' default lookback delta.
 const STALE_AFTER: f64 = 300.0;
 /// A rate series with only one sample is assumed to cover this many seconds.
 const INSTANT_LENGTH: f64 = 60.0;
-/// The maximum number of intervals in a timeline. Prometheus returns at most 11,000 samples per series.
+/// The maximum number of cells (time intervals) in a `Timeline`. A longer timeline gets wider cells. The limit is above
+/// the 11,000 samples per series that a Prometheus query can return, so the result of one query keeps its resolution.
 const MAX_CELLS: f64 = 20_000.0;
 
 /// How the values of a series accumulate.
@@ -24,7 +25,7 @@ pub(super) enum Form {
 /// The samples of one series.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Series {
-    /// The time in seconds since 1970, and the value, which is finite and not negative.
+    /// The samples, as pairs of a time in seconds since 1970 and a value. Values are finite and not negative.
     pub(super) points: Vec<(f64, f64)>,
     /// Whether the series came from an instant query.
     pub(super) is_instant: bool,
@@ -164,7 +165,7 @@ fn join(ranges: Vec<Range<f64>>) -> Vec<Range<f64>> {
     joined
 }
 
-/// The intervals in which any of a set of series was sampled.
+/// The time during which any series of a set was sampled, divided into intervals (cells).
 #[derive(Clone, Debug)]
 pub(super) struct Timeline {
     /// The intervals in time order. If counters were scraped only once, there is a single interval of length 0.
@@ -219,7 +220,8 @@ impl Timeline {
         !self.is_snapshot && time - first > 0.9 * self.step
     }
 
-    /// Whether the amounts of another timeline's series can be compared with those of this one.
+    /// Whether the request counts or other amounts measured on `other` can be compared with those measured on this
+    /// timeline.
     pub(super) fn is_comparable(&self, other: &Self) -> bool {
         let is_total = |timeline: &Self| timeline.is_snapshot && timeline.form == Form::Counter;
         let overlaps = other.whole.start <= self.whole.end && self.whole.start <= other.whole.end;
@@ -253,7 +255,7 @@ impl Timeline {
         self.amounts(series, form, is_new).iter().sum()
     }
 
-    /// The seconds in which any of the series was sampled.
+    /// The total time, in seconds, during which at least one series in `all` was being sampled.
     pub(super) fn presence(&self, all: &[&Series]) -> f64 {
         if self.is_snapshot {
             return self.length();

@@ -18,8 +18,8 @@ const ANONYMOUS: &str = "kubelet cadvisor kubernetes-pods kubernetes-service-end
 /// The characters of the suffixes that Kubernetes generates.
 const GENERATED: &str = "bcdfghjklmnpqrstvwxz2456789";
 
-/// Returns the first of `names` and `others` that matches a service in the scenario. Failing that, returns the first of
-/// `names` as an unknown service.
+/// Returns the first name that matches a service in the scenario, trying `names` before `others`. If none matches,
+/// returns the first of `names` as an unknown service.
 pub(super) fn choose(names: &[String], others: &[String], resolve: Resolver<'_>) -> Option<ServiceName> {
     let known = names.iter().chain(others).filter(|name| !name.is_empty()).find_map(|name| resolve(name));
     known.map(ServiceName::Known).or_else(|| names.first().map(|name| ServiceName::Unknown(host(name).to_owned())))

@@ -22,7 +22,8 @@ pub(super) fn list(names: &BTreeSet<String>, most: usize) -> String {
     if names.len() > most { format!("{shown} and {} more", names.len() - most) } else { shown }
 }
 
-/// Lists names, with three or more that begin with the same word as one entry, such as `go_* (31)`.
+/// Formats a list of metric names. In a list of more than six, three or more names that begin with the same word become
+/// one entry, such as `go_* (31)`.
 fn grouped(names: &BTreeSet<String>) -> String {
     let mut prefixes: BTreeMap<&str, Vec<&String>> = BTreeMap::new();
     names.iter().for_each(|name| prefixes.entry(name.split('_').next().unwrap_or(name)).or_default().push(name));

@@ -48,7 +48,7 @@ impl<'a> Attributes<'a> {
         self.entries.iter().find(|(name, _)| *name == key.as_bytes()).map(|(_, value)| *value)
     }
 
-    /// The value of the first of `keys` that is not empty.
+    /// Returns the first non-empty value among the attributes named in `keys`.
     pub(super) fn get(&self, keys: &[&str]) -> Node<'a> {
         keys.iter().find_map(|key| self.find(key).filter(|value| !value.scalar().is_empty())).unwrap_or_default()
     }
@@ -72,7 +72,8 @@ impl<'a> Attributes<'a> {
             }
         }
         let replica = text(&REPLICA_KEYS);
-        // Workers that fork from one parent can inherit its instance ID, so the PID is part of the result.
+        // Include the PID in the process's identity, because workers that fork from one parent can inherit the parent's
+        // instance ID.
         let id = text(&["service.instance.id", "client-uuid"]);
         let parts = [if id.is_empty() { replica.clone() } else { id }, text(&["process.pid"])];
         let instance = parts.join(" ").trim().to_owned();

@@ -97,7 +97,7 @@ impl Request {
     }
 }
 
-/// A span over all attempts of a call, without its process and operation.
+/// Builds a span that covers all attempts of a call. Its process and operation are not filled in.
 fn whole_call(event: Node<'_>) -> Option<Span> {
     let args = event.get("args");
     let start = nanos(event.get("ts"))?;

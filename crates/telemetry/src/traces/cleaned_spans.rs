@@ -44,7 +44,7 @@ impl View {
 /// Returns the range of plausible span start times. Spans outside it are outliers.
 ///
 /// Spans more than a year from the median are ignored. The range covers the middle 98% of the rest, plus a margin on
-/// each side of ten times that period or one hour, whichever is longer.
+/// each side. The margin is ten times the length of that middle part, but at least an hour and at most a year.
 fn plausible_period(spans: &[Span]) -> (u64, u64) {
     let mut starts: Vec<u64> = spans.iter().map(|span| span.start).collect();
     starts.sort_unstable();

@@ -70,8 +70,8 @@ pub(super) fn protocol(raw: &RawSpan<'_>) -> Option<Protocol> {
     Some(Protocol::Database { system, store, verb: shorten(verb), action, statement })
 }
 
-/// Whether `word` starts an SQL statement. It is then preferred to the `db.operation` attribute, which can be a method
-/// name.
+/// Whether `word` is a keyword that starts an SQL statement. Such a keyword is preferred to the `db.operation`
+/// attribute, which can be a method name.
 fn is_sql(word: Option<&str>) -> bool {
     matches!(word, Some("SELECT" | "INSERT" | "UPDATE" | "DELETE" | "WITH" | "BEGIN" | "COMMIT" | "ROLLBACK"))
 }

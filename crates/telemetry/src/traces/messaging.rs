@@ -96,7 +96,7 @@ pub(super) fn correct_by_scope(operation: &mut Operation) {
     }
 }
 
-/// The partition of a span's message, and the number of its messages.
+/// Returns the partition of a span's message, and the number of messages that the span handles.
 pub(super) fn partition_and_count(attributes: &Attributes<'_>) -> (Option<u16>, u16) {
     let partition = attributes.get(&[
         "messaging.destination.partition.id",

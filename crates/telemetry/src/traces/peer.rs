@@ -58,7 +58,8 @@ pub(super) fn address(attributes: &Attributes<'_>) -> (String, Option<u16>) {
     (host, port.or(stated).filter(|port| *port != 0))
 }
 
-/// The path of a URL, which may lack its scheme or host; empty if it is only an address.
+/// Returns the path of a URL. The URL may lack its scheme or host. The result is empty for a bare address, such as
+/// `db:5432`.
 pub(super) fn path(url: &str) -> &str {
     if url.starts_with('/') {
         return url;

@@ -1,6 +1,7 @@
-//! Holds a bounded number of spans.
+//! Stores a bounded number of spans.
 //!
-//! The traces with the lowest hashes are kept, as many as fit. That set does not depend on the order of the input.
+//! If not all traces fit, those whose IDs have the lowest hashes are kept. The choice therefore does not depend on the
+//! order of the input.
 
 use std::collections::BTreeSet;
 

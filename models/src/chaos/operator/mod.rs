@@ -73,8 +73,8 @@ strategies! {
 /// The action's behaviour is a [`Disrupt`](super::Disrupt). Pass the settings to
 /// [`Fault::by_operator`](super::Fault::by_operator).
 pub trait Act: Settings {
-    /// Returns a short description for the action's default name, such as "shop to 1000". With `None`, the default, the
-    /// target is described instead.
+    /// Returns a short description for use in the action's default name, such as "shop to 1000". The default
+    /// implementation returns `None`, and the name then describes the target.
     fn words(&self) -> Option<String> {
         None
     }

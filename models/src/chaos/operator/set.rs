@@ -206,7 +206,8 @@ impl World {
         }
     }
 
-    /// The replicas of a service that have a staged change once it has reached the fraction `share` of them.
+    /// Returns the replicas of a service that have received a staged change at the stage that covers the fraction
+    /// `share` of replicas.
     fn replicas_in_stage(&self, service: ServiceId, share: f64) -> Vec<ReplicaId> {
         let service = &self.servers[service];
         let replicas = service.all_replicas().zip(0..);

@@ -41,8 +41,8 @@ pub trait Recur: DynClone {
         None
     }
 
-    /// Returns the probability, from 0 to 1, with which each candidate is selected independently. With `None`, the
-    /// default, the target's count or percentage applies.
+    /// Returns the probability, from 0 to 1, with which each possible victim is selected independently. The default is
+    /// `None`, which means that the target's count or percentage applies.
     fn chance(&self) -> Option<f64> {
         None
     }

@@ -131,7 +131,7 @@ impl Evaluator<'_> {
     }
 
     /// Records whether `range` is long enough to hold the samples that `function` needs. A series that started within
-    /// the range does not count against it, because it has had less time to collect samples.
+    /// the range is no evidence that the range is too short, because that series has had less time to collect samples.
     pub(super) fn examine_range(&mut self, range: &Expression, part: &mut Part, now: i64, function: &Function) {
         let (Expression::Range { of: selector, length }, false) = (range, part.has_worked) else { return };
         let Some((selection, _)) = self.select(selector, part) else { return };

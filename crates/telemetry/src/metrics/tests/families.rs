@@ -1,8 +1,9 @@
 use super::*;
 use crate::Vantage;
 
-/// Test cases for well-known metrics, separated by blank lines. Each lists a counter, a histogram, their labels, the
-/// status label, its values for success and failure, the latency unit, and whether the server or the caller measures.
+/// Test cases for well-known metrics, separated by blank lines. Each case has three lines. The first names a counter
+/// and a histogram, and the second gives their labels. The third gives the status label, its values for success and
+/// failure, the latency unit, and whether the server or the caller takes the measurement.
 const KNOWN: &str = "
     http_requests_total http_request_duration_seconds
     job='shop'
