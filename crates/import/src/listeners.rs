@@ -10,7 +10,7 @@ use crate::ledger::Omission;
 use crate::origin::{Origin, Sourced};
 use crate::system::{Engine, Program, System, UsedAddress, Workload, name_and_tag, serving_targets};
 
-/// The default ports of stock images, keyed by the last word of the image name.
+/// The default ports of unmodified data store images, keyed by the last word of the image name.
 const STOCK: [(&[&str], &[u16]); 6] = [
     (&["postgres", "postgresql", "postgis", "pgvector", "timescaledb"], &[5432]),
     (&["mysql", "mariadb"], &[3306, 33060]),
@@ -56,7 +56,8 @@ fn words(program: &Program) -> Vec<Sourced<&str>> {
     words
 }
 
-/// The values of the last option in `names` on the command line, or else of that key in the mounted redis.conf.
+/// Returns the values of a command-line option that can have any of `names`. The last occurrence wins. If the option is
+/// absent, looks up the same setting in the mounted redis.conf.
 fn option<'a>(program: &'a Program, names: &[&str]) -> Option<Sourced<Vec<&'a str>>> {
     let words = words(program);
     if let Some(at) = words.iter().rposition(|word| names.contains(&word.value)) {

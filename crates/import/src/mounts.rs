@@ -11,7 +11,7 @@ use crate::system::MountedFile;
 /// The file name suffixes that are read from a mounted folder. An individually mounted file is read whatever its name.
 const ENDINGS: [&str; 11] =
     [".conf", ".template", ".cfg", ".cnf", ".ini", ".yaml", ".yml", ".toml", ".properties", "Caddyfile", ".conf.py"];
-/// A mounted folder can be a whole source tree, so the depth and the numbers of files and folders are limited.
+/// These constants limit the search of a mounted folder, which can be a whole source tree.
 const DEPTH_MAX: usize = 2;
 const FILES_MAX: usize = 64;
 const FOLDERS_MAX: usize = 5_000;

@@ -9,7 +9,8 @@ use serde::{Serialize, Serializer};
 /// A position in an input file.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Location {
-    // `Arc<String>` is half the size of `Arc<str>`, which matters because every YAML node has a location.
+    // This is an `Arc<String>` because that is half the size of an `Arc<str>`. Size matters, because every YAML node
+    // has a location.
     file: Arc<String>,
     line: u32,
     column: u32,
@@ -209,7 +210,8 @@ pub struct DraftValue {
     pub value: String,
     /// The sources of the value. Empty only for structural values, such as the name of the scenario.
     pub origins: Vec<Origin>,
-    /// False if the file omits the value because it equals the scenario language's default.
+    /// Whether the value appears in the scenario file. A value is left out if it equals the scenario language's
+    /// default.
     pub is_written: bool,
 }
 

@@ -41,8 +41,8 @@ enum Presence {
     Optional,
     /// Equal to the scenario language's default, and so written only if it is a guess.
     Implied,
-    /// The entry is never written. It only tells the import report what became of its source settings: they are
-    /// modelled (`None`), or omitted for the given reason.
+    /// The entry is never written. It only tells the import report about the input settings that it cites. `None` means
+    /// that they are modelled, and `Some` holds the reason why they are omitted.
     Ledger(Option<String>),
 }
 
@@ -89,14 +89,14 @@ pub(crate) fn setting<T: Clone>(name: &str, setting: &Sourced<T>, write: impl Fn
     field(name, write(setting.value.clone())).origin(&setting.origin)
 }
 
-/// Creates an invisible entry that marks the setting at `origin` as handled. Use it, in any group, for a setting that
-/// has no effect or no scenario value of its own.
+/// Creates an invisible entry that marks the setting at `origin` as handled. Use it for a setting that has no effect,
+/// or no scenario value of its own. The entry can go in any group.
 pub(crate) fn cite(origin: &Origin) -> Entry {
     Entry { presence: Presence::Ledger(None), ..element(plain("")).origin(origin) }
 }
 
-/// Creates an invisible entry, usable in any group, that reports the setting at `origin` as omitted even if another
-/// entry uses it.
+/// Creates an invisible entry that reports the setting at `origin` as omitted, even if another entry uses that setting.
+/// The entry can go in any group.
 pub(crate) fn left_out(origin: &Origin, reason: impl Into<String>) -> Entry {
     Entry { presence: Presence::Ledger(Some(reason.into())), ..cite(origin) }
 }
@@ -206,8 +206,8 @@ impl Entry {
         self.children().iter().filter(|entry| entry.is_value()).for_each(|entry| entry.log_guesses(path, is_workload));
     }
 
-    /// Appends this entry's settings to `values` as a flat list. A group is listed child by child only if its children
-    /// have their own origins. A guessed group is always listed as a whole too.
+    /// Appends this entry's settings to `values` as a flat list. A group is normally listed as one value. If its
+    /// children have their own origins, they are listed instead, or in addition if the group is a guess.
     pub(crate) fn values(&self, path: &str, inherited: &[Origin], is_written: bool, values: &mut Vec<DraftValue>) {
         let origins = if self.origins.is_empty() { inherited } else { &self.origins };
         let is_mixed = self.children().iter().any(Entry::has_origins);
@@ -247,8 +247,9 @@ impl Entry {
         self.is_value() && (!self.origins.is_empty() || self.children().iter().any(Entry::has_origins))
     }
 
-    /// Formats the entry as one line of at most `width`, and says whether it contains a guess. Returns `None` if it
-    /// does not fit, has nested comments, or would make a `// guess` mark ambiguous.
+    /// Formats the entry as one line of at most `width`. Returns the line, and whether it contains a guess. Returns
+    /// `None` if the line does not fit, if a nested entry has comments, or if it would be unclear which value a `//
+    /// guess` mark refers to.
     fn flat(&self, width: usize) -> Option<(String, bool)> {
         let mut line = self.key.clone();
         let mut has_guess = false;

@@ -108,8 +108,8 @@ impl Object {
             ["metadata", "namespace"] => &mut self.namespace,
             [.., "containers", "image"] if self.image.is_empty() => &mut self.image,
             ["metadata"] if value.starts_with('{') => {
-                // Read only the direct entries of `metadata`, because a nested map such as `labels` can also have a
-                // `name`.
+                // This is an inline map, `metadata: { ... }`. Read only its direct entries, because a nested map such
+                // as `labels` can also have a `name`.
                 let mut depth = 0;
                 for entry in value.split_inclusive([',', '{', '}']) {
                     if let (1, Some((key, value))) = (depth, split(entry.trim().trim_end_matches([',', '}']))) {

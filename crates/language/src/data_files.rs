@@ -85,7 +85,8 @@ impl<'a> DataFiles<'a> {
         })
     }
 
-    /// Whether error messages may quote `file`. They never quote a file outside the folder.
+    /// Whether error messages may quote the contents of `file`. They may if it is built in or is inside the scenario's
+    /// folder.
     pub(crate) fn may_quote(self, file: &str) -> bool {
         let folder = if self.folder.as_os_str().is_empty() { Path::new(".") } else { self.folder };
         let real = (folder.canonicalize(), self.path(file).canonicalize());

@@ -28,7 +28,8 @@ const DEFAULT_ALERTMANAGER_CONFIG: &str = "
 route: { receiver: on-call, group_by: [alertname] }
 receivers: [{ name: on-call, pagerduty_configs: [{}] }]";
 
-/// Pseudo column names, under which `failures` stores the errors of SLOs and anomaly detectors.
+/// Reserved keys for the errors of SLOs and anomaly detectors. `failures` is keyed by file and column, and these take
+/// the place of the column name.
 const SLO: &str = "\0slo";
 const DETECTOR: &str = "\0detector";
 
@@ -49,7 +50,8 @@ pub struct Inputs {
     scripts: BTreeMap<String, String>,
     // Read errors, keyed by file and column.
     failures: BTreeMap<(String, String), String>,
-    // For each list of overrides that an action or fault sets: the resulting scenario, or the error.
+    // The scenario that results from each list of overrides that an action or fault applies, or the error if they are
+    // invalid.
     changed: BTreeMap<Vec<String>, Result<Scenario, String>>,
     // Whether files are only listed, and not read.
     is_listing: bool,
@@ -335,7 +337,8 @@ impl Inputs {
     }
 }
 
-/// Builds an error message that reveals nothing of an invalid file's content, for files outside the scenario's folder.
+/// Builds the error message for an invalid file outside the scenario's folder. The message reveals nothing of the
+/// file's content.
 fn hidden(file: &str) -> String {
     format!("{file}: invalid content (details are hidden for files outside the scenario's folder)")
 }

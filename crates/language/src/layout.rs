@@ -79,7 +79,8 @@ impl<'a> Layout<'a> {
         let released = scenario.new_versions().flat_map(|Release { service, version, .. }| {
             let index = scenario.services.get_index_of(service);
             let name = format!("{service} {}", version.name);
-            // A pipeline can deploy the same version repeatedly, so it needs two replica sets that replace each other.
+            // A version that a pipeline pushes needs two replica sets. The pipeline can deploy it repeatedly, and each
+            // deployment then replaces one set with the other.
             let sets = if scenario.is_pushed(&name) { 2 } else { 1 };
             let pods = index.map(|index| Pods { service: ServiceId(index as u16), version: &version.name, name });
             std::iter::repeat_n(pods, sets).flatten()
@@ -256,8 +257,8 @@ impl<'a> Layout<'a> {
 
     /// The replica sets of a service: its initial groups, followed by its released versions.
     pub fn pods_of(&self, service: ServiceId) -> impl Iterator<Item = ReplicaSetId> {
-        // The initial replica sets are sorted by service, so use a binary search for them. They are followed by at most
-        // two sets per release, which are scanned linearly.
+        // The initial replica sets come first and are sorted by service, so search them with a binary search. Scan the
+        // remaining sets linearly. There are at most two of those per release.
         let sorted = &self.pods[..self.pods.len().saturating_sub(2 * self.scenario.releases.len())];
         let groups = sorted.partition_point(|pods| pods.service.0 < service.0)
             ..sorted.partition_point(|pods| pods.service.0 <= service.0);

@@ -1,8 +1,8 @@
 //! A parsed scenario from which variants are derived by overrides.
 //!
-//! The file and its data files are read and parsed once. An override edits the text, which results contain and
-//! diagnostics quote, but only the sections that it changes are parsed and hashed again. Validation covers the whole
-//! variant, because any section can refer to any other.
+//! The file and its data files are read and parsed once. An override edits the scenario's text, because results contain
+//! that text and diagnostics quote it. However, only the sections that the override changes are parsed and hashed
+//! again. Validation covers the whole variant, because any section can refer to any other.
 
 use std::fmt::{self, Write as _};
 use std::sync::OnceLock;
@@ -25,8 +25,8 @@ pub struct Template {
     document: OnceLock<Document>,
     scenario: Scenario,
     files: CachedFiles,
-    /// A cache of each service's hash, filled when the first variant is hashed. It omits the services that this variant
-    /// overrides.
+    /// A cache of each service's hash. It is filled from the first variant that is hashed, and omits the services that
+    /// were overridden in that variant.
     hashed: OnceLock<IndexMap<String, (Service, u64)>>,
 }
 

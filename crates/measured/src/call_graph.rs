@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use crate::model::{Body, Model, Node};
 
 impl Model {
-    /// Sums `value(callee)` over the calls that an average request to `endpoint` waits for. Parallel calls contribute
-    /// only their maximum.
+    /// Sums `value(callee)` over the calls that an average request to `endpoint` waits for. A group of parallel calls
+    /// contributes only its largest value.
     pub(crate) fn sum_over_calls(&self, endpoint: usize, value: &dyn Fn(usize) -> f64) -> f64 {
         match &self.endpoints[endpoint].body {
             Body::Forward(callee) => value(*callee),
@@ -89,7 +89,7 @@ impl Model {
         }
     }
 
-    /// The mean number of measured calls that a client's request causes, including itself.
+    /// The mean number of calls per client request, counting the request itself as one.
     pub(crate) fn calls_per_request(&self) -> f64 {
         let mut known = vec![None; self.endpoints.len()];
         let mut calls = 0.0;

@@ -19,17 +19,18 @@ const DISTANCE_MAX: f64 = 0.05;
 const ITERATIONS: usize = 25;
 /// For each N in this list, the fit tries a separate mixture component for the slowest 1/N of the durations.
 const TAILS_ONE_IN: [usize; 3] = [1_000, 200, 50];
-/// The gamma distribution is penalised as if it had this many parameters, which favours the log-normal.
+/// In the BIC comparison, the gamma distribution is penalised as if it had this many parameters. This favours the
+/// log-normal distribution.
 const GAMMA_PENALTY: f64 = 3.0;
 /// A fitted mixture has at most this many components.
 const COMPONENTS_MAX: usize = 3;
 /// A mixture is collapsed to one component if its standard deviation is below this fraction of the request's latency.
 const NEGLIGIBLE_DEVIATION: f64 = 0.03;
-/// When a distribution is shifted to a new mean, each component's mean stays at least this fraction of what
-/// proportional scaling would give.
+/// A lower bound for shifting a distribution to a new mean. Each component's mean stays at least this fraction of the
+/// value that it would have if the distribution were scaled instead of shifted.
 const MOVED_MEAN_MIN: f64 = 0.1;
-/// Shifting a mixture component may raise its coefficient of variation by at most this factor, or up to 1 if that is
-/// higher.
+/// Shifting a mixture component may multiply its coefficient of variation by at most this factor. A coefficient of up
+/// to 1 is always allowed.
 const CV_GROWTH_MAX: f64 = 2.0;
 /// A component with no more than this weight is dropped.
 const WEIGHT_MIN: f64 = 1e-5;

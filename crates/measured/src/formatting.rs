@@ -9,7 +9,8 @@ pub(crate) fn significant(number: f64, digits: i32) -> f64 {
         return 0.0;
     }
     let places = digits - 1 - libm::floor(libm::log10(number.abs())) as i32;
-    // Scale by a non-negative power of ten, which is exact, so that the result prints without stray digits.
+    // Multiply or divide by a power of ten of at least 1. Unlike 0.1 or 0.01, such a power is exact in binary, so the
+    // result prints without stray digits.
     let unit = libm::pow(10.0, f64::from(places.abs()));
     if places >= 0 { (number * unit).round() / unit } else { (number / unit).round() * unit }
 }

@@ -1,5 +1,5 @@
-//! Reduces or removes guessed calls from an endpoint that is much faster than its callee, since it cannot be making
-//! them on every request. Reports each such call.
+//! Makes guessed calls less frequent, or removes them, if the calling endpoint is much faster than its callee. Such an
+//! endpoint cannot be making the call on every request. Each change is reported.
 
 use std::collections::BTreeSet;
 
@@ -18,8 +18,8 @@ const MUCH_FASTER: f64 = 0.5;
 const FAST_CALL_QUANTILE: f64 = 0.05;
 
 impl Model {
-    /// An upper bound on the mean number of calls to `callees` that fit in the measured latency of the untraced
-    /// `endpoint`.
+    /// An upper bound on the mean number of calls to `callees` per request to the untraced `endpoint`. More calls would
+    /// not fit in the endpoint's measured latency.
     pub(crate) fn calls_possible(&self, endpoint: usize, callees: &[usize]) -> f64 {
         let Some((own, callee)) = self.much_faster(endpoint, callees) else { return f64::MAX };
         let is_impossible =
@@ -36,13 +36,14 @@ impl Model {
     }
 }
 
-/// Whether a median request is long enough to contain one of the callee's fastest calls (its p5).
+/// Whether the caller's median latency is long enough to contain one of the callee's fastest responses (its p5
+/// latency).
 fn has_room(own: &Latency, callee: &Latency) -> bool {
     quantile(&own.samples, 0.5) >= quantile(&callee.samples, FAST_CALL_QUANTILE)
 }
 
-/// Reports each guessed call that was removed or made less frequent. If the latencies still allow that every request
-/// makes the call, the change is uncertain, so the calibration cannot count as validated.
+/// Reports each guessed call that was removed or made less frequent. The change is uncertain if every request could
+/// still make the call and get a fast response. In that case, the calibration cannot count as validated.
 pub(crate) fn report(base: &Base<'_>, model: &mut Model) {
     let by_service = model.by_service();
     for index in 0..model.endpoints.len() {

@@ -14,8 +14,8 @@ const INITIAL_STEPS: f64 = 720.0;
 const STEPS_MAX: usize = 24;
 /// An interval without requests counts as a gap in the recording if it lasts at least this many seconds.
 pub(crate) const GAP_MIN: f64 = 30.0;
-/// The squared z-score above which the rates of adjacent steps differ significantly: six standard deviations. Five
-/// standard deviations would occur by chance among hundreds of thousands of pairs.
+/// The rates of adjacent steps differ significantly if their squared z-score exceeds this value, which is six standard
+/// deviations. A threshold of five would be exceeded by chance, because hundreds of thousands of pairs can be compared.
 const SIGNIFICANT: f64 = 36.0;
 /// An interval with no requests is kept only if more than this fraction of it lies outside the gaps in the recording.
 const RECORDED_SHARE_MIN: f64 = 1e-3;
@@ -62,8 +62,8 @@ impl Step {
     }
 }
 
-/// Divides a period into equal bins and counts the arrivals in each. The intervals may overlap. `None` if the period is
-/// empty.
+/// Divides `period` into equal bins and counts the requests in each. The intervals in `arrivals` may overlap. Returns
+/// `None` if the period is empty.
 fn bins(arrivals: &[Interval], period: &Range<f64>) -> Option<Vec<Step>> {
     let seconds = period.end - period.start;
     let resolution = arrivals.iter().map(|interval| interval.length).fold(1.0, f64::max);
@@ -107,7 +107,8 @@ pub(crate) fn gaps(arrivals: &[Interval], period: &Range<f64>) -> Vec<Range<f64>
 }
 
 impl LoadProfile {
-    /// Fits the arrivals in a period without its `gaps`, all in seconds since 1970. `None` if nothing is left.
+    /// Fits a load profile to the `arrivals` in `period`, leaving out the `gaps`. All times are in seconds since 1970.
+    /// Returns `None` if nothing is left to fit.
     pub(crate) fn fit(arrivals: &[Interval], period: &Range<f64>, gaps: &[Range<f64>]) -> Option<LoadProfile> {
         let idle =
             |from: f64, to: f64| gaps.iter().map(|gap| (to.min(gap.end) - from.max(gap.start)).max(0.0)).sum::<f64>();

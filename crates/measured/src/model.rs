@@ -14,7 +14,7 @@ use crate::load_profile::LoadProfile;
 const GUESSED_RATE: f64 = 10.0;
 /// A scenario cannot be validated if the recording lacks more than this fraction of a service's spans, or of all calls.
 const MISSING_MAX: f64 = 0.25;
-/// A workload's guessed request rate is at least this fraction of the highest guessed rate.
+/// A lower bound on the guessed rate of any workload, as a fraction of `GUESSED_RATE`.
 const GUESSED_SHARE_MIN: f64 = 1e-4;
 
 #[derive(Clone, Debug, Default)]
@@ -26,7 +26,7 @@ pub(crate) struct Model {
     pub(crate) queues: Vec<Queue>,
     pub(crate) caches: Vec<Cache>,
     pub(crate) workloads: Vec<Workload>,
-    /// The guessed workloads of the base scenario that the telemetry shows to have no real clients.
+    /// The names of the base scenario's guessed workloads for which the telemetry shows no real clients.
     pub(crate) obsolete_workloads: Vec<String>,
     /// The trace sampling ratio, from 0 to 1, or `None` if it is unknown.
     pub(crate) sampling: Option<f64>,
@@ -57,8 +57,8 @@ pub(crate) enum Mark {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Unknown {
-    /// What the unknown concerns: the names of services, a component or a workload, or one of `calls`, `traces`,
-    /// `traffic` and `sampling`.
+    /// The subject of the unknown. It is the name of one or more services, a component or a workload, or else one of
+    /// the words `calls`, `traces`, `traffic` and `sampling`.
     pub about: String,
     /// What is unknown, and what the scenario assumes.
     pub limit: String,
@@ -159,7 +159,8 @@ pub(crate) enum Body {
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Flow {
     pub(crate) nodes: Vec<Node>,
-    /// The index in `nodes` of the step before which the endpoint spends most of its own processing time.
+    /// Where in the call sequence the endpoint does most of its own processing: just before the step at this index in
+    /// `nodes`.
     pub(crate) time_position: usize,
     /// The number of traced requests from which this call sequence was inferred.
     pub(crate) requests: usize,
@@ -198,21 +199,23 @@ pub(crate) struct OwnTime {
     pub(crate) known_wait: f64,
     /// Whether `measured` is known to include no queueing.
     pub(crate) is_exact: bool,
-    /// The fitted mean processing time, in seconds. It can be negative, to offset queueing that is already counted in
-    /// the gap between the client and server spans of the endpoint's calls.
+    /// The fitted mean processing time, in seconds. It can be negative. That cancels out queueing which the transit
+    /// times of the endpoint's calls already include.
     pub(crate) mean: f64,
     /// The multiplier that calibration has fitted for the standard deviation of the measured processing time.
     pub(crate) spread: f64,
     /// The CPU time of a request, including CPU time spent while it holds a connection.
     pub(crate) cpu: f64,
-    /// The part of a dependency's measured time in which the caller was really waiting for its own event loop.
+    /// For a dependency, the part of its measured time during which the caller was in fact waiting for its own event
+    /// loop.
     pub(crate) caller_wait: f64,
     /// The part of the gap between client and server spans that is modelled as time in this service.
     pub(crate) own_transit: f64,
     pub(crate) source: String,
 }
 
-/// The time between a client's span and the server's: the network, the frameworks and the server's queue.
+/// The transit time of calls to an endpoint: the client span's duration minus the server span's. It covers the network,
+/// the frameworks and the server's queue.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Transit {
     /// The measured mean; `None` if no caller saw the requests.
@@ -224,8 +227,9 @@ pub(crate) struct Transit {
     /// The transit time left after subtracting simulated queueing and CPU time. It is modelled as a wait in the
     /// callers.
     pub(crate) fitted: f64,
-    /// The maximum part of the transit time that is modelled in the called service instead of its callers. If the
-    /// endpoint has no caller, all of it is. Otherwise the maximum is the sampling error of the spans' mean duration.
+    /// The most transit time that may be modelled in the called service instead of in its callers. It is unlimited if
+    /// most of the endpoint's requests come directly from clients. Otherwise it is zero or, for sampled traces, a few
+    /// standard errors of the spans' mean duration.
     pub(crate) own_max: f64,
 }
 
@@ -268,10 +272,10 @@ pub(crate) struct Link {
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Retry {
     pub(crate) attempts: u32,
-    /// The backoff before the first retry, and its factor for each further one.
+    /// The retry backoff, as (delay before the first retry, multiplier for each further retry).
     pub(crate) backoff: (f64, f64),
     pub(crate) has_jitter: bool,
-    /// Whether a proxy makes the retries, since they have no client spans.
+    /// Whether the retries are attributed to a proxy, which is the case if they have no client spans.
     pub(crate) is_in_proxy: bool,
     pub(crate) mark: Mark,
 }

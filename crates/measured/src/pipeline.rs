@@ -1,5 +1,5 @@
-//! Runs the calibration stages twice: on the first three quarters of the recording, to validate against the rest, and
-//! then on the whole recording.
+//! Runs the calibration stages twice. The first pass fits the first three quarters of the recording and validates the
+//! result against the last quarter. The second pass fits the whole recording.
 
 use std::collections::BTreeSet;
 use std::path::Path;

@@ -8,13 +8,13 @@ use crate::model::Model;
 const FAILED_MAX: f64 = 0.25;
 /// The minimum number of requests for reporting a high error rate or an unexplained wait.
 const REQUESTS_MIN: f64 = 50.0;
-/// An unexplained wait before a server span begins is reported if it exceeds both thresholds: (seconds, fraction of the
-/// endpoint's latency).
+/// Two thresholds for reporting an unexplained wait before a server span begins. The first is in seconds, and the
+/// second is a fraction of the endpoint's latency. The wait must exceed both.
 const UNEXPLAINED: (f64, f64) = (0.005, 0.1);
 /// A high error rate is reported only for a workload with at least this fraction of all requests.
 const BUSY_SHARE: f64 = 0.1;
-/// Transit time (the client span's duration minus the server span's) counts as queueing only to the extent that it
-/// exceeds this multiple of the fastest calls' transit time.
+/// Only the part of a transit time (client span minus server span) above this multiple of the fastest calls' transit
+/// time counts as queueing.
 const TRANSIT_FACTOR: f64 = 3.0;
 
 pub(crate) fn check(model: &mut Model) {

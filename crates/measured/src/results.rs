@@ -71,7 +71,7 @@ pub struct Fitted {
 /// The measured and simulated metrics of one endpoint or workload.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Row {
-    /// "service/endpoint", or the name of the workload.
+    /// The endpoint as "service/endpoint", or the name of the workload.
     pub place: String,
     /// The metrics from the telemetry.
     pub measured: EndpointMetrics,

@@ -2,7 +2,7 @@
 
 use telemetry::Latency;
 
-/// The number of values to which a larger sample is condensed.
+/// The maximum size of a stored sample. A larger sample is condensed to this many values.
 const KEPT: usize = 1_000;
 
 pub(crate) fn sorted(mut values: Vec<f64>) -> Vec<f64> {

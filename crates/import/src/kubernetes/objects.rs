@@ -6,8 +6,8 @@ use crate::Reading;
 use crate::ledger::Omission;
 use crate::yaml::Node;
 
-/// The kinds of controllers whose generated objects, such as a Deployment's ReplicaSets, contain nothing beyond the
-/// controller's own spec.
+/// The controller kinds that generate other objects, as a Deployment generates ReplicaSets. The generated objects add
+/// nothing to the controller's own spec.
 const CONTROLLERS: &[&str] = &[
     "Deployment",
     "StatefulSet",

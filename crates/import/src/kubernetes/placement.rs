@@ -268,7 +268,8 @@ impl Sets {
         Arc::clone(self.selected.entry((namespaces.to_vec(), selector.to_vec())).or_insert_with(search))
     }
 
-    /// The label that selects exactly the pods of `workloads` in the scenario. For several workloads, adds a new label.
+    /// Returns a label, as (key, value), that selects exactly the pods of `workloads` in the scenario. If there are
+    /// several workloads, adds a new label to each of them.
     fn label(&mut self, workloads: &Arc<[usize]>, reading: &mut Reading<'_>) -> (String, String) {
         if let [only] = workloads[..] {
             return ("app".to_owned(), reading.system.workloads[only].name.clone());

@@ -34,8 +34,7 @@ pub(super) struct LimitRanges(BTreeMap<String, [Bounds; 2]>);
 
 impl LimitRanges {
     fn for_namespace(&self, namespace: &str) -> Option<&[Bounds; 2]> {
-        // If a workload has no namespace, use another namespace's LimitRange only if it is the only namespace that has
-        // one.
+        // If a workload has no namespace and only one namespace has a LimitRange, use that LimitRange.
         let only = || self.0.values().next().filter(|_| namespace.is_empty() && self.0.len() == 1);
         self.0.get(namespace).or_else(|| self.0.get("")).or_else(only)
     }

@@ -103,8 +103,8 @@ impl Reading<'_> {
         if labels.is_empty() { Vec::new() } else { self.matching(namespace, &equal(labels)) }
     }
 
-    /// Returns the names of the StatefulSets in `namespace` in which `labels` select a single pod, by its name or its
-    /// ordinal.
+    /// Finds the StatefulSets in `namespace` that have a pod which `labels` select by pod name or ordinal. Returns
+    /// their names.
     pub(super) fn select_by_ordinal(&self, namespace: &str, labels: &BTreeMap<String, String>) -> Vec<String> {
         let mut others = labels.clone();
         let name = others.remove(POD_NAME);

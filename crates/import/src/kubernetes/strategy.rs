@@ -20,8 +20,8 @@ pub(super) fn read(spec: &Node, workload: &mut Workload, reading: &mut Reading<'
             .find(|node| !node.is_null()),
         _ => None,
     };
-    // Cap `minReadySeconds` to leave room for the progress deadline, which must be longer but cannot exceed the
-    // importer's maximum duration.
+    // The progress deadline must be longer than `minReadySeconds`, and cannot exceed the importer's maximum duration.
+    // So cap `minReadySeconds` at 600 s below that maximum.
     workload.min_ready_seconds = workload.min_ready_seconds.min(crate::units::SECONDS_MAX - 600.0);
     let earliest = workload.min_ready_seconds + 1.0;
     let deadline = seconds(deadline.unwrap_or(spec.key("progressDeadlineSeconds")), from(earliest))?;

@@ -19,8 +19,9 @@ const KINDS: &[(&str, &[&str], &str)] = &[
     ("openslo", &[], "OpenSLO objectives are not imported; write them as `expect`"),
 ];
 
-/// Reports an unsupported object as a whole if there is a specific explanation for its kind. Otherwise, its unread
-/// fields are reported later. `is_namesake` is true if the same kind is supported in another API group.
+/// Reports an unsupported object as one omission, if there is a specific explanation for its kind. Otherwise, its
+/// unread fields are reported later. `is_namesake` is true if the importer supports a kind of the same name in another
+/// API group.
 pub(super) fn report(object: &Object<'_>, is_namesake: bool, reading: &mut Reading<'_>) {
     let is_match = |(group, kinds, _): &&(&str, &[&str], &str)| {
         *group == object.group() && (kinds.is_empty() || kinds.contains(&object.kind()))

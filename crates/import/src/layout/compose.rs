@@ -94,8 +94,8 @@ pub(super) fn projects(files: &[&Found], disk: &Disk) -> Vec<Project> {
             let mut project = Project::new(Kind::Compose, parts, &top.found.position);
             let all = with_included(&layers, &by_path);
             describe(&mut project, &all);
-            // Count one workload for a default Compose file with no readable services, so that it is still chosen and
-            // its error is shown.
+            // If the default Compose file has no readable services, pretend that it has one workload. The file is then
+            // still chosen, and the user sees its error.
             if project.workloads == 0 && environment.is_none() {
                 project.workloads = 1;
                 project.applications.count = usize::from(all.iter().all(|file| file.services.is_empty()));

@@ -91,9 +91,9 @@ impl Disk {
         Ok(read.and_then(|()| decode(bytes))?)
     }
 
-    /// Returns the folders in which to search for the Dockerfiles of the input `path`. One is the root of its Git
-    /// repository. `path` itself is added if a search from the root would skip it, for example because it is below
-    /// `examples/`.
+    /// Returns the folders to search for Dockerfiles when importing `path`. The first is the root of its Git
+    /// repository, if there is one. The folder `path` is also returned if a search from that root would not reach it,
+    /// for example because it is below `examples/`.
     pub(super) fn build_roots(&self, path: &Path) -> Vec<String> {
         if !path.is_dir() && !path.is_file() {
             return Vec::new();

@@ -119,7 +119,8 @@ impl Vocabulary {
         }
     }
 
-    /// Returns `part` if all its words are known or are positions (`line 3`, `api.yaml:3:14`). Otherwise redacts it.
+    /// Returns `part`, a piece of an error message, if each of its words is in the vocabulary or is a line or column
+    /// number (`line 3`, `api.yaml:3:14`). Otherwise redacts it.
     fn part(&self, part: &str, previous: &str) -> String {
         let position = [".yaml:", ".yml:", ".tpl:", ".txt:"].iter().find_map(|end| part.find(end));
         let is_known = |word: &str| {

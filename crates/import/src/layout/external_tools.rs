@@ -92,7 +92,8 @@ fn collect(stream: impl Read + Send + 'static) -> mpsc::Receiver<Vec<u8>> {
     let (sender, receiver) = mpsc::channel();
     thread::spawn(move || {
         let mut bytes = Vec::new();
-        // Both errors can be ignored: the exit status reports a failed read, and sending fails only after a timeout.
+        // Ignore both errors. If the read fails, the tool's exit status shows the failure. The send fails only if the
+        // tool has already timed out.
         let _ = stream.take(MAX_BYTES).read_to_end(&mut bytes);
         let _ = sender.send(bytes);
     });

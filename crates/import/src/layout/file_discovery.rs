@@ -60,7 +60,8 @@ struct Walk<'a> {
     skipped: &'a mut Vec<Skipped>,
 }
 
-/// The configuration files below `root`, in the order of their paths. Anything passed over is added to `skipped`.
+/// Lists the configuration files below `root`, sorted by path. Files and folders that the search skips are added to
+/// `skipped`.
 pub(super) fn walk(root: &Path, disk: &Disk, skipped: &mut Vec<Skipped>) -> Result<Vec<Found>, DiskError> {
     let entries = disk.entries(root)?;
     let mut walk = Walk { disk, root, real_root: real(root), followed: BTreeSet::new(), found: Vec::new(), skipped };

@@ -26,11 +26,11 @@ use crate::yaml_outline::{Outline, outline};
 const MAX_DEPTH: usize = 8;
 /// Helm's limit on the length of a release name.
 const RELEASE_NAME_LENGTH_MAX: usize = 53;
-/// A file inside a chart's folder is treated as a values file if more than this percentage of its top-level keys are
-/// values of the chart.
+/// A file inside a chart's folder is treated as a values file if the chart knows more than this percentage of the
+/// file's top-level keys.
 const INSIDE_KEYS_PERCENT: usize = 50;
-/// A file outside a chart's folder is treated as its values file only if at least this percentage of its top-level keys
-/// are values of the chart.
+/// A file outside a chart's folder is treated as a values file only if the chart knows at least this percentage of the
+/// file's top-level keys.
 const OUTSIDE_KEYS_PERCENT: usize = 75;
 
 /// Why a chart cannot be rendered.
@@ -148,8 +148,8 @@ impl Chart {
         if is_application(role(&self.name, "")) {
             applications.add_name(&self.name);
             workloads.iter().filter(|name| is_application(role(name, ""))).for_each(|name| applications.add(name, ""));
-            // Count at least one application if the chart has templates, because scanning them misses workloads that
-            // helpers generate.
+            // Count at least one application if the chart has templates. The estimate from template paths misses the
+            // workloads that helper templates generate.
             applications.count = applications.count.max(usize::from(self.folder.join("templates").is_dir()));
         }
         applications
@@ -365,7 +365,8 @@ pub(super) fn render(folder: &Path, values: &[PathBuf], request: &Request) -> Re
     if !remote.is_empty() && !request.skip_missing_charts {
         return Err(HelmError::MissingDependencies { names: remote, command: build });
     }
-    // Listing the files also rejects symbolic links that loop or leave the working folder, which Helm would follow.
+    // Listing the files also rejects symbolic links that form a loop or lead outside the allowed folder. Helm would
+    // follow such links.
     let mut files = disk.tree(folder)?;
     let temporary = (has_local || !remote.is_empty()).then(|| assembled(&chart, disk)).transpose()?;
     let path = temporary.as_ref().map_or_else(|| Path::new(".").join(folder), |temporary| temporary.path().to_owned());

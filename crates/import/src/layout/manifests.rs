@@ -80,9 +80,9 @@ fn is_deployment_folder(folder: &Path, root: &Path) -> bool {
 
 /// One project for each file of a folder.
 fn single_files(files: &[&Found]) -> Vec<Project> {
-    // A word such as `local` in a file name marks an environment only if two files in the folder differ just by such a
-    // word. For example, `api-local.yaml` beside `api.yaml` is for an environment, but `local-storage.yaml` alone is
-    // not.
+    // A word such as `local` in a file name denotes an environment only if another file in the folder has the same name
+    // apart from such a word. For example, `api-local.yaml` beside `api.yaml` is for the `local` environment, but
+    // `local-storage.yaml` alone is not.
     let names: Vec<_> = files.iter().map(|file| environment_of_file(&file.path)).collect();
     let mut counts = BTreeMap::<&str, usize>::new();
     for (_, rest) in &names {
@@ -134,8 +134,8 @@ fn combine(mut members: Vec<Project>) -> Vec<Project> {
             let is_copy = member.workloads > 1
                 && parent(member.path()) != parent(project.path())
                 && project.definitions.has_workloads_of(&member.definitions);
-            // If both sides have workloads, only a repeated workload is a conflict, because different workloads' files
-            // often repeat a shared ConfigMap.
+            // If both `project` and `member` have workloads, they conflict only if they define the same workload. Other
+            // shared objects are allowed, because the files of different workloads often repeat a ConfigMap.
             let is_conflict = match member.workloads > 0 && project.workloads > 0 {
                 true => project.definitions.shares_workload(&member.definitions),
                 false => project.definitions.overlaps(&member.definitions),

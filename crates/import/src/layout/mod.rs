@@ -82,7 +82,8 @@ pub struct Request {
     pub disk: Disk,
     /// How long Helm or Kustomize may run. Default: 60 s.
     pub timeout: Duration,
-    /// Options to append to the commands that errors suggest, with a leading space.
+    /// Command-line options to append to any command that an error message suggests. The string must start with a
+    /// space.
     pub command_suffix: String,
 }
 
@@ -254,7 +255,7 @@ impl Inputs {
         }));
     }
 
-    /// The error for an import without workloads and rules.
+    /// Builds the error for an import that found no workload and no alert rule.
     fn empty_import_error(&self, mut reasons: Vec<String>) -> ImportError {
         let skipped =
             self.skipped.iter().filter(|skipped| skipped.kind != SkipKind::Unused).map(|skipped| match skipped.line {

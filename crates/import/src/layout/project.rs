@@ -7,7 +7,8 @@ use super::application_names::{Applications, is_application, role};
 use super::paths::{Position, quoted};
 use crate::yaml_outline::Object;
 
-/// How a project is deployed. In a tie, the earlier variant is preferred as the description of production.
+/// How a project is deployed. If two projects otherwise rank equally, the one whose kind is listed first is preferred,
+/// as it is more likely to describe production.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Kind {
     Kustomize,
@@ -64,11 +65,11 @@ pub(super) struct Project {
     pub(super) role: Role,
     /// Whether this is an optional variation of another project, rather than an environment.
     pub(super) is_variant: bool,
-    /// Whether grouping the parts is only a guess, so that the user has to choose.
+    /// Whether it is only a guess that the parts belong together. If so, the user must choose the project explicitly.
     pub(super) is_uncertain: bool,
     /// The number of workloads. It is an estimate for a project that has not been rendered.
     pub(super) workloads: usize,
-    /// The workloads that are neither stores nor tools.
+    /// The workloads that are neither data stores nor supporting tools, such as monitoring.
     pub(super) applications: Applications,
     /// Pairs of (application, Compose profile that starts it). Empty unless every application needs a profile to start.
     pub(super) profiles: Vec<(String, String)>,

@@ -57,8 +57,8 @@ pub(super) fn folder(root: &Path, request: &Request, inputs: &mut Inputs) -> Res
     }
     let mut failures: Vec<Failure> = Vec::new();
     while !candidates.is_empty() && failures.len() < MAX_ATTEMPTS {
-        // Ask the user to choose if the folder has several deployments, or if it has no application and is the only
-        // input. With several inputs, another one may contain the application.
+        // Ask the user to choose if the folder has several deployments. Also ask if the folder has no application,
+        // unless there are other inputs that may contain one.
         let question = match repository.doubt(&candidates[0]).filter(|_| request.inputs.len() == 1) {
             Some(found) => Some(format!("{} has {found}. To import one of these, run:", shown(root))),
             None if repository.is_clear(&candidates[0], &candidates[1..]) => None,

@@ -101,8 +101,8 @@ impl Repository {
 
     fn rank(&self, project: &Project) -> Rank {
         let stage = stage(project.environment.as_deref());
-        // A project with far fewer applications than the largest ranks lower, as it is probably incomplete. Allow a
-        // production project to be smaller, because it lacks development mocks and tools.
+        // A project with far fewer applications than the largest project is probably incomplete, so it ranks lower. The
+        // threshold is a half, or a quarter for a production project, which lacks development mocks and tools.
         let fragment_ratio = if stage < Stage::Default { 4 } else { 2 };
         Rank {
             is_empty: project.workloads == 0,
@@ -182,7 +182,8 @@ impl Repository {
         let shortest = |part: &'a Part| {
             let whole =
                 folders(part.path(), &self.root).take_while(|folder| self.counts.get(*folder) == counts.get(folder));
-            // Use the deepest folder that contains all these files, because it is the most specific.
+            // Of the folders that hold the most project files and no other configuration, use the deepest, because it
+            // is the most specific.
             let whole: Vec<&Path> = whole.collect();
             let most = whole.last().map(|folder| counts[folder]);
             whole.into_iter().find(|folder| Some(counts[folder]) == most).unwrap_or(part.path())
@@ -264,7 +265,8 @@ impl Repository {
         })
     }
 
-    /// The files that are neither in `used` nor in a project with workloads, and would otherwise go unreported.
+    /// Lists the importable files that would otherwise go unreported. These are the files that are not in `used`, nor
+    /// in a project with workloads, nor in a chart or kustomization.
     pub(super) fn unused(&self, used: &BTreeSet<&Path>) -> Vec<Skipped> {
         let projects = self.projects.iter().filter(|project| project.workloads > 0);
         let listed: BTreeSet<&Path> = projects.flat_map(|project| &project.parts).map(Part::path).collect();
@@ -289,9 +291,10 @@ fn goes_with(file: &Found, project: &Project) -> bool {
     is_same_environment && !file.position.is_example
 }
 
-/// The standalone manifests, and the paths of the files that are meaningful only within a kustomization.
+/// Returns a pair: the standalone manifests in `found`, and the paths of the files that make sense only as part of a
+/// kustomization.
 ///
-/// `used` has the canonical paths of the files that kustomizations refer to.
+/// `used` holds the canonical paths of the files that kustomizations refer to.
 fn plain_manifests<'a>(
     found: &'a [Found],
     used: &BTreeSet<PathBuf>,
@@ -344,8 +347,8 @@ fn folders<'a>(path: &'a Path, root: &'a Path) -> impl Iterator<Item = &'a Path>
 /// Merges Helm charts or Kustomize overlays into one project, for repositories that have a separate chart or overlay
 /// per service.
 ///
-/// Folders with the same name and environment, such as `*/overlays/prod`, are merged. Siblings such as `charts/*` are
-/// offered as an uncertain group.
+/// Folders with the same name and environment, such as `*/overlays/prod`, are merged. Sibling folders such as
+/// `charts/*` stay separate, but are also offered as one merged project that is marked `is_uncertain`.
 fn with_groups(projects: Vec<Project>) -> Vec<Project> {
     let mut same_name = BTreeMap::<_, Vec<Project>>::new();
     let mut single = Vec::new();

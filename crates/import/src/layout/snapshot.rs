@@ -20,7 +20,7 @@ pub struct Snapshot {
     pub imported: Imported,
     /// The files passed to the format readers, with Helm charts and Kustomize overlays already rendered.
     pub(crate) files: Vec<File>,
-    /// The files that the readers opened, by name.
+    /// The contents of the files that the format readers opened, keyed by file name.
     pub(crate) opened: BTreeMap<String, String>,
     /// The configuration files that were not imported.
     pub(crate) skipped: BTreeMap<String, String>,

@@ -53,7 +53,7 @@ fn sources(file: usize, text: &str) -> Vec<Source<'_>> {
     Outline::from_text(text).objects.into_iter().map(source).collect()
 }
 
-/// Which file each line of a rendered text comes from.
+/// Maps each line of Helm or Kustomize output to its source file.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct SourceMap {
     files: Vec<String>,
@@ -94,8 +94,9 @@ impl SourceMap {
                         equal.iter().position(|other| other == line).filter(|_| matches.len() == equal.len())?;
                     Some((source.file, matches[index].0))
                 };
-                // Map names and parent keys to the first source file that has them, because patches merely repeat them.
-                // Map other values to the last such file, which overrides the rest.
+                // Several source files can contain this key. For a name or a key with nested fields, use the first
+                // file, because patches merely repeat these. For any other value, use the last file, which overrides
+                // the rest.
                 let is_structure = value.is_empty() || path.len() == 1 || path.last() == Some(&"name");
                 let found =
                     if is_structure { sources.iter().find_map(find) } else { sources.iter().rev().find_map(find) };

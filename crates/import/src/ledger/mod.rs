@@ -83,7 +83,8 @@ impl fmt::Display for Omission {
 #[derive(Debug, Default)]
 pub(crate) struct Citations<'a> {
     pub(crate) modelled: BTreeSet<&'a Location>,
-    /// Omitted settings, with the reason. Takes precedence over `modelled` for a partly modelled setting.
+    /// The omitted settings, each with the reason. A setting that is both here and in `modelled` is reported as
+    /// omitted.
     pub(crate) omitted: BTreeMap<&'a Location, &'a str>,
 }
 
@@ -97,8 +98,8 @@ pub(crate) struct Ledger {
     classes: Classes,
 }
 
-/// A summary of a YAML subtree: whether any of its fields was read, and whether any appears in the tables in `fields/`
-/// that classify known fields.
+/// A summary of a YAML subtree: whether any of its fields was read, and whether any is listed in the classification
+/// tables in `fields/`.
 #[derive(Clone, Copy, Default)]
 struct Found {
     is_touched: bool,
@@ -112,8 +113,8 @@ impl Ledger {
         self.visit((kind, name), &mut String::new(), node);
     }
 
-    /// Records a setting from a non-YAML file. It is reported as omitted unless a scenario value carries the returned
-    /// origin.
+    /// Records a setting from a non-YAML file, and returns its origin. The setting is reported as omitted unless a
+    /// value in the scenario cites that origin.
     pub(crate) fn open(&mut self, setting: Omission) -> Origin {
         let origin = Origin::File(setting.location.clone());
         self.open.push(setting);

@@ -100,7 +100,8 @@ pub(super) fn word<'a>(value: &'a str, path: &str) -> &'a str {
     // Always redact a positional argument such as `args[3]`: it has no name that shows whether it is safe.
     let is_anonymous = names(&path, &["args", "command", "entrypoint"]) && !path.starts_with("args[--");
     let is_large = unit.is_empty() && number.split('.').next().is_some_and(|whole| whole.len() > SMALL_NUMBER_DIGITS);
-    // For the `value` of a variable or a metric, the name is the preceding path segment.
+    // Find the field's name, which is the last path segment. If that segment is `value`, as for a variable or a metric,
+    // use the segment before it.
     let name = path.trim_end_matches(".value").rsplit('.').next().unwrap_or_default();
     let name = name.trim_end_matches(|c: char| !c.is_ascii_alphabetic());
     let ends_with = |word: &str| name.ends_with(word) || name.trim_end_matches('s').ends_with(word);

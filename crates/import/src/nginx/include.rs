@@ -60,7 +60,7 @@ pub(super) struct Loader<'a> {
     disk: &'a dyn FileSystem,
     mounted: &'a [Source],
     environment: Environment<'a>,
-    /// The files that are being included, the main one first.
+    /// The stack of files that are currently being read, starting with the main file.
     open: Vec<Source>,
     bytes_left: usize,
     /// The identities of the files that an `include` has read.
@@ -134,8 +134,8 @@ impl<'a> Loader<'a> {
         self.bytes_left > 0 && !self.find(pattern).is_empty()
     }
 
-    /// Whether an `include` pattern may safely match nothing: it loads modules, or it is a glob in a stock nginx image
-    /// whose mounts are known.
+    /// Whether it is acceptable for the `include` `pattern` to match no file. This is so if the pattern only loads
+    /// modules. It is also so for a glob in an unmodified nginx image, if the mounted files are known.
     fn is_known_to_be_empty(&self, pattern: &str) -> bool {
         let is_stock = |program: &Program| program.dockerfile.is_none() && super::is_nginx_image(&program.image);
         let is_mounted = !self.mounted.is_empty() && self.environment.program.is_some_and(is_stock);
@@ -158,8 +158,8 @@ impl<'a> Loader<'a> {
             }
         }
         let parts: Vec<&str> = pattern.split('/').filter(|part| !part.is_empty()).collect();
-        // Look for an absolute path beside the main file by dropping leading folders. A glob keeps its last folder:
-        // `/etc/nginx/conf.d/*.conf` may match `conf.d/*.conf`, but not `*.conf`.
+        // To find the file of an absolute path near the main file, drop the path's leading folders one at a time. A
+        // glob must keep its last folder: `/etc/nginx/conf.d/*.conf` is tried as `conf.d/*.conf`, but not as `*.conf`.
         let skipped =
             if pattern.starts_with('/') { parts.len().saturating_sub(usize::from(is_glob(pattern))) } else { 1 };
         let is_fragment = !file_name(&main.path).starts_with("nginx.conf");

@@ -26,7 +26,7 @@ pub(super) fn default<T>(value: T) -> Sourced<T> {
     Sourced::default_of(NGINX, value)
 }
 
-/// A block with the blocks around it, outermost first.
+/// An nginx block and its enclosing blocks, outermost first.
 #[derive(Clone)]
 pub(super) struct Scope<'a>(Vec<&'a Directive>);
 
@@ -49,7 +49,7 @@ impl<'a> Scope<'a> {
         self.0.get(1).unwrap_or(&self.0[0])
     }
 
-    /// The innermost directive called `name`.
+    /// Finds the directive called `name` in the innermost block that has one.
     pub(super) fn find(&self, name: &str) -> Option<&'a Directive> {
         self.0.iter().rev().find_map(|block| block.find(name))
     }

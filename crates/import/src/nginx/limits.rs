@@ -9,7 +9,8 @@ use crate::origin::{Origin, Sourced};
 use crate::proxy::directive::{COUNT, Directive, Format, Usage};
 use crate::system::{Allowance, ProxyLimit, RequestRate};
 
-/// Variables that are constant for all requests. Those in `PER_SERVER` are constant within one `server` block.
+/// The nginx variables that have the same value for all requests. Those in `PER_SERVER` have the same value within one
+/// `server` block.
 const GLOBAL: [&str; 3] = ["hostname", "nginx_version", "server_addr"];
 const PER_SERVER: [&str; 6] = ["host", "http_host", "server_name", "server_port", "scheme", "proxy_host"];
 const PER_CLIENT: [&str; 3] = ["binary_remote_addr", "remote_addr", "realip_remote_addr"];

@@ -32,7 +32,8 @@ pub(super) fn pattern(location: &Directive) -> (&str, &str) {
     text.split_at(modifier.map_or(0, str::len))
 }
 
-/// The `return` of a block and its status. It ends a request before limits and `proxy_pass` apply.
+/// Finds a block's `return` directive and its HTTP status. A `return` ends the request before any limits or
+/// `proxy_pass` apply.
 pub(super) fn returned(block: &Directive) -> Option<(&Directive, u16)> {
     let directive = block.all("return").next()?;
     Some((directive, directive.first().parse().unwrap_or(302)))
@@ -102,7 +103,8 @@ impl<'a> Site<'a> {
     }
 }
 
-/// The directive by which a location sends requests to another, and the new URI.
+/// Finds the directive that redirects a location's requests internally, such as `try_files`. Returns it with the new
+/// URI.
 fn redirect(block: &Directive) -> Option<(&Directive, &str)> {
     let is_internal = |directive: &&Directive| directive.arguments.len() == 2 || directive.last() == "last";
     let rewrite =

@@ -45,7 +45,8 @@ const KEEPS_ALIVE_SINCE: [u32; 3] = [1, 29, 7];
 /// Which nginx version's defaults apply.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Version {
-    /// The defaults before 1.29.7, which also apply if the version is unknown.
+    /// Upstream connections close after each request. This is the default before 1.29.7, and is assumed if the version
+    /// is unknown.
     Closes,
     KeepsAlive,
 }

@@ -19,13 +19,14 @@ pub(super) const FAMILIES: [&str; 5] = ["proxy", "grpc", "fastcgi", "uwsgi", "sc
 /// nginx variables that mark where the host ends and the path begins in a `proxy_pass` address.
 const PATH_VARIABLES: [&str; 6] = ["$request_uri", "$uri", "$is_args", "$document_uri", "${request_uri}", "${uri}"];
 
-/// The reader of an `http` or `stream` block.
+/// The state needed to read one `http` or `stream` block.
 pub(super) struct Context<'a, 'p> {
     pub(super) block: &'a Directive,
     pub(super) variables: Variables<'a>,
     pub(super) version: Version,
     pub(super) pools: &'p mut Vec<ServerPool>,
-    /// Indices into `pools`, keyed by the lower-case address and whether it comes from a variable.
+    /// Maps each upstream address to its index in `pools`. The key is the pair (lower-case address, whether the address
+    /// comes from a variable).
     positions: BTreeMap<(String, bool), usize>,
 }
 

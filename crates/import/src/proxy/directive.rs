@@ -46,7 +46,7 @@ pub(crate) struct Directive {
     index: OnceCell<BTreeMap<String, Vec<usize>>>,
 }
 
-/// A type of value: its parser, and the message for a word that it rejects.
+/// Describes how to parse one type of value, as a pair: the parser, and the error message for a word that it rejects.
 pub(crate) struct Format<T>(pub(crate) fn(&str) -> Option<T>, pub(crate) &'static str);
 
 pub(crate) const COUNT: Format<u32> = Format(|text| text.parse().ok(), "expected a whole number");

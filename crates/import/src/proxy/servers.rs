@@ -30,7 +30,7 @@ pub(crate) struct Resolver {
 #[derive(Clone)]
 enum Address {
     Service(String),
-    /// One replica behind a Service.
+    /// The address of a single replica behind the named Service.
     Replica(String),
     /// A host name in the cluster or the Compose network that matches nothing in the imported files.
     Missing,
@@ -79,7 +79,7 @@ fn look_up(hosts: &Hosts<'_>, host: &str, namespace: &str) -> Address {
     let (first, rest) = host.split_once('.').unwrap_or((host, ""));
     let stem = first.rsplit_once(['-', '_']).filter(|(_, number)| number.parse::<u32>().is_ok()).map(|(stem, _)| stem);
     match (service(host), stem) {
-        // A pod of a StatefulSet, such as `web-0.web`.
+        // The host is a single pod of a StatefulSet, such as `web-0.web`.
         (Some(found), Some(_)) if service(rest).as_ref() == Some(&found) => Address::Replica(found),
         (Some(found), _) => Address::Service(found),
         // Compose names a container PROJECT-SERVICE-NUMBER.
@@ -120,7 +120,7 @@ impl Resolver {
         self.report_missing(name, proxy, system);
         let mut statuses: BTreeMap<usize, BTreeSet<u16>> = BTreeMap::new();
         for forward in proxy.forwards() {
-            // A status counts as a failure only if it makes the proxy try another server.
+            // An HTTP status counts as a server failure only if the proxy reacts to it by trying another server.
             let counted = forward.retry_on.value.iter().filter(|_| forward.tries.value != 1);
             let counted =
                 counted.filter_map(|failure| if let Failure::Status(status) = failure { Some(*status) } else { None });
@@ -261,7 +261,8 @@ fn workloads<'a>(system: &'a System, service: &str) -> &'a [String] {
     system.service(service).map_or(&[], |service| &service.workloads)
 }
 
-/// Builds a pool target for each workload behind the Service `name`, which the pool's server at `index` refers to.
+/// Builds a pool target for each workload behind the Service `name`. `server` is the pool's server that refers to this
+/// Service, and `index` is its position in the pool.
 fn service_targets(system: &System, name: &str, index: usize, server: &PoolServer) -> Vec<PoolTarget> {
     let is_cluster_ip =
         system.service(name).is_some_and(|service| service.kind != "Container" && !service.access.is_headless);
@@ -293,8 +294,8 @@ fn reaches(system: &System, from: &str, goal: &str) -> bool {
     seen.contains(goal)
 }
 
-/// Records the pool's balancing and health settings for each workload that it targets. A declared `upstream` overrides
-/// a direct address.
+/// Records the pool's balancing and health settings for each workload that it targets. The settings of a declared
+/// `upstream` block replace those of a pool that is just an address in `proxy_pass`.
 fn add_backends(proxy: &str, pool: &ServerPool, system: &mut System) {
     for target in pool.targets.iter().filter(|target| !target.is_cluster_ip) {
         let Some(server) = target.servers.first().map(|index| &pool.servers[*index]) else { continue };
@@ -315,8 +316,8 @@ fn add_backends(proxy: &str, pool: &ServerPool, system: &mut System) {
     }
 }
 
-/// Removes the routes to the pools in `loops`, which lead back to the proxy. Routes to a pool whose servers are all
-/// down become failures.
+/// Removes the routes to pools that have no usable server. These are the pools in `loops`, which lead back to the
+/// proxy, and pools whose servers are all marked as down. An endpoint whose servers are all down fails with 502.
 fn remove_loops(proxy: &mut Proxy, loops: &BTreeSet<usize>, system: &mut System) {
     let Proxy { endpoints, pools, .. } = proxy;
     let mut is_usable = |forward: &Forward| {

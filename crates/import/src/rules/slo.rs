@@ -12,7 +12,8 @@ use crate::yaml::{Node, ParseError};
 
 const WINDOW: &str = "{{.window}}";
 const THIRTY_DAYS: f64 = 30.0 * 86_400.0;
-/// The conditions of the page alert and the ticket alert: (short window, long window, burn rate for a 30-day SLO).
+/// The burn-rate conditions: two for the paging alert, and then two for the ticket alert. Each is (short window, long
+/// window, burn rate for a 30-day SLO).
 const CONDITIONS: [[(&str, &str, f64); 2]; 2] =
     [[("5m", "1h", 14.4), ("30m", "6h", 6.0)], [("2h", "1d", 3.0), ("6h", "3d", 1.0)]];
 const WINDOWS: [&str; 7] = ["5m", "30m", "1h", "2h", "6h", "1d", "3d"];

@@ -8,7 +8,7 @@ use crate::ron::{Entry, cite, element, field, fields, plain, setting};
 use crate::system::{Application, Capacity, ClientOption, Container, Role, System, Workload};
 
 /// The assumed concurrency limit of an unknown application. Without a limit, an overloaded pod would spread its CPU
-/// over more and more requests, and complete fewer than its CPU limit allows.
+/// over more and more requests, and its throughput would fall below what its CPU limit allows.
 const WORKERS: u32 = 200;
 /// The assumed core count of a multi-threaded process that has no CPU limit.
 const CORES: u32 = 4;

@@ -126,8 +126,8 @@ impl System {
     fn cluster_fields(&self, cluster: &Cluster, has_several: bool) -> (Vec<Entry>, Vec<Entry>) {
         let balancing = cluster.policy.balancing.clone().unwrap_or_default();
         let algorithm = balancing.algorithm.clone().unwrap_or_else(|| default_algorithm(cluster.router.value));
-        // If locality balancing is off or lacks outlier detection, it has no effect, so only mark the setting as
-        // handled. Otherwise, the method `locality` writes it.
+        // Locality balancing has no effect if it is off or there is no outlier detection. In that case, only mark the
+        // setting as handled. Otherwise, `Self::locality` writes it.
         let is_moot = |locality: &&Sourced<bool>| !locality.value || cluster.policy.outliers.is_none();
         let mut all = Vec::from_iter(balancing.locality.iter().filter(is_moot).map(|locality| cite(&locality.origin)));
         let mut balancer = balancer(algorithm.value, &balancing);
@@ -187,8 +187,8 @@ fn outliers(outliers: &OutlierDetection) -> Entry {
     let OutlierDetection { consecutive_errors, ejection, .. } = outliers;
     let mut settings = vec![setting("in_a_row", consecutive_errors, plain)];
     settings.extend(outliers.gateway_errors.iter().map(|count| {
-        // Write the gateway error threshold only if it can trigger first. Gateway errors also count towards the 5xx
-        // threshold.
+        // Gateway errors also count towards the threshold for consecutive 5xx errors. So write the gateway error
+        // threshold only if it can be reached first.
         let is_reached = consecutive_errors.value == 0 || count.value < consecutive_errors.value;
         if is_reached { setting("gateway_errors", count, plain) } else { cite(&count.origin) }
     }));
@@ -213,8 +213,9 @@ fn slow_start(warmup: &Warmup, algorithm: Algorithm) -> Entry {
     field("slow_start", fields("", settings))
 }
 
-/// The guessed deregistration delay of a cloud load balancer. Users of the AWS Load Balancer Controller (issue 1064)
-/// found a `preStop` of 5 s too short, and 25 s enough.
+/// Builds the `endpoint_lag` field: a guess of how long a cloud load balancer takes to deregister a pod. The guess is 8
+/// to 15 s, because users of the AWS Load Balancer Controller (issue 1064) found a `preStop` of 5 s too short, and one
+/// of 25 s enough.
 fn endpoint_lag() -> Entry {
     let range = fields("Uniform", vec![field("low", text("8s")), field("high", text("15s"))]);
     let reason = "a cloud load balancer takes this long to deregister a pod; measure it during a rollout";

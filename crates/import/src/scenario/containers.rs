@@ -12,7 +12,7 @@ const INIT_SECONDS: f64 = 1.0;
 /// Istio's default `terminationDrainDuration`.
 const ISTIO_DRAIN_SECONDS: f64 = 5.0;
 
-/// Returns the services behind a host that the workload calls.
+/// A callback that takes a host that the workload calls, and returns the services behind that host.
 type Callees<'a> = &'a dyn Fn(&str) -> Vec<String>;
 
 /// The fields `name` and `containers` of a pod.

@@ -5,7 +5,7 @@ use super::span;
 use crate::ron::{Entry, Ron, element, field, fields, list, plain, text};
 use crate::system::{Disruption, Experiment, Injection, System, Workload};
 
-/// The time before the first experiment, and after each.
+/// The pause before the first experiment, and after each experiment.
 const PAUSE_SECONDS: f64 = 60.0;
 /// The duration of an experiment that does not specify one.
 const LENGTH_SECONDS: f64 = 60.0;

@@ -6,7 +6,8 @@ use std::collections::BTreeMap;
 use crate::ron::{Entry, entry, field, fields, map, plain, text};
 use crate::system::{System, Workload};
 
-/// The workload kinds that have their own series in kube-state-metrics, or their own owner references.
+/// The workload kinds that kube-state-metrics identifies, either through series of their own or as the owner of other
+/// objects.
 const KINDS: [&str; 4] = ["Deployment", "StatefulSet", "DaemonSet", "Rollout"];
 
 /// The Kubernetes objects that belong to each workload, by the workload's name in the scenario.
@@ -68,8 +69,9 @@ impl<'a> Metadata<'a> {
             let own = own.map(|own| self.own_name(own)).filter(|own| *own != name);
             entries.extend(own.map(|own| field(setting, text(own))));
         }
-        // Write only the labels that are needed. `app` defaults to the service's name. Other labels matter only to
-        // alert rules, or to select pods without `app` in an exported chaos experiment.
+        // Write only the labels that are needed. `app` is needed if it differs from its default, the service's name.
+        // Other labels are needed if there are alert rules. If `app` is missing, an exported chaos experiment also
+        // needs the name and component labels to select the pods.
         let has_rules = !self.system.rule_files.is_empty() || !self.system.embedded_rules.is_empty();
         let is_needed = |(key, value): &(&String, &String)| match key.as_str() {
             "app" => **value != workload.name,

@@ -12,7 +12,7 @@ use crate::system::{
 
 const NO_QUEUE: &str = "its queue is not modelled, so its own requests count";
 
-/// A metric that can be imported.
+/// An autoscaler metric that can be imported, with the simulated quantity that it maps to.
 struct Goal<'a> {
     metric: &'a Metric,
     measure: Measure,

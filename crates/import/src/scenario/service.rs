@@ -59,7 +59,7 @@ fn memory(workload: &Workload) -> Option<Entry> {
     Some(field("memory", fields("", vec![unknown("base"), unknown("per_request"), limit])))
 }
 
-/// The `proxy` field, which stands for Knative's activator and queue proxy.
+/// Builds the `proxy` field that models Knative's activator and queue proxy.
 fn activator(Knative { timeout, concurrency }: &Knative) -> Entry {
     let limit = setting("maxconn", concurrency, |limit| if limit == 0 { plain("None") } else { plain(limit) });
     let settings = vec![

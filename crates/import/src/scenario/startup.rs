@@ -30,7 +30,7 @@ fn typical(application: &Application) -> (f64, &'static str) {
     (application.startup_seconds.unwrap_or(STARTUP_SECONDS), runtime)
 }
 
-/// The probe that kills a container that starts too slowly, with its kind.
+/// Finds the probe that would kill the container if it started too slowly. Returns the probe's kind and the probe.
 fn fatal_probe(workload: &Workload) -> Option<(&'static str, &Probe)> {
     let probes = &workload.main()?.probes;
     ["startup", "liveness"].into_iter().find_map(|kind| Some((kind, probes.get(kind)?)))

@@ -89,8 +89,8 @@ fn plain(entry: &Entry) -> Option<&str> {
     }
 }
 
-/// Adds to `found` each service that is named in a `to` or `mix` field below `entry`. A service maps to true if every
-/// mention of it is a guess.
+/// Collects the services that are named in a `to` or `mix` field below `entry`. `found` maps each service's name to
+/// whether all mentions of it are guesses.
 fn targets<'a>(entry: &'a Entry, is_guess: bool, is_target: bool, found: &mut BTreeMap<&'a str, bool>) {
     let is_guess = is_guess || entry.has_guess();
     let is_target = is_target || matches!(entry.key(), "to: " | "mix: ");

@@ -55,7 +55,7 @@ pub enum ValueOrigin {
     /// A file states the value.
     #[non_exhaustive]
     File {
-        /// Always `file`.
+        /// A tag for JSON output, which is always `file`.
         kind: &'static str,
         /// The position of the value in the file.
         #[serde(flatten)]
@@ -199,7 +199,8 @@ impl Summary {
         }
     }
 
-    /// What makes the scenario incomplete, as a clause such as `2 settings that affect traffic are not modelled`.
+    /// Describes why the scenario is incomplete, such as `2 settings that affect traffic are not modelled`. Returns
+    /// `None` if it is complete.
     pub fn gaps(&self) -> Option<String> {
         let settings = match self.left_out.iter().filter(|omission| omission.affects_traffic).count() {
             0 => None,

@@ -14,7 +14,7 @@ const MAX_NAMES: usize = 8;
 /// The maximum width, in characters, to which labels are padded. Setting values longer than this are truncated.
 const MAX_LABEL: usize = 40;
 
-/// A label and its text.
+/// A row of the summary, as the pair (label, text).
 type Row = (String, String);
 
 struct Page {
@@ -161,7 +161,7 @@ impl Summary {
             });
             guesses.push((value, reason.unwrap_or_default()));
         }
-        // The load and the SLO affect results most, so they come first.
+        // List the guesses about load and SLOs first, because they affect the results most.
         let sections = ["workloads", "expect", "services"];
         guesses.order_by_key(|(value, _)| {
             sections.iter().position(|name| value.path.starts_with(name)).unwrap_or(sections.len())

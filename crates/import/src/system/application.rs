@@ -79,7 +79,8 @@ pub(crate) struct Capacity {
     pub(crate) processes: Option<Sourced<u32>>,
     /// The maximum number of concurrent requests per process. An inner `None` means unlimited.
     pub(crate) threads: Option<Sourced<Option<u32>>>,
-    /// Where the server's worker class was configured. The class determines what the other capacity settings mean.
+    /// Where the server's worker class, such as Gunicorn's, was configured. The class determines what the other
+    /// capacity settings mean.
     pub(crate) class: Option<Origin>,
     /// The cores that a multi-threaded process is configured to use.
     pub(crate) cores: Option<Sourced<u32>>,
@@ -87,7 +88,7 @@ pub(crate) struct Capacity {
     pub(crate) event_loop: Option<Origin>,
     /// The per-process concurrency limit, above which requests are rejected.
     pub(crate) limit: Option<Sourced<u32>>,
-    /// The connections that the server accepts, including those that wait for a thread.
+    /// The maximum number of connections that the server accepts, including those that wait for a thread.
     pub(crate) accepted: Option<Sourced<u32>>,
     /// The length of the listen queue.
     pub(crate) backlog: Option<Sourced<u32>>,

@@ -14,7 +14,8 @@ pub struct Call {
     pub from: String,
     /// The service that the address refers to.
     pub to: String,
-    /// The variable that holds the address, or `args`.
+    /// The name of the environment variable that holds the address, or `args` if the address is a command-line
+    /// argument.
     pub by: String,
     /// The confidence in this call: `certain`, or `possible` if the address comes from a variable list that several
     /// workloads can share.
@@ -30,8 +31,8 @@ pub(crate) struct CallGraph {
     /// The names of all workloads in topological order, with callers before their callees.
     pub(crate) order: Vec<String>,
     pub(crate) traffic: Vec<EntryPoint>,
-    /// Maps the scenario name of each dependency outside the imported files to its host, or to the variable that holds
-    /// its address.
+    /// The dependencies outside the imported files. Maps each one's name in the scenario to its host, or to the
+    /// variable that holds its address.
     pub(crate) externals: BTreeMap<String, String>,
     /// Maps the scenario name of each external dependency to its host name, unless the host comes from a Secret.
     pub(crate) external_hosts: BTreeMap<String, String>,
@@ -46,7 +47,7 @@ pub(crate) struct Outgoing {
     pub(crate) stores: BTreeSet<String>,
     /// Whether each request makes just one of the outgoing calls, as in a router, instead of all of them.
     pub(crate) is_router: bool,
-    /// The sampling period: only one request in this many makes the outgoing calls.
+    /// Only one request in every `period` requests makes the outgoing calls.
     pub(crate) period: u32,
     /// Explanations of why some addresses did not become calls.
     pub(crate) remarks: Vec<String>,
@@ -55,7 +56,7 @@ pub(crate) struct Outgoing {
 /// An edge of the call graph: a call from a workload to one host.
 #[derive(Clone, Debug)]
 pub(crate) struct Edge {
-    /// A Service, or a key of [`CallGraph::externals`].
+    /// The called host: the name of a Service, or a key of [`CallGraph::externals`].
     pub(crate) host: String,
     /// The variable that holds the callee's address, or another source such as `args` or `depends_on`.
     pub(crate) variable: String,

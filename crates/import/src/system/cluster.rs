@@ -87,9 +87,9 @@ pub(crate) struct Pool {
     pub(crate) cpu_millis: Sourced<f64>,
     pub(crate) memory_bytes: Sourced<f64>,
     pub(crate) pods: Option<Sourced<u32>>,
-    /// The zones to which nodes are assigned round robin. Empty means all zones.
+    /// The indices of the zones over which the pool's nodes are spread, round robin. Empty means all zones.
     pub(crate) zones: Vec<usize>,
-    /// The node labels, limited to those that some pod selects on.
+    /// The node labels. Only labels that some pod's scheduling constraints refer to are kept.
     pub(crate) labels: BTreeMap<String, String>,
     pub(crate) taints: Vec<Taint>,
     /// The origins of the objects that define the pool.
@@ -159,7 +159,7 @@ pub(crate) struct Neighbours {
     /// The namespaces in which the rule selects pods. An empty name matches all namespaces.
     pub(crate) namespaces: Vec<String>,
     pub(crate) selector: Vec<Requirement>,
-    /// The label that the selected pods have in the scenario.
+    /// The (key, value) label that identifies the selected pods in the scenario.
     pub(crate) label: (String, String),
     /// The indices of the workloads that the rule selects.
     pub(crate) workloads: Arc<[usize]>,

@@ -108,7 +108,7 @@ impl Workload {
         self.main_member().map_or(&self.origins, |main| &main.origins)
     }
 
-    /// The main container or the sidecar with this name.
+    /// Finds the main container or sidecar called `name`. Init containers are ignored.
     pub(crate) fn running(&self, name: &str) -> Option<&Member> {
         self.members.iter().find(|member| member.role != ContainerRole::Init && member.container.name == name)
     }

@@ -50,7 +50,7 @@ pub struct System {
     pub workloads: Vec<Workload>,
     /// The services through which workloads are called.
     pub services: Vec<Service>,
-    /// Servers that a proxy lists by their addresses.
+    /// The upstreams of proxies, each of which lists its servers by address.
     pub upstreams: Vec<Upstream>,
     /// The rules that route requests to services.
     pub routes: Vec<Route>,
@@ -76,7 +76,7 @@ pub struct System {
     /// The errors of files and objects that were skipped.
     #[serde(skip)]
     pub errors: Vec<ImportError>,
-    /// The files of a folder that could describe traffic, but were not read.
+    /// The files in an imported folder that could affect traffic, but were not read.
     #[serde(skip)]
     pub(crate) unread: Vec<ImportError>,
     /// Where each field of an autoscaler, disruption budget or upstream got its value, keyed by the object's type and
@@ -128,8 +128,8 @@ pub struct Note {
     pub text: String,
 }
 
-/// The indices of workloads and services by name. Library users can modify the lists, so each index must be verified
-/// before use.
+/// Maps the names of workloads and services to their positions in the lists of `System`. Library users can modify those
+/// lists, so a position must be verified before use.
 #[derive(Clone, Debug, Default)]
 struct Index {
     workloads: BTreeMap<String, usize>,

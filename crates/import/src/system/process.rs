@@ -11,7 +11,7 @@ use crate::origin::{Origin, Sourced};
 /// The containers of a workload, and the names and ports by which Compose makes it reachable.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Process {
-    /// The main container comes first.
+    /// The workload's containers, with the main container first.
     pub(crate) containers: Vec<Program>,
     /// The ports on which the main container listens. Set only if it runs nginx and all its ports can be read from the
     /// configuration.

@@ -15,7 +15,7 @@ pub struct Upstream {
     pub name: String,
     /// The balancing method, in words.
     pub balancer: &'static str,
-    /// `http`, or `tcp` in a `stream` block.
+    /// The protocol layer: `http`, or `tcp` for an upstream in a `stream` block.
     pub layer: &'static str,
     /// The upstream's servers.
     pub servers: Vec<Server>,
@@ -53,8 +53,8 @@ pub(crate) struct Proxies {
     by_workload: BTreeMap<String, Proxy>,
     /// The balancing settings of each backend workload, keyed by its name.
     pub(crate) backends: BTreeMap<String, ProxyBackend>,
-    /// For each workload generated to represent servers outside the imported files, the upstream servers that it
-    /// represents.
+    /// Maps each placeholder workload to the upstream servers that it represents. Placeholders are generated for
+    /// servers outside the imported files.
     pub(crate) placeholders: BTreeMap<String, Vec<PoolServer>>,
 }
 
@@ -82,7 +82,7 @@ pub(crate) struct Proxy {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ProxyEndpoint {
     pub(crate) name: String,
-    /// The status with which every request fails instead of being passed on.
+    /// If set, every request fails with this HTTP status instead of being forwarded.
     pub(crate) failure: Option<Sourced<u16>>,
     pub(crate) limits: Vec<ProxyLimit>,
     /// The possible destinations of a subrequest that must succeed before the request is proxied, such as
@@ -98,7 +98,7 @@ pub(crate) struct ProxyEndpoint {
 /// How requests are passed to a pool of servers.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Forward {
-    /// The position in [`Proxy::pools`].
+    /// The index of the destination pool in [`Proxy::pools`].
     pub(crate) pool: usize,
     /// The fraction of the endpoint's requests that go to this pool.
     pub(crate) share: f64,
@@ -151,8 +151,8 @@ pub(crate) struct Recovery {
 /// A limit on the requests of one or more endpoints.
 #[derive(Clone, Debug)]
 pub(crate) struct ProxyLimit {
-    /// Identifies the counter, which limits can share. It consists of the definition of the nginx shared memory zone
-    /// and, if the zone counts per virtual server, that server's location.
+    /// Identifies the limit's counter, which several limits can share. The first part is where the nginx shared memory
+    /// zone is defined. The second is the position of the `server` block, if the zone counts per virtual server.
     pub(crate) zone: (Origin, Option<Location>),
     /// Whether each client has its own count.
     pub(crate) per_key: bool,
@@ -213,8 +213,8 @@ pub(crate) struct ServerPool {
     pub(crate) keepalive: Option<Keepalive>,
     /// The length and the timeout, in seconds, of the queue of requests that wait for a server.
     pub(crate) queue: Option<(u32, f64)>,
-    /// How long a request may wait for a server that is at its connection limit, which can be infinite. If `None`,
-    /// requests skip such a server instead.
+    /// How long a request may wait for a server that is at its connection limit. The time can be infinite. If it is
+    /// `None`, requests skip such a server instead of waiting.
     pub(crate) queue_timeout_seconds: Option<Sourced<f64>>,
     /// The statuses that count as failures of a server.
     pub(crate) statuses: Vec<u16>,
@@ -290,7 +290,7 @@ pub(crate) struct PoolTarget {
 }
 
 /// How a proxy balances the replicas of a workload. A simulated service has only one balancer, so if several pools lead
-/// to the workload, the first pool's settings are used.
+/// to the workload, only one pool's settings are used. That is the first declared pool, or else the first pool.
 #[derive(Clone, Debug)]
 pub(crate) struct ProxyBackend {
     pub(crate) method: Sourced<Method>,
@@ -299,9 +299,9 @@ pub(crate) struct ProxyBackend {
     pub(crate) statuses: Vec<u16>,
     pub(crate) is_declared: bool,
     pub(crate) check: Option<ActiveCheck>,
-    /// The connection limit of each replica and the timeout of the queue, if the proxy has one.
+    /// If the proxy queues requests, the pair (connection limit of each replica, queue timeout).
     pub(crate) queue: Option<(Sourced<u32>, Sourced<f64>)>,
-    /// The workload of the proxy.
+    /// The name of the workload that runs the proxy.
     pub(crate) proxy: String,
 }
 

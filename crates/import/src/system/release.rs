@@ -6,7 +6,7 @@ use crate::origin::{Origin, Sourced};
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Release {
-    /// The number of old replica sets that are kept.
+    /// The number of old ReplicaSets that are kept.
     pub(crate) history_limit: Option<Sourced<u32>>,
     pub(crate) aborts_at_deadline: Option<Sourced<bool>>,
     /// How long the new pods stay after an abort.
@@ -26,7 +26,7 @@ pub(crate) struct Release {
     pub(crate) background: Option<Analysis>,
     /// The analyses among the steps of a canary, by the index of the step.
     pub(crate) steps: BTreeMap<usize, Analysis>,
-    /// The analyses before and after a blue-green switch.
+    /// The analyses that run before and after a blue-green switch.
     pub(crate) before: Option<Analysis>,
     pub(crate) after: Option<Analysis>,
 }
@@ -86,7 +86,8 @@ impl Schedule {
 /// The value of `traffic_routing` for a canary without a traffic router.
 pub(crate) const BY_REPLICA_COUNT: &str = "by replica count";
 
-/// The name of the Argo Rollouts step that makes the canary's replica count follow its traffic weight again.
+/// The name of the Argo Rollouts step that ends a manual scaling of the canary, so that its replica count follows its
+/// traffic weight again.
 pub(crate) const MATCH_TRAFFIC: &str = "setCanaryScale";
 
 /// Whether a pod count, such as "2" or "25%", is zero.

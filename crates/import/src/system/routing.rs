@@ -24,7 +24,7 @@ use crate::origin::Origins;
 pub struct Service {
     /// The service's name in the scenario.
     pub name: String,
-    /// ClusterIP, LoadBalancer, NodePort, ExternalName.
+    /// The type of the Service, such as `ClusterIP`, `LoadBalancer`, `NodePort` or `ExternalName`.
     #[serde(rename = "type")]
     pub kind: String,
     /// The workloads that the service selects.

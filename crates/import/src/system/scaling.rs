@@ -29,7 +29,7 @@ pub struct Autoscaler {
 /// A metric of an autoscaler, with its target.
 #[derive(Clone, Debug, Serialize)]
 pub struct Metric {
-    /// Resource, ContainerResource, Pods, Object or External.
+    /// The type of the metric: `Resource`, `ContainerResource`, `Pods`, `Object` or `External`.
     #[serde(rename = "type")]
     pub kind: String,
     /// The name of the resource or of the metric.
@@ -42,7 +42,7 @@ pub struct Metric {
 #[derive(Clone, Debug, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Target {
-    /// Utilization, AverageValue or Value.
+    /// The type of the target: `Utilization`, `AverageValue` or `Value`.
     #[serde(rename = "type")]
     pub kind: String,
     /// The target utilisation, as a percentage of the pod's resource request.
@@ -69,7 +69,7 @@ pub struct Behavior {
 pub struct Rules {
     /// The stabilisation window: how far back the autoscaler considers its earlier recommendations before it scales.
     pub stabilization_window_seconds: f64,
-    /// Max, Min or Disabled.
+    /// Which policy applies if there are several: `Max`, `Min` or `Disabled`.
     pub select_policy: String,
     /// The limits on the rate of change.
     pub policies: Vec<Pace>,
@@ -79,7 +79,7 @@ pub struct Rules {
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Pace {
-    /// Pods or Percent.
+    /// The unit of `value`: `Pods` or `Percent`.
     #[serde(rename = "type")]
     pub kind: String,
     /// The number or the percentage of pods.

@@ -5,7 +5,7 @@ use crate::origin::{Origin, Sourced};
 /// The settings of a StatefulSet that a Deployment lacks.
 #[derive(Clone, Debug)]
 pub(crate) struct Stateful {
-    /// OrderedReady or Parallel.
+    /// The pod management policy: `OrderedReady` or `Parallel`.
     pub(crate) management: Option<Sourced<&'static str>>,
     pub(crate) partition: Option<Sourced<u32>>,
     /// The StatefulSet's volume that restricts scheduling the most.
@@ -36,9 +36,9 @@ pub(crate) enum Reach {
 /// The pods that can mount a volume at the same time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Sharing {
-    /// ReadWriteOncePod.
+    /// A single pod (`ReadWriteOncePod`).
     OnePod,
-    /// ReadWriteOnce.
+    /// The pods on a single node (`ReadWriteOnce`).
     OneNode,
     /// Any number of pods, or the access mode is unknown.
     Open,

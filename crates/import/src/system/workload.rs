@@ -82,7 +82,7 @@ pub struct Workload {
 pub struct Dependency {
     /// The name of the workload.
     pub service: String,
-    /// `service_started`, `service_healthy` or `service_completed_successfully`.
+    /// The condition to wait for: `service_started`, `service_healthy` or `service_completed_successfully`.
     pub condition: String,
 }
 
@@ -113,7 +113,7 @@ pub struct Resources {
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Probe {
-    /// `http`, `grpc`, `tcp` or `exec`.
+    /// The probe mechanism: `http`, `grpc`, `tcp` or `exec`.
     #[serde(rename = "type")]
     pub how: &'static str,
     /// The path of an HTTP probe.
@@ -124,9 +124,9 @@ pub struct Probe {
     pub period_seconds: f64,
     /// The time after which a probe fails.
     pub timeout_seconds: f64,
-    /// The consecutive successes needed to pass.
+    /// The number of consecutive successes after which the probe counts as passed.
     pub success_threshold: u32,
-    /// The consecutive failures needed to fail.
+    /// The number of consecutive failures after which the probe counts as failed.
     pub failure_threshold: u32,
 }
 
@@ -153,7 +153,7 @@ pub enum Strategy {
         max_surge: String,
         /// The pods that can be unavailable.
         max_unavailable: String,
-        /// "by replica count", or the router that divides the traffic.
+        /// The name of the router that divides the traffic, or "by replica count" if there is none.
         traffic_routing: String,
     },
     /// A blue-green release of Argo Rollouts.

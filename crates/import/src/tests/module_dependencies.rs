@@ -5,8 +5,8 @@ use std::path::Path;
 
 use regex_lite::Regex;
 
-/// The layers of modules, lowest first. A module may import only modules listed before it. The scenario writer may
-/// import only from its own layer and [`BASE`].
+/// The layers of modules, lowest first. A module may import only modules that are listed before it. In addition, the
+/// `WRITER` layer may import only from itself and [`BASE`].
 const ORDER: [&str; 5] = [BASE, INFERENCE, READERS, WRITER, DRIVERS];
 const BASE: &str = "origin units files typo_detection yaml ledger system port_protocols build_variables mounts";
 const INFERENCE: &str = "applications builds calls listeners";
@@ -20,7 +20,7 @@ fn position(module: &str) -> Option<usize> {
 
 fn may_import(from: &str, to: &str) -> bool {
     let is_in = |layer: &str, module: &str| layer.split(' ').any(|name| name == module);
-    // Allow one exception: the readers' shared state contains the Kubernetes reader's state.
+    // Allow one exception: `reader_state` may import `kubernetes`, because it holds the Kubernetes reader's state.
     let is_ordered = position(to) <= position(from) || (from, to) == ("reader_state", "kubernetes");
     let is_input_stage = is_in(INFERENCE, to) || is_in(READERS, to);
     is_ordered && !(is_in(WRITER, from) && is_input_stage)

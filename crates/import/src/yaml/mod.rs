@@ -1,14 +1,14 @@
 //! An untyped YAML tree that records which of its values were read.
 //!
 //! Readers look values up by path. The [ledger](crate::ledger) then reports each value that no reader has accounted
-//! for. There are four ways to do that:
+//! for. A reader can account for a value in four ways:
 //!
 //! | Method | For | The ledger |
 //! |---|---|---|
-//! | [`Node::text`], [`Node::read`], [`Node::count`] | names, selectors, references | takes it as used |
+//! | [`Node::text`], [`Node::read`], [`Node::count`] | names, selectors, references | counts it as used |
 //! | [`Node::setting`], [`Node::sourced`] | settings | reports it unless the scenario cites it |
 //! | [`Node::omit`] | what cannot be modelled | reports it with the reason |
-//! | [`Node::accept`] | a value without effect | takes it as used, with all that is below it |
+//! | [`Node::accept`] | a value without effect | counts it and its children as used |
 //!
 //! [`Node::key`], [`Node::at`], [`Node::peek`] and the iterators do not mark a value as read.
 

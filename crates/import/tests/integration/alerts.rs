@@ -67,8 +67,8 @@ spec:
   objectives: [{ target: 0.9 }]
 "#;
     let imported = import(&[("shop.yaml", SHOP), ("sloth.yaml", sloth), ("openslo.yaml", open_slo)]);
-    // A quarter of the run's requests fail. Against a 90% SLO, that is below the burn rate of 5.6 at which the paging
-    // alert fires.
+    // A quarter of the run's requests fail. With a 90% SLO, that is a burn rate of 2.5, so the paging alert, which
+    // needs 5.6, stays silent.
     let expected = [
         "ShopBurn fired it fired before the run had the 6h of history that it needs",
         "buying silent it needs 6h of history, so the run must last at least 6h",

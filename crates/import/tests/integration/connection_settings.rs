@@ -61,7 +61,7 @@ fn upstream(text: &str, caller: &str) -> Option<ClientConnections> {
     load(text, &[]).scenario.services[caller].upstreams.get("api").copied()
 }
 
-/// Returns the verdict of the scenario's first check when each pod of `api` can serve 20 req/s and 60 req/s arrive.
+/// Runs the scenario with 60 req/s, while each pod of `api` can serve 20 req/s. Returns the verdict of the first check.
 fn verdict(text: &str) -> Verdict {
     let overrides = [
         "duration=1min",
@@ -181,7 +181,7 @@ fn a_destination_rule_is_imported_or_reported() {
     assert_notes(&text, r#"budget: AtOnce(share: "0%", min: 3)"#);
     assert_notes(&text, r#"balancer: Priorities(panic: "30%","#);
     assert_notes(&text, "spec.sessionAffinity = ClientIP");
-    // One gRPC connection carries all requests, so the limit of one connection delays none.
+    // All requests are multiplexed over one gRPC connection, so the limit of one connection delays no request.
     assert_eq!(verdict(&text), Verdict::Pass);
     assert_eq!(language::validate::blocked_ejections(&scenario).len(), 1);
     let raised = load(&text, &["services.api.outliers.share_max=20%"]);

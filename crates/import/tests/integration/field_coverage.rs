@@ -87,7 +87,7 @@ fn changing_or_adding_one_field_changes_the_scenario_or_the_omissions() {
 
 #[test]
 fn an_unknown_field_is_reported_with_its_line_wherever_it_is() {
-    // Skip blocks with user-defined keys, where no key counts as an unknown field.
+    // Skip these blocks. Their keys are user-defined, so an added key is not an unknown field.
     let free = [
         "labels:",
         "matchLabels:",

@@ -37,7 +37,8 @@ fn an_imported_stateful_set_has_one_outage_that_lasts_while_its_node_is_lost() {
     assert_eq!((outage.from_s, outage.to_s), (Some(120.0), None));
     assert!(causes(&results).contains("pod store-0 is not replaced while its node is unreachable"));
 
-    // Requests that were sent to the lost node time out 15 minutes later, which is not another outage.
+    // Requests that were sent to the lost node time out 15 minutes later. Those timeouts must not be reported as a
+    // second outage.
     let results = simulate(&import(&manifest(), &lost).1);
     let [outage] = &results.troubles[..] else { panic!("{:?}", results.troubles) };
     assert!(outage.to_s.is_some_and(|end| (250.0..=270.0).contains(&end)), "{outage:?}");

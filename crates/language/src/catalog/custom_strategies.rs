@@ -14,8 +14,8 @@ fn add(strategy: &Registration, types: &mut Value) {
     let mut root = strategy.schema().to_value();
     let name = strategy.name;
     let mut own: Map<String, Value> = serde_json::from_value(root["$defs"].take()).unwrap_or_default();
-    // Drop definitions that the scenario schema already has, such as durations. The rest get a prefix, so that they
-    // cannot clash with built-in types.
+    // Drop the strategy's type definitions that the scenario schema already has, such as durations. The remaining ones
+    // get a prefix, so that they cannot clash with built-in types.
     own.retain(|key, schema| types.get(key) != Some(schema));
     let prefix = format!("{}{name}", strategy.family);
     let names: Vec<String> = own.keys().cloned().collect();

@@ -22,7 +22,7 @@ pub(super) struct Quantity {
     pub(super) label: &'static str,
     /// The usual units, as Markdown.
     pub(super) unit: &'static str,
-    /// A description of the accepted values, which `gameday list` prints after "Takes".
+    /// A description of the accepted values. `gameday list` prints it as the sentence "Takes ...".
     takes: &'static str,
     /// A valid value, as RON.
     example: &'static str,

@@ -114,8 +114,8 @@ fn select(groups: &[Group], keep: &dyn Fn(&Choice) -> bool) -> Vec<Group> {
     groups.iter().filter_map(narrowed).collect()
 }
 
-/// Searches by name in four stages, and returns the first that has matches: entries under `gameday list` headings,
-/// whole headings, whole types, and variants of types.
+/// Searches by name in four stages, and returns the matches of the first stage that has any. The stages match the name
+/// against the entries under `gameday list` headings, then the headings, then the types, and then the types' variants.
 fn by_name(families: &[Group], types: &[Group], is_match: &dyn Fn(&str) -> bool) -> Vec<Group> {
     let mut found = select(families, &|choice| is_match(&choice.name));
     if !found.is_empty() {
@@ -135,8 +135,8 @@ fn by_name(families: &[Group], types: &[Group], is_match: &dyn Fn(&str) -> bool)
     others.into_iter().find(|found| !found.is_empty()).unwrap_or_default()
 }
 
-/// Finds fields by name. Also finds fields, types and variants by the real product's setting that they model, which is
-/// named in the "Upstream:" sentence of their documentation.
+/// Finds fields by name. Also finds fields, types and variants by the name of the equivalent setting in the real
+/// product, such as `maxSkew` in Kubernetes. That name comes from the "Upstream:" sentence of their documentation.
 fn by_member(definitions: &[Definition], is_match: &dyn Fn(&str) -> bool) -> Vec<Group> {
     let mut groups = Vec::new();
     for definition in definitions {

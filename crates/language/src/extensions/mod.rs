@@ -111,7 +111,7 @@ trait Value: Any + fmt::Debug + Send + Sync + RefUnwindSafe {}
 
 impl<T: Any + fmt::Debug + Send + Sync + RefUnwindSafe> Value for T {}
 
-/// A [`Setting`] of any type.
+/// A type-erased [`Setting`], so that settings with different value types can be listed together.
 trait Declaration {
     fn field(&self) -> &Field;
 

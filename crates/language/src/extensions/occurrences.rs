@@ -33,7 +33,7 @@ pub(super) fn occurrences(source: &Source) -> Vec<Occurrence> {
     found
 }
 
-/// The search for one setting.
+/// The state of a search for the occurrences of one setting.
 struct Search<'a> {
     text: &'a str,
     setting: &'static dyn Declaration,
@@ -49,7 +49,8 @@ impl Search<'_> {
         let name = &self.text[group.name.clone()];
         match (steps, &group.body) {
             ([variant, _], Body::Struct(_)) if *variant == name => self.collect(node),
-            // A struct can be written with the name of its type. Any other name is that of a different variant.
+            // Accept a struct that has no name, or is written with the name of its type. Any other name means that it
+            // is a different enum variant.
             ([_], Body::Struct(_)) if name.is_empty() || name == self.setting.field().owner => self.collect(node),
             // Look inside a wrapper such as `Some(…)` without consuming a step, because paths omit wrappers.
             (_, Body::Tuple(items)) if items.len() == 1 => self.follow(&items[0], steps),

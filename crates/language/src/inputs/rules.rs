@@ -34,8 +34,8 @@ fn parse(entry: &str, folder: DataFiles<'_>, settings: Settings) -> Result<Rules
         path => (path, trace::read_text(folder, path)?),
     };
     Rules::parse(&text, settings).map_err(|problems| {
-        // Hide the details for a file outside the scenario's folder that has no rules, so that an untrusted scenario
-        // cannot read arbitrary files through error messages.
+        // Hide the details if the file is outside the scenario's folder and contains no rules. Otherwise an untrusted
+        // scenario could read arbitrary files through error messages.
         if !may_quote && !rules::are_in(&text) {
             return super::hidden(name);
         }
@@ -75,8 +75,8 @@ pub fn rule_files(folder: &Path) -> Vec<PathBuf> {
     found
 }
 
-/// Extracts the Prometheus rules from a file that also contains other Kubernetes objects, which may be Secrets. Returns
-/// them as a plain rule file, or `None` for any other file.
+/// Extracts the Prometheus rules from a file that mixes them with other Kubernetes objects, which may include Secrets.
+/// Returns the rules as a plain rule file. Returns `None` if `content` is not such a mixed file.
 pub fn rules_only(content: &[u8]) -> Option<String> {
     let text = sim_core::text::decode(content.to_vec()).ok()?;
     rules::has_other_objects(&text).then(|| rules::extract(&text))

@@ -47,7 +47,7 @@ fn at_once() -> Distribution {
 }
 
 impl Action {
-    /// Proposes a faster operator response time for `gameday advise` to try. The action itself is never changed.
+    /// Proposes a faster operator response time for `gameday advise` to try. It never proposes a different action.
     pub(super) fn candidate_changes(&self) -> Vec<CandidateChange> {
         let is_quick = matches!(self.takes, Distribution::Constant(takes) if takes <= SimDuration::from_secs(60));
         (!is_quick)

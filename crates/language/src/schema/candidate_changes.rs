@@ -22,8 +22,8 @@ impl Scenario {
     /// validated.
     pub fn candidate_changes(&self) -> Vec<CandidateChange> {
         let mut all = Vec::new();
-        // Collect changes under `path`, and append `scope` (such as "for shop") to their descriptions. `scope` is empty
-        // if they already say what they apply to.
+        // `offer` adds `changes` to the list. It prefixes their paths with `path`, and appends `scope` (such as "for
+        // shop") to their descriptions. `scope` is empty if the descriptions already say what they apply to.
         let mut offer = |path: &str, scope: &str, changes: Vec<CandidateChange>| {
             all.extend(changes.into_iter().map(|change| {
                 let about = format!("{} {scope}", change.about).trim_end().to_owned();
@@ -119,7 +119,8 @@ impl Scenario {
     }
 
     fn offer_cluster_changes(&self, offer: &mut impl FnMut(&str, &str, Vec<CandidateChange>)) {
-        // Propose three zones: with two, one zone holds a majority of any quorum, so its loss is an outage.
+        // Propose three zones. With only two, one zone holds at least half of the members of any quorum, so losing that
+        // zone causes an outage.
         for (name, _) in self.regions.iter().filter(|(_, region)| region.zones < 3) {
             offer(
                 &format!("regions.{}", key(name)),
@@ -146,7 +147,8 @@ impl Scenario {
         }
     }
 
-    /// Removes the changes that affect only replica selection if `service` has a single replica and no autoscaler.
+    /// Filters `changes` for `service`. If it has a single replica and no autoscaler, drops the changes that only
+    /// affect which replica is selected.
     fn retain_applicable(&self, changes: Vec<CandidateChange>, service: &str) -> Vec<CandidateChange> {
         let is_alone = self.services.get(service).is_some_and(|service| {
             !self.is_scaled(service) && service.all_groups().iter().map(|group| group.replicas).sum::<u32>() <= 1
@@ -154,9 +156,9 @@ impl Scenario {
         changes.into_iter().filter(|change| !(change.is_choice && is_alone)).collect()
     }
 
-    /// Returns the period of peak traffic, with its start moved one minute earlier. Traffic counts as peak while its
-    /// rate is above the minimum by more than 5% of the difference between maximum and minimum. Returns `None` if there
-    /// is no peak, or if it starts within the first minute.
+    /// Returns the start and end of peak traffic, with the start moved one minute earlier. Traffic counts as peak while
+    /// its rate is above the lowest 5% of its range, such as above 105 req/s for a range of 100 to 200 req/s. Returns
+    /// `None` if there is no peak, or if it starts within the first minute.
     fn peak_period(&self) -> Option<(SimDuration, SimDuration)> {
         let step = self.step();
         let profiles = || self.workloads.values().filter_map(|workload| workload.rate.as_ref());
@@ -197,8 +199,9 @@ fn probe_changes(service: &Service) -> Vec<CandidateChange> {
     startup.into_iter().chain(changes).collect()
 }
 
-/// Proposes alternative rollout strategies. A strategy with its own checks can still miss a defect or stall, so it gets
-/// the same alternatives as a rolling update. An A/B test is an experiment, so it is not replaced.
+/// Proposes alternative rollout strategies. A strategy that proposes no alternatives itself gets those of a rolling
+/// update, because even one that checks the new version can miss a defect or stall. An A/B test is an experiment, so it
+/// is not replaced.
 fn other_rollouts(rollout: &Rollout, is_stateful: bool) -> Vec<CandidateChange> {
     match rollout.levers() {
         _ if is_stateful => stateful_rollouts(),

@@ -15,7 +15,7 @@ use sim_core::{Bytes, Cores, Distribution, Ratio, SimDuration};
 use super::{Pod, Probes, Service};
 use crate::text::{inline, key};
 
-/// The factor by which the changes that `gameday advise` tries raise a container's limit.
+/// The factor by which `gameday advise` proposes to raise a container's limit.
 const FACTOR: u64 = 4;
 /// The worker threads of a proxy, as in Istio's default `concurrency`.
 const THREADS_DEFAULT: u32 = 2;
@@ -227,8 +227,8 @@ impl Service {
     pub fn unreachable_cpu_target(&self, hpa: &Hpa) -> Option<f64> {
         let metrics = hpa.resource_metrics();
         let is_cpu = |metric: &&ResourceMetric<'_>| metric.resource == Resource::Cpu;
-        // Return `None` if the HPA has a per-container or absolute CPU target. It can then still scale up, because
-        // sidecar CPU requests lower only whole-pod utilisation.
+        // Return `None` if the HPA has a per-container or absolute CPU target. Such an HPA can still scale up, because
+        // the sidecars' CPU requests lower only the utilisation of the whole pod.
         let is_diluted = |metric: &ResourceMetric<'_>| metric.container.is_none() && metric.utilization.is_some();
         if !metrics.iter().filter(is_cpu).all(is_diluted) {
             return None;
@@ -285,8 +285,8 @@ impl Service {
     }
 }
 
-/// Proposes that the HPA scale on the utilisation of the main container instead of the whole pod. Paths are relative to
-/// the HPA.
+/// Proposes scaling the HPA on the utilisation of the main container instead of the whole pod. The paths of the changes
+/// are relative to the HPA.
 fn main_container_only(hpa: &Hpa, metric: &ResourceMetric<'_>, service: &str, main: &str) -> Vec<CandidateChange> {
     let (container, utilization @ Some(_)) = (main.to_owned(), metric.utilization) else { return Vec::new() };
     let (scoped, noun) = match metric.resource {

@@ -92,14 +92,15 @@ impl Scenario {
         self.services.values().any(Service::predicts)
     }
 
-    /// The name of the component that hosts `component`, and the index of `component` among those that it hosts.
+    /// Finds the component that `component` runs on, such as the `Gpus` of a model. Returns that host's name, and the
+    /// index of `component` among the host's guests.
     pub fn host(&self, component: &str) -> Option<(&str, u8)> {
         let host = self.components.get(component)?.on().filter(|host| self.components.contains_key(*host))?;
         let place = self.guests(host).iter().position(|guest| *guest == component)?;
         Some((host, place as u8))
     }
 
-    /// The names of the components hosted on `host`, sorted.
+    /// The sorted names of the components that run on the component `host`, such as the models on a set of GPUs.
     pub fn guests(&self, host: &str) -> Vec<&str> {
         let guests = self.components.iter().filter(|(_, component)| component.on() == Some(host));
         let mut names: Vec<&str> = guests.map(|(name, _)| name.as_str()).collect();
@@ -171,7 +172,8 @@ impl Scenario {
 
     /// The number of shards of the data that a service stores, or 1 if it stores none.
     pub fn shards_of(&self, service: &str) -> u16 {
-        // Validation allows only one service to store a component's data, so the data is in this service's regions.
+        // Count this service's regions as the regions of the data. This is safe because validation allows only one
+        // service to store a component's data.
         let division = |service| {
             let data = &self.components[self.kept_by(service).pop_first()?];
             data.divides(self.regions_with(service).len().max(1) as u16)
@@ -373,7 +375,8 @@ impl Service {
         self.cores().into_iter().chain(limit).reduce(f64::min)
     }
 
-    /// The fraction of its cores that a replica can use on average under its CPU limit.
+    /// The fraction of a replica's cores that its CPU limit lets it use on average. For example, a limit of 500m on two
+    /// cores gives 0.25.
     pub fn cpu_share(&self) -> f64 {
         let limit = self.pod.cpu_limit.map(|limit| limit.as_milli() as f64 / 1e3);
         limit.zip(self.cores()).map_or(1.0, |(limit, cores)| (limit / cores).min(1.0))
@@ -391,7 +394,8 @@ impl Workload {
         self.to.iter().map(|to| (1.0, to)).chain(by_name(&self.mix)).collect()
     }
 
-    /// Whether request keys repeat, because they come from `keys` or identify persistent clients.
+    /// Whether several requests can have the same key. They can if keys are drawn from `keys`, or identify persistent
+    /// `clients`.
     pub fn has_keys(&self) -> bool {
         self.keys.is_some() || self.clients.is_some()
     }

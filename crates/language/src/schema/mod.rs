@@ -159,8 +159,8 @@ pub struct Scenario {
     pub calibration: Option<Calibration>,
 }
 
-// `Clone` is written out to save compile time. A derived `clone` is `#[inline]`, so every calling crate would compile
-// and optimise it for the whole schema.
+// `Clone` is implemented by hand to save compile time. A derived `clone` is `#[inline]`, so every calling crate would
+// compile and optimise it for the whole schema.
 impl Clone for Scenario {
     #[inline(never)]
     fn clone(&self) -> Scenario {

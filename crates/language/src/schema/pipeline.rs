@@ -68,8 +68,8 @@ impl Scenario {
 }
 
 impl Version {
-    /// Whether this version counts as faulty: it is slower than the service as originally defined, or changes anything
-    /// other than latency and startup time.
+    /// Whether this version counts as faulty. It does if it is slower than the service's original definition, or if it
+    /// sets any field other than `latency` and `startup`, such as an error rate.
     pub fn is_faulty(&self) -> bool {
         let harmless = Version { latency: 1.0, startup: None, ..self.clone() };
         self.latency > 1.0 || !harmless.is_bare()

@@ -88,7 +88,8 @@ impl Release {
 }
 
 impl Scenario {
-    /// The released version that uses `endpoint` as a replacement, if any. Replicas of other versions do not serve it.
+    /// Finds the released version of `service` that replaces another endpoint with `endpoint`, if there is one. Only
+    /// the replicas of that version serve `endpoint`.
     pub fn version_with(&self, service: &str, endpoint: &str) -> Option<&Version> {
         let versions =
             self.releases.iter().filter(|release| release.service == service).map(|release| &release.version);

@@ -36,27 +36,28 @@ impl Routing {
 }
 
 impl Service {
-    /// The balancer that runs: `balancer`, adapted to slow start if the service uses it.
+    /// The balancer that the simulation uses. This is `balancer`, adapted to slow start if the service has one.
     pub fn effective_balancer(&self) -> Balancer {
         let adapted = self.routing.slow_start.and_then(|_| self.balancer.with_slow_start().ok());
         adapted.unwrap_or_else(|| self.balancer.clone())
     }
 
-    /// The proxy, with the default of `hold` resolved.
+    /// The service's proxy, with `hold` set to its default if it was omitted.
     pub fn filled_proxy(&self) -> Option<Proxy> {
         self.proxy.map(|proxy| Proxy { hold: proxy.hold.or(self.holds_by_default().then_some(true)), ..proxy })
     }
 
-    /// Whether it is only an assumption that the proxy holds requests while the service has zero replicas. This is the
-    /// case if `hold` defaults to true although some replica group does not use Knative's autoscaler.
+    /// Whether the simulation has to assume that the proxy holds requests while the service has zero replicas. It does
+    /// if `hold` is true only by default, and some replica group does not use Knative's autoscaler.
     pub(crate) fn assumes_hold(&self) -> bool {
         let is_knative =
             |group: &Group| matches!(group.autoscaler.as_ref().unwrap_or(&self.autoscaler), Autoscaler::Kpa(_));
         self.holds_by_default() && !self.all_groups().iter().all(is_knative)
     }
 
-    /// Whether the proxy's `hold` setting is omitted and defaults to true, as it does for a service that can scale to
-    /// zero. A proxy with active health checks is assumed to be HAProxy, which does not hold requests.
+    /// Whether the proxy's `hold` setting is omitted and defaults to true. It defaults to true if the service can scale
+    /// to zero and the proxy has no active health checks. A proxy with such checks is assumed to be HAProxy, which does
+    /// not hold requests.
     fn holds_by_default(&self) -> bool {
         self.proxy.is_some_and(|proxy| proxy.hold.is_none() && proxy.check.is_none()) && self.scales_to_zero()
     }

@@ -72,7 +72,8 @@ fn difference(path: &[&str], old: &Value, new: &Value) -> Option<String> {
         (Value::Object(_) | Value::Null, Value::Object(_) | Value::Null) => {
             let mut fields = [old, new].into_iter().filter_map(Value::as_object).flat_map(|object| object.keys());
             fields.find_map(|field| {
-                // A different variant counts as a change even if it has no settings. Paths omit variant names.
+                // A capitalised key is the name of an enum variant. Switching to another variant counts as a change,
+                // even if the variant has no settings. Variant names are left out of the path.
                 let is_variant = field.starts_with(char::is_uppercase);
                 if is_variant && old[field].is_null() != new[field].is_null() {
                     return Some(String::new());

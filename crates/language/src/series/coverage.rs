@@ -1,7 +1,8 @@
-//! Decides from the scenario alone whether a selector can ever match a series.
+//! Decides from the scenario alone whether a PromQL selector can ever match a simulated series. Such a selector is
+//! called covered.
 //!
-//! A selector that needs an event, such as `code="503"` or `reason="OOMKilled"`, counts as covered. Each label is
-//! checked by itself within one service, so a combination of values that never occurs can also count as covered.
+//! A selector that needs an event, such as `code="503"` or `reason="OOMKilled"`, counts as covered. Within a service,
+//! each label is checked separately, so a combination of values that never occurs can also count as covered.
 
 use std::collections::BTreeMap;
 
@@ -14,10 +15,11 @@ use super::names::{ServiceNames, node_name};
 use super::{Exports, Metric, Part, queried_series};
 use crate::schema::Scenario;
 
-/// To decide whether a selector can match a pod or node name, this many numbered names are tried beyond those that
-/// exist at the start.
+/// Pod and node names are numbered, and a run can create new ones. When testing whether a selector can match such a
+/// name, this many further numbers are tried beyond those that exist at the start.
 const EXTRA_NAMES: u32 = 20;
-/// How many prefixes of a value such as `cart-api-.*` are looked up as service names.
+/// The maximum number of prefixes of a matcher's value that are looked up as service names. For `cart-api-.*`, the
+/// first two are `cart` and `cart-api`.
 const PREFIXES_TRIED: usize = 8;
 /// The taints that Kubernetes and the Cluster Autoscaler add.
 const TAINTS: &str = "node.kubernetes.io/unreachable|node.kubernetes.io/unschedulable|\
@@ -29,7 +31,7 @@ const GRPC_CODES: &str = "OK|Canceled|InvalidArgument|DeadlineExceeded|ResourceE
 pub(super) struct ClusterNames {
     /// The node pools, with their initial sizes.
     pools: Vec<(String, u32)>,
-    /// Pairs of a field name and one possible value.
+    /// The possible values of label fields, as (field name, value) pairs.
     values: Vec<(&'static str, String)>,
     has_components: bool,
 }
@@ -110,9 +112,8 @@ impl Exports {
         let names = selector.labels().filter(|matcher| self.selects_by_name(metric, matcher));
         let fewest = names.map(|matcher| named(&matcher.value)).min_by_key(|all| (all.len() == 0, all.len()));
         if let Some(mut services) = fewest {
-            // Improve the error message when the selector names only services that lack this metric. Also trying a
-            // service that has the metric still fails, but the error then blames the labels instead of claiming that
-            // the metric is missing.
+            // If none of the named services has this metric, also try a service that does. That attempt fails too, but
+            // it gives a better error, which blames the labels instead of claiming that the metric is missing.
             let mut other =
                 self.services.iter().find(has).filter(|_| !services.clone().any(|service| has(&service))).into_iter();
             return matches(&mut services.by_ref().chain(&mut other));
@@ -199,8 +200,8 @@ impl Exports {
         }
     }
 
-    /// Lists the label values that `field` can have. For numbered names, such as pods and nodes, it lists only the
-    /// lowest numbers and `number`.
+    /// Lists the label values that `field` can have. Pod and node names are numbered without limit, so only the names
+    /// with the lowest numbers are listed, plus the name with `number`.
     fn values(&self, field: &str, service: Option<&ServiceNames>, number: Option<u32>) -> Vec<String> {
         let list = |values: &str| values.split('|').map(str::to_owned).collect::<Vec<_>>();
         let codes = |others: &str| list(others).into_iter().chain((500..600).map(|code| code.to_string())).collect();

@@ -9,7 +9,7 @@ use super::{Output, Part, ServiceNames};
 /// The label that holds the upper bound of a bucket.
 const BOUND: &str = "le";
 
-/// The labels of one [`Output`] for one service, with the constant labels precomputed.
+/// Builds the labels of one [`Output`] series name for one service. The constant labels are precomputed.
 #[derive(Clone, Debug)]
 pub struct Labeller {
     labels: Vec<(String, Origin)>,

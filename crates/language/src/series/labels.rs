@@ -30,7 +30,7 @@ pub(super) struct Label<'a> {
 pub(super) enum Value<'a> {
     Constant(&'a str),
     Field(&'a str),
-    /// A field, and its possible values separated by `|`.
+    /// The value comes from a field. Holds the field's name, and its possible values separated by `|`.
     OneOf(&'a str, &'a str),
 }
 

@@ -90,7 +90,8 @@ impl Exports {
         labels
     }
 
-    /// Returns the (metric names, label names) that the entry of `monitoring.mappings` at `index` can refer to.
+    /// Returns the names that the entry of `monitoring.mappings` at `index` can refer to, as the pair (metric names,
+    /// label names).
     pub(crate) fn mappable(&self, index: usize) -> (Vec<String>, Vec<String>) {
         let mut names = Vec::new();
         let mut labels = Vec::new();
@@ -158,7 +159,8 @@ pub struct Section {
     pub title: &'static str,
     /// The labels that all metrics in this section have.
     pub labels: String,
-    /// The name, further labels and description of each metric. A histogram is listed once, without a suffix.
+    /// Each metric as (name, labels beyond the section's `labels`, description). A histogram is listed once, without a
+    /// suffix.
     pub metrics: Vec<(&'static str, String, String)>,
 }
 

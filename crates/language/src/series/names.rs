@@ -31,7 +31,7 @@ pub struct ServiceNames {
     pub(super) pod_labels: Vec<(String, String)>,
     /// The label fields, as (name, value), that are the same in all of the service's series.
     pub(super) constants: Vec<(&'static str, String)>,
-    /// For each replica set, its `ReplicaSetId` and the fields that are constant in its series.
+    /// One entry per replica set: its `ReplicaSetId`, and the label fields that are the same in all of its series.
     pub(super) sets: Vec<(usize, Vec<(&'static str, String)>)>,
     /// The width to which the serial number at the end of a pod name is zero-padded.
     digits: usize,

@@ -31,8 +31,8 @@ pub struct Output {
     pub per_second: f64,
     /// For [`Part::Buckets`], each upper bound in seconds with its `le` label, in ascending order.
     pub bounds: Vec<(f64, String)>,
-    /// The `le` label values that rules query but that are not exported, because another rule writes the same bucket
-    /// bound differently, such as "1" and "1.0".
+    /// The `le` label values that rules query but that are not exported. This happens if another rule spells the same
+    /// bucket bound differently, such as "1" instead of "1.0".
     pub conflicts: Vec<String>,
     metric: usize,
     /// The rules' selectors for this name. A series is exported only if it matches at least one of them.
@@ -123,19 +123,19 @@ impl Demand {
 }
 
 impl Exports {
-    /// If several exporters share the name of `metric`, returns the default exporter's version. Returns `None` if
-    /// `metric` is itself the default.
+    /// Several exporters can have a metric of the same name. Returns the default one among those named like `metric`,
+    /// or `None` if `metric` is itself the default.
     fn primary(&self, metric: &Metric) -> Option<&Metric> {
         let first = self.metrics.iter().find(|other| other.name == metric.name);
         first.filter(|first| first.group.source != metric.group.source)
     }
 
-    /// Lists the exporters to skip for metric names that several exporters share. An exporter is skipped if no rule
-    /// needs its version of such a metric.
+    /// Lists the exporters to skip when several exporters have a metric of the same name. An exporter is skipped if no
+    /// rule needs its version of any such metric.
     ///
     /// For example, `up == 0` refers only to the services' pods, unless a rule names the kubelet's job. Likewise, a
-    /// container's series can have the `job` label of its service or of the kubelet. Exporting both versions would
-    /// double every sum over them, so that is done only if the rules need both.
+    /// container's series exists in two versions, with the `job` label of its service or of the kubelet. Exporting both
+    /// would double every sum over them, so both are exported only if the rules need both.
     fn unused_sources(&self, selectors: &[&Selector]) -> Vec<Source> {
         let mut unused = vec![Source::Kubelet, Source::State, Source::Cadvisor];
         let mut needs_job_of_service = false;
@@ -171,8 +171,8 @@ impl Metric {
     }
 }
 
-/// Whether any bucket of the histogram satisfies the `le` matcher. Bounds that the matcher names count, because they
-/// are added to the histogram.
+/// Whether any bucket of the histogram satisfies the `le` matcher. A bound that the matcher itself names always does,
+/// because such bounds are added to the histogram.
 pub(super) fn has_bound(metric: &Metric, matcher: &Matcher) -> bool {
     !named_bounds(matcher).is_empty() || metric.default_bounds().iter().any(|(_, label)| matcher.matches(label))
 }
@@ -205,8 +205,8 @@ fn bounds(metric: &Metric, selectors: &[Selector]) -> (Vec<(f64, String)>, Vec<S
     let mut bounds = Vec::<(f64, String)>::new();
     let mut conflicts = Vec::new();
     let mut matchers: Vec<&Matcher> = selectors.iter().flat_map(Selector::labels).filter(is_bound).collect();
-    // Process equality matchers first: they need one exact `le` spelling, which a regular expression may then accept
-    // too.
+    // Process equality matchers first. Each needs one exact `le` spelling, and a regular expression can often reuse
+    // that spelling.
     matchers.order_by_key(|matcher| matcher.comparison != Comparison::Equal);
     for matcher in matchers {
         for (bound, label) in named_bounds(matcher) {

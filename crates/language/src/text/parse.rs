@@ -18,8 +18,8 @@ use super::explain::explain;
 use super::format_version;
 use super::shorthand_expansion::{CONSTANT, Repairs, expects_identifier};
 
-/// The deserializer's recursion limit. It is a multiple of the bracket nesting limit, because each bracket recurses for
-/// the value, option, variant and content.
+/// The deserializer's recursion limit. It is a multiple of the limit on nested brackets, because one level of brackets
+/// can take several recursive calls: for the value, an option, a variant and its content.
 const RECURSION_MAX: usize = 8 * NESTING_MAX;
 
 /// A deserializer error and its location.
@@ -133,9 +133,10 @@ fn byte_offset(text: &str, position: &Position) -> usize {
 /// The variant names of an enum, and the name of the enum.
 pub(crate) type Variants = (&'static [&'static str], Option<String>);
 
-/// The variants that are valid where the deserializer expected a name but found a bracketed value.
+/// Lists the valid variants if the deserializer expected a variant name but found a value in brackets.
 ///
-/// The error does not list them, so the text is parsed again with an invalid variant name at that position.
+/// The error does not list the variants. To get them, the text is parsed again with an invalid variant name at that
+/// position.
 fn variants_at(typed: Reader<'_>, repairs: &Repairs<'_>, failure: &Failure) -> Option<Variants> {
     let (hit, _) = repairs.outline.follow(&failure.path);
     let bracketed = matches!(hit.node.kind, Kind::Group(_));
@@ -153,9 +154,9 @@ fn variants_at(typed: Reader<'_>, repairs: &Repairs<'_>, failure: &Failure) -> O
     }
 }
 
-/// Suggests a replacement for an unknown variant if exactly one known variant accepts the same arguments, such as
-/// `Delay("100ms")` for `Constant("100ms")`. Empty parentheses and named fields get no suggestion, because many
-/// unrelated variants accept them.
+/// Suggests a replacement for an unknown variant, if exactly one known variant accepts the same arguments. For example,
+/// it can suggest `Delay("100ms")` instead of `Constant("100ms")`. There is no suggestion for empty parentheses or
+/// named fields, because many unrelated variants accept those.
 fn variant_help(typed: Reader<'_>, repairs: &Repairs<'_>, failure: &Failure) -> Option<String> {
     let Error::NoSuchEnumVariant { expected, found, .. } = &failure.error else { return None };
     let path = match failure.path.split_last() {
@@ -180,8 +181,8 @@ fn variant_help(typed: Reader<'_>, repairs: &Repairs<'_>, failure: &Failure) -> 
     let fits = |name: &&&str| {
         let mut text = text.clone();
         text.replace_range(at..at + found.len(), name);
-        // Ignore errors elsewhere in the file. An error in a parent does count: a variant without arguments leaves the
-        // value unread, and the deserializer then fails on it.
+        // Ignore errors in unrelated parts of the file, but not an error in a parent of this value. If the tried
+        // variant takes no arguments, it leaves them unread, and the deserializer then fails in the parent.
         let is_elsewhere = |later: Failure| !later.path.starts_with(path) && !path.starts_with(&later.path);
         read(typed, &text).err().is_none_or(is_elsewhere)
     };

@@ -57,7 +57,8 @@ impl Repair {
 pub(crate) struct Repairs<'a> {
     pub(crate) source: &'a Source,
     pub(crate) outline: Outline<'a>,
-    /// The end offset and repair of each value, keyed by its start offset. Repaired values never overlap.
+    /// The repairs made so far. Maps the start offset of each repaired value to (end offset, repair). Repaired values
+    /// never overlap.
     made: BTreeMap<usize, (usize, Repair)>,
 }
 

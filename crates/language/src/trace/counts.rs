@@ -13,7 +13,7 @@ const DATE_COLUMNS: [&str; 4] = ["time", "timestamp", "date", "datetime"];
 /// The column with the start of each interval.
 #[derive(Clone, Copy)]
 enum Clock {
-    /// The index of the column, and the nanoseconds per unit.
+    /// A column of elapsed times. Holds the column's index, and the length of its unit in nanoseconds.
     Elapsed(usize, u64),
     Dates(usize),
 }

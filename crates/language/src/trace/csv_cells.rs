@@ -83,8 +83,8 @@ pub(super) fn period(name: &str) -> Option<f64> {
 /// A date such as `01/02/2026` starts with the day if `is_day_first`. A time without an offset is taken as UTC.
 pub(super) fn timestamp(cell: &str, is_day_first: bool) -> Option<i128> {
     if let Ok(unix) = cell.parse::<f64>() {
-        // Tell seconds from milliseconds by magnitude: each range covers the years 2001 to 2286. Reject smaller
-        // numbers, which are elapsed times without a unit.
+        // Tell seconds from milliseconds by magnitude: 10 digits are seconds, and 13 are milliseconds. Both cover the
+        // years 2001 to 2286. Reject smaller numbers, which are elapsed times without a unit.
         let micros = [(1e9, 1e6), (1e12, 1e3)].iter().find(|(from, _)| (*from..from * 10.0).contains(&unix))?.1;
         return Some((unix * micros).round() as i128 * 1_000);
     }

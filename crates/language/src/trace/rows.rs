@@ -12,7 +12,7 @@ use super::csv_cells::{self, Decimal, NotNumber};
 use super::{FileError, REQUESTS_MAX, open};
 use crate::data_files::DataFiles;
 
-/// The largest recording that is read, in bytes: 256 MiB. In memory it may take four times as much.
+/// The maximum size of a recording file, in bytes (256 MiB). The loaded recording may take four times as much memory.
 const SIZE_MAX: u64 = 1 << 28;
 const DELIMITERS: [u8; 4] = [b',', b';', b'\t', b'|'];
 /// The number of leading rows that are searched for the header.
@@ -204,8 +204,8 @@ impl Rows {
         FileError::new(&self.file, line, message)
     }
 
-    /// Returns the line number of `row`. The CSV reader's position points at any empty lines before the row, so those
-    /// lines are added to it.
+    /// Returns the line number of `row`. If empty lines precede the row, the CSV reader reports the position of the
+    /// first of them, so their number is added.
     fn line_of(&self, row: &StringRecord) -> u64 {
         let Some(position) = row.position() else { return 0 };
         let rest = self.text.get(position.byte() as usize..).unwrap_or_default();

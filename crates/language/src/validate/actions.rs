@@ -55,7 +55,7 @@ impl Check<'_> {
         }
     }
 
-    /// Checks that the fault which an action ends exists and is not instantaneous.
+    /// Checks an action that ends the fault `name`. The fault must exist, and must not be instantaneous.
     fn ended_fault(&mut self, path: &str, name: &str) {
         let faults = &self.layout.faults[..self.scenario.faults.len()];
         let Some(index) = faults.iter().position(|title| title == name) else {
@@ -124,7 +124,7 @@ fn is_shared(path: &[Segment]) -> bool {
     matches!(path.get(2), Some(Segment::Key(name)) if name == "balancer" || name == "autoscaler" || name == "shedding")
 }
 
-/// The names of the policies on each call.
+/// Lists the names of the policies of every call in the scenario, with one list per call.
 fn kinds(scenario: &Scenario) -> Vec<Vec<&'static str>> {
     let mut kinds = Vec::new();
     each_call(scenario, &mut |_, _, policies| kinds.push(policies.iter().map(CallPolicy::name).collect()));

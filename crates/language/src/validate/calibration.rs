@@ -8,7 +8,7 @@ use super::rollout_analyses::rounded;
 use crate::schema::{Calibration, CalibrationUnknown, CalibrationVerdict, Scenario, Workload};
 use crate::text::{Code, Problem};
 
-/// A run is flagged as beyond the calibrated load if its peak rate exceeds this multiple of the recorded peak.
+/// A run is flagged as exceeding the calibrated load if its peak rate is more than this multiple of the recorded peak.
 const LOAD_FACTOR_MAX: f64 = 1.2;
 /// A run understates the real load if its peak rate is less than this fraction of the recorded one.
 const LOAD_FACTOR_MIN: f64 = 0.8;
@@ -18,8 +18,8 @@ const UNKNOWNS_MAX: usize = 3;
 /// Returns the calibration verdict, and a warning about limits that calibration could not determine. Empty if the
 /// scenario was not calibrated.
 ///
-/// If the run stays within the validated range, the verdict is only informational. Only in that case is its `path`
-/// exactly `calibration`.
+/// If the run stays within the conditions under which the scenario was validated, the verdict is only informational.
+/// Callers can recognise this case, because only then is the verdict's `path` exactly `calibration`.
 pub fn calibration_caveats(scenario: &Scenario) -> Vec<Problem> {
     let Some(calibration) = &scenario.calibration else { return Vec::new() };
     let verdict = failed_calibration(scenario).unwrap_or_else(|| validated_range(scenario, calibration));
@@ -42,10 +42,10 @@ pub fn failed_calibration(scenario: &Scenario) -> Option<Problem> {
     Some(Problem::new(Code::Unmeasured, "calibration.verdict", message).help(help))
 }
 
-/// How long a rate must last to count as a peak.
+/// Which kind of peak request rate to compare: a sustained or an instantaneous one.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Peak {
-    /// See [`Calibration::sustained_rate`].
+    /// The highest rate over 30 s. See [`Calibration::sustained_rate`].
     Sustained,
     Instant,
 }

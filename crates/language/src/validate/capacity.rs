@@ -46,8 +46,8 @@ pub fn overloads(scenario: &Scenario, inputs: &Inputs) -> Vec<Problem> {
         }
         let tokens = scenario.tokens(rates.iter().copied());
         let traffic = |share| Traffic { scenario, inputs, order: &order, rates: &rates, share, tokens };
-        // First assume that every service keeps up. This overestimates the downstream load, which gives a lower bound
-        // on the fraction of its load that each service handles.
+        // The first pass assumes that every service keeps up, so it overestimates the load on downstream services. From
+        // that follows a lower bound on the fraction of its load that each service handles, which the second pass uses.
         let most = traffic(vec![1.0; worst.len()]).loads();
         let share = most.iter().map(|load| (1.0 / load.utilisation).min(1.0)).collect();
         for (((worst, polling), peak), load) in
@@ -71,7 +71,7 @@ pub fn overloads(scenario: &Scenario, inputs: &Inputs) -> Vec<Problem> {
 }
 
 fn warning(name: &str, service: &Service, begin: SimDuration, load: Load) -> Problem {
-    // After the first minute, show whole seconds.
+    // Round the time down to whole seconds, unless it is within the first minute.
     let grain = if begin < SimDuration::from_secs(60) { 1 } else { 1_000_000_000 };
     let shown = SimDuration::from_nanos(begin.as_nanos() / grain * grain);
     let when = if begin == SimDuration::ZERO { String::new() } else { format!(" at {shown}") };
@@ -124,7 +124,7 @@ struct Load {
     offered: f64,
     /// The offered load as a fraction of the service's capacity.
     utilisation: f64,
-    /// Whether the worker limit is the bottleneck, so that the service's models have spare capacity.
+    /// Whether the service runs ML models that have spare capacity, because its worker limit is the bottleneck.
     waits_for_models: bool,
     /// The mean number of stream records in progress, over all replicas.
     polling: f64,
@@ -137,7 +137,8 @@ struct Visit<'a> {
     work: f64,
     /// The time for which a worker is occupied, including waits, in seconds.
     time: f64,
-    /// Model inference time in seconds, by set of GPUs, because separate sets compute in parallel.
+    /// The model inference time in seconds, for each set of GPUs. The sets are kept apart because they compute in
+    /// parallel.
     models: BTreeMap<&'a str, f64>,
     /// The fraction of requests that succeed.
     succeeded: f64,
@@ -273,7 +274,8 @@ impl<'a> Traffic<'a> {
             }
             Step::Use(usage) => {
                 let component = &self.scenario.components[&usage.of];
-                // A pool's connections are reused, so the calls that open them are ignored.
+                // Count the calls that the component makes itself, except for a pool. Its calls only open connections,
+                // which are reused.
                 let made = if component.connects_to().is_none() { component.calls() } else { Vec::new() };
                 visit.calls.extend(made.into_iter().map(|(_, to)| (self.resolve(to), reach)));
                 if let Some((most, least)) = component.capacity(self.tokens) {
@@ -282,8 +284,8 @@ impl<'a> Traffic<'a> {
                     *visit.models.entry(gpus).or_default() += reach / most / speed;
                     visit.time += reach * least / speed;
                 }
-                // Only a pool always runs its nested steps. For other components, ignore their cost but count their
-                // failures.
+                // Count the cost of the nested steps only for a pool, because other components may skip them. Count
+                // their failures in either case.
                 let mut ignored = Visit::default();
                 let inside = if component.connects_to().is_some() { &mut *visit } else { &mut ignored };
                 self.steps(service, &usage.steps, reach, inside, known)

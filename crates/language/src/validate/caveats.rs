@@ -38,8 +38,8 @@ pub fn caveats(scenario: &Scenario, inputs: &Inputs) -> Vec<Problem> {
     found
 }
 
-/// Returns a warning for each proxy that is only assumed, by default, to hold requests while its service has zero
-/// replicas.
+/// Returns a warning for each proxy that is assumed to hold requests while its service has zero replicas, although the
+/// scenario does not say so.
 pub fn assumed_holds(scenario: &Scenario) -> Vec<Problem> {
     let warning = |name: &String| {
         let message = format!(

@@ -20,8 +20,8 @@ impl Check<'_> {
     pub(super) fn connections(&mut self) {
         let scenario = self.scenario;
         let uses = scenario.connection_uses();
-        // Maps each service that has persistent incoming connections to whether any caller multiplexes requests (HTTP/2
-        // or gRPC).
+        // The keys are the services to which callers keep connections. A value is true if any of those callers
+        // multiplexes requests (HTTP/2 or gRPC).
         let mut connected: BTreeMap<&str, bool> = BTreeMap::new();
         let pooled = scenario.components.values().filter_map(|component| component.connects_to());
         let persistent =
@@ -138,8 +138,9 @@ impl<'a> Callees<'a> {
     }
 }
 
-/// Returns warnings about connection settings: idle timeouts that allow the keep-alive race, a race that cannot show
-/// without network latency, and balancer settings that a caller bypasses. The scenario must be valid.
+/// Returns warnings about connection settings. They cover idle timeouts that allow the keep-alive race, races that the
+/// run cannot show because it has no network latency, and balancer settings that a caller bypasses. The scenario must
+/// be valid.
 pub fn connection_hazards(scenario: &Scenario) -> Vec<Problem> {
     let mut problems = Vec::new();
     for connection in scenario.connection_uses() {
@@ -172,8 +173,8 @@ pub fn connection_hazards(scenario: &Scenario) -> Vec<Problem> {
     problems
 }
 
-/// Warns about the keep-alive race if service `to` closes idle connections no later than a non-multiplexing caller
-/// does. `client` is the caller's idle timeout.
+/// Warns about the keep-alive race between a caller that does not multiplex and the service `to`. The race is possible
+/// unless the caller's idle timeout, `client`, is shorter than the service's.
 fn race(
     scenario: &Scenario,
     (caller, is_workload): (&str, bool),

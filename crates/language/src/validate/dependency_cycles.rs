@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use crate::schema::{Scenario, Step, walk};
 use crate::text::{Code, Problem, key};
 
-/// The number of endpoints that a message names at each end of a long cycle.
+/// An error about a long cycle names only this many endpoints at the cycle's start, and as many at its end.
 const CYCLE_ENDS: usize = 5;
 
 /// The index of a service, and the index of one of its endpoints.

@@ -60,8 +60,8 @@ impl Check<'_> {
             During::Between(from, until) if from >= until => {
                 self.invalid(&path, format!("the range must end after it starts, found {from} to {until}"));
             }
-            // A `from` after the end of the run is allowed, because the run may have been shortened. The check is then
-            // inconclusive.
+            // Check only `until`. A `from` after the end of the run is allowed, because the run may have been
+            // shortened, and merely makes the check inconclusive.
             During::Between(_, until) if until <= scenario.warm_up => {
                 let warm_up = scenario.warm_up;
                 self.invalid(&path, format!("the range must end after the warm-up ({warm_up}), which is not measured"));

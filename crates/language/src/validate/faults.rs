@@ -214,7 +214,8 @@ impl Check<'_> {
         component.is_some_and(|component| component.location().is_some())
     }
 
-    /// Checks a fault whose `target` or `from`, at `path`, selects a remote component.
+    /// Checks a fault that selects a remote component, which has no pods of its own. `selector` is the fault's `target`
+    /// or `from`, and `path` is that field's path.
     fn remote(&mut self, injection: &InjectionSpec<'_>, path: &str, selector: &Target) {
         let kind = injection.kind;
         let name = selector.component.as_deref().unwrap_or_default();
@@ -232,8 +233,8 @@ impl Check<'_> {
         }
     }
 
-    /// Checks a fault that targets the members of a consensus group: that of the target component, or else the control
-    /// plane.
+    /// Checks a fault that targets the members of a consensus group. The group is the target component's, or else the
+    /// control plane's.
     fn members(&mut self, injection: &InjectionSpec<'_>) {
         let path = &injection.path;
         let name = injection.kind;

@@ -136,8 +136,8 @@ impl EffectCheck<'_> {
         is_source.then_some(("a component opens no connections", "put the component in `target`"))
     }
 
-    /// Whether this is a `Slow` fault on a calibrated service with `Sleep` steps. `Slow` does not lengthen those waits,
-    /// unless a matching `DiskStress` fault accompanies it.
+    /// Whether this is a `Slow` fault on a calibrated service that has `Sleep` steps, which `Slow` does not lengthen.
+    /// Returns false if a matching `DiskStress` fault accompanies it, because that fault does lengthen them.
     fn spares_calibrated_waits(&self) -> bool {
         let Fault { what: Disruption::Slow(slow), target, when, lasts, until, .. } = self.fault else { return false };
         let slows_waits = |other: &Fault| {
@@ -159,8 +159,8 @@ impl EffectCheck<'_> {
         matches!(what, Disruption::DnsFailure(_) | Disruption::ExpiredCertificate(_)).then_some(name)
     }
 
-    /// Finds a component whose replication traffic matches this network fault, although the simulation does not apply
-    /// the fault to that traffic. Also returns a suggested fix.
+    /// Finds a component whose replication traffic this network fault selects but does not affect in the simulation.
+    /// Returns the component with a suggested fix.
     fn unaffected_replication(&self) -> Option<(String, &'static str)> {
         let Fault { what, target, from, .. } = self.fault;
         let is_lossy = matches!(what, Disruption::Loss(_) | Disruption::Reordering(_) | Disruption::Bandwidth(_));

@@ -10,7 +10,8 @@ use super::targets::replicas_max;
 use crate::schema::{Step, walk};
 use crate::text::{Code, Problem, key};
 
-/// The most errors that are reported for one scenario. Each keeps a copy of its line, which can be the whole file.
+/// The maximum number of errors that are reported for one scenario. Each error keeps a copy of its source line, and one
+/// line can be the whole file.
 const ERRORS_MAX: usize = 200;
 
 /// Keeps the first [`ERRORS_MAX`] problems. If there were more, appends an error that gives the total.
@@ -25,7 +26,7 @@ pub(super) fn truncated(mut problems: Vec<Problem>) -> Vec<Problem> {
 }
 
 impl Check<'_> {
-    /// Limits the entries that `warm` and `preloaded` create, in all caches of all replicas together.
+    /// Limits the total number of cache entries that `warm` and `preloaded` create, over all caches and replicas.
     pub(super) fn filled_caches(&mut self) {
         let components = &self.scenario.components;
         let mut users = vec![0_u64; components.len()];

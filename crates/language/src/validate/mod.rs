@@ -129,7 +129,7 @@ struct Check<'a> {
     problems: Vec<Problem>,
     /// The number of known names that have been searched for "did you mean" suggestions.
     compared: usize,
-    /// The services that other services call, identified by their addresses in memory. The set is computed on first
+    /// The services that other services call, stored as pointers to their definitions. The set is computed on first
     /// use.
     called_by_services: OnceCell<BTreeSet<*const Service>>,
 }

@@ -1,7 +1,8 @@
-//! Detects requests that take a second connection or permit from a pool or lock while they hold the first.
+//! Detects requests that take a second connection or permit from a pool or lock while they still hold the first.
 //!
-//! Such requests deadlock once waiting requests hold every connection or permit. With `t` concurrent requests that need
-//! `c` each, a size of at least `t × (c − 1) + 1` is safe: one request can then always finish.
+//! Such requests deadlock once every connection or permit is held by a request that is waiting for another. If `t`
+//! concurrent requests need `c` connections or permits each, a size of at least `t × (c − 1) + 1` is safe, because one
+//! request can then always finish.
 //!
 //! Not detected: nested use through a call to another endpoint, and cycles through several components.
 

@@ -104,7 +104,8 @@ impl Check<'_> {
         }
     }
 
-    /// Checks the provider's `capacity` for a pool: it must cover `count`, and matters only if the pool autoscales.
+    /// Checks a pool's `capacity`, the most nodes that the cloud provider can supply. It must be at least `count`, and
+    /// is allowed only if the pool autoscales.
     fn capacity_of(&mut self, path: &str, pool: &NodePool) {
         let Some(capacity) = pool.capacity else { return };
         let path = format!("{path}.capacity");

@@ -1,7 +1,7 @@
 //! Warns about stream consumers that keep up only because they process several partitions at once.
 //!
-//! A service has several workers by default, but a Kafka poll loop has one thread. The difference is reported only if
-//! one thread per replica would be saturated.
+//! A simulated replica has several workers by default, but a real Kafka poll loop has one thread. The warning is given
+//! only if the consumer would be saturated with one thread per replica.
 
 use std::collections::BTreeSet;
 

@@ -54,7 +54,8 @@ fn starves(demand: &Demand, rate: f64) -> bool {
 
 /// Returns an analysis interval long enough that almost every interval has the required number of requests.
 fn sufficient_interval(demand: &Demand, rate: f64) -> SimDuration {
-    // Solve for the Poisson mean that is three standard deviations above the required count.
+    // Find the Poisson mean that lies three standard deviations above the required count: `mean - 3 * sqrt(mean) =
+    // requests`. `root` is the solution for `sqrt(mean)`.
     let root = (3.0 + (9.0 + 4.0 * demand.requests as f64).sqrt()) / 2.0;
     SimDuration::from_secs((demand.interval.as_secs_f64() * root * root / expected(demand, rate)).ceil() as u64)
 }
@@ -103,7 +104,8 @@ impl Workload {
     }
 }
 
-/// Computes an upper bound on the calls to one service that a request causes, directly or indirectly.
+/// Computes an upper bound on how many calls `service` receives, directly or indirectly, for each request to an
+/// endpoint.
 struct Visits<'a> {
     scenario: &'a Scenario,
     service: usize,

@@ -59,7 +59,8 @@ impl Check<'_> {
             self.invalid(path, "a service must have at least one endpoint");
         }
         for (name, steps) in &service.endpoints {
-            // The path of the step after the latest `Answer` or `Fail`, which is unreachable.
+            // The path of the step that follows the most recent `Answer` or `Fail`. If a step has this path, it is
+            // unreachable.
             let mut behind = String::new();
             let mut last = "";
             walk(&format!("{path}.endpoints.{}", key(name)), steps, &mut |path, step| {

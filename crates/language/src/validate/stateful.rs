@@ -11,8 +11,8 @@ use super::targets::replicas_max;
 use crate::schema::{Scenario, Service};
 use crate::text::{Code, Problem, key};
 
-/// The maximum number of node-local volumes per StatefulSet. Each needs its own scheduling class, and the scheduler's
-/// work is quadratic in the number of classes.
+/// The maximum number of node-local volumes per StatefulSet. The scheduler treats the pod of each such volume as a
+/// separate class, and its work is quadratic in the number of classes.
 const LOCAL_VOLUMES_MAX: usize = 1_000;
 
 /// Returns a warning for each StatefulSet whose releases update only some of its pods, because a successful release

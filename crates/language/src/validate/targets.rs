@@ -126,7 +126,8 @@ impl Check<'_> {
         }
     }
 
-    /// Checks that a service has traffic to itself: it either calls itself or replicates a database.
+    /// If a network fault's `from` and `to` are the same service, checks that the service has traffic to itself. It
+    /// must either call itself or replicate a database.
     pub(super) fn calls_itself(&mut self, path: &str, from: &str, to: &str) {
         let keeps_data = self.scenario.services.get(from).is_some_and(|service| self.scenario.keeps_data(service));
         if from == to && !keeps_data && !super::dependency_cycles::calls_between(self.scenario, from, to) {
@@ -159,8 +160,8 @@ impl Check<'_> {
         }
     }
 
-    /// Checks that pod and node numbers are in range. They start at 0. Replacements get new numbers, so any number is
-    /// valid if pods or nodes can be replaced.
+    /// Checks that the targeted pod and node numbers, which start at 0, are in range. If pods or nodes can be replaced,
+    /// any number is valid, because replacements get new numbers.
     fn serials(&mut self, path: &str, target: &Target) {
         let scenario = self.scenario;
         let services = scenario.services_named(target.service.as_deref());
@@ -199,7 +200,7 @@ impl Check<'_> {
         spot || self.replaced() == Replaced::Nodes
     }
 
-    /// The broadest kind of replacement that any fault or action causes: none, pods or nodes.
+    /// The most that any fault or action causes to be replaced: nothing, pods, or whole nodes.
     fn replaced(&self) -> Replaced {
         let all = self.scenario.injections().map(|injection| injection.what.replaced());
         all.max().unwrap_or(Replaced::Nobody)

@@ -17,11 +17,11 @@ pub(crate) struct BaseEndpoint<'a> {
 /// What calibration may do with an endpoint.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Role {
-    /// The service time is a guess, and the calls are replaced by those in the traces.
+    /// The endpoint's service time is a guess, and its calls are replaced by those in the traces.
     Placeholder,
     /// The service time is a guess, but the steps have a hand-written structure, which is kept.
     Structured,
-    /// The endpoint only forwards requests, as in a proxy. It is copied for each route.
+    /// The endpoint only forwards requests, as in a proxy. Calibration makes a copy of it for each route.
     Forwarder,
     /// The endpoint has no guessed values, so it is only compared with the telemetry.
     Fixed,
@@ -55,7 +55,8 @@ impl BaseEndpoint<'_> {
         self.name == "fetch"
     }
 
-    /// Whether this is the `consume` endpoint, which the importer adds to a broker whose consumers it did not find.
+    /// Whether this is the `consume` endpoint that the importer adds to a broker when it finds no consumer for that
+    /// broker.
     pub(crate) fn is_stand_in(&self) -> bool {
         self.name == "consume" && self.role == Role::Placeholder && self.sites.is_empty()
     }

@@ -1,7 +1,7 @@
-//! Decides which steps a `// guess` or `// measured:` mark covers when several steps share its line.
+//! Decides which steps a `// guess` or `// measured:` comment applies to when several steps share its line.
 //!
-//! The mark covers the first `Work` of each endpoint, or the first `Sleep` if the line has no `Work`. The other steps
-//! are hand-written, so they are kept.
+//! The comment applies to the first `Work` step of each endpoint on the line, or to the first `Sleep` step if the line
+//! has no `Work`. The other steps are taken to be hand-written, so calibration keeps them.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -14,10 +14,10 @@ use crate::formatting::listed;
 
 #[derive(Default)]
 pub(crate) struct SharedLines {
-    /// The start and end offsets of each hand-written step that shares a line with another step's `// guess` or `//
-    /// measured:` comment.
+    /// The hand-written steps that share a line with another step's `// guess` or `// measured:` comment. Maps each
+    /// step's start offset to its end offset.
     kept: BTreeMap<usize, usize>,
-    /// Descriptions of the steps to which a shared line's comment is taken to apply, for a note to the user.
+    /// Describes the steps to which a comment on a shared line was applied. They are listed in a note to the user.
     covered: Vec<String>,
 }
 
@@ -58,8 +58,8 @@ impl SharedLines {
         }
     }
 
-    /// Whether the text range `value` is exempt from the `// guess` or `// measured:` comment on its line, because it
-    /// lies in a hand-written step that ends on that line.
+    /// Whether the `// guess` or `// measured:` comment on the line of the byte range `value` does not apply to it.
+    /// This is the case if `value` lies in a hand-written step that ends on that line.
     pub(super) fn keeps(&self, value: &Range<usize>, text: &str) -> bool {
         let step = self.kept.range(..=value.start).next_back();
         step.is_some_and(|(_, end)| value.end <= *end && !text[value.end..*end].contains('\n'))

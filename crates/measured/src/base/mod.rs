@@ -104,8 +104,8 @@ impl<'a> Base<'a> {
         self.span(&weight).is_some() && (self.is_open(path) || self.is_unknown(&weight))
     }
 
-    /// Whether the setting at `path` is omitted, or is marked as guessed or measured. The marker counts only if the
-    /// setting has its own line, since it could otherwise refer to another value.
+    /// Whether the setting at `path` is omitted, or is marked as guessed or measured. The mark counts only if the
+    /// setting is on a line of its own, because it could otherwise refer to another value.
     pub(crate) fn is_unknown(&self, path: &str) -> bool {
         let is_alone = |span: Range<usize>| !self.line_before(span.start).contains(['(', ',']);
         self.span(path).is_none_or(|span| is_alone(span) && self.is_open(path))

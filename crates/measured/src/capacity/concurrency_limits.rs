@@ -9,8 +9,8 @@ use std::collections::{BTreeMap, BinaryHeap};
 use crate::normalise::{resolution, seconds};
 use crate::samples::median;
 
-/// A concurrency limit is inferred only if unrestricted random arrivals would be expected to exceed it at least this
-/// many times. The probability that they never do is then 0.03%.
+/// A concurrency limit is inferred only if, without the limit, random arrivals would be expected to exceed it at least
+/// this many times. The probability that they never exceed it by chance is then only 0.03%.
 const EXCEEDED_MIN: f64 = 8.0;
 /// To allow for inexact timestamps, a span's end is moved earlier by at least `duration / END_MARGIN_DIVISOR`.
 const END_MARGIN_DIVISOR: u64 = 100;
@@ -22,14 +22,14 @@ const HANDOVER_SHARE: f64 = 0.05;
 const HANDOVER_MIN_S: f64 = 0.004;
 /// A concurrency level counts as the usual peak only if it was reached at least this many times.
 const PEAK_STARTS_MIN: f64 = 5.0;
-/// A candidate concurrency limit is rejected if it is exceeded too often. The tolerance is this fraction of the number
-/// of times that unrestricted random arrivals would exceed it.
+/// A candidate concurrency limit is rejected if the traces exceed it too often. The threshold is this fraction of how
+/// often random arrivals would exceed it if there were no limit.
 const VIOLATIONS_MAX: f64 = 0.05;
-/// To infer a concurrency limit, the number of handovers must be at least this fraction of the number of arrivals that
-/// are expected to hit the limit.
+/// A concurrency limit is inferred only if there are enough handovers: at least this fraction of the arrivals that are
+/// expected to find all slots busy.
 const HANDOVERS_MIN: f64 = 0.4;
-/// To infer a concurrency limit, the number of spans that start right after another ends must exceed chance by this
-/// many standard deviations.
+/// A concurrency limit is inferred only if the number of handovers is this many standard deviations above the number
+/// expected by chance.
 const HANDOVER_SIGMAS: f64 = 4.0;
 /// Clients are closed-loop if the concurrency stays at one level for more than this fraction of the time.
 const CLOSED_LOOP_SHARE: f64 = 0.85;
@@ -40,7 +40,7 @@ pub(super) struct Period {
     pub(super) start: u64,
     pub(super) end: u64,
     pub(super) trace: u64,
-    /// The request's endpoint. Periods of the same class are assumed to have the same distribution of durations.
+    /// The request's endpoint. Periods with the same endpoint are assumed to have the same distribution of durations.
     pub(super) class: u32,
     /// The index of the request that the period belongs to.
     pub(super) request: u32,
@@ -73,7 +73,8 @@ pub(super) fn groups<K: Ord>(periods: impl Iterator<Item = (K, Period)>) -> Vec<
 /// Statistics for one level of concurrency.
 #[derive(Clone, Debug, Default)]
 struct Level {
-    /// The number of spans that random arrivals would start at this concurrency level. `starts` is the observed number.
+    /// The expected number of spans that start at this concurrency level, if arrivals are random. `starts` is the
+    /// observed number.
     expected: f64,
     starts: f64,
     /// For each handover, the delay from the end of one span to the start of the next. `by_chance` is the number of
@@ -90,7 +91,8 @@ pub(super) struct Overlap {
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) struct Ceiling {
     pub(super) limit: usize,
-    /// The number of spans that started right after another ended, and the typical delay between that end and start.
+    /// The number of spans that started right after another span ended. `delay` is the median time between such an end
+    /// and start, in seconds.
     pub(super) handovers: usize,
     pub(super) delay: f64,
 }
@@ -136,7 +138,8 @@ impl Overlap {
         self.levels.len() - 1
     }
 
-    /// The highest concurrency that was reached [`PEAK_STARTS_MIN`] times, which one wrong timestamp cannot explain.
+    /// The highest concurrency that was reached at least [`PEAK_STARTS_MIN`] times. Unlike the plain peak, it cannot
+    /// result from one wrong timestamp.
     pub(super) fn usual_peak(&self) -> usize {
         self.levels
             .iter()
@@ -182,8 +185,8 @@ mod tests {
     use super::*;
     use crate::capacity::lock_detection::{Serialisation, overlap_freely};
 
-    /// Simulates 2,000 Poisson arrivals at `rate` on `servers` servers, with a mean service time of 100 ms. The periods
-    /// include the wait in the queue if `is_inside`.
+    /// Simulates 2,000 Poisson arrivals at `rate` on `servers` servers, with a mean service time of 100 ms. If
+    /// `is_inside` is true, each returned period also includes the wait in the queue.
     fn queue(rate: f64, servers: usize, is_inside: bool) -> Vec<Group> {
         let uniform = |index: u64| (mix(index) >> 11) as f64 / (1_u64 << 53) as f64;
         let mut now = 1_000_000_007_u64;

@@ -1,4 +1,5 @@
-//! Infers what a service's own time (the time outside its calls) contends for: its cores, a lock, or nothing.
+//! Infers which resource a service's requests compete for while they are not waiting for calls: the service's cores, a
+//! lock, or nothing.
 
 use std::collections::BTreeMap;
 
@@ -13,10 +14,11 @@ use crate::formatting::{count, significant};
 use crate::model::{Cpu, Lock, Model};
 use crate::samples::{mean, sorted};
 
-/// A service is CPU-bound if its CPU usage exceeds this fraction of its busy time.
+/// A service counts as CPU-bound if its CPU time exceeds this fraction of its busy time. The busy time is the sum of
+/// each request's longest interval without a call.
 const CPU_BOUND_SHARE: f64 = 0.5;
-/// An inferred lock is treated as CPU saturation if two conditions hold. It admits exactly as many requests as the
-/// service has cores, and it covers more than this fraction of a request's time outside calls.
+/// An inferred lock is treated as CPU saturation if two conditions hold. First, the lock admits exactly as many
+/// requests as the service has cores. Second, a request holds it for more than this fraction of its time outside calls.
 const CORE_LOCK_SHARE: f64 = 0.7;
 
 pub(super) fn infer(subject: &Subject<'_>, base: &Base<'_>, model: &mut Model) {
@@ -25,8 +27,9 @@ pub(super) fn infer(subject: &Subject<'_>, base: &Base<'_>, model: &mut Model) {
     let cores = service.cores.map(|cores| (cores / subject.processes as f64).ceil().max(1.0) as usize);
     let busy = groups.iter().flatten().map(|period| period.seconds()).sum::<f64>()
         / (subject.traced.period.end - subject.traced.period.start);
-    // In a CPU-bound service, look for a lock only if its simulated threads would share cores. Only a lock can then
-    // make its requests run one after another. In other CPU-bound services, the wait for a core is already simulated.
+    // In a CPU-bound service, requests that run one after another can look like a lock. Look for one only if the
+    // simulated threads would share cores, because only a lock can then reproduce that order. In other CPU-bound
+    // services, the simulation already makes requests wait for a core.
     let shares_cores = !service.is_event_loop && !subject.is_dependency;
     let is_computing = matches!(service.cpu, Cpu::Measured { cores, .. } if cores > CPU_BOUND_SHARE * busy)
         || service.cpu == Cpu::Saturating;
@@ -35,8 +38,8 @@ pub(super) fn infer(subject: &Subject<'_>, base: &Base<'_>, model: &mut Model) {
         .then(|| Serialisation::find(&groups, overlap.peak()))
         .flatten()
         .filter(|lock| !is_computing || Some(lock.holders) == cores && lock.share > CORE_LOCK_SHARE);
-    // If the evidence for a lock is inconclusive, ignore the lock in a CPU-bound service, whose cores already impose
-    // the same limit.
+    // Set aside a lock whose evidence is inconclusive, so that it is only reported. Do not even report it for a
+    // CPU-bound service, whose cores already impose the same limit.
     let uncertain = lock.take_if(|lock| !lock.is_certain).filter(|_| !is_computing);
     let is_at_cores = |limit: usize| Some(limit) == cores && service.cpu == Cpu::Unknown;
     let has_ceiling = subject.is_complete && overlap.ceiling().is_some_and(|ceiling| is_at_cores(ceiling.limit));
@@ -79,8 +82,8 @@ fn report_uncertain(subject: &Subject<'_>, lock: &Serialisation, model: &mut Mod
     model.add_doubt(&model.services[subject.service].name.clone(), limit, "record unsampled traces at a higher load");
 }
 
-/// Whether a dependency's latency can be assumed to use little CPU: it is external, or is a cache or broker, whose
-/// commands take microseconds.
+/// Whether the service is an untraced dependency whose latency can be assumed to involve little CPU time. This holds if
+/// it is external, or is a cache or broker, whose commands take microseconds.
 fn is_mostly_network(subject: &Subject<'_>, base: &Base<'_>) -> bool {
     let protocol = &subject.traced.operation(subject.traced.requests[subject.requests[0]].operation).protocol;
     let has_no_cores = base.service(subject.service).is_none_or(|settings| settings.usable_cores().is_none());

@@ -13,16 +13,17 @@ use crate::samples::{mean, median};
 /// Lock detection examines about this many spans in total, over all processes.
 const SEARCHED_MAX: usize = 4_000;
 const HOLDERS_MAX: usize = 32;
-/// An inferred lock is certain only if it explains at least this fraction of the variance in durations. Any busy
-/// machine makes overlapping requests a little slower.
+/// An inferred lock counts as certain only if it explains at least this fraction of the variance in durations. A weaker
+/// effect may not be a lock, because any busy machine makes overlapping requests a little slower.
 const EXPLAINED_MIN: f64 = 0.1;
-/// Lock detection may examine at least this many spans per process, however many processes there are.
+/// The limit on the spans that lock detection examines per process is never below this, however many processes there
+/// are.
 const GROUP_PERIODS_MIN: usize = 200;
 /// Lock detection examines the spans of at most this many processes.
 const GROUPS_MAX: usize = 50;
-/// The candidate values for the fraction of its work during which a request holds the lock.
+/// The values that lock detection tries for the fraction of a request's work that is done while holding the lock.
 const LOCK_SHARES: [f64; 6] = [1.0, 0.8, 0.6, 0.45, 0.3, 0.2];
-/// A lock is significant if the variance that it explains has a larger F statistic than this.
+/// A lock is statistically significant if the F statistic of the variance that it explains exceeds this value.
 const F_STATISTIC_MIN: f64 = 30.0;
 /// A lock is inferred only if its utilisation exceeds this fraction.
 const UTILISATION_MIN: f64 = 0.05;
@@ -31,8 +32,8 @@ const CLEAR_WAIT: f64 = 0.1;
 /// A computed lock wait is impossible if it exceeds the request's whole duration by more than this fraction of the mean
 /// uncontended duration.
 const WAIT_EXCESS_MAX: f64 = 0.02;
-/// After subtracting lock waits, the durations of contended requests must match uncontended ones within this fraction,
-/// plus sampling error.
+/// Once lock waits are subtracted, contended requests must last as long as uncontended ones. The tolerance is this
+/// fraction, plus sampling error.
 const LENGTH_TOLERANCE: f64 = 0.15;
 /// A lock is inferred only if at least this many requests clearly waited for it.
 const CONTENDED_MIN: usize = 10;
@@ -151,8 +152,8 @@ fn contended(periods: &[Period], waits: &[f64]) -> Option<usize> {
     (count >= CONTENDED_MIN && IMPOSSIBLE_ONE_IN * impossible <= count && is_alike).then_some(count)
 }
 
-/// Whether requests do not compete for CPU: those that start while `cores` others are in progress take no longer than
-/// the rest.
+/// Whether requests overlap without competing for CPU. They do if requests that start while `cores` others are in
+/// progress take no longer than the rest.
 pub(super) fn overlap_freely(groups: &[Group], cores: usize) -> bool {
     let mut crowded = Vec::new();
     let mut free = Vec::new();
@@ -169,7 +170,7 @@ pub(super) fn overlap_freely(groups: &[Group], cores: usize) -> bool {
     let usual = class_means(free.iter().copied());
     let ratios: Vec<f64> =
         crowded.iter().filter_map(|(period, length)| Some(length / usual.get(&period.class)?)).collect();
-    // Sharing the cores with one more request would slow each by a fraction of about `0.5 / cores`. Accept less than
-    // half of that slowdown.
+    // If one more request had to share the cores, each request would slow down by a fraction of about `0.5 / cores`.
+    // Conclude that there is no competition if the observed slowdown is less than half of that.
     ratios.len() >= CROWDED_MIN && mean(&ratios) < 1.0 + FREE_SLOWDOWN_MAX / cores as f64
 }

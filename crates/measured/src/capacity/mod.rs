@@ -37,8 +37,8 @@ struct Subject<'a> {
     endpoints: &'a [usize],
     traced: &'a Traced<'a>,
     timelines: &'a [Timeline],
-    /// The indices of the service's requests that have server spans. If the service has no server spans, the indices of
-    /// the requests seen in its callers' client spans.
+    /// The indices of the service's requests that have server spans. If it has no server spans at all, this lists the
+    /// requests seen in its callers' client spans instead.
     requests: Vec<usize>,
     is_dependency: bool,
     replicas: usize,
@@ -136,8 +136,8 @@ fn name(usage: &CpuUsage) -> &str {
     name
 }
 
-/// Records each service's measured CPU usage. Endpoints without a measured latency get an empty service time, which
-/// fitting derives from that usage.
+/// Records each service's measured CPU usage. If none of a service's endpoints has a measured latency, they get an
+/// empty service time, which fitting later derives from the CPU usage.
 fn add_cpu(cpu: &[CpuUsage], by_service: &[Vec<usize>], base: &Base<'_>, model: &mut Model) {
     let mut unused = Vec::new();
     for usage in cpu {

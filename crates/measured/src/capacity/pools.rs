@@ -10,8 +10,8 @@ use crate::base::{Base, component_path};
 use crate::formatting::{count, percent};
 use crate::model::{Mark, Model, Pool};
 
-/// A warning is given if at least this fraction of requests make another call between two database queries, and so may
-/// hold a connection during it.
+/// The threshold for a warning that requests may hold a database connection during other calls. It is the fraction of
+/// requests that make another call between two database queries.
 const INTERRUPTED_MIN: f64 = 0.01;
 
 /// Finds the base scenario's pool through which `caller` calls `callee`. Returns its name, its size, and whether that
@@ -109,8 +109,8 @@ fn report_interrupted(subject: &Subject<'_>, database: usize, pool: Option<&Stri
     }
 }
 
-/// Removes a database's inferred lock if its size equals the total size of the callers' pools. The spans then show the
-/// wait for those pools, which is already modelled.
+/// Removes a database's inferred lock if it admits as many requests as the callers' pools have connections in total.
+/// What looked like a lock is then the wait for those pools, which is already modelled.
 pub(super) fn remove_double_limits(base: &Base<'_>, model: &mut Model) {
     for callee in 0..model.services.len() {
         let connections = |link: &(usize, usize)| {

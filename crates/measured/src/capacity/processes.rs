@@ -12,7 +12,7 @@ use crate::structure::Traced;
 
 /// Substrings of the instrumentation scope names that identify an asynchronous Python server.
 const ASYNC_SCOPES: [&str; 6] = ["asgi", "fastapi", "starlette", "aiohttp", "tornado", "aio_pika"];
-/// With this many traced requests per replica, every replica is expected to appear.
+/// Every replica is expected to appear in the traces if they have at least this many requests per replica.
 const REQUESTS_PER_REPLICA_MIN: usize = 20;
 /// To bound the cost of finding the peak number of live processes, at most this many process start times are checked.
 const STARTS_CHECKED_MAX: usize = 2_000;
@@ -42,8 +42,8 @@ pub(super) fn infer(subject: &mut Subject<'_>, reported: Option<f64>, base: &Bas
         None if has_hosts || pods > 1 || reported.is_some() => seen,
         None => subject.processes,
     };
-    // Replicas on one host can report the same name. Suspect a wrong replica count only if the processes do not divide
-    // evenly among the replicas.
+    // Replicas on one host can report the same name, so they cannot be counted by name. Suspect a wrong replica count
+    // only if the processes do not divide evenly among the replicas.
     let is_uneven = has_hosts && !subject.processes.is_multiple_of(subject.replicas);
     match settings {
         None if subject.replicas > 1 => {

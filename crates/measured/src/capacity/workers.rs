@@ -77,8 +77,8 @@ pub(super) fn infer(subject: &Subject<'_>, base: &Base<'_>, model: &mut Model) {
     }
     service.settings.retain(|(field, ..)| *field != "workers");
     service.settings.push(("workers", workers.to_string(), mark.clone()));
-    // When raising `workers`, pin `cores` to the old count. Otherwise each new worker would get a core, for which there
-    // is no evidence.
+    // When raising `workers`, set `cores` to the old worker count. Otherwise each new worker would get its own core,
+    // and nothing in the telemetry shows that those cores exist.
     let has_cores = settings.is_some_and(|settings| settings.shared_cores().is_some())
         || service.settings.iter().any(|(field, ..)| *field == "cores");
     if let Some(before) = configured.filter(|before| *before < workers && !has_cores) {

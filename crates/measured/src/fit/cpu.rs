@@ -1,30 +1,30 @@
 //! Decides how much of each endpoint's time is CPU time.
 //!
-//! Measured CPU usage is divided among a service's endpoints in proportion to their own times (time outside calls). Any
-//! remainder is taken to be spent outside the spans, and is divided equally among requests.
+//! A service's measured CPU usage is divided among its endpoints in proportion to the time that they spend outside
+//! calls. CPU usage in excess of that time is taken to occur outside the spans, and is divided equally among requests.
 
 use super::CHANGE_BASE_MIN_S;
 use crate::model::{Body, Cpu, Model};
 
-/// Without CPU measurements, time outside calls is assumed to be CPU time, but only up to this utilisation, because the
-/// recorded system is assumed not to be overloaded.
+/// Without CPU measurements, a request's time outside calls is assumed to be CPU time. That CPU time is reduced if it
+/// would give a utilisation above this value, because the recorded system is assumed not to be overloaded.
 const UTILISATION_MAX: f64 = 0.5;
-/// A request that mostly waits is assumed to use at most this much CPU time: (seconds, fraction of its time outside
-/// calls). Both limits apply.
+/// Two limits on the assumed CPU time of a request that mostly waits. The first is in seconds, and the second is a
+/// fraction of the request's time outside calls. The lower one applies.
 const WAITING: (f64, f64) = (5e-4, 0.1);
-/// The fraction by which a request's CPU time can exceed its observed time, for span export and garbage collection. Any
-/// more is treated as background work.
+/// A request's CPU time may exceed its traced time by this fraction, to allow for span export and garbage collection.
+/// CPU usage beyond that is treated as background work.
 const UNSEEN: f64 = 0.25;
 /// A CPU time is updated only if it changes by more than this fraction.
 const CHANGE_MIN: f64 = 0.004;
 /// Relative changes in CPU time are divided by this value, so that they weigh less in deciding whether the fit has
 /// converged.
 const CHANGE_DISCOUNT: f64 = 2.0;
-/// The CPU time, in seconds, that a call is allowed to use outside its spans by default. A larger value is allowed only
-/// if a larger gap was measured between the client and server spans.
+/// The default allowance for the CPU time that a call uses outside its spans, in seconds. It is raised if a larger gap
+/// was measured between the client and server spans.
 const CALL_OVERHEAD_S: f64 = 1e-3;
 
-/// Sets the CPU time of each endpoint, given their rates. Returns the largest relative change.
+/// Sets the CPU time of each endpoint, given the endpoints' request `rates`. Returns the largest relative change.
 pub(super) fn allocate(model: &mut Model, rates: &[f64], is_loaded: bool) -> f64 {
     let mut change: f64 = 0.0;
     for (service, endpoints) in model.by_service().into_iter().enumerate() {
@@ -81,7 +81,8 @@ fn own_time(model: &Model, endpoint: usize) -> f64 {
     time + model.held_time(endpoint)
 }
 
-/// The maximum CPU time that can be attributed to a request on top of `own`, its measured time in the service.
+/// Returns how much more CPU time than `own` may be attributed to a request. `own` is the request's measured time in
+/// the service.
 fn room(model: &Model, index: usize, own: f64) -> f64 {
     let endpoint = &model.endpoints[index];
     let transit = |index: usize| model.endpoints[index].transit.measured.unwrap_or(0.0);

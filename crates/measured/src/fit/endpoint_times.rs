@@ -1,5 +1,5 @@
-//! After each fitting simulation, adjusts every endpoint's own time (time outside calls) and transit time (the gap
-//! between client and server spans).
+//! Adjusts two times of every endpoint after each fitting simulation. Its own time is the time that a request spends
+//! outside calls. Its transit time is the client span's duration minus the server span's.
 
 use super::{CHANGE_BASE_MIN_S, Simulated};
 use crate::distribution_fit::SHORTEST;
@@ -11,24 +11,25 @@ const KEPT_MIN: f64 = 0.05;
 const CHANGE_MAX: f64 = 0.4;
 /// A service's assumed CPU time is multiplied by this factor when a simulation shows that it is too high.
 const REFUTED_FACTOR: f64 = 0.5;
-/// The step size is multiplied by this whenever the correction changes direction.
+/// The fitting step size is multiplied by this factor whenever a correction reverses the direction of the previous one.
 const REVERSAL_DAMPING: f64 = 0.6;
-/// A fitting correction is divided by the ratio of simulated to configured time, capped at this value, because queueing
-/// amplifies changes.
+/// Queueing amplifies any change to a service time, so each correction is divided by the endpoint's stretch: the ratio
+/// of its simulated time to its configured time. This is the largest stretch that is used.
 const STRETCH_MAX: f64 = 3.0;
 /// An endpoint counts as queueing if its simulated time exceeds this multiple of the time configured in its steps.
 const QUEUEING_STRETCH: f64 = 1.1;
 /// An endpoint's time is adjusted only if it had at least this many simulated requests.
 const SIMULATED_MIN: f64 = 10.0;
-/// The convergence test divides a change in `spread` (the factor that scales an endpoint's standard deviation) by this
-/// value, so that it weighs less than a change in the mean.
+/// Changes in `spread` are divided by this value in the convergence test, so that they weigh less than changes in the
+/// mean. `spread` is the factor that scales an endpoint's standard deviation.
 const SPREAD_DISCOUNT: f64 = 10.0;
-/// Once the standard deviation has been scaled below this factor, any remaining excess variance is attributed to
-/// queueing for the CPU.
+/// If fitting has already scaled a service time's standard deviation below this fraction of the measured one, any
+/// excess variance that remains is attributed to queueing for the CPU.
 const NARROW_SPREAD: f64 = 0.35;
 /// Simulated and measured latency variances are compared only once the mean latencies match within this fraction.
 const SETTLED_ERROR: f64 = 0.1;
-/// An assumed CPU time is rejected as too high only with at least this many measured and simulated requests.
+/// An assumed CPU time is rejected as too high only if the endpoint has at least this many requests, both in the
+/// telemetry and in the simulation.
 const REFUTING_REQUESTS_MIN: f64 = 100.0;
 /// An assumed CPU time is rejected as too high only if the simulated time in the service exceeds this multiple of the
 /// configured time.
@@ -38,18 +39,18 @@ const REFUTING_STRETCH: f64 = 1.05;
 const REFUTING_VARIANCE: f64 = 1.3;
 /// A difference in mean time within this many standard errors is ignored.
 const NOISE_SIGMAS: f64 = 2.0;
-/// A server span is taken to include queueing if the gap between client and server spans is less than this fraction of
-/// the simulated queueing time.
+/// A server span is taken to include queueing time if the transit time (client span minus server span) is less than
+/// this fraction of the simulated queueing time.
 const QUEUE_OUTSIDE_MIN: f64 = 0.5;
-/// The variance of a traced service time is adjusted only if the simulation adds waiting that the traces do not
-/// explain, and that waiting exceeds this fraction of the mean service time.
+/// A threshold for the simulated waiting that the traces do not explain, as a fraction of the mean service time. The
+/// variance of a traced service time is adjusted only above this threshold.
 const SPREAD_WAIT_MIN: f64 = 0.03;
-/// The median gap between client and server spans is used instead of the mean gap if queueing explains enough of their
-/// difference. The condition is `queueing > SKEW_EXPLAINED_MIN * (mean - queueing - median)`, where `queueing` is the
-/// simulated queueing time.
+/// Decides whether to use the median transit time (client span minus server span) instead of the mean. The median is
+/// used if simulated queueing explains enough of the difference between the two: `queueing > SKEW_EXPLAINED_MIN * (mean
+/// - queueing - median)`.
 const SKEW_EXPLAINED_MIN: f64 = 0.5;
-/// A client span can include the caller's wait for its own event loop. At most this fraction of a dependency's measured
-/// time is attributed to that wait.
+/// A dependency's time is measured from client spans, which can include the caller's wait for its own event loop. At
+/// most this fraction of the measured time is attributed to that wait.
 const CALLER_WAIT_MAX: f64 = 0.8;
 /// A distribution's width is left unchanged if the simulated and measured variances match within this fraction, plus
 /// sampling error.
@@ -61,7 +62,8 @@ const SPREAD_GAIN: f64 = 0.6;
 /// A narrowed distribution keeps at least this fraction of its variance.
 const VARIANCE_KEPT_MIN: f64 = 0.01;
 
-/// The step size with which an endpoint's time approaches its target. The gain is reduced after each overshoot.
+/// Controls how far an endpoint's time moves towards its target in each fitting iteration. The `gain` is reduced after
+/// each overshoot.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Step {
     gain: f64,
@@ -75,8 +77,9 @@ impl Default for Step {
 }
 
 impl Step {
-    /// Moves `current` towards `target`. `stretch` is the ratio of simulated to planned time. Queueing amplifies any
-    /// change, so a larger `stretch` gives a smaller step.
+    /// Returns `current` moved one step towards `target`. `planned` is the time configured in the endpoint's steps, and
+    /// `stretch` is the ratio of the simulated time to it. Queueing amplifies any change, so a larger `stretch` gives a
+    /// smaller step.
     fn towards(&mut self, current: f64, target: f64, planned: f64, stretch: f64) -> f64 {
         let is_up = target > current;
         if self.was_up.replace(is_up).is_some_and(|was_up| was_up != is_up) {
@@ -127,15 +130,16 @@ pub(super) fn adjust(model: &mut Model, runs: &[Option<&Simulated>], steps: &mut
     (0..runs.len()).map(change).fold(0.0, f64::max)
 }
 
-/// Whether the assumed CPU time is too high: queueing for it gives the simulated latency more variance than was
-/// measured.
+/// Whether the assumed CPU time is too high. The sign of this is that requests queue for the CPU, which makes the
+/// simulated latency vary more than the measured latency.
 fn refutes_cpu(model: &Model, index: usize, run: &Simulated) -> bool {
     let endpoint = &model.endpoints[index];
     let Some(time) = endpoint.time.as_ref().filter(|time| time.is_whole_latency) else { return false };
     let simulated = if endpoint.observed.includes_queue { &run.latency } else { &run.after_queue };
     let measured = time.measured.variance();
     let is_narrow = time.spread < NARROW_SPREAD;
-    // Wait until the mean matches, so that excess variance cannot come from too long a service time.
+    // Run this test only once the mean latency matches. Before that, excess variance could come from a service time
+    // that is still too long.
     let is_settled = (simulated.mean() / 1e9 / time.measured.mean() - 1.0).abs() < SETTLED_ERROR;
     model.services[endpoint.service].cpu == Cpu::Unknown
         && endpoint.observed.count.min(run.own.count) >= REFUTING_REQUESTS_MIN
@@ -145,7 +149,7 @@ fn refutes_cpu(model: &Model, index: usize, run: &Simulated) -> bool {
         && histogram_variance(simulated) > REFUTING_VARIANCE * measured
 }
 
-/// By how much the measured mean latency of each endpoint exceeds the simulated one.
+/// Returns each endpoint's latency error in seconds: its measured mean latency minus its simulated mean latency.
 fn latency_errors(model: &Model, runs: &[Option<&Simulated>]) -> std::collections::BTreeMap<String, f64> {
     let error = |(index, run): (usize, &Option<&Simulated>)| {
         let run = run.filter(|run| !run.latency.is_empty())?;
@@ -157,8 +161,8 @@ fn latency_errors(model: &Model, runs: &[Option<&Simulated>]) -> std::collection
     runs.iter().enumerate().filter_map(error).collect()
 }
 
-/// Fits the service time of an endpoint for which only total latency was measured. Its callees' latency errors are
-/// excluded, because the same iteration corrects them.
+/// Fits the service time of an endpoint for which only the total latency was measured. The part of its latency error
+/// that comes from its callees is ignored, because the same iteration corrects those callees.
 fn fit_latency(
     model: &mut Model,
     index: usize,
@@ -176,8 +180,8 @@ fn fit_latency(
     let variance = histogram_variance(simulated);
     let spread = time.spread;
     let stretch = (run.own.mean() + run.queued.mean()) / planned;
-    // Detect when simulated latency is too high because requests queue for the CPU. A measured CPU time must not be
-    // shortened, so reduce the service time's variance instead.
+    // Check whether the simulated latency is too high because requests queue for the CPU. If so, reduce the variance of
+    // the service time, because a CPU time that was measured must not be shortened.
     let queues_for_cpu =
         has_cpu && *error < 0.0 && stretch > QUEUEING_STRETCH && time.cpu > (1.0 - CHANGE_MAX) * time.mean;
     if queues_for_cpu || error.abs() < SETTLED_ERROR * time.measured.mean() {
@@ -206,8 +210,8 @@ fn fit_traced(model: &mut Model, before: &Model, index: usize, run: &Simulated, 
     let inside = if inside > NOISE_SIGMAS * (run.own.variance() / run.own.count).sqrt() { inside } else { 0.0 };
     let mut unexplained = (inside - time.known_wait).max(0.0);
     let mut queued = run.queued.mean();
-    // Split an event loop's waiting evenly: a request waits once before its span begins, and again in the span of each
-    // call.
+    // A request waits for an event loop once before its span begins, and again during each of its calls. Divide the
+    // total wait evenly among these occasions.
     if is_event_loop {
         let at_start = unexplained / (1.0 + before.sum_over_calls(index, &|_| 1.0));
         (queued, unexplained) = (queued + at_start, unexplained - at_start);
@@ -217,8 +221,8 @@ fn fit_traced(model: &mut Model, before: &Model, index: usize, run: &Simulated, 
     let fitted = (transit(endpoint.transit, queued) - outside).max(0.0);
     time.own_transit = fitted.min(endpoint.transit.own_max);
     endpoint.transit.fitted = fitted - time.own_transit;
-    // If the gap between client and server spans is much shorter than the queueing time, the server span must include
-    // queueing, so subtract that too.
+    // If the transit time (client span minus server span) is much shorter than the simulated queueing time, the server
+    // span must include queueing. Subtract that queueing from the service time too.
     let gap = endpoint.transit.measured.filter(|gap| *gap < QUEUE_OUTSIDE_MIN * queued && !is_event_loop);
     unexplained += gap.map_or(0.0, |gap| queued - gap);
     if is_event_loop {
@@ -235,8 +239,8 @@ fn fit_traced(model: &mut Model, before: &Model, index: usize, run: &Simulated, 
     }
 }
 
-/// Returns the measured gap between client and server spans, minus the `queued` time that the simulation adds by
-/// itself.
+/// Returns the measured transit time (client span minus server span), less the `queued` time, which the simulation
+/// already adds.
 fn transit(transit: Transit, queued: f64) -> f64 {
     let rest = transit.measured.unwrap_or(0.0) - queued;
     // If queueing explains much of the difference between the mean and the median, treat the rest as noise and use the
@@ -248,7 +252,8 @@ fn transit(transit: Transit, queued: f64) -> f64 {
     }
 }
 
-/// Subtracts a caller's wait for its event loop from the dependencies whose client spans include that wait.
+/// Subtracts the time that `caller` waits for its own event loop from the measured times of its dependencies. Those
+/// times come from the caller's client spans, which include that wait.
 fn charge_dependencies(model: &mut Model, caller: usize, wait: f64) {
     let dependencies = std::cell::RefCell::new(Vec::new());
     let calls = model.sum_over_calls(caller, &|callee| {

@@ -1,8 +1,8 @@
-//! Removes the queueing from measured times, and divides them into CPU time and waiting.
+//! Removes the queueing from measured times, and divides what remains into CPU time and waiting.
 //!
 //! The scenario is simulated at the recorded rates. Any queueing that appears in the simulation was also part of the
-//! measured time, so it is subtracted, and this repeats until the times converge. Without a known rate, queueing cannot
-//! be removed.
+//! measured time, so it is subtracted from that time. This repeats until the times converge. Without a known rate,
+//! queueing cannot be removed.
 
 mod cpu;
 mod endpoint_times;
@@ -22,8 +22,8 @@ const RUNS_MAX: usize = 14;
 const TOLERANCE: f64 = 0.005;
 /// If a simulation is too saturated to finish, the service times that include queueing are multiplied by this factor.
 const SATURATED_FACTOR: f64 = 0.6;
-/// The minimum denominator, in seconds, for the relative change in a time, so that tiny times do not prevent
-/// convergence.
+/// When a relative change in a time is computed, the denominator is at least this many seconds. Otherwise small changes
+/// in very short times would prevent convergence.
 const CHANGE_BASE_MIN_S: f64 = 2e-3;
 /// An error rate is adjusted if it is off by more than this many standard errors.
 const FAILURE_SIGMAS: f64 = 2.5;
@@ -35,7 +35,8 @@ const CALL_FACTOR_MIN: f64 = 0.001;
 /// The largest factor by which the calls to a service are scaled.
 const CALL_FACTOR_MAX: f64 = 50.0;
 
-/// Fits the model. Returns its scenario and the last run, which is `None` if the recorded load saturates it.
+/// Fits the model to the telemetry. Returns the fitted scenario and its last simulation. The simulation is `None` if
+/// the recorded load saturates the scenario.
 pub(crate) fn fit(
     base: &Base<'_>,
     model: &mut Model,

@@ -22,8 +22,8 @@ use sim_core::{Rate, SimDuration, Time};
 
 use crate::model::{Body, Model};
 
-/// The target number of client requests in a calibration run. Up to `REQUESTS_MAX` are allowed if an autoscaler
-/// prevents the recording's timeline from being shortened.
+/// The target number of client requests in a calibration run. If the scenario has an autoscaler, the recording's
+/// timeline should not be compressed, so the run may have up to `REQUESTS_MAX` requests.
 const REQUESTS: f64 = 30_000.0;
 const REQUESTS_MAX: f64 = 500_000.0;
 /// A run is shortened if it would make more calls than this, but keeps at least `REQUESTS_MIN` requests.
@@ -39,7 +39,8 @@ const SCALED_SECONDS_MAX: f64 = 7_200.0;
 #[derive(Debug, Default)]
 pub(crate) struct Simulation {
     pub(crate) seconds: f64,
-    /// The results by "service/endpoint". `workloads` has them by workload name.
+    /// The results of each endpoint, keyed by "service/endpoint". `workloads` has those of each workload, keyed by its
+    /// name.
     pub(crate) endpoints: BTreeMap<String, Simulated>,
     pub(crate) workloads: BTreeMap<String, Simulated>,
 }
@@ -52,11 +53,12 @@ pub(crate) struct Simulated {
     /// The latency of successful attempts. `after_queue` excludes the wait for a worker.
     pub(crate) latency: Histogram,
     pub(crate) after_queue: Histogram,
-    /// The wait for a worker. This and `own`, the time in the service outside downstream calls, cover only calls that
-    /// succeeded at the first attempt.
+    /// The time spent waiting for a worker. `own` is the time spent in the service, outside downstream calls. Both
+    /// cover only the calls that succeeded at the first attempt.
     pub(crate) queued: Moments,
     pub(crate) own: Moments,
-    /// The number of downstream calls to each endpoint, counted for the calls that succeeded at the first attempt.
+    /// The number of downstream calls that this endpoint made, keyed by the called endpoint. Only its requests that
+    /// succeeded at the first attempt are counted.
     pub(crate) calls: BTreeMap<String, f64>,
 }
 

@@ -1,4 +1,4 @@
-//! Finds the service behind each call that has no server span, and adds a request for it.
+//! Finds the service that each call without a server span went to, and records a request to that service.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,8 +7,8 @@ use telemetry::traces::{DatabaseAction, Kind, Operation, Protocol, StoreKind};
 use super::{Call, Cause, Request};
 use crate::base::{Base, Names, is_anonymous};
 
-/// Identifies a kind of outgoing call: the calling service, the client span's operation, and the operation of the span
-/// that names the peer.
+/// Identifies a kind of outgoing call, as three indices: (calling service, operation of the client span, operation of
+/// the span that names the called peer).
 type Client = (u32, u32, u32);
 /// A host and a port.
 type Address<'a> = (&'a str, Option<u16>);
@@ -118,7 +118,7 @@ fn services(
         [Some(&peer.peer_service), host].into_iter().flatten().find_map(|name| names.find(name))
     };
     let taken: BTreeSet<usize> = peers.values().filter_map(|peer| named(names, peer)).collect();
-    // The addresses that match no service, by caller and kind of store.
+    // Collect the data store addresses that match no service, keyed by (calling service, kind of store).
     let mut unmatched: BTreeMap<(u32, &str), BTreeSet<Address<'_>>> = BTreeMap::new();
     for ((caller, operation, _), peer) in &peers {
         let kind = store_endpoint(&operations[*operation as usize]);

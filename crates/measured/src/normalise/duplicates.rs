@@ -5,8 +5,8 @@ use telemetry::traces::{DatabaseAction, Operation, Protocol};
 use super::span_tree::names_peer;
 use super::{Call, resolution};
 
-/// A span without an instrumentation scope counts as a duplicate of an enclosing span if it lasts more than this
-/// fraction of that span.
+/// Applies to spans that name no instrumentation scope. Such a span counts as a duplicate of an enclosing span if it
+/// lasts more than this fraction of that span's duration.
 const DUPLICATE_COVERAGE: f64 = 0.9;
 
 /// Removes duplicate client spans, and returns how many were removed. Duplicates are sibling spans from two
@@ -22,8 +22,8 @@ pub(super) fn merge_duplicates(calls: &mut Vec<Call>, operations: &[Operation]) 
             && is_checkout(first) == is_checkout(second);
         let is_same_peer = !names_peer(first) || !names_peer(second) || first.peer_host == second.peer_host;
         let is_inside = inner.end <= outer.end + resolution(inner.start);
-        // Within one instrumentation scope, a duplicate must have a different name and nearly the same duration.
-        // Otherwise the spans are parallel calls.
+        // Spans of the same instrumentation scope are normally parallel calls. They count as duplicates only if the
+        // scope is unnamed, their names differ, and their durations are nearly the same.
         let is_second_view = match first.scope == second.scope {
             true => {
                 first.name != second.name

@@ -62,7 +62,7 @@ pub(crate) enum Cause {
 pub(crate) struct Call {
     pub(crate) start: u64,
     pub(crate) end: u64,
-    /// The outermost client span's operation.
+    /// The index of the operation of the call's outermost client span.
     pub(crate) operation: u32,
     /// The index of the span operation that identifies the called service. It can come from a span nested in the client
     /// span.

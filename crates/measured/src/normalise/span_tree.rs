@@ -12,21 +12,22 @@ use super::{Call, Cause, Request, resolution};
 use crate::formatting::{count, counted};
 use crate::model::Model;
 
-/// A call that ends after its parent request still counts as awaited if it overruns by at most `duration /
-/// OVERHANG_DIVISOR`, where `duration` is the call's duration.
+/// A call that ends slightly after its parent request still counts as one that the request waited for. It may end later
+/// by up to its own duration divided by this value.
 const OVERHANG_DIVISOR: u64 = 10;
-/// Client spans without a parent request are reported as missing data if their number exceeds `1 / ORPHANS_ONE_IN` of
-/// the calls that have a parent.
+/// Client spans without a parent request are reported as missing data if there is more than one of them per this many
+/// calls that have a parent.
 const ORPHANS_ONE_IN: usize = 20;
 
-/// Identifies the call that published a message, as (index of its request, start time of the call). A call index would
-/// not be stable while calls are being added and sorted.
+/// Identifies the call that published a message, as (index of its request, start time of the call). The start time is
+/// used because a call's index changes while calls are added and sorted.
 pub(super) type Producer = (u32, u64);
 
 pub(super) struct Builder<'a> {
     operations: &'a [Operation],
     services: &'a [u32],
-    /// The services that emit spans for processing messages. Their other consumer spans are treated as polls.
+    /// The services that emit `process` spans for the messages that they consume. All other consumer spans of these
+    /// services are treated as polls.
     processing: BTreeSet<u32>,
     requests: Vec<Request>,
     producers: BTreeMap<Link, Producer>,
@@ -154,8 +155,8 @@ impl<'a> Builder<'a> {
         &self.operations[span.operation as usize]
     }
 
-    /// Whether `child` is a call nested in the client span `outer`, which may then be only a wrapper, for example
-    /// around retries.
+    /// Whether `child` is a call nested in the client span `outer`. If so, `outer` may be only a wrapper, for example
+    /// around several retries.
     fn is_inner_call(&self, outer: &Span, child: &Span) -> bool {
         let outer_operation = self.operation(outer);
         let operation = self.operation(child);
@@ -175,8 +176,8 @@ impl<'a> Builder<'a> {
         let operation = self.operation(span);
         match action(operation) {
             Some(MessageAction::Process) => true,
-            // Count a receive span as processing only if the service emits no process spans. It then covers the message
-            // handler.
+            // Treat a `receive` span as the processing of a message only if the service emits no `process` spans. In
+            // such a service, the `receive` span covers the message handler.
             Some(MessageAction::Receive) => {
                 operation.kind == Kind::Consumer
                     && !self.processing.contains(&self.services[span.process as usize])
@@ -200,8 +201,8 @@ impl<'a> Builder<'a> {
             return if is_nested { outer } else { self.consume(span, outer) };
         }
         if matches!(action(operation), Some(MessageAction::Receive | MessageAction::Settle)) {
-            // Create no request or call for a poll or acknowledgement, which is idle time. Its children must not count
-            // as work of the request that sent the message.
+            // A poll or an acknowledgement is idle time, so create no request or call for it. Its child spans must not
+            // count as work of the request that sent the message.
             let is_passed_on = is_same_service || operation.kind == Kind::Consumer;
             return if is_passed_on { outer } else { Position::default() };
         }

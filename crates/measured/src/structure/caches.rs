@@ -16,8 +16,8 @@ use crate::model::{Body, Cache, Model, Node, Workload};
 const KEYS: u64 = 10_000;
 /// The maximum number of keys of an inferred cache. A larger cache would take too long to fill in each run.
 const KEYS_MAX: u64 = 1_000_000;
-/// A warning is given if an endpoint makes more than this many cache lookups per request that are not modelled as a
-/// `Cache`.
+/// The threshold for a warning about cache lookups that are modelled as plain calls instead of a `Cache`, in lookups
+/// per request.
 const LOOKUPS_MIN: f64 = 0.01;
 
 pub(super) fn infer(traced: &Traced<'_>, base: &Base<'_>, model: &mut Model) {

@@ -21,9 +21,11 @@ const REACH: usize = 12;
 /// The maximum length of the aligned call sequence. Beyond it, a step is merged into any existing position with the
 /// same kind of call.
 const SLOTS_MAX: usize = 200;
-/// Calls are dependent if the chi-squared statistic exceeds its mean by this many standard deviations.
+/// Calls count as correlated if their chi-squared statistic exceeds its expected value by this many standard
+/// deviations.
 const DEPENDENCE_SIGMAS: f64 = 4.0;
-/// A margin that raises the chi-squared threshold, because the distribution has a long tail at few degrees of freedom.
+/// An extra margin that is added to the chi-squared threshold, because the chi-squared distribution has a long tail if
+/// it has few degrees of freedom.
 const DEPENDENCE_MARGIN: f64 = 4.0;
 /// If a call's repeat count takes too many distinct values, the counts are grouped into ranges at these quantiles.
 const COUNT_QUANTILES: [f64; 8] = [0.15, 0.35, 0.55, 0.75, 0.9, 0.97, 0.995, 1.0];
@@ -38,8 +40,8 @@ struct Slot<'a> {
     items: Vec<&'a Item>,
 }
 
-/// Infers a common call sequence from the steps of many requests. Each node is returned with the total time that
-/// requests spend in the service just before it.
+/// Infers a common call sequence from the steps of many requests. Each node of the sequence is paired with the time
+/// that all requests together spend in the service just before that node.
 pub(super) fn infer(requests: &[&[Item]]) -> Vec<(Node, f64)> {
     let slots = align(requests);
     let kinds: Vec<Kind> = slots.iter().map(Kind::from_slot).collect();
@@ -137,8 +139,8 @@ fn patterns(slots: &[Slot<'_>]) -> BTreeMap<Vec<usize>, usize> {
     patterns
 }
 
-/// Returns the last position whose calls are correlated with those from `first` onwards, and so belong in the same
-/// branch.
+/// Finds the run of positions, starting at `first`, whose calls are correlated and so belong in the same branch.
+/// Returns the last position of that run.
 fn last_dependent(slots: &[Slot<'_>], first: usize) -> usize {
     let varies = |slot: &Slot<'_>| slot.counts.iter().any(|count| *count != slot.counts[0]);
     let mut last = first;
@@ -197,7 +199,8 @@ fn ways(slots: &[Slot<'_>]) -> Vec<(f64, Vec<usize>)> {
 /// The step at one position of the inferred call sequence, before it is expanded to a given number of calls.
 enum Kind {
     Repeated(Node),
-    /// Parallel calls: their endpoints in order of start time, and the limit on concurrent calls per request, if any.
+    /// Parallel calls. Holds the called endpoints in order of start time, and the most calls that one request makes at
+    /// once, if that is limited.
     Parallel(Vec<usize>, Option<usize>),
 }
 
@@ -235,8 +238,8 @@ impl Kind {
     }
 }
 
-/// Infers a limit on a request's concurrent calls, if batches of that size fit the measured time better than a single
-/// batch.
+/// Infers how many of its parallel calls a request makes at once. Returns such a limit only if running the calls in
+/// batches of that size fits the measured time better than running them all at once.
 fn width(stages: &[&Item]) -> Option<usize> {
     let peak = |stage: &&Item| {
         let running = |at: u64| stage.calls.iter().filter(|call| call.1 <= at && at + resolution(at) < call.2).count();

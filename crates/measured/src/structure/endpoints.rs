@@ -16,12 +16,12 @@ use crate::normalise::Cause;
 
 /// A dependency's endpoint with fewer requests than this is merged with the others for the same command.
 const DEPENDENCY_REQUESTS_MIN: usize = 15;
-/// A route with less than this fraction of its service's requests is merged into `other`, unless it is the only rare
-/// route.
+/// A route with less than this fraction of its service's requests is merged into the catch-all route `other`, unless it
+/// is the service's only such route.
 const ROUTE_SHARE_MIN: f64 = 0.001;
 /// The sentinel endpoint index for a request that is excluded from the model.
 pub(super) const NONE: u32 = u32::MAX;
-/// An endpoint with this many external requests is an entry point.
+/// An endpoint is an entry point if it has at least this many requests from external clients.
 const EXTERNAL_REQUESTS_MIN: usize = 5;
 /// An endpoint is also an entry point if more than one in this many requests is external.
 const EXTERNAL_ONE_IN: usize = 10;
@@ -69,8 +69,8 @@ pub(super) fn assign(traced: &mut Traced<'_>, base: &Base<'_>, model: &mut Model
     traced.roots = traced.by_endpoint.iter().map(|all| roots(all, traced)).collect();
 }
 
-/// Selects an endpoint's requests that come from external clients. Requests with a missing parent span count as
-/// external only if they are the majority; otherwise the parent span was probably lost.
+/// Selects the requests of an endpoint that come from external clients. Requests whose parent span is missing count as
+/// external only if they are the majority. If they are a minority, their parent spans were probably lost.
 fn roots(all: &[usize], traced: &Traced<'_>) -> Vec<usize> {
     let with = |cause: Cause| all.iter().copied().filter(move |index| traced.requests[*index].source == cause);
     let are_external = 2 * with(Cause::MissingParent).count() > all.len();

@@ -78,8 +78,8 @@ pub(crate) struct Evidence<'a> {
     pub(crate) trace_files: &'a str,
     /// What was read from each file.
     pub(crate) files: &'a [crate::ImportSummary],
-    /// Whether the whole recording has a single entry point, or `None` if not yet known. It keeps workload names
-    /// consistent when only part of the recording is used.
+    /// Whether the whole recording has a single entry point, or `None` if that is not known yet. Passing this on keeps
+    /// workload names the same when only a part of the recording is used.
     pub(crate) has_one_entry: Option<bool>,
 }
 
@@ -91,8 +91,8 @@ pub(crate) struct Traced<'a> {
     pub(crate) by_endpoint: Vec<Vec<usize>>,
     /// For each endpoint, the indices of the requests that come from outside the traced services.
     roots: Vec<Vec<usize>>,
-    /// The (caller, callee) endpoint pairs whose calls are repeated even after a success, and so are loops and not
-    /// retries.
+    /// The (caller, callee) endpoint pairs whose repeated calls are loops and not retries, because they are repeated
+    /// even after a success.
     loops: std::collections::BTreeSet<(usize, usize)>,
     /// The period of this part of the recording, in seconds since 1970.
     pub(crate) period: Range<f64>,

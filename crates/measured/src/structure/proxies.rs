@@ -110,8 +110,8 @@ impl<'a, 'b> Proxies<'a, 'b> {
         let Endpoint { route, name, description, .. } = model.endpoints[endpoint].clone();
         let name = if route == Route::default() { name } else { routes::name(&route) };
         front.proxies.iter().rev().fold(endpoint, |callee, hop @ (service, index)| {
-            // Reuse the proxy endpoint that was already created for this route, if the proxy load-balances between its
-            // existing backend and `callee`.
+            // If the proxy already has an endpoint for this route, reuse it, provided that the proxy load-balances
+            // between that endpoint's backend and `callee`.
             let is_shared = |copy: &&usize| match model.endpoints[**copy].body {
                 Body::Forward(other) => {
                     self.same_step(*hop, [other, callee].map(|target| model.endpoints[target].service))

@@ -15,12 +15,13 @@ use crate::model::{Body, Endpoint, Model, Queue, Route};
 use crate::normalise::{Cause, Request, seconds};
 use crate::samples::median;
 
-/// The mean number of messages per request is rounded to 1 if it is within this distance of 1, plus sampling error.
+/// If a request publishes about one message on average, the number is rounded to exactly 1. This is the tolerance for
+/// that rounding, to which the sampling error is added.
 const ONE_MESSAGE_TOLERANCE: f64 = 0.1;
 /// When deciding whether each request publishes exactly one message, allow this many standard errors of sampling noise.
 const ONE_MESSAGE_SIGMAS: f64 = 4.0;
-/// A lower bound on `sqrt(sample size)` in the tolerance for rounding the messages per request to 1. It keeps the
-/// tolerance from becoming too wide for small samples.
+/// The sampling error in the number of messages per request is `ONE_MESSAGE_SIGMAS / sqrt(sample size)`. This is a
+/// lower bound on that square root, so that the tolerance does not become too wide for small samples.
 const SAMPLE_ROOT_MIN: f64 = 10.0;
 /// To detect growing consumer lag, the messages are split by time into this many parts, and the first and last parts
 /// are compared.
@@ -55,8 +56,8 @@ pub(super) fn infer(
         for (publisher, share) in &shares {
             let sent = traced.requests_of(*publisher).filter(|request| request.is_ok()).count().max(1) as f64;
             let each = total * share / sent;
-            // Round a ratio near 1 to exactly 1. The counts can differ because some messages are still queued when the
-            // recording ends, and linked traces are sampled separately.
+            // If each request publishes about one message, round that to exactly one. The two counts can differ because
+            // some messages are still queued when the recording ends, and because linked traces are sampled separately.
             let each =
                 if (each - 1.0).abs() < ONE_MESSAGE_TOLERANCE + ONE_MESSAGE_SIGMAS / sent.sqrt().max(SAMPLE_ROOT_MIN) {
                     1.0
@@ -73,8 +74,8 @@ pub(super) fn infer(
             entries.push((endpoint, consumer));
         }
     }
-    // If a publisher's deliveries per message add up to less than 1, scale them up to 1. A message without a consumer
-    // span is still queued or was not sampled, so it must not be modelled as lost.
+    // If fewer messages are delivered than published, scale the deliveries up to one per message. A message without a
+    // consumer span is still queued or was not sampled, so it must not be modelled as lost.
     for endpoint in &mut model.endpoints {
         if let Body::Dependency(queues) = &mut endpoint.body {
             let delivered = queues.iter().map(|(_, each)| each).sum::<f64>().min(1.0);

@@ -1,7 +1,7 @@
-//! Joins the attempts of a call, and infers the caller's retries and timeouts, and whether it tolerates a failure.
+//! Groups traced attempts into calls. Infers the caller's retries and timeouts, and whether it tolerates a failed call.
 //!
-//! A retry is a call to the same endpoint after one that failed. A timeout is the common length of the calls that
-//! failed without a response.
+//! A retry is a call to the same endpoint after one that failed. A timeout is inferred if the calls that failed without
+//! a response all lasted about equally long.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,7 +15,8 @@ use crate::normalise::{Call, Request, resolution, seconds};
 use crate::samples::{mean, median, quantile, sorted, variance};
 
 const ATTEMPTS_MAX: u32 = 10;
-/// The assumed time of a dependency's request that timed out, as a multiple of the timeout.
+/// The real duration of a dependency's request is unknown if its caller timed out. It is assumed to be this multiple of
+/// the timeout.
 const CENSORED: f64 = 1.3;
 /// At most this many failed calls of a request are tracked as candidates for a retry.
 const OPEN_FAILURES_MAX: usize = 100;
@@ -33,12 +34,12 @@ const TIMEOUT_SPREAD: f64 = 0.03;
 const TIMER_JITTER_S: f64 = 0.002;
 /// Calls that fail within this many seconds are not interpreted as timeouts.
 const TIMEOUT_MIN_S: f64 = 0.01;
-/// Failed calls are interpreted as timeouts only if the slowest successful call took more than this fraction of their
-/// duration.
+/// Failed calls are interpreted as timeouts only if successful calls came close to their duration. The slowest success
+/// must have taken more than this fraction of that duration.
 const SUCCESS_REACH_MIN: f64 = 0.3;
 /// A call counts as timed out if it lasts more than this fraction of the timeout.
 const NEAR_TIMEOUT: f64 = 0.95;
-/// The quantile of the timed-out calls that estimates the timeout.
+/// The timeout is estimated as this quantile of the durations of the calls that timed out.
 const TIMEOUT_QUANTILE: f64 = 0.25;
 /// A timeout is rounded if that changes it by less than this fraction, plus [`ROUNDING_S`].
 const ROUNDING_SHARE: f64 = 0.04;
@@ -46,11 +47,11 @@ const ROUNDING_SHARE: f64 = 0.04;
 const ROUNDING_S: f64 = 0.001;
 /// An inferred timeout must be at least this fraction of the slowest successful call's duration.
 const TIMEOUT_OF_LONGEST_MIN: f64 = 0.9;
-/// A retry policy is inferred if there is at least one retried call per `RETRIED_ONE_IN` failed calls that were not
-/// retried.
+/// A retry policy is inferred only if enough failed calls were retried: at least one for every `RETRIED_ONE_IN` failed
+/// calls that were not.
 const RETRIED_ONE_IN: usize = 4;
-/// The inferred attempt limit is raised if it predicts more exhausted retries than were observed, by this many standard
-/// deviations.
+/// An attempt limit predicts how many calls should fail on all their attempts. The inferred limit is raised if that
+/// prediction exceeds the observed number by this many standard deviations.
 const EXHAUSTED_SIGMAS: f64 = 3.0;
 /// Jitter and growth are inferred only for a backoff above this many seconds.
 const MEASURABLE_BACKOFF_S: f64 = 0.005;
@@ -62,8 +63,10 @@ const SECOND_RETRIES_MIN: usize = 3;
 const DEFAULT_BACKOFF_FACTOR: f64 = 2.0;
 /// A retry in less than this many seconds counts as immediate.
 const BACKOFF_MIN_S: f64 = 0.002;
-/// Distinguishes loops from retries. Each apparent retry is counted as part of the call that it repeats. If requests
-/// with such retries then average more than this many calls fewer than other requests, the repeats are a loop.
+/// The threshold for telling loops from retries, in calls per request. A real retry is extra to a request's usual
+/// calls, but in a loop, the call after a failure is one of them. So if each apparent retry is merged into the call
+/// before it, requests with a loop seem to make fewer calls than the others. The repeats count as a loop if that
+/// shortfall exceeds this value.
 const LOOP_CALL_DEFICIT: f64 = 0.5;
 
 /// A call with all its attempts.
@@ -114,11 +117,11 @@ struct History {
     timeouts: Vec<f64>,
     errors: Vec<f64>,
     failed_attempts: usize,
-    /// The waits before the second attempt, and before the third.
+    /// The observed retry backoffs: those before the second attempt, and those before the third.
     backoffs: [Vec<f64>; 2],
     retried_by_client: usize,
     most_attempts: u32,
-    /// The number of calls whose final attempt failed: [not retried, retried].
+    /// The number of calls whose final attempt failed, as `[calls that were not retried, calls that were]`.
     failed: [usize; 2],
     retried_methods: BTreeSet<String>,
 }
@@ -181,8 +184,8 @@ impl History {
         if retried == 0 || retried < self.failed[0] / RETRIED_ONE_IN {
             return None;
         }
-        // Simulated attempts all fail at the same rate. If real retries fail less often, allow more attempts to
-        // reproduce the final error rate.
+        // In the simulation, retries fail as often as first attempts. If the real retries fail less often, allow more
+        // attempts, so that the final error rate still matches.
         let failure = self.failed_attempts as f64 / (self.failed_attempts + self.successes.len()) as f64;
         let exhausted = |attempts: u32| self.calls as f64 * libm::pow(failure, f64::from(attempts));
         let mut attempts = self.most_attempts.min(ATTEMPTS_MAX);
@@ -208,8 +211,8 @@ impl History {
 pub(super) fn infer(traced: &mut Traced<'_>, targets: &Targets, model: &mut Model) {
     traced.loops = loops(traced, targets);
     let mut histories: BTreeMap<(usize, usize), History> = BTreeMap::new();
-    // For each pair of caller and callee endpoints, the number of failed calls: [parent request failed, parent request
-    // succeeded].
+    // Count the failed calls for each pair of caller and callee endpoints, as `[those whose parent request failed,
+    // those whose parent request succeeded]`.
     let mut failures: BTreeMap<(usize, usize), [usize; 2]> = BTreeMap::new();
     for request in &traced.requests {
         for call in logical_calls(request, traced, targets) {
@@ -253,8 +256,8 @@ pub(super) fn infer(traced: &mut Traced<'_>, targets: &Targets, model: &mut Mode
 /// Finds calls that are made in a loop, which can look like retries after a failure. A retry adds to a request's number
 /// of calls, whereas a loop makes the same number whether or not one fails.
 fn loops(traced: &Traced<'_>, targets: &Targets) -> BTreeSet<(usize, usize)> {
-    // For each pair of caller and callee endpoints, the call count of each request: [without an apparent retry, with
-    // one].
+    // For each pair of caller and callee endpoints, collect the number of calls that each request makes. The first list
+    // is for requests without an apparent retry, and the second for requests with one.
     let mut counts: BTreeMap<(usize, usize), [Vec<f64>; 2]> = BTreeMap::new();
     for request in traced.requests.iter().filter(|request| request.is_ok()) {
         let mut own: BTreeMap<usize, (f64, bool)> = BTreeMap::new();

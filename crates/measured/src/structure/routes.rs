@@ -7,12 +7,12 @@ use crate::model::{Endpoint, Model, Route};
 
 const METHODS: [&str; 7] = ["GET", "POST", "PUT", "DELETE", "PATCH", "HEAD", "OPTIONS"];
 const NAME_LENGTH_MAX: usize = 48;
-/// The maximum number of endpoints per service, and in total. The limits keep calibration fast, because every fitting
-/// round simulates every endpoint.
+/// The maximum number of endpoints per service. `ENDPOINTS_MAX` limits their total. The limits keep calibration fast,
+/// because every fitting round simulates every endpoint.
 const SERVICE_ENDPOINTS_MAX: usize = 40;
 const ENDPOINTS_MAX: usize = 1_500;
-/// The score bonus for two routes with the same number of path segments, so that they outrank a match that needs a
-/// prefix added or removed.
+/// A bonus that is added to the similarity score of two routes with the same number of path segments. It makes them
+/// outrank any match that needs a path prefix added or removed.
 const SAME_LENGTH_SCORE: usize = 100;
 
 /// The catch-all route into which rare routes are merged.

@@ -36,7 +36,8 @@ pub(in crate::kubernetes) struct Machine {
     pub(super) origin: Origin,
 }
 
-/// The constraints on the nodes of a pool whose size the importer chooses.
+/// A template for a node pool, from a Karpenter NodePool or guessed. It constrains the nodes, and the importer chooses
+/// their number and size.
 #[derive(Clone, Debug, Default)]
 pub(in crate::kubernetes) struct Blueprint {
     pub(super) name: String,

@@ -68,8 +68,8 @@ fn is_place(key: &str) -> bool {
     matches!(key, ZONE | REGION)
 }
 
-/// Groups Node objects into pools. Nodes share a pool if they differ only in zone and in labels that are not among
-/// `keys`.
+/// Groups Node objects into pools. Nodes that differ only in their zone share a pool. Only the labels in `keys` are
+/// compared.
 fn from_machines(machines: &[Machine], keys: &BTreeSet<String>, zones: usize) -> Vec<Pool> {
     let mut pools: Vec<Pool> = Vec::new();
     let mut positions = BTreeMap::new();

@@ -16,7 +16,8 @@ const PODS: f64 = 110.0;
 const HEADROOM: f64 = 2.0;
 /// The minimum number of nodes per zone in a guessed pool. With two, the pods of a drained node can stay in their zone.
 const NODES_PER_ZONE_MIN: f64 = 2.0;
-/// The maximum size of a guessed pool, which keeps a scenario below its limit of 100,000 nodes.
+/// The maximum number of nodes in a guessed pool. It leaves room for several pools within a scenario's limit of 100,000
+/// nodes.
 const NODES_MAX: f64 = 9_000.0;
 /// The number of replicas to plan for if an autoscaler has no explicit maximum.
 const UNBOUNDED_REPLICAS: u32 = 100;
@@ -42,8 +43,8 @@ impl Demand {
             let members = workload.members.iter().filter(move |member| (member.role == ContainerRole::Init) == is_init);
             members.map(|member| [member.container.requests.cpu_millis, member.container.requests.memory_bytes])
         };
-        // Native sidecars run alongside init containers, so add the init and running requests if the pod has one. This
-        // overestimates the total.
+        // Native sidecars run alongside init containers. So if the pod has a native sidecar, add the largest init
+        // container's request to those of the running containers. This overestimates the total.
         let total = |index: usize| {
             let running: f64 = requests(false).filter_map(|request| request[index]).sum();
             let first = requests(true).filter_map(|request| request[index]).fold(0.0, f64::max);

@@ -58,8 +58,8 @@ impl LoadLimits {
     }
 }
 
-/// The fraction of a limit that Poisson traffic can use while only about 0.2% of its requests are rejected. `spare` is
-/// the number of requests that the limit admits at once beyond the first.
+/// Returns the fraction of a limit that Poisson traffic can use while only about 0.2% of its requests are rejected.
+/// `spare` is the number of requests that the limit admits at once, minus one.
 fn safe_share(spare: u32) -> f64 {
     match spare {
         0 => 0.002,
@@ -74,9 +74,9 @@ fn safe_share(spare: u32) -> f64 {
 pub(super) struct Capacity {
     /// The CPU limit of a replica, in cores.
     pub(super) cpu_limit: Option<f64>,
-    /// The cores that all replicas together may use on average.
+    /// The highest mean CPU use that is allowed, in cores, summed over all replicas.
     pub(super) cores: f64,
-    /// The mean number of requests in progress that all replicas together may have.
+    /// The highest mean number of in-flight requests that is allowed, summed over all replicas.
     pub(super) in_progress: f64,
     pub(super) limits: LoadLimits,
 }
@@ -122,7 +122,7 @@ fn scaling_point(system: &System, workload: &Workload, measure: Measure) -> Opti
     metrics.filter_map(point).reduce(f64::min)
 }
 
-/// Returns the request rate limit at which the workload's proxy sidecars would use up their CPU limit.
+/// Returns a rate limit equal to the request rate at which the workload's proxy sidecars would reach their CPU limit.
 fn sidecar_limits(workload: &Workload, replicas: f64) -> LoadLimits {
     let proxies = workload.members.iter().filter(|member| member.is_proxy());
     let millis = proxies.filter_map(|member| member.container.effective_limits().cpu_millis).reduce(f64::min);
@@ -152,8 +152,8 @@ fn proxy_limits(system: &System, workload: &Workload) -> LoadLimits {
                 let burst = if no_delay.is_some() { burst.value } else { burst.value.min((rate / 2.0) as u32) };
                 let parts = proxy.endpoints.iter().filter(|endpoint| !endpoint.limits.is_empty()).count() as u32;
                 let mut limits = LoadLimits::bucket(rate, burst.div_ceil(parts), limit.per_key);
-                // Splitting evenly spaced traffic among locations makes it uneven, so cap the total rate at one
-                // location's portion of the limit.
+                // Evenly spaced traffic becomes uneven when it is split among locations, so one location may briefly
+                // get all of it. Cap the total rate at one location's part of the limit.
                 if limits.needs_even_arrivals {
                     limits.rate_per_second = Some(rate / f64::from(parts));
                 }

@@ -30,7 +30,7 @@ const SLO_LATENCY_FACTOR: f64 = 2.0;
 
 /// An edge of the call graph: the calls from one workload or client traffic stream to one host.
 pub(super) struct Path {
-    /// For each workload behind the host, (the calls to it per request, its index).
+    /// One pair for each workload behind the host: (mean calls to that workload per request, the workload's index).
     pub(super) callees: Vec<(f64, usize)>,
     /// The mean number of calls to the host per request.
     pub(super) share: f64,
@@ -46,7 +46,8 @@ pub(super) struct StreamGuess {
     pub(super) slo_seconds: f64,
 }
 
-/// The guessed service time of each workload and rate of each traffic stream, in index order.
+/// The guesses that keep the system healthy: a service time for each workload, and a rate for each traffic stream. The
+/// lists are indexed by workload and by stream.
 pub(super) struct Baseline {
     pub(super) work_seconds: Vec<f64>,
     pub(super) external_seconds: f64,

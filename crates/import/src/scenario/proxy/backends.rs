@@ -96,8 +96,8 @@ impl System {
 }
 
 impl Writer<'_> {
-    /// Marks the settings of all upstream pools as handled, including those that have no effect because a pool is
-    /// unused or has one address.
+    /// Marks the settings of all upstream pools as handled. This includes settings that have no effect because their
+    /// pool is unused or has only one address.
     pub(super) fn pool_citations(&self) -> Vec<Entry> {
         let used: BTreeSet<usize> = self.proxy.forwards().map(|forward| forward.pool).collect();
         let mut entries = Vec::new();
@@ -158,7 +158,8 @@ impl Writer<'_> {
         };
         let mut entries = Vec::new();
         let mut compare = |server: &PoolServer, max_fails: &Sourced<u32>, fail_timeout: &Sourced<f64>, reason: &str| {
-            // Report the server's line rather than the setting, which may be a default with no source position.
+            // Report the position of the server's address. The differing setting may be a default, which has no source
+            // position.
             if (server.max_fails.value, server.fail_timeout.value) != (max_fails.value, fail_timeout.value) {
                 entries.push(left_out(&server.address.origin, reason));
             }

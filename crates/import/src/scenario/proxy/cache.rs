@@ -7,7 +7,8 @@ use crate::scenario::span;
 use crate::system::{ProxyCache, ProxyEndpoint, System};
 
 fn name(proxy: &str, endpoint: &ProxyEndpoint) -> String {
-    // Endpoint names contain neither `+` nor `:`, so these replacements cannot make two names equal.
+    // Replace `/` with `+`, and `.` with `:`. The cache names stay unique, because endpoint names contain neither `+`
+    // nor `:`.
     format!("{proxy}-{}-cache", endpoint.name.replace('/', "+").replace('.', ":"))
 }
 

@@ -26,7 +26,7 @@ pub(super) struct Writer<'a> {
     zones: Zones<'a>,
 }
 
-/// The proxy limits that apply to a call, and the fraction of the endpoint's requests that make this call.
+/// A pair: the proxy limits that apply to a call, and the fraction of the endpoint's requests that make this call.
 #[derive(Clone, Copy)]
 struct Limited<'a>(&'a [ProxyLimit], f64);
 
@@ -122,7 +122,8 @@ impl<'a> Writer<'a> {
     fn call(&self, forward: &Forward, target: &PoolTarget, Limited(limits, share): Limited<'_>) -> Vec<Entry> {
         let mut policies: Vec<Entry> = limits.iter().flat_map(|limit| self.zones.policy(limit, share)).collect();
         let pool = &self.proxy.pools[forward.pool];
-        // Omit same-server retries when HAProxy would instead redispatch immediately to another service in the pool.
+        // Add retries to the call, unless HAProxy would send each retry straight to another service in the pool
+        // (`redispatch`).
         if forward.reconnect != Some(Reconnect::Redispatch) || target.addresses > 1 || !is_balanced(pool) {
             policies.extend(Retries::new(forward, target.addresses).policy());
         }

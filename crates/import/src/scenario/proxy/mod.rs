@@ -13,7 +13,8 @@ use crate::origin::{Origin, Sourced};
 use crate::ron::{Entry, element, entry, field, fields, list, map, plain, text};
 use crate::system::{Failure, Method, Product, Proxy, ProxyEndpoint, System, Workload};
 
-/// The proxy's CPU time per request. It is written only if a limit or an autoscaler depends on it.
+/// The proxy's guessed CPU time per request. It is written to the scenario only if a limit or an autoscaler depends on
+/// it.
 const WORK: &str = "200us";
 
 /// Builds nginx's capacity fields. nginx is event-driven, so `worker_connections` rather than a worker count limits
@@ -66,8 +67,8 @@ impl System {
         Some(all)
     }
 
-    /// Whether another proxy or a mesh can react to this workload's HTTP statuses. If not, `gameday check` would warn
-    /// about an unused `statuses` field.
+    /// Whether another proxy or a mesh can react to this workload's HTTP statuses. If none can, a `statuses` field
+    /// would be unused, and `gameday check` would warn about it.
     fn has_status_reader(&self, workload: &str) -> bool {
         let is_in_cluster = self.workload(workload).is_some_and(|proxy| !matches!(&*proxy.kind, "Container" | "Proxy"));
         let has_mesh = || self.routes.iter().any(|route| !matches!(route.by, "nginx" | "stream" | "Ingress"));

@@ -135,7 +135,7 @@ impl System {
         Inbound { front, reached, covered, fields, needs_keys, proxy }
     }
 
-    /// Whether these routes, or any call in the files, use a balancer that hashes the client.
+    /// Whether hash-based load balancing is used by these routes, or anywhere else in the imported files.
     fn uses_hashing(&self, routes: &[ResolvedRoute]) -> bool {
         let mut own = routes.iter().flat_map(ResolvedRoute::all_legs).filter_map(Leg::server);
         own.any(|(_, cluster)| cluster.policy.algorithm().is_some_and(|algorithm| algorithm.value.is_hash()))

@@ -143,8 +143,8 @@ fn limits(pool: &ConnectionPool, is_multiplexed: bool, part: f64) -> Vec<Entry> 
         }
         (connections, _) => connections.clone().filter(|_| !is_multiplexed),
     };
-    // Record the connection and stream limits as imported, even if they produce no policy. Without a stream limit, one
-    // HTTP/2 connection carries all requests, so the connection limit has no effect.
+    // Mark the connection and stream limits as handled, even if they produce no policy. For example, the connection
+    // limit has no effect if there is no stream limit, because one HTTP/2 connection then carries all requests.
     all.extend(pool.connections.iter().chain(&pool.streams).map(|limit| cite(&limit.origin)));
     if is_multiplexed && slots.is_none() {
         let reason = "HTTP/2 requests wait only while their connection opens, which is not limited here";

@@ -15,12 +15,12 @@ use crate::system::{Cluster, Leg, LegTarget, PathMatch, ResolvedRoute, Router, S
 
 pub(super) const PATH_SHARES: &str = "the files do not say how often each path is requested";
 
-/// The routes of one caller to one host or entry point.
+/// The resolved routes from one caller to one host or entry point, prepared for writing as scenario steps.
 pub(super) struct Plan<'a> {
     system: &'a System,
     /// The routes, grouped so that all routes in a group produce the same steps.
     groups: Vec<Vec<&'a ResolvedRoute>>,
-    /// The traffic share of each (Service, subset), summed over all groups.
+    /// The fraction of the traffic that goes to each (Service, subset) pair, summed over all `groups`.
     loads: BTreeMap<(&'a str, Option<&'a str>), f64>,
     /// The caller's own call policies, such as retries, which wrap the proxy's policies.
     client_policies: Vec<Entry>,
@@ -110,7 +110,7 @@ impl<'a> Plan<'a> {
     /// Builds the caller's `upstreams` entries. There can be only one per callee, so the first route to each callee
     /// supplies its settings.
     pub(super) fn upstreams(&self) -> Vec<(String, Entry)> {
-        // The settings and their comments.
+        // A callee's connection settings, and the comments to write above them.
         type Connection = (Vec<Entry>, Vec<String>);
         let mut all: BTreeMap<&str, Vec<Connection>> = BTreeMap::new();
         for (name, cluster) in self.routes().flat_map(ResolvedRoute::all_legs).filter_map(Leg::server) {
@@ -127,7 +127,7 @@ impl<'a> Plan<'a> {
         all.into_iter().filter_map(upstream).collect()
     }
 
-    /// Builds a traffic source's `connection` and `policies` fields so that they model the proxy, which then needs no
+    /// Models the proxy in the `connection` and `policies` fields of a traffic source, so that the proxy needs no
     /// service of its own. Returns `None` unless all routes are plain calls with the same settings.
     pub(super) fn workload_fields(&self) -> Option<Vec<Entry>> {
         let mut all = Vec::new();
@@ -160,7 +160,7 @@ impl<'a> Plan<'a> {
         Some(all)
     }
 
-    /// Returns the origins of the weights that split a workload's requests among its targets. An origin is, for
+    /// Returns the origins of the weights that split a traffic source's requests among its targets. An origin is, for
     /// example, an input file or a guess.
     pub(super) fn target_origins(&self) -> Vec<Origin> {
         let weights = self.routes().flat_map(|route| &route.legs).map(|leg| leg.share.origin.clone());
@@ -242,7 +242,8 @@ fn split(legs: &[Leg], call: &dyn Fn(&Leg, &str, &Cluster) -> Entry) -> Vec<Entr
     match used[..] {
         [] => {}
         [only] if only.server().is_some() => steps.extend([cite(&only.share.origin), step(only)]),
-        // Wrap even a lone failure in a branch, because the scenario language allows no step directly after a failure.
+        // Use a branch even if the only outcome is a failure, because the scenario language allows no step directly
+        // after a failure.
         _ => steps.push(branch(used.iter().map(arm).collect())),
     }
     steps
@@ -289,8 +290,8 @@ pub(super) fn weight(value: f64) -> Ron {
     plain(((value * 1e4).round() / 1e4).max(if value > 0.0 { 1e-4 } else { 0.0 }))
 }
 
-/// Strips redundant `entries` down to their source references, so that the import ledger counts their settings as
-/// handled but nothing is written to the scenario.
+/// Replaces `entries` with invisible entries that have the same origins. Nothing is written to the scenario, but the
+/// import ledger counts their settings as handled.
 pub(in crate::scenario) fn citations_only(entries: Vec<Entry>) -> Vec<Entry> {
     let mut citations = Citations::default();
     entries.iter().for_each(|entry| entry.citations(&mut citations));

@@ -120,8 +120,8 @@ impl Stores<'_> {
         let is_known = |min: &&Sourced<u32>| !size.origin.is_guess() || min.origin.location().is_some();
         let min = setting("min", pool.min.as_ref().filter(is_known).unwrap_or(&on_demand), total);
         let mut all = vec![field("to", text(&link.usage.store)), max("max"), min, timeout];
-        // Assume that queries fail at once if the database is down. The exceptions, which wait, are HikariCP (the only
-        // pool with a minimum), connection poolers and MongoDB drivers.
+        // Assume that queries fail at once if the database is down. Three kinds of client wait instead: connection
+        // poolers, MongoDB drivers, and HikariCP, which is the only pool that sets `min`.
         if pool.min.is_none() && application.role.value != Role::Proxy && plan.store.engine != Engine::MongoDb {
             all.push(field("fail_fast", plain(true)).guessed("most drivers fail a query if they cannot connect"));
         }

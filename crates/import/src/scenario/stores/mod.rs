@@ -1,10 +1,12 @@
 //! Writes data stores as services with components, and the steps with which workloads use them.
 //!
-//! A store stays a service, so that faults on its pods reach its callers and it keeps its replicas, resources and
-//! probes. Components add what a plain service lacks: a `Database` ties each key to the replica that has it, a `Pool`
-//! limits a caller's connections, a `Cache` spares the database, and a `Queue` or `Stream` feeds each consumer.
+//! Each store is a service, so that it keeps its replicas, resources and probes, and faults on its pods affect its
+//! callers. Components add what a plain service lacks. A `Database` routes each key to the replica that holds it. A
+//! `Pool` limits a caller's connections. A `Cache` reduces the load on the database. A `Queue` or `Stream` delivers
+//! messages to each consumer.
 //!
-//! This file decides how each workload uses each store. `server` writes the store's side, and `client` the caller's.
+//! This file decides how each workload uses each store. The `server` module writes the store's side, and the `client`
+//! module writes the caller's side.
 
 mod client;
 mod server;
@@ -40,9 +42,9 @@ struct Plan<'a> {
     store: &'a Store,
     /// The name and shard layout of the store's `Database` component, if it has one.
     data: Option<(String, Layout)>,
-    /// The `Queue` or `Stream` of each consumer.
+    /// The name of each `Queue` or `Stream` component, with its consumer.
     queues: Vec<(String, Consumer<'a>)>,
-    /// The `Cache` of each caller.
+    /// The names of the `Cache` components, one per caller.
     caches: Vec<String>,
     accesses: BTreeSet<Access>,
     /// The guessed CPU time per operation, after it has been reduced to fit the configured limits.
@@ -52,7 +54,7 @@ struct Plan<'a> {
 /// A store that no workload uses.
 pub(super) struct UnusedStore<'a> {
     pub(super) name: &'a str,
-    /// The endpoints that a caller would use, as "service/endpoint", with weights that add up to 10.
+    /// The endpoints that a caller would use, as ("service/endpoint", weight) pairs. The weights add up to 10.
     pub(super) operations: Vec<(String, u32)>,
 }
 
@@ -69,7 +71,7 @@ enum Consumer<'a> {
 struct Link<'a> {
     usage: &'a StoreUse,
     access: Access,
-    /// The caller's own pool, cache or queue.
+    /// The name of the pool, cache or queue component that was created for this caller, if any.
     component: Option<String>,
 }
 
@@ -190,11 +192,12 @@ impl<'a> Stores<'a> {
         sources
     }
 
-    /// Infers which servers are message consumers. A server counts as one if it cannot receive requests, and shares a
-    /// broker with a server that does receive them.
+    /// Infers which servers are really message consumers. A server counts as a consumer if it cannot receive requests,
+    /// and shares a broker with another server that can.
     fn unnamed_consumers(&self, by_caller: &BTreeMap<&str, Vec<&'a StoreUse>>) -> Vec<&'a StoreUse> {
         let system = self.system;
-        // Compose gives every service a host name, so only its ports can show that it listens.
+        // Compose gives every service a host name, so a name does not show that a service accepts requests. Only its
+        // ports do.
         let has_no_ports = |workload: &Workload| {
             workload.kind == "Container" && workload.process.main().is_none_or(|main| main.ports.is_empty())
         };

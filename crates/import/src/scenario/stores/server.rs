@@ -47,8 +47,8 @@ impl Layout {
                 let size = (2..=ERASURE_SET_MAX).rev().find(|size| replicas.is_multiple_of(*size));
                 replicas / size.unwrap_or(replicas.max(1))
             }
-            // Make half of the nodes masters, each with one replica, if that leaves the three masters that Redis
-            // Cluster requires.
+            // Make half of the nodes masters, each with one replica. This needs at least six nodes, because Redis
+            // Cluster requires three masters.
             Topology::RedisCluster if replicas >= REDIS_REPLICATED_NODES_MIN => replicas / 2,
             Topology::RedisCluster | Topology::Independent => replicas / factor,
         };

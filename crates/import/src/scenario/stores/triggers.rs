@@ -17,7 +17,7 @@ pub(super) fn engine(trigger: &str) -> Option<Engine> {
 /// The component whose backlog an autoscaler measures.
 pub(in crate::scenario) struct MeasuredQueue {
     pub(in crate::scenario) name: String,
-    /// Why the choice of queue is a guess, if it is.
+    /// The reason for choosing this queue if the choice is a guess, or `None` if it is certain.
     pub(in crate::scenario) doubt: Option<Origin>,
 }
 

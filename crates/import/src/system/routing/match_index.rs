@@ -1,11 +1,11 @@
-//! Finds the earlier rule that hides a later one, without comparing every pair of a routing table.
+//! Detects routing rules that an earlier rule shadows, without comparing every pair of rules in the table.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{PathMatch, RequestMatch};
 
-/// Request matches, indexed by their first host, method or scheme condition (or "" if they have none), and then by
-/// path.
+/// An index of the match conditions of routing rules. The outer key is a match's first host, method or scheme
+/// condition, or "" if it has none. The inner key is its path.
 #[derive(Default)]
 pub(super) struct MatchIndex {
     by_scope: BTreeMap<String, BTreeMap<String, Vec<RequestMatch>>>,

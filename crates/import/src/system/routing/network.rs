@@ -30,7 +30,7 @@ pub(crate) struct Network {
     /// The scenario name of each ServiceEntry host. A wildcard is stored without its `*`.
     pub(crate) external_hosts: BTreeMap<String, String>,
     pub(super) entrances: OnceLock<Entrances>,
-    /// How each workload or external host is reached by known callers.
+    /// A cache of the upstream settings through which known callers reach each workload or external host.
     pub(super) clusters: OnceLock<BTreeMap<String, Vec<Cluster>>>,
 }
 

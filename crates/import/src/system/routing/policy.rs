@@ -11,7 +11,8 @@ pub(crate) struct TrafficPolicy {
     pub(crate) balancing: Option<Balancing>,
     pub(crate) pool: Option<ConnectionPool>,
     pub(crate) outliers: Option<OutlierDetection>,
-    /// Concurrent retries as a percentage of the requests in flight, and the number that is always allowed.
+    /// The retry budget, as a pair: the limit on concurrent retries as a percentage of the requests in flight, and the
+    /// number of concurrent retries that is always allowed.
     pub(crate) retry_budget: Option<(Sourced<f64>, Sourced<u32>)>,
     /// Set if a cloud load balancer targets pod IP addresses directly, and so must deregister each terminating pod.
     pub(crate) pod_targets: Option<Origin>,
@@ -76,7 +77,7 @@ pub(crate) struct OutlierDetection {
     pub(crate) max_percent: Sourced<u32>,
     /// The percentage of healthy pods below which all pods get traffic.
     pub(crate) panic_percent: Option<Sourced<u32>>,
-    /// Whether pods are also ejected by their success rate, which Istio turns off.
+    /// Whether pods are also ejected for a low success rate. Istio turns this kind of outlier detection off.
     pub(crate) uses_success_rate: bool,
 }
 

@@ -346,8 +346,8 @@ impl System {
     }
 }
 
-/// Whether a route has destinations and all of them use hash-based load balancing, so that Istio retries on the same
-/// pod.
+/// Whether a route has destinations, and all of them use hash-based load balancing. Istio then sends retries to the
+/// same pod.
 fn is_hashed(legs: &[Leg]) -> bool {
     let is_hash = |leg: &Leg| {
         leg.server().and_then(|(_, to)| to.policy.algorithm()).is_some_and(|algorithm| algorithm.value.is_hash())
@@ -355,8 +355,9 @@ fn is_hashed(legs: &[Leg]) -> bool {
     !legs.is_empty() && legs.iter().all(is_hash)
 }
 
-/// The number and protocol of the port that requests use. `known` has the indices of the ports known to be called. If
-/// it is empty, a gRPC port is preferred, because gRPC is the worst case for load balancing.
+/// Chooses the Service port that requests use, and returns its number and protocol. The candidates are the port indices
+/// in `known`, or all ports if `known` is empty. A gRPC port is preferred, because gRPC is the worst case for load
+/// balancing.
 fn port_of(service: &Service, known: Vec<usize>) -> (Option<&str>, Sourced<Protocol>) {
     let ports = &service.access.ports;
     let is_known = !known.is_empty();

@@ -3,8 +3,8 @@
 use super::TrafficPolicy;
 use crate::origin::{Location, Origin, Sourced};
 
-/// The kind of proxy that routes a request, which determines the default settings. If several kinds serve one workload,
-/// the scenario uses the load balancer of the variant declared last.
+/// The kind of proxy that routes a request, which determines the default settings. If several kinds of proxy serve one
+/// workload, the kind that comes last in this enum determines the scenario's load balancer.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Router {
     /// No proxy sees requests: kube-proxy or the client selects a pod for each connection.
@@ -59,7 +59,7 @@ pub(crate) struct RouteRule {
     pub(crate) origins: Vec<Origin>,
 }
 
-/// The conditions that a request must all meet.
+/// A set of conditions, all of which a request must meet.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct RequestMatch {
     pub(crate) path: PathMatch,

@@ -1,10 +1,11 @@
-//! Tests the import of client timeouts, retries and pools, event loops and service aliases, which calibration relies
-//! on.
+//! Tests the import of the settings that calibration relies on: client timeouts, retries and pools, event loops, and
+//! service aliases.
 
 use super::{compose, deployment, failed, shown};
 use crate::support::{Imported, import};
 
-/// A Node.js service `web` with these variables, which calls `stock` and `prices`, and uses a database.
+/// Imports a Node.js service `web` that has the environment `variables`. It calls `stock` and `prices`, and uses a
+/// database.
 fn shop(variables: &str) -> Imported {
     let addresses = "STOCK_URL: 'http://stock', PRICING_SERVICE_ADDR: 'prices:80', DATABASE_URL: 'postgres://pg/shop'";
     let web = format!("web: {{image: node, ports: ['80:80'], environment: {{{addresses}, {variables}}}}}");

@@ -9,8 +9,8 @@ const BROKERS: [(&str, &str); 3] =
     [("rabbitmq", "amqp://broker"), ("apache/kafka", "broker:9092"), ("redis", "redis://broker")];
 const CHECK: &str = "broker-worker.message_age.max";
 
-/// Imports a publisher, a broker and a consumer. If `keda` is set, the consumer gets a ScaledObject with those extra
-/// fields.
+/// Imports a publisher, a broker and a consumer. If `keda` is set, the consumer gets a KEDA ScaledObject, and `keda`
+/// holds extra fields for its spec.
 fn system((image, address): (&str, &str), keda: Option<&str>) -> Imported {
     let client = |name| deployment(name, 1, &format!("image: {name}, env: [{{name: BROKER_URL, value: '{address}'}}]"));
     let trigger = match image {

@@ -45,8 +45,8 @@ spec: {{selector: {{app: {name}}}, ports: [{{port: 80}}]}}
     )
 }
 
-/// Builds an override that injects the fault `what` into the first pod of a service at 60 s. `what` can end with extra
-/// fault fields.
+/// Builds an override that injects the fault `what` into the first pod of `service` at 60 s. Extra fault fields, such
+/// as `lasts`, can be appended to `what`.
 fn fault(what: &str, service: &str) -> String {
     format!("faults=[(what: {what}, target: (service: {service:?}, pod: 0), when: At(\"60s\"))]")
 }

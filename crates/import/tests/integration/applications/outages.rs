@@ -24,7 +24,8 @@ const KAFKA: Store = (
 const KINDS: [&str; 2] = ["Deployment", "StatefulSet"];
 const LOST_NODE: &str = "LoseNodes, lasts: \"60s\"";
 
-/// Imports a web server and the `store` that it uses, deployed as the Kubernetes `kind`. A broker also gets a consumer.
+/// Imports a web server and the data `store` that it uses. The store is deployed as the Kubernetes `kind`. If the store
+/// is a broker, a consumer is added too.
 fn system(store: Store, kind: &str) -> Imported {
     let (replicas, container, variables) = store;
     let caller = |name, replicas| deployment(name, replicas, &format!("image: example/{name}, env: [{variables}]"));
@@ -38,8 +39,9 @@ fn outline(incident: &DegradedPeriod) -> String {
     format!("{} from {:?} to {:?}: {}", incident.kind, incident.from_s, incident.to_s, chain.join(" < "))
 }
 
-/// Describes each wrongly reported incident. A correct one starts with the fault, ends by `end_s`, and has the store as
-/// its root cause and the fault as its trigger. Adds "no harm" if no incident affects the clients.
+/// Describes each incident that is reported wrongly. An incident is correct if it starts with the fault, ends by
+/// `end_s`, and has the store as its root cause and the fault as its trigger. The list also contains "no harm" if no
+/// incident affects the clients.
 fn flaws(results: &Results, end_s: f64) -> Vec<String> {
     let is_right = |incident: &&DegradedPeriod| {
         incident.from_s.is_some_and(|from| from >= 59.0)

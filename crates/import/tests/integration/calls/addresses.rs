@@ -96,7 +96,7 @@ fn exponential_variable_expansion_is_bounded() {
 
 #[test]
 fn addresses_in_a_secret_become_calls_without_leaking_its_values() {
-    // `data` is http://canary-user:canary-word@api:4711.
+    // The Base64 value in `data` decodes to `http://canary-user:canary-word@api:4711`.
     let secret = "data: {API_URL: aHR0cDovL2NhbmFyeS11c2VyOmNhbmFyeS13b3JkQGFwaTo0NzEx},
         stringData: {TAX_URL: 'https://canary.example.com:4711', DATABASE_URL: 'mysql://u:p@canary.rds.example:4711/x',
           HOST: canary.example.org, app.conf: 'stock_url = http://stock:4711 # canary'}";

@@ -44,7 +44,8 @@ fn an_image_matches_one_dockerfile_by_name() {
     assert_eq!(workers("acme/web", &["docker/api.Dockerfile", "docker/web.Dockerfile"]), "3");
     assert_eq!(workers("acme/ads-java", &["pay/java/Dockerfile", "ads/java/src/Dockerfile"]), "3");
     assert_eq!(workers("acme/anything", &["Dockerfile"]), "2");
-    // No Dockerfile is used if it is unrelated, ambiguous, only a partial name match, or in a test folder.
+    // The importer must ignore a Dockerfile that is unrelated, is ambiguous, matches only part of the image name, or is
+    // in a test folder. The service then gets the default of 200 workers.
     for others in [
         &["api/Dockerfile"][..],
         &["a/web/Dockerfile", "b/web/Dockerfile"],

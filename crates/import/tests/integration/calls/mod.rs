@@ -72,7 +72,7 @@ fn traffic(imported: &Imported) -> String {
     imported.draft.values().into_iter().filter_map(stream).collect::<Vec<_>>().join(" ")
 }
 
-/// How often a service is called per request.
+/// The mean number of calls that `service` receives per client request.
 fn visits(results: &Results, service: &str) -> f64 {
     results.metric("service", service, "requests").map_or(0.0, |metric| metric.value) / results.requests as f64
 }

@@ -11,7 +11,7 @@ use sim_core::results::Results;
 
 use super::support::{Imported, import};
 
-/// The container setting that lets an autoscaler use CPU utilisation.
+/// A container's CPU request, which an autoscaler needs to compute CPU utilisation.
 const REQUEST: &str = "resources: { requests: { cpu: 500m } }";
 
 /// Imports `objects` as one multi-document YAML file.

@@ -24,7 +24,8 @@ fn node(name: &str, zone: &str, labels: &str, spec: &str) -> String {
     )
 }
 
-/// The error rate of clients that retry on another pod, if `zone` is lost from the start.
+/// Loses `zone` at the start of the run, and returns the clients' error rate. The clients retry failed requests on
+/// another pod.
 fn without_zone(imported: &Imported, zone: u32) -> f64 {
     let fault = format!("faults=[(what: LoseZone, target: (zone: {zone}), when: At(\"0s\"))]");
     let stream = imported.load(&[]).scenario.workloads.keys().find(|name| name.ends_with("customers")).cloned();

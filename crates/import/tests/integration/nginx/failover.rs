@@ -77,7 +77,8 @@ fn a_backup_is_used_only_when_the_others_are_not_available() {
 fn a_server_at_max_conns_is_skipped() {
     let [workers, sleep] = slow("alpha", "1s");
     let rate = "workloads.customers.rate=20/s";
-    // Erlang's loss formula for 5 connections and 20 erlangs gives 76%.
+    // Requests arrive at 20 req/s and take 1 s, so the offered load is 20. With 5 connections, Erlang's loss formula
+    // gives 76% rejected.
     assert_near(errors(&pool("zone z 64k; server alpha max_conns=5;", ""), &[&workers, &sleep, rate]), 76.0, 4.0);
     assert_eq!(errors(&pool("zone z 64k; server alpha max_conns=5; server beta;", ""), &[&workers, &sleep, rate]), 0.0);
 }
@@ -88,8 +89,8 @@ fn statuses_in_proxy_next_upstream_count_towards_max_fails() {
         let imported = location("", &format!("proxy_next_upstream {conditions};"));
         errors(&imported, &["services.app.error_rate=5%", "duration=2min"])
     };
-    // With `http_500` listed, a 5% error rate keeps both servers ejected most of the time. Real nginx fails 81% of the
-    // requests.
+    // If `proxy_next_upstream` lists `http_500`, a 5% error rate keeps both servers ejected most of the time. Real
+    // nginx fails 81% of the requests in this case.
     assert_near(rates("error timeout http_500"), 75.0, 12.0);
     assert_near(rates("error timeout http_503"), 5.0, 2.0);
     assert_near(rates("http_500; proxy_next_upstream_tries 1"), 5.0, 2.0);

@@ -51,7 +51,8 @@ fn a_defaults_section_applies_to_the_backends_that_follow_it() {
 fn a_stopped_server_fails_requests_until_a_check_or_a_redispatch_avoids_it() {
     let crash =
         ["services.alpha.pod.startup=10min", r#"faults=[(what: Crash, target: (service: "alpha"), when: At("10s"))]"#];
-    // Half of the requests fail for 50 of 60 s.
+    // Without a health check, half of the requests fail for the last 50 s of the 60 s run, which is 41.7% of all
+    // requests.
     assert_near(errors(&backend("", ""), &crash), 41.7, 2.0);
     // Three failed health checks take 10 to 15 s, and half of the requests fail until then.
     assert_near(errors(&backend("", "check inter 5s"), &crash), 10.5, 3.5);

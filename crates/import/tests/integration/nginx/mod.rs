@@ -18,8 +18,8 @@ use super::support::{Imported, import};
 
 /// An upstream of two servers that are not in the files.
 const APP: &str = "upstream app { server 192.0.2.1; server 192.0.2.2; }";
-/// A location from which nginx serves the error page itself. Without it, the page would be fetched from the failing
-/// upstream.
+/// A location from which nginx serves the error page itself. Without this location, nginx would fetch the page from the
+/// failing upstream.
 const PAGE: &str = "location = /sorry.html { root /srv; }";
 /// A Compose file with nginx and three application services of one replica each.
 const COMPOSE: &str = "services: { nginx: { image: 'nginx:1.27', ports: ['80:80'] },
@@ -72,7 +72,7 @@ fn down(service: &str) -> String {
     format!("services.{service}.down=true")
 }
 
-/// The override that makes a service respond after `time`, with any concurrency.
+/// The overrides that make `service` respond after `time`, with no limit on concurrent requests.
 fn slow(service: &str, time: &str) -> [String; 2] {
     [format!("services.{service}.workers=None"), format!(r#"services.{service}.endpoints.request=[Sleep("{time}")]"#)]
 }

@@ -53,8 +53,8 @@ fn ingress_retries_after_a_read_timeout_triple_the_load_on_a_slow_service() {
 #[test]
 fn ingress_nginx_rate_and_connection_limits_apply_per_client() {
     let one_client = [SLOW_API[0], SLOW_API[1], "workloads.customers.keys=Uniform(keys: 1)"];
-    // Of 1,000 requests in 20 s, `limit-rps: 5` admits 100 plus the burst, which is 25 by default or 5 with a
-    // multiplier of 1.
+    // The client sends 1,000 requests in 20 s. `limit-rps: 5` admits 100 of them plus the burst. The burst is 25 by
+    // default, or 5 with a multiplier of 1.
     for (annotations, percent) in [
         (&["limit-rps: '5'"][..], 87.5),
         (&["limit-rps: '5'", "limit-burst-multiplier: '1'"], 89.5),

@@ -95,8 +95,8 @@ fn steps_make_the_same_calls_before_and_after_a_mirror_or_a_balance() {
         let both = format!("{}, {}", steps[first], steps[second]);
         let found = attempts(&both);
         let expected = [0, 1, 2].map(|at| alone[first][at] + alone[second][at]);
-        // Allow a difference of one call for two identical `Balance` steps, because they share their round-robin
-        // position.
+        // If both steps are the same `Balance` step, allow a difference of one call, because they share their
+        // round-robin position.
         let slack = f64::from(u8::from((first, second) == (2, 2)));
         assert!(
             found.iter().zip(expected).all(|(found, expected)| (found - expected).abs() <= slack),

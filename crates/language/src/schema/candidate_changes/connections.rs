@@ -64,7 +64,8 @@ impl Scenario {
     }
 }
 
-/// Whether a client is exposed to the keep-alive race: it reuses idle connections that the server closes unannounced.
+/// Whether a client is exposed to the keep-alive race, in which it reuses an idle connection just as the server closes
+/// it without notice.
 fn races(client: &ClientConnections) -> bool {
     !client.is_multiplexed() && client.keepalive != Some(0)
 }

@@ -121,8 +121,8 @@ impl Scenario {
         all
     }
 
-    /// Whether the pods would request over half of all CPU if `service` grew by `factor`. Beyond that, a lost zone or
-    /// fragmentation can leave pods without a node.
+    /// Whether the pods would request more than half of the nodes' total CPU if `service` grew by `factor`. Above one
+    /// half, a lost zone or fragmented free capacity can leave pods without a node.
     fn is_short_of_cpu(&self, service: &Service, factor: u32, requested: f64) -> bool {
         let total = requested + f64::from(factor - 1) * requested_cpu(service);
         2.0 * total > self.nodes.values().map(|pool| f64::from(pool.count) * pool.cpu.as_milli() as f64).sum()
@@ -140,8 +140,8 @@ impl Scenario {
         if let Some(outliers) = service.outliers.as_ref().filter(|outliers| outliers.in_a_row == 0) {
             let about = format!("eject replicas of {name} after {EJECT_AFTER} consecutive 5xx errors");
             let mut changes = vec![change("outliers.in_a_row", &EJECT_AFTER.to_string(), about)];
-            // Gateway errors are 5xx errors too, so their threshold is valid only if it is below the new 5xx threshold.
-            // Otherwise remove it.
+            // Gateway errors also count as 5xx errors, so a gateway error threshold is valid only if it is below the
+            // new 5xx threshold. Remove it if it is not.
             if outliers.gateway_errors >= Some(EJECT_AFTER) {
                 changes.push(change(
                     "outliers.gateway_errors",
@@ -286,7 +286,8 @@ fn more_replicas(name: &str, service: &Service, factor: u32) -> Changes {
     whole.into_iter().chain(groups).collect()
 }
 
-/// Raises the timeouts and bulkheads in the list of `policies` at `path`, and removes its other limits and hedges.
+/// Proposes raising each timeout and bulkhead in the `policies` at `path`, and removing each other limit and each
+/// hedge.
 fn policy_limits(policies: &[CallPolicy], path: &str, scope: &str) -> Vec<Changes> {
     let longer = |name: &str, limit: SimDuration| {
         let about = format!("set the {} to {} {scope}", name.to_lowercase(), limit * 10);

@@ -1,7 +1,7 @@
-//! Withholds the candidate changes that would let drains evict the majority of a StatefulSet.
+//! Filters out candidate changes that would let node drains evict the majority of a StatefulSet's pods.
 //!
-//! A scenario does not say whether the pods of a StatefulSet form a quorum, as those of ZooKeeper do. The simulation
-//! would show no harm where the real system stops, so such changes are not offered.
+//! A scenario does not say whether the pods of a StatefulSet form a quorum, as ZooKeeper's do. The simulation could
+//! therefore show no harm from a change that would stop the real system, so such changes are not offered.
 
 use models::amount::Amount;
 use models::pod::budget::DisruptionBudget;
@@ -16,7 +16,7 @@ impl Service {
     pub(super) fn could_lose_majority(&self, unavailable: Amount) -> bool {
         let count = self.replica_count();
         let (min, max) = self.autoscaler.limits().map_or((count, count), |limits| (limits.min, limits.max));
-        // Check the smallest replica count that has a quorum (at least 2), since that size loses its majority first.
+        // Check the smallest possible replica count, but at least 2, because the smallest set loses its majority first.
         let pods = min.max(2);
         self.stateful.is_some() && pods <= max && unavailable.of_rounded_up(pods) >= pods.div_ceil(2)
     }

@@ -5,7 +5,7 @@
 
 use super::{Family, Group, Need, Source, metric};
 
-/// A label list that begins with the target labels of kube-state-metrics.
+/// Builds a label list that consists of the `job` and `instance` labels of kube-state-metrics, followed by `$labels`.
 macro_rules! state {
     ($labels:literal) => {
         concat!("job=kube-state-metrics instance=kube-state-metrics ", $labels)

@@ -10,7 +10,7 @@ use super::Part;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Source {
-    /// Prometheus itself, for each pod that it scrapes.
+    /// Prometheus itself, which generates series such as `up` for each pod that it scrapes.
     Target,
     /// The process or its proxy, depending on `monitoring.http_metrics`.
     Http,
@@ -20,7 +20,7 @@ pub enum Source {
     Server,
     /// Client-side instrumentation in each process, which measures outgoing calls.
     Client,
-    /// The OpenTelemetry Collector, for the server spans of all processes.
+    /// The OpenTelemetry Collector, which derives metrics from the server spans of all processes.
     Spans,
     /// The sidecars of a service mesh.
     Mesh,
@@ -157,8 +157,8 @@ impl Family {
         Family { is_basic: true, ..self }
     }
 
-    /// The kinds of series that this metric has, each with its name suffix: a single value, or a histogram's buckets,
-    /// sum and count.
+    /// Lists the kinds of series in this metric, each with its name suffix. A gauge or counter has a single value, and
+    /// a histogram has buckets, a sum and a count.
     pub(super) fn parts(&self) -> &'static [(Part, &'static str)] {
         match self.buckets {
             None => &[(Part::Value, "")],

@@ -13,8 +13,8 @@ const GOOD_PIPELINE: &str = r#"
     ) },
     faults: ["#;
 
-/// The error messages for the pipeline with `from` replaced by `to`, without locations or the error about the `stock`
-/// release.
+/// Replaces `from` with `to` in the test pipeline, and returns the error messages without their locations. The
+/// unrelated error about the `stock` release is filtered out.
 fn errors_for(from: &str, to: &str) -> String {
     assert!(GOOD_PIPELINE.contains(from), "{from}");
     let output =

@@ -91,7 +91,7 @@ fn explain_output_parses_to_the_same_scenario() {
         "control_plane: Delay(\"300ms\"),",
         "endpoint: None, // default",
         "budget: MinAvailable(\"80%\"),",
-        // The first line is the group's explicit setting, and the second is the service's default.
+        // The first of these two lines is the group's explicit setting, and the second is the service's default.
         "autoscaler: None,",
         "autoscaler: None, // default",
         "lasts: None, // default",

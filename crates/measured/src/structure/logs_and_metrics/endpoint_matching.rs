@@ -94,7 +94,8 @@ fn note_erratic(service: usize, model: &mut Model) {
     model.notes.push(format!("ignored the request counters of {}, which {ERRATIC}", model.services[service].name));
 }
 
-/// Removes the endpoints from index `first` onwards whose counts have been replaced by those of another source.
+/// Removes the endpoints that no entry of `counted` refers to any more, because counts from another source have
+/// replaced theirs. Only endpoints from index `first` onwards are considered.
 fn remove_unused(first: usize, counted: &mut [Counted], model: &mut Model) {
     let used: BTreeSet<usize> = counted.iter().filter_map(|counts| counts.endpoint).collect();
     let mut moved = BTreeMap::new();
@@ -107,10 +108,10 @@ fn remove_unused(first: usize, counted: &mut [Counted], model: &mut Model) {
     }
 }
 
-/// How a route compares with the others of its service.
+/// Facts about a route in relation to the other routes of its service, which decide the endpoint that it gets.
 #[derive(Clone, Copy)]
 struct Siblings {
-    /// Whether any route of the service matches an endpoint by name.
+    /// Whether any route of the service matches the name of one of its endpoints.
     has_names: bool,
     is_only: bool,
     is_rare: bool,

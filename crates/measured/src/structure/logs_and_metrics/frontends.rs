@@ -8,8 +8,8 @@ use crate::model::Model;
 /// The fraction of a proxy's requests that its backends must account for. The proxy serves some requests itself.
 const EXPLAINED_MIN: f64 = 0.8;
 
-/// Warns, and returns `true`, if the backends' counters add up to far fewer requests than the proxy received. This
-/// prevents validation.
+/// Checks whether the backends' counters add up to far fewer requests than the proxy received. If so, records a warning
+/// that prevents validation, and returns `true`.
 pub(super) fn report(all: &[RequestStats], model: &mut Model) -> bool {
     let total = |is_frontend: bool| {
         all.iter().filter(|stats| stats.is_frontend == is_frontend).map(|stats| stats.total).reduce(|a, b| a + b)

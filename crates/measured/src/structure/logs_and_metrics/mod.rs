@@ -18,8 +18,8 @@ use crate::formatting::count;
 use crate::model::{Body, Endpoint, Failure, Model, Observed, OwnTime};
 use crate::samples::merged;
 
-/// Logs or metrics can show a higher mean latency than sampled traces do. Up to this many standard errors of that
-/// difference are treated as sampling noise, and modelled as time in the service itself.
+/// Logs or metrics can show a higher mean latency than sampled traces do. Up to this many standard errors, the
+/// difference is treated as sampling noise, and is modelled as time in the service itself.
 const SAMPLING_SIGMAS: f64 = 3.0;
 
 /// Request counts from a log or metric, with the service and endpoint that they belong to.

@@ -135,7 +135,8 @@ fn assert_mistake(text: &str, place: &str, reason: &str) {
     assert!(found.iter().any(is_it), "expected {place} ({reason}) in {found:#?}");
 }
 
-/// Asserts that replacing `old` with `new` is reported at that line.
+/// Asserts that replacing `old` with `new` in the manifests causes a mistake to be reported for `reason`, at the
+/// changed line.
 #[track_caller]
 fn assert_breaks(old: &str, new: &str, reason: &str) {
     assert_mistake(&shop(&[(old, new)], &[]), new, reason);

@@ -10,7 +10,8 @@ fn service_with_a_wrong_target_port_or_selector_is_reported() {
     assert_breaks("selector: { app: api }", "selector: { app: apl }", "no pod in the files has these labels");
     let moved = shop(&[("env:\n", "env:\n        - { name: PORT, value: '9000' }\n")], &[]);
     assert_mistake(&moved, "targetPort: 8080", "moves the selected pods to port 9000");
-    // `web` mentions port 8000 only in the address of `api`, which must not count as evidence that `web` listens on it.
+    // The only mention of port 8000 in `web` is in its address for `api`. That must not count as evidence that `web`
+    // itself listens on port 8000.
     assert_breaks("targetPort: http", "targetPort: 8000", "listen on port 8000");
 }
 
