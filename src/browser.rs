@@ -9,7 +9,8 @@ use anyhow::Context;
 /// keep running until the browser exits.
 const FAILURE_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// Opens `page`. On Linux the first launcher is `xdg-open`, which uses `BROWSER` where there is no desktop.
+/// Opens `page`. On Linux, it tries `xdg-open` first, which uses the `BROWSER` environment variable if there is no
+/// desktop environment.
 ///
 /// # Errors
 ///

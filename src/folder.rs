@@ -69,7 +69,8 @@ impl Folder {
         Ok(Folder { place: place.to_owned(), kind, partial, files: BTreeSet::new() })
     }
 
-    /// The folder for an interrupted run. It is `NAME-interrupted` if the destination already holds complete results.
+    /// Returns the folder to which an interrupted run should be written. If the destination already holds complete
+    /// results, that is a sibling folder with the suffix `-interrupted`.
     pub(crate) fn for_unfinished(self) -> anyhow::Result<Folder> {
         if !self.has_complete_results() {
             return Ok(self);
@@ -193,7 +194,8 @@ pub(crate) fn check(place: &Path, kind: Kind) -> anyhow::Result<()> {
         }
         return Ok(());
     };
-    // Fail before simulating if the contents could not be preserved or replaced afterwards.
+    // Check now that the existing contents can be listed and replaced, so that the command fails before simulating
+    // instead of afterwards.
     leaves_below(place)?;
     if !is_writable(&real) {
         bail!("{shown} is not writable; change its permissions or choose another folder");
@@ -408,7 +410,8 @@ fn is_mounted(folder: &Path) -> bool {
     folder.parent().is_none()
 }
 
-/// The longest file stem that is not shortened, in bytes. Many file systems allow names of 255, some only 143.
+/// File stems longer than this many bytes are shortened. Most file systems allow names of 255 bytes, but some allow
+/// only 143.
 const STEM_MAX: usize = 120;
 
 /// Shortens a long file name so that every file system accepts it. A hash keeps different names distinct.

@@ -14,8 +14,8 @@ use crate::shell_command::quoted_path;
 
 /// Rewrites the errors about importable files so that they suggest `gameday import`. Codes and locations are kept.
 pub(crate) fn with_hints(mut diagnostics: Diagnostics) -> Diagnostics {
-    // Skip warnings and errors about a scenario's data files: those files are not meant to be scenarios, so the hint
-    // would mislead.
+    // Skip all warnings. Also skip errors about a scenario's data files, which are not meant to be scenarios, so the
+    // hint would mislead.
     for diagnostic in diagnostics.0.iter_mut().filter(|entry| entry.code != Code::TraceFile && !entry.code.is_warning())
     {
         if let Some(hint) = hint(&diagnostic.file) {

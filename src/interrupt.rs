@@ -1,7 +1,7 @@
 //! Handles Ctrl-C and wall-clock budgets.
 //!
-//! The first Ctrl-C stops the simulation and keeps completed work. The second exits immediately. A subcommand with
-//! no partial results, such as `check` or `import`, exits at the first.
+//! The first Ctrl-C stops the simulation and keeps completed work. The second exits immediately. A subcommand with no
+//! partial results, such as `check` or `import`, exits at the first Ctrl-C.
 #![expect(clippy::disallowed_types, reason = "a budget is wall-clock time")]
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -71,7 +71,7 @@ pub(crate) fn exit_at_once() -> anyhow::Result<()> {
 /// A limit on the wall-clock time of the whole process.
 pub(crate) struct Budget {
     limit: Option<Duration>,
-    /// The nanoseconds that are set aside for the work after the current phase.
+    /// The part of the budget, in nanoseconds, that is set aside for work after the current phase.
     reserved: AtomicU64,
 }
 

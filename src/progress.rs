@@ -274,8 +274,8 @@ fn millions(events: u64) -> String {
     if events < 1_000_000 { events.to_string() } else { format!("{:.1} million", events as f64 / 1e6) }
 }
 
-/// Rate-limits plain-text progress lines. A line is printed after each 10% of progress, or after 30 seconds without
-/// one. Lines are always at least two seconds apart.
+/// Rate-limits plain-text progress lines. A line is printed after each 10% of progress, or when 30 seconds have passed
+/// since the last line. Lines are always at least two seconds apart.
 #[derive(Debug, Default)]
 struct Pace {
     last: Duration,

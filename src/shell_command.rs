@@ -1,6 +1,6 @@
-//! Builds shell commands: the one that reproduces a report, and suggested next steps.
+//! Builds shell commands: the command that reproduces a report, and suggested next steps.
 //!
-//! A report's command leaves out the options that do not affect results, such as the output folder and the thread
+//! The reproducing command leaves out the options that do not affect results, such as the output folder and the thread
 //! count. Shards, resumed studies and runs from another folder therefore write identical files.
 
 use std::path::{Path, PathBuf};

@@ -1,8 +1,8 @@
 //! Tests the number of CPU instructions per request, which is stable even on a busy machine.
 //!
-//! The test runs itself under valgrind, simulating each world for two durations. The difference is the cost of the
-//! additional requests, without set-up and teardown. After an intended change in cost, update the numbers in this file
-//! from the output of `cargo test --release --test instructions`.
+//! The test runs itself under valgrind, and simulates each scenario for two different durations. The difference between
+//! the two counts is the cost of the additional requests, without set-up and teardown. After an intended change in
+//! cost, update the numbers in this file from the output of `cargo test --release --test instructions`.
 
 #![expect(clippy::print_stdout, reason = "a report of its own")]
 

@@ -28,7 +28,7 @@ pub type Scraped<'a> = (&'a str, &'a [(String, String)], &'a [(f64, f64)]);
 /// Writes all samples like [`over_time`], and appends the `scraped` series. Series of the same metric must be adjacent
 /// in `scraped`.
 ///
-/// Scraped metrics get the type `unknown`, because rules may have scraped only some series of a histogram.
+/// Scraped metrics get the type `unknown`, because `scraped` may hold only some of a histogram's series.
 pub fn over_time_with(results: &Results, counters: &[Counters], scraped: &[Scraped<'_>]) -> String {
     let Page { mut text, families, .. } = Page::new(results, counters, true);
     let own = text.len();
@@ -73,7 +73,8 @@ struct Deployment<'a> {
     finished: Option<(f64, Option<&'a str>)>,
 }
 
-/// All releases in order of their start. A repeated release counts again; a superseded one is left out.
+/// Returns all releases, ordered by start time. A release that is deployed twice is listed twice. A superseded release
+/// is left out.
 fn deployments(results: &Results) -> Vec<Deployment<'_>> {
     let mut all: Vec<Deployment<'_>> = Vec::new();
     for [at, service, release, phase, reason] in

@@ -1,8 +1,9 @@
 //! Writes sampled requests as OpenTelemetry traces and logs, in the JSON encoding of OTLP.
 //!
-//! Each line is one export request, as in the Collector's file exporter. A call is a client span at its caller, with an
-//! event for each retry, and a server span if a worker started its last attempt. That span is assumed to end one
-//! network delay before the response arrives. Each call also has a log record at the called service.
+//! Each line is one export request, as in the Collector's file exporter. Each call produces a client span at its
+//! caller, with an event for each retry. It also produces a server span if a worker started its last attempt. The
+//! server span is assumed to end one network delay before the response arrives. Each call also has a log record at the
+//! called service.
 //!
 //! Source: the OTLP specification 1.9, "JSON Protobuf Encoding", and the semantic conventions for HTTP spans.
 
@@ -14,8 +15,8 @@ use sim_core::rng::hash_words;
 
 use crate::trace::trace_id;
 
-/// The number of calls per output line (one export request). A line ends after the trace that reaches this number. This
-/// keeps it within the 4 MB that receivers accept by default.
+/// The target number of calls per output line, which is one export request. Traces are never split, so a line can hold
+/// slightly more. The target keeps each request within the 4 MB that receivers accept by default.
 const BATCH: usize = 1_000;
 const SERVER: u8 = 2;
 const CLIENT: u8 = 3;

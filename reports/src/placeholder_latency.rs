@@ -78,7 +78,7 @@ mod tests {
         assert!(is_in_mean(name, 36_099.0, Some(107_500.0), 100));
         // A high mean with a narrow interval means that all 100 replications were really slow.
         assert!(!is_in_mean(name, 40_000.0, Some(41_000.0), 100));
-        // With a single replication, an upper bound of one hour does not invalidate the value itself.
+        // A single replication of 120 ms is a real measurement, even if its interval extends to one hour.
         assert!(!is_in_mean(name, 120.0, Some(FAILURE_MS), 1));
     }
 }

@@ -26,8 +26,8 @@ pub(crate) struct Release<'a> {
     /// The reported incidents that this release triggered. The flag is true if the trigger is confirmed rather than
     /// inferred.
     pub(crate) incidents: Vec<(&'a DegradedPeriod, bool)>,
-    /// Whether the run has several replications, and this release is the inferred trigger of an incident in at least
-    /// one of them.
+    /// Whether this release is the inferred trigger of an incident in any replication. Always false if the run has only
+    /// one replication.
     pub(crate) is_suspected: bool,
 }
 
@@ -93,7 +93,7 @@ impl Release<'_> {
     /// count: "rolled back in 28 of 30 replications".
     pub(crate) fn ending(&self) -> String {
         let happened = |metric: &&MetricValue| metric.value > 0.0;
-        // A rollback takes precedence if replications differ.
+        // If the release was rolled back in some replications and promoted in others, report the rollback.
         let (what, share) = match (self.rolled_back.filter(happened), self.promoted.filter(happened)) {
             (Some(rolled_back), _) => ("rolled back", rolled_back.value),
             (None, Some(promoted)) => ("promoted", promoted.value),
@@ -110,8 +110,8 @@ impl Release<'_> {
     /// Formats the metric with the index `at` in [`METRICS`].
     pub(crate) fn metric(&self, at: usize) -> String {
         let Some(metric) = self.metrics[at] else { return format::MISSING.to_owned() };
-        // Hide a count of zero affected requests or users if the release triggered an incident of failed or slow
-        // requests. These counts exclude slow requests by default, so zero would contradict the incident.
+        // If the release triggered an incident of failed or slow requests, do not show "0 affected" for requests or
+        // users. These counts exclude slow requests by default, so a zero would seem to contradict the incident.
         let is_harm = [metric::HARMED, metric::USERS_HARMED].contains(&METRICS[at].0);
         if is_harm
             && metric.value == 0.0

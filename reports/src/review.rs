@@ -4,8 +4,8 @@ use crate::format::printable;
 use crate::junit::attribute;
 use crate::terminal::paragraph;
 
-/// The maximum number of entries shown per section, as (shortened terminal section, pull request comment). GitHub
-/// limits comments to 65,536 characters.
+/// The maximum number of entries shown per section. The first value applies to shortened sections in a terminal, and
+/// the second to a pull request comment, which GitHub limits to 65,536 characters.
 const ENTRIES_MAX: (usize, usize) = (10, 25);
 /// The maximum number of details listed under one entry in a pull request comment.
 const DETAILS_MAX: usize = 4;
@@ -68,7 +68,7 @@ impl Section {
         Section { title, entries, is_shortened: false }
     }
 
-    /// Makes a terminal show only the first entries of this section.
+    /// Marks this section as shortened, so that terminal output shows only its first few entries.
     #[must_use]
     pub fn shortened(self) -> Section {
         Section { is_shortened: true, ..self }

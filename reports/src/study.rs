@@ -22,8 +22,8 @@ const GAIN_MIN: f64 = 1.5;
 /// A difference below this fraction of the value is a rounding error.
 const ROUNDING: f64 = 1e-9;
 
-/// A constraint of a sweep (`--subject-to`). It is passed separately, because [`StudyResults`] records only which
-/// configurations violate a constraint.
+/// A constraint of a sweep (`--subject-to`). Callers pass constraints alongside the results, because [`StudyResults`]
+/// records only which configurations violate a constraint.
 #[derive(Clone, Debug, PartialEq)]
 #[non_exhaustive]
 pub struct Constraint {
@@ -42,10 +42,12 @@ impl Constraint {
     }
 }
 
-/// Describes a comparison whose verdict is "worse": "latency.p99 of pr is worse by 12.3% (from 100 ms to 112 ms)".
+/// Describes a comparison whose verdict is "worse": "latency.p99 of pr is worse by 12.3% (from 100 ms to 112 ms)",
+/// where `pr` is a configuration's label.
 ///
-/// The `latency_all` metrics count a failed request as one hour. If the difference rests on that placeholder, the text
-/// gives the change in error rate: "latency_all.p99 of pr is n/a (over 1% failed); error rate from 0% to 1.70%".
+/// The `latency_all` metrics count a failed request as taking one hour. If either side includes that placeholder value,
+/// the text gives the change in error rate instead: "latency_all.p99 of pr is n/a (over 1% failed); error rate from 0%
+/// to 1.70%".
 pub fn describe_regression(results: &StudyResults, comparison: &Comparison) -> String {
     let metric = &results.metrics[comparison.metric];
     let subject = format!("{} of {}", metric.label(), point_label(results, comparison.other));
@@ -244,7 +246,8 @@ mod tests {
     #[test]
     fn mean_over_points_averages_within_each_replication() {
         let results = balancers();
-        // The points have the samples (50, 52) and (49, 51), so the replications' means are 49.5 and 51.5.
+        // The two configurations have the values (50, 52) and (49, 51), one per replication. The means per replication
+        // are therefore 49.5 and 51.5.
         let (mean, half) = mean_over(&results, 0, &[0, 1]).unwrap();
         assert_eq!(mean, 50.5);
         assert!((half.unwrap() - 12.706).abs() < 0.01, "Student's quantile for one degree of freedom: {half:?}");

@@ -128,8 +128,8 @@ pub(crate) fn is_incomplete(results: &Results) -> bool {
 pub(crate) fn caveats(results: &Results) -> impl Iterator<Item = String> {
     let rows = crate::cluster::log(results, "caveats").into_iter().flat_map(|table| &table.rows);
     rows.filter_map(|row| {
-        // Show a `calibration` row as a note, not a warning: it says that the run stays within what calibration has
-        // validated.
+        // Show a `calibration` row as a note, not a warning. Such a row only confirms that the run stays within the
+        // conditions that calibration has validated.
         let label = if row.first()? == "calibration" { "Note" } else { "Warning" };
         let help = row.get(2).filter(|help| !help.is_empty()).map(|help| format!(" {}.", format::capitalised(help)));
         Some(format!("{label}: {}.{}", row.get(1)?, help.unwrap_or_default()))
@@ -188,7 +188,8 @@ fn on_average(results: &Results) -> &'static str {
     if results.replications > 1 { " on average" } else { "" }
 }
 
-/// Returns " in the first replication" if the run has several, to qualify a value that only the first records.
+/// Returns " in the first replication" if the run has several replications. The phrase qualifies values that are
+/// recorded only in the first one.
 fn in_first(results: &Results) -> &'static str {
     if results.replications > 1 { " in the first replication" } else { "" }
 }

@@ -159,8 +159,8 @@ fn compared(points: &[Point], metric: usize, baseline: usize, other: usize) -> C
     Comparison { metric, baseline, other, pairs: 2, difference, interval, relative, p: Some(p), gain: None, verdict }
 }
 
-/// Builds a comparison of two scenario files. In the second, 1.7% of requests fail, so its `latency_all.p99` is one
-/// hour, the latency that this metric assigns to failed requests.
+/// Builds a comparison of two scenario files. In the second, 1.7% of requests fail. Its `latency_all.p99` is therefore
+/// one hour, because that metric counts a failed request as taking one hour.
 pub(crate) fn failing() -> StudyResults {
     let points =
         vec![point("base", &[], [(5.22, 0.14), (100.0, 0.0)]), point("pr", &[], [(3_600_000.0, 0.0), (98.3, 0.1)])];

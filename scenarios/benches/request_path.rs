@@ -1,7 +1,7 @@
 //! Benchmarks wall-clock nanoseconds per request, from arrival to metrics: `cargo bench -p scenarios`.
 //!
-//! Reports medians of interleaved runs. The standard event queue benchmark PHOLD, with 1,024 objects, runs in the same
-//! build as a reference, to distinguish a slow code path from a slow machine. Arguments select benchmarks by name.
+//! Reports medians of interleaved runs. As a reference, it also runs PHOLD, the standard event queue benchmark, with
+//! 1,024 objects. That distinguishes a slow code path from a slow machine. Arguments select benchmarks by name.
 
 #![expect(clippy::print_stdout, reason = "a benchmark shows its result")]
 

@@ -11,7 +11,7 @@ const COLUMNS: [&str; 7] = ["alert", "group", "severity", "outcome", "fired_s", 
 pub enum AlertOutcome {
     /// The alert fired.
     Fired,
-    /// The alert detected nothing: whenever it fired, it also fired in a run without the faults.
+    /// The alert fired, but not because of the faults: each of its firings also occurred in a run without them.
     FiredWithoutFault,
     /// The rule was evaluated and did not fire.
     Silent,
@@ -55,8 +55,8 @@ pub struct AlertRule {
     pub severity: String,
     /// Whether the rule fired, stayed silent or could not be evaluated.
     pub outcome: AlertOutcome,
-    /// The time at which the alert first fired, in simulated seconds. A firing that also occurs without the faults is
-    /// used only if there is no other.
+    /// The time at which the alert first fired, in simulated seconds. Firings that also occur in a run without the
+    /// faults are ignored, unless they are the only ones.
     pub fired_s: Option<f64>,
     /// Whether only part of the rule could be evaluated. If so, the real alert might fire even if the simulated one did
     /// not.

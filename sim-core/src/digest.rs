@@ -1,9 +1,9 @@
 //! The digest of a run: a 64-bit hash of every executed event.
 //!
 //! Two runs that execute the same events at the same times and in the same order have the same digest. Different runs
-//! collide with a probability of about 2^-64, but the hash is not cryptographic. Each word is mixed in by one 64 x 64
-//! to 128-bit multiplication whose halves are XORed, as in wyhash (Wang Yi, 2019). That costs a few cycles per event,
-//! so the digest is always enabled.
+//! collide with a probability of about 2^-64, but the hash is not cryptographic. Each 64-bit word is mixed in by
+//! multiplying to a 128-bit product and XORing the two halves, as in wyhash (Wang Yi, 2019). That costs a few cycles
+//! per event, so the digest is always enabled.
 //!
 //! [`Digest`] is a [`Hasher`], so a model only needs `#[derive(Hash)]` on its event type.
 

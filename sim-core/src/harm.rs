@@ -1,7 +1,7 @@
 //! The kinds of harm that an incident can describe.
 //!
-//! This is the only definition of harm. Runs, comparisons, advice, fault searches, release verdicts, the health view
-//! and interactive sessions all read the incidents that are detected for these kinds.
+//! This is the only definition of harm. Incidents are detected for these kinds, and everything else relies on those
+//! incidents: runs, comparisons, advice, fault searches, release verdicts, the health view and interactive sessions.
 
 use crate::results::DegradedPeriod;
 

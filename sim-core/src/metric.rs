@@ -21,7 +21,7 @@ pub const ATTEMPTS: &str = "attempts";
 /// Requests started per second (offered load).
 pub const RATE: &str = "rate";
 /// The percentage of requests that succeeded. An unfinished request counts as failed once it has waited longer than the
-/// slowest success.
+/// slowest successful request took.
 pub const OK_SHARE: &str = "ok_share";
 /// The percentage of requests that failed or are hanging, which is 100 minus `ok_share`.
 pub const ERROR_RATE: &str = "error_rate";
@@ -33,7 +33,7 @@ pub const GOOD_SHARE: &str = "good_share";
 pub const DEGRADED: &str = "degraded";
 /// The percentage of completed requests, including failures, that got a degraded response.
 pub const DEGRADED_SHARE: &str = "degraded_share";
-/// The percentage of successful responses, excluding client errors, that were not wrong predictions.
+/// The percentage of successful responses that were not wrong predictions. Client errors are not counted.
 pub const ACCURACY: &str = "accuracy";
 /// Mean latency of successful requests.
 pub const LATENCY_MEAN: &str = "latency.mean";
@@ -45,9 +45,11 @@ pub const LATENCY_P95: &str = "latency.p95";
 pub const LATENCY_P99: &str = "latency.p99";
 /// p99.9 latency of successful requests.
 pub const LATENCY_P999: &str = "latency.p999";
-/// Median latency, with failed and overdue requests counted as one hour (or the slowest success, if longer).
+/// Median latency of all requests. Failed and overdue requests count as one hour, or as the highest successful latency
+/// if that is longer.
 pub const LATENCY_ALL_P50: &str = "latency_all.p50";
-/// p99 latency, with failed and overdue requests counted as one hour (or the slowest success, if longer).
+/// p99 latency of all requests. Failed and overdue requests count as one hour, or as the highest successful latency if
+/// that is longer.
 pub const LATENCY_ALL_P99: &str = "latency_all.p99";
 
 // Service metrics.
@@ -68,7 +70,7 @@ pub const REPLICAS_READY_MAX: &str = "replicas.ready.max";
 pub const REPLICAS_DESIRED_MAX: &str = "replicas.desired.max";
 /// The desired replica count at the end of the run.
 pub const REPLICAS_DESIRED_END: &str = "replicas.desired.end";
-/// Mean running replicas multiplied by the hours after the warm-up.
+/// The mean number of running replicas, multiplied by the run's duration in hours. The warm-up is excluded.
 pub const REPLICA_HOURS: &str = "replica_hours";
 /// The percentage of the resilience scorecard's applicable tests that passed.
 pub const RESILIENCE_SCORE: &str = "resilience_score";
@@ -137,7 +139,7 @@ pub const DROPPED: &str = "dropped";
 
 // Incident metrics. `Harm::metric` names the metrics that measure the amount of each kind of harm.
 
-/// Incidents of any kind of harm.
+/// The number of incidents, whatever their kind of harm.
 pub const INCIDENTS: &str = "incidents";
 /// Incidents that lasted until the end of the run.
 pub const INCIDENTS_UNRECOVERED: &str = "incidents.unrecovered";

@@ -49,8 +49,8 @@ pub enum Attention {
 }
 
 impl Metric {
-    /// Whether `other` has the same kind, subject, name and unit. The ranking and display fields are ignored, because
-    /// they may differ between gameday versions.
+    /// Whether `other` has the same kind, subject, name and unit. The other fields only affect ranking and display.
+    /// They are ignored, because they may differ between gameday versions.
     pub fn measures_same(&self, other: &Metric) -> bool {
         (&self.kind, &self.subject, &self.name, &self.unit) == (&other.kind, &other.subject, &other.name, &other.unit)
     }

@@ -6,7 +6,7 @@ use crate::results::Results;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Miss {
-    /// The run ended before the fault's or action's scheduled time or trigger.
+    /// The run ended before the fault or action was due or was triggered.
     NeverFired,
     /// No pod, node or member matched the target of the fault or action.
     NoTarget,

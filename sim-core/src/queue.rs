@@ -1,8 +1,9 @@
 //! The queue of pending events, ordered by time and then by the order in which they were scheduled.
 //!
-//! Each event has a slot. Most slots are linked into a calendar, where scheduling and cancelling take constant time.
-//! The events of the next few buckets move to a short sorted list of keys, from which they are popped. A key packs the
-//! time, sequence number and slot into 128 bits, so ordering takes one comparison.
+//! Each event is stored in a slot. Most slots are linked into a calendar queue, which is an array of time buckets where
+//! scheduling and cancelling take constant time. The events of the next few buckets move to a short sorted list of
+//! keys, from which they are popped. A key packs an event's time, sequence number and slot index into 128 bits, so
+//! ordering takes one comparison.
 //!
 //! The calendar adapts to the number and the rate of events. That affects only the speed, never the order.
 //!
@@ -23,8 +24,8 @@ mod tests;
 use calendar::{Calendar, NONE, SHIFT_MAX};
 use due_soon::Near;
 
-/// The width of a slot index. A sort key packs the time (64 bits), sequence number (40 bits) and slot (24 bits). Its
-/// lower 64 bits, called the stamp, identify the event.
+/// The number of bits in a slot index. A sort key packs the time (64 bits), sequence number (40 bits) and slot index
+/// (24 bits). The key's lower 64 bits identify the event, and are called its stamp.
 const SLOT_BITS: u32 = 24;
 const SLOTS_MAX: usize = 1 << SLOT_BITS;
 /// The value of `Slot::stamp` that marks a slot as empty.
@@ -73,8 +74,9 @@ struct Slot<E> {
     event: E,
 }
 
-/// Counters that measure the event rate, for sizing the calendar. A calendar of N buckets is re-examined after N events
-/// have been popped or 2N buckets and events have been scanned, so rebuilding it takes amortised constant time.
+/// Counters that measure the event rate, which determines the calendar's size. With N buckets, the size is reviewed
+/// after N events have been popped, or after 2N buckets and events have been scanned. Rebuilding the calendar therefore
+/// takes amortised constant time.
 #[derive(Clone, Debug)]
 struct Tuning {
     since: u64,
@@ -136,8 +138,8 @@ impl<E: Copy> Queue<E> {
     /// # Panics
     ///
     /// Panics with more than 16 million pending events, or after 2^40 events.
-    // Inlined so that the fields of an event are written straight to its slot. Otherwise the event would be copied as a
-    // whole right after its parts were written, which stalls the CPU.
+    // Inline this function, so that an event's fields are written straight to its slot. Otherwise, the caller would
+    // write the fields one by one and this function would immediately copy the whole event, which stalls the CPU.
     #[inline(always)]
     pub fn push(&mut self, time: Time, event: E) -> EventHandle {
         if self.vacant as usize >= self.slots.len() {
@@ -279,7 +281,7 @@ impl<E: Copy> Queue<E> {
     }
 
     /// Rebuilds the calendar if it no longer suits the event rate measured up to `now`. The aim is one or two events
-    /// per bucket, and at least two buckets per slot. The new calendar may skip idle time up to `end`.
+    /// per bucket, and at least twice as many buckets as slots. The new calendar may skip idle time up to `end`.
     #[cold]
     fn tune(&mut self, now: u64, end: u64) {
         let popped = self.calendar.buckets() - self.tuning.pops_left;

@@ -47,8 +47,8 @@ pub struct Results {
     pub limit_s: f64,
     /// The number of replications that had an incident.
     pub troubled: u32,
-    /// The incidents of one replication, worst first. Among the replications that had incidents, it is the first one
-    /// with the most kinds of permanent harm, such as lost writes.
+    /// The incidents of one replication, worst first. That replication is the one with the most kinds of permanent
+    /// harm, such as lost writes, among those that had incidents. A tie goes to the earliest replication.
     pub troubles: Vec<DegradedPeriod>,
     /// The resilience scorecard, with one entry per principle. Empty unless it was requested.
     pub scorecard: Vec<Score>,
@@ -304,8 +304,8 @@ pub enum Verdict {
     Inconclusive,
 }
 
-// These helpers build and parse `Check::figure`. Its format must not change, because JUnit test names and JSON output
-// contain it.
+// These helpers build and parse the text in `Check::figure`. That text's format must not change, because JUnit test
+// names and JSON output contain it.
 #[doc(hidden)]
 impl Check {
     const SLO: &str = ": good";
@@ -405,9 +405,9 @@ pub struct Distribution {
 
 /// Returns the interval `value ± half_width`, clamped to the values that are possible in `unit`.
 ///
-/// A non-negative value is clamped at zero, and a percentage at 100%. A percentage that already exceeds 100%, such as
-/// CPU usage relative to the request, has no upper limit. Clamping removes only impossible values, so it does not
-/// reduce the interval's coverage.
+/// If `value` is not negative, the lower bound is at least zero. For a percentage, the upper bound is at most 100%,
+/// unless `value` itself exceeds 100%, as CPU usage relative to the request can. Clamping removes only impossible
+/// values, so it does not reduce the interval's coverage.
 pub fn possible(unit: &str, value: f64, half_width: f64) -> (f64, f64) {
     let most = if unit == "%" && value <= 100.0 { 100.0 } else { f64::INFINITY };
     ((value - half_width).max(value.min(0.0)), (value + half_width).min(most))

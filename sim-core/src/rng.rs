@@ -5,7 +5,7 @@
 //! of streams, not thousands.
 //!
 //! Each request therefore carries a [`RequestRng`], a SplitMix64 sequence (Steele, Lea and Flood, 2014) seeded from its
-//! workload's stream. This gives two strategies identical traffic (common random numbers).
+//! workload's stream. Runs of different configurations thus see identical traffic (common random numbers).
 
 use rand_chacha::ChaCha8Rng;
 use rand_core::{Rng as _, SeedableRng};

@@ -29,7 +29,8 @@ pub struct Cause {
     pub claim: String,
     /// The start time in simulated seconds, if it was observed.
     pub from_s: Option<f64>,
-    /// Whether most of the traced bad requests led to this cause. If false, the cause is only likely.
+    /// Whether most of the failed or slow requests that were examined were traced back to this cause. If false, the
+    /// cause is only likely.
     pub is_certain: bool,
     /// The measurements that support the cause.
     pub evidence: Vec<Evidence>,
@@ -87,7 +88,7 @@ pub enum Evidence {
 pub struct Metastable {
     /// The time from which the incident continued without any external cause, in simulated seconds.
     pub from_s: f64,
-    /// The rate of first attempts (excluding retries) after `from_s`, per second. It is set only if it is below the
-    /// bottleneck's throughput, because that confirms that the failure is metastable.
+    /// The rate of first attempts (excluding retries) after `from_s`, per second. It is set only if the bottleneck
+    /// could have served this rate. That confirms that the extra attempts sustain the failure.
     pub first_attempts: Option<f64>,
 }

@@ -1,9 +1,9 @@
-//! Random or coverage-guided search for failing cases, and their minimisation. The caller defines what a case is and
-//! how to run it.
+//! Searches for failing test cases, at random or guided by coverage, and minimises them. The caller defines what a case
+//! is and how to run it.
 //!
-//! Cases are random (swarm testing: Groce et al., 2012) unless the caller reports which abstract states each run
-//! reached, and when. Most later cases then replay a run that reached a rare state, and diverge from that moment, as in
-//! Mallory (Meng et al., 2023). docs/guides/fault-search.md compares the two methods.
+//! By default, cases are random (swarm testing: Groce et al., 2012). The caller can also report which abstract states
+//! each run reached, and when. Most later cases then replay a run up to the moment when it reached a rare state, and
+//! diverge from there, as in Mallory (Meng et al., 2023). docs/guides/fault-search.md compares the two methods.
 //!
 //! An [`Explorer`] does not run cases. It proposes them and learns from their results in order, so they can run
 //! anywhere.
@@ -15,8 +15,8 @@ use crate::{Draw, RequestRng, Seed, Time};
 
 /// The number of random cases that are run before any case is mutated.
 const SWARM: u64 = 16;
-/// The fraction of cases that are still generated at random after the first `SWARM`, because mutation alone cannot
-/// reach every case.
+/// The fraction of cases that are still generated at random after the first `SWARM` cases. Mutation alone cannot reach
+/// every case.
 const FRESH: f64 = 0.25;
 
 /// A search space: the cases that an [`Explorer`] can try.

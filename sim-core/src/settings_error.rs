@@ -1,7 +1,7 @@
 //! The error that settings return from `validate`: the path of the invalid field, and a message.
 //!
-//! The constructors are cold, out of line and not generic. They have hundreds of call sites in fully optimised code,
-//! so inlining them would cost build time.
+//! The constructors are marked `#[cold]`, are never inlined and are not generic. They have hundreds of call sites in
+//! fully optimised code, so inlining them would cost build time.
 
 use std::fmt;
 
@@ -57,7 +57,8 @@ impl SettingsError {
 
     /// Prefixes the path as `parent.field`, but displays the parent separately: `parent: field: message`.
     ///
-    /// This preserves the text of the `check` methods that have that form. Prefer [`within`](Self::within) in new code.
+    /// This exists for the `check` methods whose error messages must keep that form. Prefer [`within`](Self::within) in
+    /// new code.
     #[cold]
     #[inline(never)]
     #[must_use]

@@ -48,7 +48,8 @@ pub trait World: Sized {
     /// Handles `event` at time `cx.now`. Use `cx` to schedule or cancel events and to emit facts.
     fn handle(&mut self, cx: &mut Cx<'_, Self>, event: Self::Event);
 
-    /// Called with the next few dozen events while tens of thousands are pending. The default does nothing.
+    /// A hook that receives the next few dozen events before they run. It is called only while tens of thousands of
+    /// events are pending. The default does nothing.
     ///
     /// A world that large spends most of its time on cache misses, so it can use this hook to
     /// [prefetch](crate::prefetch()) the data that the events will need. The events are in no particular order, and

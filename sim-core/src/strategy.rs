@@ -41,7 +41,7 @@ impl CandidateChange {
         CandidateChange { is_choice: true, ..self }
     }
 
-    /// Prefixes the change's path with `path`, the field that contains the settings which proposed it.
+    /// Prefixes the change's path with `path`, which names the field that holds the settings proposing the change.
     pub fn below(self, path: &str) -> CandidateChange {
         let path = if self.path.is_empty() { path.to_owned() } else { format!("{path}.{}", self.path) };
         CandidateChange { path, ..self }
@@ -87,8 +87,8 @@ macro_rules! strategies {
 
         $crate::strategies!(@items $name: $trait { $($about $variant $($instead)?,)+ });
     };
-    // This rule generates the items that every strategy enum has. `$custom` is an optional variant whose value has the
-    // methods `name` and `settings`.
+    // This rule generates the items that every strategy enum has. `$custom` names an optional extra variant. The value
+    // in that variant must have the methods `name` and `settings`.
     (@items $name:ident: $trait:path { $($about:literal $variant:ident $($instead:literal)?,)+ } $($custom:ident)?) => {
         impl $name {
             /// All built-in strategies of this family, in declaration order.

@@ -33,8 +33,8 @@ pub struct StudyResults {
     pub comparisons: Vec<Comparison>,
     /// The best configuration in each group of competing configurations. Empty if the study has no goal.
     pub winners: Vec<Winner>,
-    /// If no configuration satisfies all of the study's constraints, so that there is no winner, this holds the text of
-    /// those constraints. Otherwise it is empty.
+    /// The text of the study's constraints, if there is no winner because no configuration satisfies them all.
+    /// Otherwise it is empty.
     #[serde(default)]
     pub unmet: Vec<String>,
     /// The indices of the points on the Pareto frontier of `frontier_metrics`. Empty unless it was requested.
@@ -155,7 +155,8 @@ impl Verdict {
     }
 }
 
-/// The best configuration of a group. A group is either all configurations, or those that differ in only one parameter.
+/// The best configuration of a group. A group is either the whole study, or a set of configurations that differ only in
+/// the parameter being compared.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Winner {
     /// The index of the metric that ranks the configurations.

@@ -220,8 +220,7 @@ impl fmt::Display for SimDuration {
         let mut rest = self.0;
         let mut out = String::new();
         for &(name, scale) in UNITS {
-            // Write the part below one second in a single unit, the largest that divides it exactly: 1500us, not
-            // 1ms500us.
+            // Write the sub-second part in a single unit, the largest that divides it exactly: 1500us, not 1ms500us.
             let below_second = scale < 1_000_000_000;
             if rest >= scale && (!below_second || rest.is_multiple_of(scale)) {
                 out.push_str(&format!("{}{name}", rest / scale));

@@ -32,8 +32,8 @@ pub struct Attribution {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Status {
-    /// No counterfactual was run. The suspected event, if there is one, matches the incident's time, location and
-    /// mechanism.
+    /// The trigger was not tested by running again without it. If an event is suspected, that is because it matches the
+    /// incident's time, location and mechanism.
     Inferred,
     /// Removing one event makes the incident disappear, or nearly so.
     Confirmed,

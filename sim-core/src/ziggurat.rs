@@ -5,18 +5,18 @@
 //! immediately. The rest are tested against the curve, or sampled from the tail.
 //!
 //! Source: Marsaglia and Tsang, "The ziggurat method for generating random variables" (2000), with Doornik's correction
-//! (2005): the layer uses bits 0 to 7 of the word, the sign bit 8 and the position bits 11 to 63, so they are
-//! independent. The tables are computed at compile time in software arithmetic, so they are identical on every machine
-//! and have no startup cost.
+//! (2005). That correction makes the choices independent by giving each its own bits of the random word: bits 0 to 7
+//! select the layer, bit 8 the sign, and bits 11 to 63 the position. The tables are computed at compile time in
+//! software arithmetic, so they are identical on every machine and have no startup cost.
 
 use crate::rng::Draw;
 
 const LAYERS: usize = 256;
 
-/// The layers of one density: layer `i` spans `0..x[i]` in width and `y[i]..y[i + 1]` in height.
+/// The layers that cover one density curve. Layer `i` spans `0..x[i]` in width and `y[i]..y[i + 1]` in height.
 ///
-/// Layer 0 is the rectangle at the base with the tail folded in, so `x[0]` lies beyond the tail's
-/// start `x[1]`; the top is the point `(0, 1)`.
+/// Layer 0 is the rectangle at the base, widened to include the area of the distribution's tail. `x[0]` therefore lies
+/// beyond `x[1]`, where the tail starts. The top layer ends at the curve's peak, the point `(0, 1)`.
 struct Layers {
     x: [f64; LAYERS + 1],
     y: [f64; LAYERS + 1],
@@ -27,16 +27,16 @@ struct Layers {
 const EXPONENTIAL_TAIL: f64 = 7.697_117_470_131_05;
 /// Each layer's area under exp(-x).
 const EXPONENTIAL_AREA: f64 = 0.003_949_659_822_581_557;
-/// Where the normal's tail begins.
+/// The x at which the normal distribution's tail begins.
 const NORMAL_TAIL: f64 = 3.654_152_885_361_009;
 /// Each layer's area under exp(-x²/2).
 const NORMAL_AREA: f64 = 0.004_928_673_233_974_655;
-/// exp(-x²/2) at the start of the normal's tail.
+/// The value of exp(-x²/2) where the normal distribution's tail begins.
 const NORMAL_TAIL_HEIGHT: f64 = 0.001_260_285_930_498_597_6;
 
 static EXPONENTIAL: Layers = {
-    // With r = `EXPONENTIAL_TAIL`, the base layer's area is e^-r (tail) plus r e^-r (rectangle). Solve for the height
-    // e^-r, because `exp` is not available at compile time.
+    // With r = `EXPONENTIAL_TAIL`, the base layer's area is e^-r for the tail plus r * e^-r for the rectangle. Its
+    // height e^-r is therefore the area divided by r + 1. This avoids `exp`, which is not available at compile time.
     let height = EXPONENTIAL_AREA / (EXPONENTIAL_TAIL + 1.0);
     layers(EXPONENTIAL_TAIL, EXPONENTIAL_AREA, height, false)
 };
@@ -60,7 +60,7 @@ const fn layers(tail: f64, area: f64, height: f64, is_normal: bool) -> Layers {
     layers
 }
 
-/// The natural logarithm for 0 < y <= 1. libm's cannot be called at compile time.
+/// The natural logarithm for 0 < y <= 1. It exists because `libm::log` cannot be called at compile time.
 const fn const_ln(y: f64) -> f64 {
     let mut mantissa = y;
     let mut halvings = 0.0;
@@ -152,7 +152,7 @@ fn height(layers: &Layers, layer: usize, along: f64) -> f64 {
     layers.y[layer] + along * (layers.y[layer + 1] - layers.y[layer])
 }
 
-/// Moves bit 8 of the word to the sign of `x`, which is not negative.
+/// Makes the non-negative `x` negative if bit 8 of the random `word` is set.
 fn with_sign(x: f64, word: u64) -> f64 {
     f64::from_bits(x.to_bits() | (word & 0x100) << 55)
 }
@@ -176,7 +176,8 @@ mod tests {
         assert_closed(&NORMAL, NORMAL_AREA, |x| libm::exp(-0.5 * x * x));
     }
 
-    /// The largest distance between the sample's distribution function and `cdf`, times sqrt(n).
+    /// The scaled Kolmogorov-Smirnov statistic: the largest distance between the sample's distribution function and
+    /// `cdf`, multiplied by the square root of the sample size.
     fn kolmogorov_smirnov(mut sample: Vec<f64>, cdf: impl Fn(f64) -> f64) -> f64 {
         sample.sort_by(f64::total_cmp);
         let n = sample.len() as f64;

@@ -15,8 +15,8 @@ use crate::rng::Draw;
 pub struct Zipf {
     keys: f64,
     exponent: f64,
-    /// The bounds of the integral of x^-exponent. A sample is a uniform value between them, which is then inverted to
-    /// give a rank.
+    /// The range of the integral of x^-exponent. To sample, a uniform value is drawn from this range, and the inverse
+    /// of the integral converts it to a rank.
     integral_low: f64,
     integral_high: f64,
     /// A sampled point at most this far below its rounded rank is accepted without the full rejection test.
@@ -33,8 +33,8 @@ impl Zipf {
         assert!(keys > 0 && keys <= 1 << 53, "the number of keys must be between 1 and 2^53: {keys}");
         assert!(exponent >= 0.0 && exponent.is_finite(), "the exponent must be finite and not negative: {exponent}");
         let mut zipf = Zipf { keys: keys as f64, exponent, integral_low: 0.0, integral_high: 0.0, margin: 0.0 };
-        // Rank 1 covers the points up to 1.5 and has a weight of 1, so the range starts exactly 1 below the integral at
-        // 1.5.
+        // Sampled points up to 1.5 round to rank 1, whose weight is 1. Start the range at `integral(1.5) - 1`, so that
+        // rank 1 gets exactly that weight.
         zipf.integral_low = zipf.integral(1.5) - 1.0;
         zipf.integral_high = zipf.integral(zipf.keys + 0.5);
         zipf.margin = 2.0 - zipf.inverse(zipf.integral(2.5) - zipf.weight(2.0));
@@ -79,7 +79,8 @@ mod tests {
     use super::*;
     use crate::rng::RequestRng;
 
-    /// How far Pearson's statistic is from its mean, in standard deviations of the chi-square law.
+    /// Runs a chi-square goodness-of-fit test on Zipf samples. Returns how many standard deviations the statistic is
+    /// from its expected value.
     ///
     /// `edges` holds the highest rank of each bin in which samples are counted.
     fn deviation(keys: u64, exponent: f64, edges: &[u64], seed: u64) -> f64 {

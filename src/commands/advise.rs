@@ -1,6 +1,6 @@
 //! `gameday advise`: ranks candidate changes by simulating them on identical traffic.
 //!
-//! The selection itself is in `gameday_experiments::study`. This module sets its budget and prints the ranking.
+//! The ranking algorithm is in `gameday_experiments::study`. This module sets its budget and prints the ranking.
 
 mod json;
 mod text;
@@ -56,8 +56,8 @@ fn advise_until(
         }
     };
     console.caveats([candidates.baseline()]);
-    // Return early if preparation was interrupted or ran out of time, so that the incomplete plan does not replace a
-    // stored one.
+    // Return early if preparation was interrupted or ran out of time, so that the incomplete plan does not overwrite
+    // the one in the results folder.
     if over.load(Ordering::Relaxed) {
         return Ok(without_baseline(args, None, console));
     }
@@ -114,8 +114,9 @@ impl Pace<'_> {
     fn affordable(&self, spent: u64) -> u64 {
         let now = self.budget.spent();
         let first = *self.first.get_or_init(|| now);
-        // At first, estimate the throughput from the duration of the diagnosis run. The measured rate would be
-        // misleading, because the first few runs leave threads idle and overlap with the diagnosis.
+        // Until each thread has had a few runs, estimate runs per second from the duration of the very first run, which
+        // diagnosed the unchanged scenario. The measured rate would be misleading, because the first few runs leave
+        // threads idle and overlap with that diagnosis.
         let per_second = match spent < 4 * self.threads as u64 {
             true => self.threads as f64 / (first - self.begun).as_secs_f64(),
             false => spent as f64 / (now - first).as_secs_f64(),

@@ -1,5 +1,5 @@
-//! `gameday capacity`: finds the highest load that a scenario can take, or its cheapest sizes for a target load. See
-//! docs/guides/capacity-planning.md.
+//! `gameday capacity`: finds the highest load that a scenario can take, or the cheapest way to size it for a target
+//! load. See docs/guides/capacity-planning.md.
 
 mod files;
 mod text;

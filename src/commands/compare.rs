@@ -71,8 +71,8 @@ pub(crate) fn compare(args: &CompareArgs, console: &Console) -> anyhow::Result<E
     Ok(verdict(args, &results, &gate, console))
 }
 
-/// Compares the harm (such as failed requests or lost writes) in each sweep folder with that in the first, for every
-/// configuration that both contain.
+/// Compares the harm (such as failed requests or lost writes) in each sweep folder with the harm in the first folder.
+/// Only configurations that are in both folders are compared.
 fn sweep_gate(places: &[PathBuf], margin: f64) -> anyhow::Result<Gate> {
     let mut gate = Gate::default();
     gate.warn("sweep folders do not record checks, so none were compared".to_owned());

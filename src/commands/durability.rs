@@ -1,8 +1,8 @@
 //! `gameday durability`: calculates the risk of data loss for replicas and backups analytically, without a simulation.
 //!
-//! The model assumes independent failures, so it can yield any number of nines. In practice, correlated failures such
-//! as operator errors, bugs and fires dominate at that point. Results are therefore capped at one in a billion,
-//! unless a target asks for more. `--correlated` adds such failures.
+//! The model assumes independent failures, so it can yield any number of nines. In practice, such small risks are
+//! outweighed by correlated failures, such as operator errors, bugs and fires. The reported risk is therefore never
+//! below one in a billion, unless `--nines` sets a stricter target. `--correlated` adds such failures to the model.
 
 use clap::CommandFactory;
 use clap::error::ErrorKind;

@@ -1,4 +1,5 @@
-//! `gameday list`: lists scenarios and the variants that a file can use, or describes one type, field or metric.
+//! `gameday list`: lists the available scenarios and the options that a scenario file can use, such as balancers and
+//! steps. It can also describe one type, field or metric.
 
 use std::path::Path;
 

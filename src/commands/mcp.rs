@@ -1,12 +1,12 @@
 //! `gameday mcp`: a Model Context Protocol server on standard input and output, with one tool per subcommand.
 //!
 //! Tools are derived from the command-line definition, so a new subcommand becomes a tool automatically. Each call runs
-//! the binary as a child process. Its output is the tool result, its progress is forwarded as notifications, and
-//! cancelling the call kills it.
+//! the binary as a child process. The child's output is the tool result, and its progress is forwarded as
+//! notifications. Cancelling the call kills the child.
 //!
-//! Every path in a call must be inside the working folder. On Linux, Landlock also blocks all writes outside it.
-//! Without Landlock, a symbolic link that leaves the folder is rejected only if the call names it. `import` also
-//! refuses the links, includes, charts and Kustomize bases that leave it.
+//! Every path in a call must be inside the working folder. On Linux, the Landlock sandbox also blocks all writes
+//! outside that folder. Without Landlock, a symbolic link that points outside the folder is rejected only if the call
+//! names it. `import` also refuses links, includes, charts and Kustomize bases that point outside the folder.
 
 mod tools;
 
@@ -119,7 +119,8 @@ impl ServerHandler for McpServer {
 }
 
 impl McpServer {
-    /// Runs gameday with the given arguments. Returns its output, and whether it completed, even with a failed check.
+    /// Runs gameday with the given arguments. Returns its output, and whether the command completed. A command with a
+    /// failed check counts as completed.
     async fn run(&self, argv: &[OsString], context: &RequestContext<RoleServer>) -> anyhow::Result<(String, bool)> {
         let mut child = Command::new(&self.program)
             .args(["--color", "never"])

@@ -25,7 +25,7 @@ use crate::console::Console;
 use crate::exit::Exit;
 use crate::stored::data_files;
 
-/// The wall-clock time spent simulating before the page gets a response.
+/// The wall-clock time for which the server simulates before it responds to a request from the page.
 const SLICE: Duration = Duration::from_millis(100);
 
 pub(crate) fn play(args: &PlayArgs, console: &Console) -> anyhow::Result<Exit> {

@@ -128,8 +128,8 @@ fn publish(
     ci::write_files(junit, args.github_summary.as_deref().map(|path| (path, markdown)))
 }
 
-/// Copies the data files used by the scenario that reproduces a finding into the results folder. Returns the scenario
-/// text with the paths updated.
+/// Copies the data files that a finding's scenario `text` uses into the results folder. Returns the scenario text with
+/// the paths updated.
 fn with_data_files(side: &Side, text: &str, folder: &mut Folder) -> anyhow::Result<String> {
     let Side::Scenario(source, place) = side else { return Ok(text.to_owned()) };
     let Ok(loaded) = gameday_analysis::parse(&language::text::Source::new(source.name(), text), place) else {

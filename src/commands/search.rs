@@ -177,8 +177,8 @@ fn save(cells: Cells, report: &mut SearchReport<'_>, args: &SearchArgs) -> anyho
     let mut folder = cells.folder;
     let place = folder.place().to_owned();
     let finding = report.outcome.finding.as_ref();
-    // A schedule may have violated its goal when there were no runs left to confirm the violation. Store it, so that
-    // the next search tries it first.
+    // A schedule may have violated the goal so late in the search that no runs were left to confirm it. Store such a
+    // schedule, so that the next search tries it first.
     let suspect =
         report.outcome.closest.iter().filter(|(.., measured)| finding.is_none() && measured.is_clearly_missed());
     let known = suspect

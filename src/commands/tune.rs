@@ -62,7 +62,7 @@ pub(crate) fn tune(args: &TuneArgs, console: &Console) -> anyhow::Result<Exit> {
     Ok(if tuned.best.is_some() || matches!(exit, Exit::Interrupted) { exit } else { Exit::Failure })
 }
 
-/// Removes duplicate configurations, which would take places from other candidates in the final tuning round.
+/// Removes duplicate configurations, because they could crowd other candidates out of the final tuning round.
 /// Duplicates arise from sampling parameters that have few distinct values.
 fn remove_duplicates(study: &mut Study) {
     let mut seen = BTreeSet::new();

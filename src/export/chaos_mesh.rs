@@ -1,7 +1,9 @@
 //! Writes the faults of a scenario as a Chaos Mesh manifest. Nothing is applied to a cluster.
 //!
-//! Source: Chaos Mesh 2.8, `api/v1alpha1`. One fault becomes an experiment, and several a Workflow that keeps their
-//! timing. What Chaos Mesh cannot inject is listed in the comment at the top.
+//! A single fault becomes an experiment. Several faults become a Workflow that keeps their timing. A comment at the top
+//! of the manifest lists anything that Chaos Mesh cannot inject.
+//!
+//! Source: Chaos Mesh 2.8, `api/v1alpha1`.
 
 use language::schema::{Fault, Scenario, Target};
 use models::chaos::{Disruption, Schedule};
@@ -75,8 +77,8 @@ fn workflow(steps: Vec<(SimDuration, Option<SimDuration>, Experiment)>) -> Value
 
 fn experiment(scenario: &Scenario, fault: &Fault) -> Result<Experiment, &'static str> {
     let Fault { what, target, from, .. } = fault;
-    // A network fault without a target affects all traffic from its source. Export it as an experiment on the source's
-    // pods with no peer.
+    // A network fault without a target affects all traffic from its source. Export it as an experiment that selects the
+    // source's pods and leaves the other end of the connection unspecified.
     let is_outgoing = *target == Target::default() && from.service.is_some();
     let (target, from) = if is_outgoing { (from, target) } else { (target, from) };
     let is_partition = matches!(what, Disruption::Partition(_));
@@ -84,8 +86,8 @@ fn experiment(scenario: &Scenario, fault: &Fault) -> Result<Experiment, &'static
     let with = |kind, more: Value| Ok((kind, merged(selection(scenario, target)?, more)));
     let network = |is_both_ways: bool, more: Value| {
         let route = match &from.service {
-            // Apply the fault to responses, from the target to the caller. Requests are addressed to the Service's IP
-            // when they leave the caller, so they match no pod.
+            // Apply the fault to the responses that travel from the target to the caller. Chaos Mesh cannot match the
+            // requests, because they leave the caller addressed to the Service's IP instead of a pod's.
             Some(_) => {
                 json!({ "direction": if is_both_ways { "both" } else { "to" }, "target": selection(scenario, from)? })
             }
@@ -93,8 +95,8 @@ fn experiment(scenario: &Scenario, fault: &Fault) -> Result<Experiment, &'static
             None if is_both_ways && is_partition => json!({ "direction": "both" }),
             None if is_both_ways => return Err("Chaos Mesh needs both ends to affect both directions"),
             None if is_partition && !is_outgoing => json!({ "direction": "from" }),
-            // Use the outgoing direction: without a peer selector, Chaos Mesh can affect only the packets that leave
-            // the pods, such as their responses.
+            // Use the outgoing direction. Without a selector for the other end, Chaos Mesh can affect only the packets
+            // that leave the pods, such as their responses.
             None => json!({ "direction": "to" }),
         };
         with("NetworkChaos", merged(more, route))

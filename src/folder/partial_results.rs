@@ -45,8 +45,8 @@ impl Partial {
             }
             match lock(&folder) {
                 Ok(Some(lock)) => return Ok(Partial { place: place.to_owned(), folder, _lock: lock }),
-                // Before this process could lock the folder, another process removed it as abandoned. Try the next
-                // number.
+                // Another process mistook the folder for an abandoned one and removed it before this process could lock
+                // it. Try the next folder number.
                 Ok(None) => {}
                 Err(error) => {
                     let _ = fs::remove_dir_all(&folder);
@@ -102,14 +102,14 @@ impl Drop for Partial {
     }
 }
 
-/// The name prefix of the partial folders for `place`.
+/// The name prefix of the temporary folders for `place`.
 fn prefix(place: &Path) -> std::ffi::OsString {
     let mut name = place.file_name().unwrap_or_default().to_owned();
     name.push(".partial-");
     name
 }
 
-/// Locks a new partial folder. Returns `None` if another process has removed or locked it in the meantime.
+/// Locks a new temporary folder. Returns `None` if another process has removed or locked it in the meantime.
 fn lock(folder: &Path) -> io::Result<Option<File>> {
     let path = folder.join(LOCK);
     let mut file = match File::create_new(&path) {
@@ -121,8 +121,8 @@ fn lock(folder: &Path) -> io::Result<Option<File>> {
         locked => locked?,
     }
     file.write_all(ABOUT.as_bytes())?;
-    // Check that the lock file is still the one that was opened. Another process may have removed the folder before it
-    // was locked, and created a new one with the same name.
+    // Check that the lock file is still the one that was opened. Before the lock was taken, another process may have
+    // removed the folder and created a new one with the same name.
     if !same_file(&file, &path)? {
         return Ok(None);
     }
@@ -141,8 +141,8 @@ fn same_file(file: &File, path: &Path) -> io::Result<bool> {
     Ok(identity(&open) == identity(&named))
 }
 
-/// Removes the partial folders for `place` whose process has died. Restores the old results if it was killed after
-/// moving them away and before moving the new ones in.
+/// Removes the temporary folders for `place` that dead processes left behind. If a process was killed after moving the
+/// old results away and before moving the new ones in, restores the old results.
 fn clear_abandoned(place: &Path) -> io::Result<()> {
     let prefix = prefix(place);
     for entry in fs::read_dir(place.parent().unwrap_or(Path::new("/")))? {
@@ -178,7 +178,8 @@ fn is_ours(folder: &Path) -> bool {
     if text == ABOUT { only(&[LOCK, NEW, OLD]) } else { ABOUT.starts_with(&text) && only(&[LOCK]) }
 }
 
-/// Removes a partial folder. The lock file goes last, because other processes only clean up folders that have one.
+/// Removes a temporary folder. The lock file is deleted last, because other processes only clean up folders that have
+/// one.
 fn remove(folder: &Path) -> io::Result<()> {
     for part in [NEW, OLD] {
         match fs::remove_dir_all(folder.join(part)) {

@@ -5,7 +5,8 @@ use super::markdown::{code, escape, paragraph, table};
 /// A titled group of related metrics in the reference.
 pub(crate) struct Section {
     pub(crate) title: &'static str,
-    /// The values of the `kind` column of `summary.csv` that have these metrics, separated by ", ".
+    /// The kinds of entity that have these metrics, separated by ", ". They are written as in the `kind` column of
+    /// `summary.csv`.
     pub(crate) kinds: &'static str,
     /// An introduction that says what these metrics measure and when they are reported.
     pub(crate) about: &'static str,
@@ -21,8 +22,8 @@ pub(crate) struct Metric {
 }
 
 impl Metric {
-    /// Whether `name` is one of this metric's names, or its first few dot-separated parts, as `latency` is of
-    /// `latency.p99`. A leading `latency.` may be omitted.
+    /// Whether `name` matches one of this metric's names. A dot-separated prefix also matches, and a leading `latency.`
+    /// may be omitted. For example, both `latency` and `p99` match `latency.p99`.
     pub(crate) fn is_named(&self, name: &str) -> bool {
         let begins_with_name = |pattern: &str| {
             let mut parts = pattern.split('.');

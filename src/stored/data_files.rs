@@ -56,9 +56,9 @@ fn without_credentials(name: &str, content: Vec<u8>, loaded: &Loaded) -> anyhow:
     }
 }
 
-/// Whether `path` is an unfiltered copy of a configuration file, meaning that removing its credentials gives
-/// `filtered`. Results folders written by gameday 0.1.1 contain such copies. Returns false if `path` is the original of
-/// one of `files`.
+/// Whether `path` is a copy of a configuration file that still contains its credentials, and would equal `filtered`
+/// without them. Results folders written by gameday 0.1.1 contain such copies. Returns false if `path` is the user's
+/// original of one of `files`.
 pub(crate) fn is_unfiltered_copy(path: &Path, filtered: &[u8], files: &[DataFile]) -> bool {
     let Ok(text) = sim_core::text::read(path) else { return false };
     let mut reductions = alertmanager::extract(&text).into_iter().chain([rules::extract(&text)]);
@@ -77,7 +77,7 @@ pub(crate) fn copy(
     mut store: impl FnMut(&str, &[u8]) -> anyhow::Result<Option<String>>,
 ) -> anyhow::Result<String> {
     for file in files {
-        // A copy never takes the name of another data file, whose references would then be ambiguous.
+        // Never give a copy the name of another data file, because references to that name would then be ambiguous.
         let is_free = |path: &String| *path == file.name || files.iter().all(|other| other.name != *path);
         for path in file.paths().filter(is_free) {
             if let Some(path) = store(&path, &file.content)? {
@@ -115,8 +115,8 @@ fn rename(text: &str, from: &str, to: &str) -> String {
     spellings(from).iter().zip(spellings(to)).fold(text.to_owned(), |text, (from, to)| text.replace(from, &to))
 }
 
-/// Returns the built-in data files that the scenario `text` mentions, even in its suggested overrides, along with their
-/// licence notices.
+/// Returns the built-in data files that the scenario `text` mentions, along with their licence notices. A mention in a
+/// comment, such as a suggested override, also counts.
 pub(crate) fn built_in_files(text: &str) -> Vec<(&'static str, &'static str)> {
     let used = built_in::DATA.iter().filter(|(name, _)| text.contains(name));
     let mut files: Vec<_> =

@@ -22,17 +22,18 @@ pub(crate) fn plan(folder: &Path) -> Option<Value> {
     Some(plan)
 }
 
-/// Migrates the `study.json` of `folder`, if it is in format 1. Returns false if that needs a plan that is missing.
+/// Migrates `results`, the contents of the `study.json` in `folder`, if they are in format 1. Returns false if the
+/// migration needs the sweep's plan and the plan is missing.
 ///
-/// A format 1 `study.json` names each metric only by a label such as `web.latency.p99`, so its kind and subject are
-/// taken from the plan.
+/// Format 1 names each metric only by a label such as `web.latency.p99`, so the metric's kind and subject are taken
+/// from the plan.
 pub(crate) fn migrate_results(results: &mut Value, folder: &Path) -> bool {
     let Some(metrics) = results["metrics"].as_array_mut() else { return true };
     if metrics.iter().all(|metric| metric.get("kind").is_some()) {
         return true;
     }
-    // Take the metrics from the format 1 `plan.json`. Resuming the sweep adds `cells/plan.json`, but keeps the old plan
-    // until the results are replaced.
+    // Take the metrics from the format 1 `plan.json`. That file is still there even if the sweep has been resumed:
+    // resuming adds `cells/plan.json`, but keeps the old plan until the results are replaced.
     match plan(folder).map(|mut plan| plan["metrics"].take()) {
         Some(Value::Array(planned)) if planned.len() == metrics.len() => *metrics = planned,
         _ => return false,

@@ -1,4 +1,5 @@
-//! Stored data: format markers, and readers for what earlier releases wrote. See docs/compatibility.md.
+//! Handles the format versions of stored data. It writes and checks version markers, and reads files from earlier
+//! gameday releases. See docs/compatibility.md.
 
 pub(crate) mod data_files;
 pub(crate) mod legacy_sweep;

@@ -71,8 +71,8 @@ impl RecordedRun {
         self.origin == Some((Simulator::current(), Fingerprint::of(loaded)))
     }
 
-    /// Loads the folder's scenario without its data files if some are missing, and otherwise returns `None`. Formats 1
-    /// and 2 did not store data files.
+    /// If some of the scenario's data files are missing from the folder, loads the scenario without any of them.
+    /// Otherwise returns `None`. Data files can be missing because formats 1 and 2 did not store them.
     ///
     /// The returned scenario can list its metrics, but cannot be simulated.
     pub(crate) fn scenario_without_data(&self) -> Result<Option<Loaded>, Diagnostics> {

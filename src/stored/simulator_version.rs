@@ -16,8 +16,8 @@ impl Simulator {
         Simulator(format!("{hash:016x}"))
     }
 
-    /// Returns the version ID under which the runs of a fault search are stored. They need their own ID because they
-    /// include pass or fail verdicts, which can differ between gameday versions that simulate identically.
+    /// Returns the version ID for stored runs that include pass or fail verdicts, such as those of a fault search. They
+    /// need their own ID, because verdicts can differ between gameday versions that simulate identically.
     pub(crate) fn current_with_verdicts() -> Simulator {
         Simulator(Simulator::current().0 + "-verdicts")
     }

@@ -214,7 +214,8 @@ pub(crate) fn default_folder(file: &str) -> PathBuf {
 }
 
 impl StudyArgs {
-    /// Returns the replication settings from the command line, falling back to the study's own, `given`.
+    /// Returns the replication settings from the command line. `given` holds the study's own settings, which are the
+    /// fallback.
     fn replications(&self, given: &Replications) -> Replications {
         use crate::args::Repetitions;
         match (self.reps, self.ci_width, given) {

@@ -1,8 +1,8 @@
 //! Stores each completed run or batch of runs (a "cell") as a file.
 //!
 //! A file is written in the process's temporary folder and then renamed, so a killed process never leaves a partial
-//! one. It records the gameday version that produced it, and any other version repeats the run. A process claims a run
-//! with a file lock, which the operating system releases when the process exits.
+//! one. Each file records the gameday version that produced it. Any other version ignores the file and repeats the run.
+//! A process claims a run with a file lock, which the operating system releases when the process exits.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File, TryLockError};
@@ -66,7 +66,7 @@ impl Cells {
 /// Deletes the lock files that killed processes left in the study folder `place`.
 pub(super) fn remove_stale_claims(place: &Path) -> anyhow::Result<()> {
     for (_, path) in files(place)?.into_iter().filter(|(_, path)| !is_cell(path)) {
-        // A lock that can be taken is abandoned. Dropping it deletes its file.
+        // If this process can take the lock, no other process holds it. Dropping the lock then deletes its file.
         claim(&path).with_context(|| format!("cannot remove {}", path.display()))?;
     }
     Ok(())
@@ -136,8 +136,10 @@ fn claim(path: &Path) -> io::Result<Option<Lock>> {
     }
 }
 
-/// A file lock that reserves a run for this process. Dropping it deletes the lock file. Two processes can both claim a
-/// run just as a third releases it, which is harmless because they write the same bytes.
+/// A file lock that reserves a run for this process. Dropping it deletes the lock file.
+///
+/// If one process releases a run at the moment when two others try to claim it, both can succeed. That is harmless,
+/// because they write the same bytes.
 struct Lock {
     _file: File,
     path: PathBuf,

@@ -27,8 +27,8 @@ pub(crate) fn experiments(file: &str) -> Vec<Case> {
         (kind == "routing-published").then_some("the source does not give the accuracy of the two models")
     };
     each_supported(file, name, unsupported, |Plain { kind, input, expected, .. }| {
-        // Each kind of case gives its result, a relative tolerance, and an absolute tolerance for expected values that
-        // are rounded to few places.
+        // Each match arm returns the computed result, a relative tolerance and an absolute tolerance. The absolute
+        // tolerance allows for expected values that are rounded to a few decimal places.
         let (found, error_max, rounding) = match kind.as_str() {
             "two-proportion-z" => (two_proportions(input)?, 1e-6, 0.0),
             "welch" => (welchs(input)?, 1e-6, 0.0),
@@ -294,8 +294,8 @@ fn always_valid(input: &Value) -> Result<Value, String> {
     }))
 }
 
-/// Checks a multi-armed bandit policy by simulation, with a tolerance of 3.5 standard errors. A mismatch is tested
-/// again with three times as many trials.
+/// Checks a multi-armed bandit policy by simulation, with a tolerance of 3.5 standard errors. After a mismatch, it
+/// tries again with three times as many trials.
 fn bandit(input: &Value, expected: &Value) -> Result<(), String> {
     #[derive(Deserialize)]
     struct Input {
@@ -397,8 +397,8 @@ fn routing(input: &Value) -> Result<Value, String> {
     }))
 }
 
-/// Routes questions by class, and computes the accuracy against the fraction of calls to the strong model, at the
-/// points that `expected` lists. Copies the header row from `expected`.
+/// Routes questions by class, and computes the accuracy for each fraction of calls to the strong model that `expected`
+/// lists. Copies the header row from `expected`.
 fn by_class(input: &Value, expected: &Value) -> Result<Value, String> {
     let classes: std::collections::BTreeMap<String, [u64; 4]> = parameters(&input["classes"])?;
     let mut classes: Vec<[u64; 4]> = classes.into_values().collect();

@@ -22,8 +22,8 @@ pub(crate) fn alertmanager(file: &str) -> Vec<Case> {
     let name = |Plain { id, .. }: &Plain| id.clone();
     each(file, name, |Plain { kind, input, expected, .. }| match kind.as_str() {
         "alertmanager.route" => route(input, expected),
-        // Ignore `emptyGroupsDroppedAt`, because only Alertmanager 0.28 drops empty groups periodically. The model and
-        // the expected values follow 0.34.
+        // Ignore `emptyGroupsDroppedAt`. It describes Alertmanager 0.28, which drops empty groups periodically, whereas
+        // the model and the expected values follow version 0.34.
         "alertmanager.notify" => notify(&parameters_except(input, &["emptyGroupsDroppedAt"])?, expected),
         _ => Err(format!("nothing of Alertmanager's: {kind:?}")),
     })

@@ -1,7 +1,8 @@
-//! Checks the Numenta Anomaly Benchmark scorer against published scores, and uses it to rank the anomaly detectors.
+//! Checks gameday's implementation of the Numenta Anomaly Benchmark score against published scores. Then uses that
+//! score to rank gameday's anomaly detectors.
 //!
-//! With one threshold for all series, each detector must score above the weakest published detector. The series are
-//! third-party data, read from the case inputs. Without them, the detectors are not tested.
+//! Each detector must score above the weakest published detector, using the same threshold for all series. The series
+//! are third-party data, read from the case inputs. Without them, the detectors are not tested.
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;

@@ -96,7 +96,8 @@ struct CyclesCase {
     events: Vec<(f64, u32, f64)>,
 }
 
-/// Replays permit requests, and compares the waiting time of each.
+/// Replays permit requests against a rate limiter that refills its permits once per period, and compares the waiting
+/// time of each request.
 pub(crate) fn cycles(file: &str) -> Vec<Case> {
     numbered(file, "timeline", |case: &CyclesCase| {
         let mut permits = Permits::new(Cycles {
@@ -219,9 +220,9 @@ fn limit_req(text: &str) -> Result<LeakyBucket, String> {
     Ok(settings)
 }
 
-/// Compares which requests nginx accepted or rejected, and how long it delayed them. The nginx log has millisecond
-/// resolution, so an arrival may be shifted by 1 ms to make it match. After each request, the replay continues from the
-/// outcome that nginx recorded.
+/// Compares which requests nginx's rate limiter accepted or rejected, and how long it delayed them. The nginx log has
+/// millisecond resolution, so an arrival may be shifted by 1 ms to make it match. After each request, the replay
+/// continues from the outcome that nginx recorded.
 pub(crate) fn leaky(file: &str) -> Vec<Case> {
     numbered(file, "timeline", |case: &LeakyCase| {
         let mut bucket = limit_req(&case.limit_req)?.build();
@@ -264,7 +265,8 @@ fn refused(row: &Row) -> Result<Vec<Check>, String> {
     row.skip(&["admitted_per_token_interval", "admitted_per_window"]);
     let refused = row.number("P_reject")?;
     let check = Check::new("P_reject", Metric::Failed, refused, 0.02 * refused.max(0.01));
-    // For rare rejections, assume ten times the Poisson variance, because they come in bursts while a window is full.
+    // If rejections are rare, assume that their count has ten times the variance of a Poisson count. They come in
+    // bursts, while the limiter's window is full.
     let is_rare = refused < 1e-4;
     Ok(vec![if is_rare { Check { expected: Expected::Rare(refused, 10.0), ..check } } else { check }])
 }

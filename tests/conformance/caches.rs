@@ -142,8 +142,8 @@ fn miss_ratio(row: &Row, requests: &[(u64, u64)]) -> Result<(), String> {
 }
 
 /// Belady's MIN eviction policy, which evicts the entry whose next use is furthest away. It is optimal, but needs to
-/// know the future. If its miss counts match the reference, that shows that the rest of the cache model has no effect
-/// on misses.
+/// know the future. Matching the reference's miss counts with this policy shows that no other part of the cache model
+/// affects misses.
 #[derive(Clone)]
 struct BeladyMin {
     /// For each request, the index of the next use of its key. A key that is never used again sorts last.
@@ -237,8 +237,8 @@ const SAMPLES: u32 = 40;
 /// A simulated mean may differ from its expected value by at most this many standard errors.
 const ERRORS_MAX: f64 = 3.0;
 
-/// Checks the mean of independent runs against `expected`, with a tolerance of at least `tolerance_min`. A deviation
-/// fails only if it recurs in a fresh sample three times as large.
+/// Checks the mean of independent runs against `expected`, with a tolerance of at least `tolerance_min`. After a
+/// mismatch, it draws a fresh sample three times as large, and fails only if that sample deviates too.
 fn as_expected(what: &str, expected: f64, tolerance_min: f64, sample: impl Fn(Seed) -> f64) -> Result<(), String> {
     let deviation = |from: u32, to: u32| {
         let samples: Vec<f64> = (from..to).map(|run| sample(Seed::new(15).replication(run))).collect();
@@ -374,7 +374,8 @@ struct ColdCache {
     hit_rate_by_second: BTreeMap<u32, f64>,
 }
 
-/// The parameters of Brooker's simulation: unbounded Zipf keys, one request per millisecond, and the time of the flush.
+/// The parameters of Brooker's simulation, which sends one request per millisecond: the key distribution (practically
+/// unbounded Zipf), the cache size and the time of the flush.
 const KEYS: Keys = Keys::Zipf { keys: 1 << 53, exponent: 1.3 };
 const ENTRIES: u64 = 1_000;
 const FLUSHED_MS: u32 = 4_000;
@@ -410,9 +411,11 @@ fn matches_published_recovery(case: &ColdCache) -> Result<(), String> {
     Ok(())
 }
 
-/// Simulates one run, and returns the hit ratio in each second. Two details follow Brooker's code. Each one-second
-/// interval ends with the first request that is more than 1 s after its start. The most popular keys are initially the
-/// first to be evicted.
+/// Simulates one run, and returns the hit ratio in each second.
+///
+/// Two details follow Brooker's code. First, a one-second interval ends only with the first request that arrives more
+/// than 1 s after the interval's start. Second, the cache is pre-filled in an order that makes the most popular keys
+/// the first to be evicted.
 fn cold_run(case: &ColdCache, seconds: u32, seed: Seed) -> Vec<f64> {
     let mut store = Store::new(&cache(json!({ "entries": ENTRIES })));
     (1..=ENTRIES).for_each(|key| store.keep(Time::ZERO, key, 1, Time::MAX));

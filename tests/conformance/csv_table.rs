@@ -1,6 +1,6 @@
 //! Reads the rows of a CSV file, with access by column name.
 //!
-//! A runner that ignores a column may test a different system from the one recorded, so [`Row::run`] fails on any
+//! A test that ignores a column may simulate a different system from the one recorded, so [`Row::run`] fails on any
 //! column that was neither read nor [skipped](Row::skip).
 
 use std::collections::BTreeMap;

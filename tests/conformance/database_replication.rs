@@ -118,7 +118,8 @@ pub(crate) fn postgresql_read_your_writes(input: &Value, expected: &Value) -> Re
         Some("never") if is_seen => return Err("it is seen".to_owned()),
         _ => {}
     }
-    // Compare loosely: the commit's own cost depends on the machine, but its wait for the standby does not.
+    // Allow a difference of 30 ms. The recorded time includes the cost of the commit itself, which depends on the
+    // machine. Only the wait for the standby is compared.
     let median = expected["commit_ms_median"].as_f64().unwrap_or_default();
     let waited = took.as_secs_f64() * 1e3;
     if (median - waited).abs() > 30.0 { Err(format!("{waited} ms instead of {median}")) } else { Ok(()) }

@@ -1,4 +1,4 @@
-//! Compares the time that a Raft group has no leader with the trials in Figure 16 of the Raft paper.
+//! Compares how long a Raft group is without a leader with the trials in Figure 16 of the Raft paper.
 //!
 //! Each case has five members. The leader sends heartbeats to all of them, then crashes at a uniformly random time
 //! before the next heartbeat. Two of the four followers lack its last entries and cannot be elected. A trial ends when
@@ -50,8 +50,8 @@ fn without_leader(timeout_ms: (f64, f64), trial: u32) -> f64 {
     let dead = MemberId(0);
     let others = Members::first(5).without(dead);
     group.crash(dead, Loss::Process);
-    // Deliver the leader's last message before its crash. Two followers have its whole log, and the others lack one and
-    // two entries, because log lengths differed in the paper's trials.
+    // Deliver the last message that the leader sent before it crashed. Two followers get its whole log, one lacks an
+    // entry and one lacks two. The logs differed in length in the paper's trials too.
     let delay = settings.delay.sampler(&Recordings::default());
     let mut heard: Vec<(SimDuration, MemberId)> = others.iter().map(|id| (delay.draw(&mut rng), id)).collect();
     heard.sort_unstable();

@@ -139,8 +139,8 @@ struct LimitCase {
     retries_admitted: Option<u32>,
 }
 
-/// Counts of the attempts sent, refused and answered. In each array, element 0 counts those before the server's first
-/// response, and element 1 those after it.
+/// Counts of the attempts sent, refused and answered. In each array, element 0 counts the attempts before the server's
+/// first response, and element 1 counts the later ones.
 #[derive(Default)]
 struct Counts {
     sent: [u32; 2],
@@ -148,7 +148,7 @@ struct Counts {
     answered: u32,
 }
 
-/// The server's response time. Requests arrive 10 ms apart.
+/// How long the server holds each request before it responds. Requests arrive 10 ms apart, so they overlap.
 const HELD: SimDuration = SimDuration::from_secs(10);
 
 impl Observer<World> for Counts {
@@ -214,8 +214,8 @@ pub(crate) fn limits(file: &str) -> Vec<Case> {
         sim.prime(World::start);
         sim.run_until(Time::ZERO + SimDuration::from_secs(60));
         let Counts { sent, refused, answered } = *sim.observer();
-        // In retry cases, count each retry that was sent as a success: the recorded upstream accepts every retry,
-        // whereas the simulated one fails all attempts.
+        // In retry cases, count each retry that was sent as a success. The real upstream server accepted every retry,
+        // whereas the simulated server fails all attempts.
         let (succeeded, failed) = if fails { (sent[1], count - sent[1]) } else { (answered, refused[0] + refused[1]) };
         let checks = [
             ("sent at once", sent[0], case.reached_upstream_at_once.or(case.first_attempts)),

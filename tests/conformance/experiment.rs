@@ -1,12 +1,12 @@
 //! A steady-state experiment: a system under constant load, with its scenario, replications and their metrics.
 //!
-//! A queue at a high utilisation rho approaches its steady state slowly: its relaxation time is 1 / (1 - sqrt(rho))^2
-//! service times. Starting empty would bias most of a run, so the queue is first loaded at full capacity for a quarter
-//! of that time. At full capacity, the queue length is a random walk without drift, and by the end of that period its
-//! mean square equals that of the steady state.
+//! A queue at a high utilisation `rho` approaches its steady state slowly, over about `1 / (1 - sqrt(rho))^2` service
+//! times (its relaxation time). Starting empty would bias most of a run, so the queue is first loaded at full capacity
+//! for a quarter of that time. At full capacity, the queue length is a random walk without drift. By the end of that
+//! period, the mean of its square has reached the steady-state value.
 //!
-//! Matching the mean square is what matters, because the long-run bias from an initial queue length x depends on
-//! x^2 / 2, which is the solution of the Poisson equation of reflected Brownian motion.
+//! The square is what must match, because the long-run bias from starting with a queue of length `x` depends on `x^2 /
+//! 2`. That follows from approximating the queue by reflected Brownian motion and solving its Poisson equation.
 
 use std::collections::VecDeque;
 use std::ops::Range;
@@ -43,7 +43,7 @@ pub(crate) struct Experiment {
     pub(crate) rate: f64,
     /// The number of calls per client request.
     pub(crate) fan_out: u32,
-    /// An initial request rate that fills the queue, and its duration in seconds.
+    /// An optional initial load that fills the queue, as a pair of its request rate and its duration in seconds.
     pub(crate) fill: Option<(f64, f64)>,
     /// The unmeasured warm-up in seconds, which starts after the initial load that fills the queue.
     pub(crate) settle: f64,
@@ -68,9 +68,9 @@ pub(crate) struct Twin {
 }
 
 impl Twin {
-    /// Returns a control variate for a tail probability, with its known mean, `share`. The variate is the fraction of
-    /// the reference system's response times that exceed their theoretical quantile, such as the p99 for a `share` of
-    /// 0.01.
+    /// Returns a control variate for a tail probability, paired with its known mean, `share`. For example, with a
+    /// `share` of 0.01, the variate is the fraction of the reference system's response times that exceed its
+    /// theoretical p99.
     pub(crate) fn above(&self, share: f64) -> (Metric, f64) {
         (Metric::TwinAbove(-libm::log(share) * self.response), share)
     }

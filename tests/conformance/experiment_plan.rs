@@ -11,7 +11,7 @@ use crate::csv_table::Row;
 use crate::experiment::Experiment;
 use crate::metric_comparison::{Check, examine};
 
-/// An experiment and what is checked on it.
+/// An experiment, and the checks on its results.
 pub(crate) type Part = (Experiment, Vec<Check>);
 
 /// The experiments that a row needs, or the error that prevents setting them up.
@@ -32,12 +32,12 @@ impl Plan {
     }
 }
 
-/// The maximum relative half-width of a confidence interval at utilisation `rho`.
+/// The largest allowed half-width of a confidence interval at utilisation `rho`, as a fraction of the value.
 pub(crate) fn limit(rho: f64) -> f64 {
     if rho >= 0.95 { 0.05 } else { 0.02 }
 }
 
-/// Plans each row of a CSV file. The columns in `name` identify the row.
+/// Calls `plan` on each row of a CSV file to set up its experiments. The columns in `name` identify the row.
 pub(crate) fn rows(file: &str, name: &[&str], plan: fn(&Row) -> Result<Vec<Part>, String>) -> Vec<Plan> {
     let rows = match Row::all(file) {
         Ok(rows) => rows,

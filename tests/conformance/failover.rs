@@ -1,9 +1,9 @@
-//! Compares the time that a Redis Cluster shard has no master with recorded runs of a real cluster.
+//! Compares how long a Redis Cluster shard is without a master, in simulation and in recorded runs of a real cluster.
 //!
 //! A few recorded runs say little about the extremes, so a correct model would often fall outside their range. On
-//! average, the range of n runs contains (n - 1) / (n + 1) of all other runs. At least that fraction of the simulated
-//! runs must be within the recorded range, widened by 15%. Conversely, every recorded run must be within the simulated
-//! range.
+//! average, the range of n runs contains a fraction (n - 1) / (n + 1) of all other runs. The test widens the recorded
+//! range by 15%, and requires at least that fraction of the simulated runs to be within it. Conversely, every recorded
+//! run must be within the simulated range.
 
 use std::collections::BTreeMap;
 

@@ -30,7 +30,8 @@ pub(crate) fn scatter(row: &Row) -> Result<Vec<Part>, String> {
          \"leaf\": (workers: None, endpoints: {{ \"get\": [Work({})] }})",
         exponential(1.0)
     );
-    // Send at least 200 requests for any number of leaves, with few enough in flight to fit in the CPU caches.
+    // Send at least 200 requests, however many leaves there are. Lower the rate for many leaves, so that the calls in
+    // flight fit in the CPU caches.
     let requests = (200_000.0 / f64::from(leaves)).clamp(200.0, 20_000.0);
     let rate = (1_000.0 / f64::from(leaves)).clamp(0.1, 10.0);
     let experiment = forking(services, leaves, rate, 20.0, requests / rate);

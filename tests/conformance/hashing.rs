@@ -1,8 +1,8 @@
-//! Compares consistent hashing with real proxies and an ensemble of random rings.
+//! Compares consistent hashing with real proxies and with a set (ensemble) of random rings.
 //!
 //! The backend for a given key depends on the hash function, so the tests compare only how evenly keys are distributed
-//! and how many move. A real ring is a single sample. It must be plausible within the simulated ensemble, which is
-//! generated from different backend identities.
+//! and how many move. A real proxy's ring is a single random sample. The tests simulate many rings by varying the
+//! backends' identities, and the real ring's results must be plausible among theirs.
 
 use models::balance::{BackendId, Balancer, BuildContext, Choice, ConsistentHash, Pool, Settled, Table};
 use models::outcome::Outcome;
@@ -168,8 +168,9 @@ pub(crate) fn consistent_hash(file: &str) -> Vec<Case> {
     )
 }
 
-/// Checks that `recorded` is within four standard deviations plus 0.005 of the ensemble's mean. The 0.005 allows for
-/// floating-point sums in Envoy, which occasionally give a server an extra point on the ring.
+/// Checks that `recorded` differs from the mean of the simulated `ensemble` by at most four standard deviations plus
+/// 0.005. The 0.005 allows for floating-point sums in Envoy, which occasionally give a server an extra point on the
+/// ring.
 fn credible(recorded: f64, ensemble: impl ExactSizeIterator<Item = f64> + Clone) -> Result<(), String> {
     let count = ensemble.len() as f64;
     let mean = ensemble.clone().sum::<f64>() / count;
@@ -212,8 +213,8 @@ pub(crate) fn ring_balance_ensemble(file: &str) -> Vec<Case> {
 
 /// Checks that the maximum and minimum server loads are inside their expected ranges for at least 8 of 10 seeds.
 ///
-/// The ranges contain 90% of all rings, so about one test case in seven has 3 of 10 outside by chance. Such a case is
-/// repeated with 100 seeds, of which 80 must be inside.
+/// Each range covers only 90% of all random rings, so about one test case in seven misses this target by chance. Such a
+/// case is repeated with 100 seeds, of which 80 must be inside.
 fn eight_of_ten(measure: impl Fn(u64) -> [bool; 2]) -> Result<(), String> {
     let mut inside = [0; 2];
     for seed in 0..100 {

@@ -1,8 +1,10 @@
-//! Imports real configuration files, and checks the extracted values and that the resulting scenario runs.
+//! Imports real configuration files. Checks the values that the import extracts, and checks that the resulting scenario
+//! runs.
 //!
 //! The files are third-party inputs, read from the cases folder or from `shared/cases` beside the project. Without
-//! them, the cases are skipped. A case lists the names and numbers that are in a file or are upstream defaults. They
-//! are compared individually, in any order. Warnings are matched by meaning against the comments in the scenario.
+//! them, the cases are skipped. Each case lists the expected names and numbers, which come from the files or from
+//! upstream defaults. They are compared individually, in any order. An expected warning must appear as a comment in the
+//! scenario, with the same meaning but not necessarily the same words.
 
 use std::path::Path;
 

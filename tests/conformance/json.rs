@@ -30,7 +30,7 @@ struct Entry {
     expected: Value,
 }
 
-/// A case without a structured reference to an upstream test.
+/// A case with only an ID, a kind, an input and an expected result. Unlike `Entry`, it does not name an upstream test.
 #[derive(Deserialize)]
 pub(crate) struct Plain {
     pub(crate) id: String,

@@ -1,5 +1,6 @@
-//! Checks LLM serving: the steps and timing of vLLM's scheduler, the choices of sglang's router, and GPU timings. The
-//! performance of a whole replica must be within a factor of ten of a third-party LLM serving simulator's.
+//! Checks LLM serving: the steps and timing of vLLM's scheduler, the choices of sglang's router, and GPU timings. It
+//! also compares the performance of a whole replica with a third-party LLM serving simulator, to within a factor of
+//! ten.
 
 mod random_router;
 
@@ -286,8 +287,8 @@ struct Stage {
     requests_per_s: f64,
 }
 
-/// Compares a whole server under load with a third-party LLM serving simulator. That simulator's two backends differ
-/// several-fold, so the result must be within a factor of ten of either.
+/// Compares a whole server under load with a third-party LLM serving simulator. That simulator has two backends whose
+/// results differ several-fold, so gameday's result only has to be within a factor of ten of either.
 fn golden(input: &Golden, expected: &Value) -> Result<(), String> {
     let known = ["block_size", "blocks", "max_num_seqs", "max_num_batched_tokens"];
     let config = input.config.iter().filter(|(key, _)| known.contains(&key.as_str()));

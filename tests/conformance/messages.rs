@@ -1,9 +1,9 @@
 //! Checks queues and streams: message delivery, partition assignment and movement, duplicates, and how lag grows and
 //! drains.
 //!
-//! The tests replay timed events into the models and compare their decisions. Kafka's assignors visit members in hash
-//! table order, which is part of the recording (see [`bucket`]). In a real group, member names are random, and so is
-//! that order.
+//! The tests replay timed events into the models, and compare the models' decisions with the recorded ones. Kafka's
+//! assignors visit members in the order of a Java hash table, so the tests reproduce that order (see [`bucket`]). In a
+//! real group, member names are random, and so is that order.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -491,8 +491,9 @@ struct Lag {
     drained_at_s: f64,
 }
 
-/// Compares consumer lag with a fluid model. The simulation sends discrete records to the partitions in turn, and each
-/// consumer processes one at a time. The tolerance is two records per partition, the most that can be in progress.
+/// Compares consumer lag with a fluid model, which treats records as a continuous flow. The simulation sends discrete
+/// records to the partitions in turn, and each consumer processes one at a time. The tolerance is two records per
+/// partition, the most that can be in progress.
 fn lag(flow: &Flow, expected: &Lag) -> Result<(), String> {
     let Flow { partitions, consumers, each_handles_per_s, .. } = *flow;
     let members = vec![Member { topics: [0].into(), ..Member::default() }; consumers as usize];

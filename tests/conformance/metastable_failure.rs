@@ -1,4 +1,4 @@
-//! Brooker's metastable failure model: checks whether a short load spike causes a self-sustaining retry storm.
+//! Checks whether a short load spike causes a self-sustaining retry storm, as in Brooker's model of metastable failure.
 
 use std::path::Path;
 
@@ -57,8 +57,8 @@ impl Observer<World> for Seconds {
     }
 }
 
-/// Builds the scenario for Brooker's model, in which the concurrency that slows a request includes that request itself.
-/// `run` names the load pattern and the backoff.
+/// Builds the scenario for Brooker's model. A request slows down with the number of requests in flight, and that number
+/// includes the request itself. `run` names the load pattern and the backoff.
 fn scenario(run: &str) -> Result<String, String> {
     let rate = match run {
         load if load.starts_with("spike") => "Steps([(\"0s\", \"40/s\"), (\"20s\", \"80/s\"), (\"25s\", \"40/s\")])",

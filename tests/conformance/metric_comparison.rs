@@ -1,9 +1,9 @@
 //! Compares simulated metrics with their expected values, running as many replications as the precision requires.
 //!
-//! The tolerance is 3.5 standard errors of the tested runs. That is meaningful only if the standard error is small, so
-//! replications are added until the half-width of the 95% interval is below its limit. Of a thousand correct values,
-//! one or two still deviate by more than 3.5 standard errors. A deviation therefore fails only if it recurs on a fresh
-//! sample three times as large, in which a real error is more evident.
+//! The tolerance is 3.5 standard errors of the simulated mean. That is meaningful only if the standard error is small,
+//! so replications are added until the half-width of the 95% interval is below its limit. Of a thousand correct values,
+//! one or two still deviate by more than 3.5 standard errors. A check therefore fails only if the deviation recurs on a
+//! fresh sample three times as large, in which a real error is more evident.
 
 use crate::control_variates::{Control, Estimate};
 use crate::experiment::{Experiment, Metric, Replication};
@@ -26,9 +26,9 @@ pub(crate) struct Check {
     pub(crate) expected: Expected,
     /// How wide the confidence interval may be.
     pub(crate) width: Width,
-    /// An optional control variate: a correlated metric of the same requests, and its known mean. The check estimates
-    /// the plain difference between the two metrics. It fits no regression coefficient, because that would overfit the
-    /// one or two congestion episodes in a sample.
+    /// An optional control variate, as a pair: a correlated metric of the same requests, and its known mean. The check
+    /// estimates the plain difference between the two metrics. It does not fit a regression coefficient, because a
+    /// sample may have only one or two congestion episodes, and the fit would be unreliable.
     pub(crate) paired: Option<(Metric, f64)>,
 }
 
@@ -43,8 +43,9 @@ pub(crate) enum Expected {
     Roughly(f64, f64),
     /// An upper bound.
     AtMost(f64),
-    /// A rare event that occurs in clusters, as (probability, index of dispersion). The index is the variance of the
-    /// event count divided by its mean. It is given because the runs may have too few events to estimate the variance.
+    /// A rare event that occurs in clusters, as (probability, index of dispersion). The index of dispersion is the
+    /// variance of the event count divided by its mean. The test supplies it, because the runs may have too few events
+    /// to estimate the variance.
     Rare(f64, f64),
 }
 
@@ -55,14 +56,14 @@ pub(crate) enum Width {
     Any,
     /// The maximum half-width.
     Half(f64),
-    /// The target half-width for a rare event. Replications are added to reach it only until [`CALLS_MAX`] calls have
-    /// been simulated.
+    /// The target half-width for a rare event. Replications are added until the target is met or [`CALLS_MAX`] calls
+    /// have been simulated.
     HalfOfFew(f64),
     /// The width limit for a quantile check. The two metrics are the fractions of requests that take longer than 0.95
     /// and 1.05 times the quantile. The number is the target half-width, relative to the quantile.
     ///
-    /// Replications stop at [`CALLS_MAX`] calls even if the target is missed, because a busy queue's slowest 0.1% can
-    /// come from one episode in millions of requests.
+    /// Replications stop at [`CALLS_MAX`] calls even if the target is missed. The target may be out of reach, because a
+    /// busy queue's slowest 0.1% can all come from one congestion episode in millions of requests.
     Quantile(Metric, Metric, f64),
 }
 
@@ -74,9 +75,9 @@ impl Check {
         Check { name: name.to_owned(), metric, expected, width, paired: None }
     }
 
-    /// Builds a check that a fraction `share` of the queueing or response times exceeds `quantile`. That fraction is
-    /// tested because its estimate is unbiased, unlike a sample quantile. `half` is the quantile's target half-width,
-    /// in seconds.
+    /// Builds a check that a fraction `share` of the queueing or response times exceeds `quantile`. The check tests
+    /// that fraction instead of the sample quantile, because only the fraction's estimate is unbiased. `half` is the
+    /// quantile's target half-width, in seconds.
     pub(crate) fn quantile(name: &str, above: fn(f64) -> Metric, share: f64, quantile: f64, half: f64) -> Check {
         let (expected, width) = if quantile > 0.0 {
             let width = Width::Quantile(above(0.95 * quantile), above(1.05 * quantile), half / quantile);

@@ -211,7 +211,8 @@ pub(crate) fn pdb(file: &str) -> Vec<Case> {
             _ => return Err("a budget has one of minAvailable and maxUnavailable".to_owned()),
         };
         let pods = input.pods.unwrap_or(input.healthy);
-        // Kubernetes finds controllers through their pods, so no controller's scale counts if there are no pods.
+        // Kubernetes finds controllers through their pods. If there are no pods, it therefore ignores the controllers'
+        // replica counts.
         let mut scales: Vec<u32> = input.controller_scale.into_iter().chain(input.controller_scales).collect();
         if input.pods == Some(0) {
             scales.clear();

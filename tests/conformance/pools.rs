@@ -2,9 +2,9 @@
 //! which clients get none.
 //!
 //! Clients acquire and release connections at the recorded times. Thread wake-up delays therefore do not accumulate,
-//! and only the pool's decisions are compared. The phase of the pool's periodic maintenance is not recorded, so a case
-//! passes if any phase reproduces the recording. The random reduction of connection lifetimes is taken from the
-//! recording.
+//! and only the pool's decisions are compared. The recordings do not say when the pool's periodic maintenance ran, so a
+//! case passes if any offset (phase) reproduces the recording. The pool shortens each connection's lifetime by a random
+//! amount, which is taken from the recording.
 
 use std::collections::BTreeMap;
 
@@ -183,7 +183,8 @@ fn hikaricp(entry: &Entry) -> Result<(), String> {
         let mut run = Replay::new(rules, wanted.clone(), opening, first - opening - earlier);
         for (connection, jitter) in (1..).zip(&mut run.jitter) {
             run.filled.extend(time_of("open", connection).filter(|time| *time < 0));
-            // Derive the random reduction of the lifetime from the recorded closing time.
+            // HikariCP shortens each connection's lifetime by a random amount of up to 2.5%. Derive that amount from
+            // the recorded closing time.
             if let (Some(open), Some(close)) = (time_of("open", connection), time_of("close", connection)) {
                 let lived = (close - open) as f64 / settings.lifetime.as_millis_f64();
                 *jitter = ((1.0 - lived) * 40.0).clamp(0.0, 1.0);

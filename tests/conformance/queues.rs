@@ -49,9 +49,9 @@ impl Load {
         }
     }
 
-    /// An experiment on `services`. Under heavy load, it adds a control variate: an M/M/1 queue with the same total
-    /// capacity and identical traffic. That queue is congested at the same times and its mean is known, so its sampling
-    /// error can be subtracted from the results.
+    /// Builds an experiment on `services`. Under heavy load, it adds a control variate: an M/M/1 queue with the same
+    /// total capacity and identical traffic. That queue is congested at the same times and its mean is known, so its
+    /// sampling error can be subtracted from the results.
     pub(crate) fn beside_mm1(self, services: String) -> Experiment {
         if self.rho < 0.9 {
             return self.on(services, 12.0);
@@ -115,7 +115,7 @@ fn quantiles(
 ) -> Result<Vec<Check>, String> {
     let columns = row.numbers_after(prefix).map(|column| {
         let (level, quantile) = column?;
-        // Scale the tolerance by the same percentile of the response time, even when checking a waiting time.
+        // Base the tolerance on the response time at this percentile, even when checking a waiting time.
         let whole = row.number(&format!("T_p{level}")).unwrap_or(quantile);
         let check = (format!("{prefix}{level}"), above, quantile, limit(rho) * whole);
         Ok(quantile_check(check, percentile(level)?, experiment, rho))
@@ -142,8 +142,9 @@ pub(crate) fn quantile_check(
     }
 }
 
-/// Returns the index of dispersion (variance over mean) of the number of requests above a high latency percentile. Such
-/// requests come in bursts, modelled as the time that a random walk with negative drift stays above the threshold.
+/// Returns the index of dispersion (variance over mean) of the number of requests above a high latency percentile, at
+/// utilisation `rho`. Such requests come in bursts. The formula models a burst as the time that a random walk with
+/// negative drift stays above a threshold.
 fn tail_dispersion(rho: f64) -> f64 {
     4.0 * rho / ((1.0 - rho) * (1.0 - rho))
 }
@@ -205,8 +206,8 @@ pub(crate) fn mmck(row: &Row) -> Result<Vec<Part>, String> {
     checks.push(if utilisation < ALWAYS_BUSY {
         check
     } else {
-        // Near full utilisation, check idle servers as a rare event instead: a server is idle only until the next
-        // request arrives.
+        // Near full utilisation, check the number of idle servers instead, and treat idleness as a rare event. A server
+        // is then idle only until the next request arrives.
         Check { metric: Metric::Idle(servers), expected: Expected::Rare(idle, 2.0), ..check }
     });
     // Expect exactly zero wait if there is no queue. The case file has 1e-31 there, from a rounding error in the
@@ -292,8 +293,8 @@ pub(crate) fn mg1(row: &Row) -> Result<Vec<Part>, String> {
         Check::new("Lq", Metric::Waiting, row.number("Lq")?, limit * rate * response),
     ];
     if spread.is_finite() {
-        // Check the waiting time's mean squared deviation from its true mean, because the sample standard deviation
-        // would be biased.
+        // Check the waiting time's variance, measured around its known true mean. The sample standard deviation would
+        // be biased.
         let width = Width::Any;
         let variance = Check::new("sd_Wq_FCFS", Metric::WaitSpread(wait), spread * spread, 0.0);
         checks.push(Check { width, ..variance });
@@ -354,8 +355,9 @@ fn service_law(service: &str, parameters: &str, moments: [f64; 3]) -> Result<Str
 
 /// The two-point distribution with these first three moments, as pairs of probability and value.
 fn two_points([mean, square, cube]: [f64; 3]) -> Result<[(f64, f64); 2], String> {
-    // Each of the two values x satisfies x^2 = sum * x - product, where `sum` and `product` are those of both values.
-    // Taking expectations gives two linear equations for `sum` and `product`.
+    // Let `sum` and `product` be the sum and the product of the two values. Each value x then satisfies x^2 = sum * x -
+    // product. Taking the mean of this equation, and of this equation times x, gives two linear equations for `sum` and
+    // `product`.
     let sum = (cube - mean * square) / (square - mean * mean);
     let product = sum * mean - square;
     let root = (sum * sum / 4.0 - product).sqrt();

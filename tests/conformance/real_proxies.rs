@@ -1,10 +1,11 @@
 //! Compares recordings of real proxies under load with the equivalent scenarios. See docs/validation.md for the method.
 //!
 //! `results.json` has a row per system and repetition: the measured results, the plan (every arrival and service time)
-//! and the scenario. The plan replaces the scenario's traffic, so both systems receive the same requests.
+//! and the scenario. The plan replaces the scenario's traffic, so the real and simulated systems receive the same
+//! requests.
 //!
-//! Without overload, each repetition is compared separately. A retry storm amplifies small differences, so it is
-//! compared with the range of all repetitions. The simulated range covers ten seeds.
+//! Without overload, each repetition is compared separately. A retry storm amplifies small differences, so in that case
+//! the simulation is compared with the range of all repetitions. The simulated range covers ten seeds.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -29,7 +30,8 @@ use crate::csv_table::Row as Line;
 const STEADY_TOLERANCE: f64 = 0.05;
 /// The relative tolerance for latencies during a retry storm, and for the time at which the storm ends.
 const STORM_TOLERANCE: f64 = 0.1;
-/// The tolerance for the error rate, in percentage points. A higher error rate than this counts as a retry storm.
+/// The tolerance for the error rate, in percentage points. The same number is also a threshold: a run whose error rate
+/// exceeds this percentage counts as a retry storm.
 const FAILED_MAX: f64 = 2.0;
 /// The number of seeds. Jitter and random balancing make the runs differ.
 const RUNS: u64 = 10;
@@ -51,8 +53,9 @@ struct Row {
     scenario: Option<String>,
 }
 
-/// The six metrics that are compared: the mean, p50, p95 and p99 latency of successful requests in ms; the error rate
-/// in percent; and the last second in which most of the requests sent failed.
+/// The six metrics that are compared. The first four are the mean, p50, p95 and p99 latency of successful requests, in
+/// ms. The fifth is the error rate in percent. The sixth is the end of the retry storm: the last second in which more
+/// requests failed than succeeded, counted by when they were sent.
 type Metrics = [f64; 6];
 
 const NAMES: [&str; 6] = ["mean", "p50", "p95", "p99", "failed", "most fail until second"];
@@ -147,8 +150,9 @@ impl Row {
 
     /// Settings that the system needs in addition to its recorded scenario.
     fn settings(&self) -> Vec<String> {
-        // HAProxy's `random` picks servers from a hash ring, which is uneven by default, so model the ring. Systems
-        // with "weight" in their name use weights of 100, which make it even.
+        // HAProxy's `random` algorithm picks servers from a hash ring, which spreads load unevenly by default, so model
+        // the ring. That is unnecessary for systems with "weight" in their name, because their server weights of 100
+        // make the ring even.
         let is_on_ring = self.system.contains("haproxy-random") && !self.system.contains("weight");
         is_on_ring.then(|| "services.web.balancer.sampling=Ring".to_owned()).into_iter().collect()
     }

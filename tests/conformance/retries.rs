@@ -85,7 +85,8 @@ fn layer(case: &Layer) -> Plan {
     let mut experiment = failing(services, case.attempts_per_layer);
     // A few short runs are enough, because only the arrival times are random.
     (experiment.rate, experiment.length, experiment.replications) = (10.0, 2.0, 4);
-    // Each request causes exactly attempts^layers calls to the last service, where `attempts` is the number per layer.
+    // If each layer makes n attempts and there are k layers, every request causes exactly n^k calls to the last
+    // service.
     let expected = case.worst_case_calls_to_bottom;
     let check = Check::new("calls to the bottom", Metric::BottomAttempts, expected, 1e-9);
     Plan::new(name, vec![(experiment, vec![check])])

@@ -6,7 +6,7 @@ use crate::experiment_plan::{Part, limit};
 use crate::metric_comparison::{Check, Expected};
 use crate::queues::{Load, exponential, mmc_experiment, quantile_check, relaxation};
 
-/// The number of servers that approximates an infinite fleet. At a utilisation of 0.99, the approximation has a bias of
+/// The number of servers that stands in for an infinite fleet. At a utilisation of 0.99, this biases the result by
 /// 0.5%, which is a tenth of the confidence interval's allowed half-width. At a utilisation of 0.9, the bias is more
 /// than ten times smaller.
 const MANY: u32 = 2_000;
@@ -14,8 +14,9 @@ const MANY: u32 = 2_000;
 /// Builds an experiment on `servers` servers behind `balancer`, each with a service rate of 1 request per second.
 fn fleet(servers: u32, rho: f64, balancer: &str) -> Experiment {
     let n = f64::from(servers);
-    // Estimate the time to reach a steady state. If the balancer ignores load, each server settles independently, and
-    // faster with regular arrivals. Otherwise, the fleet settles as a whole.
+    // Estimate the time to reach a steady state. If the balancer ignores load, each server settles independently. That
+    // is faster with round robin, whose arrivals are more regular. If the balancer considers load, the fleet settles as
+    // a whole.
     let blind = match balancer {
         "Random()" => Some(1.0),
         "RoundRobin()" => Some((1.0 + 1.0 / n) / 2.0),
@@ -23,8 +24,8 @@ fn fleet(servers: u32, rho: f64, balancer: &str) -> Experiment {
     };
     let relaxation_time = match blind {
         Some(variability) => relaxation(rho, 1.0, 1.0) * variability + 3.0,
-        // For load-aware balancing, add about three times the relaxation time of Mitzenmacher's equations. That
-        // relaxation time is below 1.3 / (1 - rho), where rho is the utilisation.
+        // For load-aware balancing, add 4 / (1 - rho), where rho is the utilisation. That is about three times the
+        // relaxation time of Mitzenmacher's mean-field equations for such a fleet, which is below 1.3 / (1 - rho).
         None => relaxation(rho, n, 1.0) + 4.0 / (1.0 - rho),
     };
     let load = Load { rate: rho * n, rho, relaxation_time, working: rho * n };
@@ -73,8 +74,8 @@ pub(crate) fn exact(row: &Row) -> Result<Vec<Part>, String> {
         let mut many = fleet(MANY, rho, &balancer);
         many.twin = None;
         many.controls.truncate(1);
-        // Integrating Mitzenmacher's equations shows that an empty system is within 0.1% of its steady state after this
-        // time.
+        // After this warm-up, a fleet that starts empty is within 0.1% of its steady state, according to Mitzenmacher's
+        // mean-field equations.
         many.settle = 8.0 / (1.0 - rho);
         many.fill = None;
         many.length = 1.0 / (1.0 - rho);

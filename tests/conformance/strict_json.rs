@@ -1,6 +1,6 @@
-//! A JSON deserializer that fails on any key that the target type ignores.
+//! A JSON deserialiser that fails on any key that the target type ignores.
 //!
-//! A runner that ignores a parameter tests a different system from the one recorded, and may pass by accident.
+//! A test that ignores a parameter simulates a different system from the one recorded, and may pass by accident.
 
 use serde::de::value::{MapDeserializer, SeqDeserializer};
 use serde::de::{Deserializer, Error as _, IntoDeserializer, Visitor};

@@ -1,7 +1,7 @@
 //! Compares the models' defaults with the constants in the upstream source code.
 //!
-//! Each name maps to the value that a setting has when a scenario omits it. Constants that are not modelled are listed
-//! here with their values, so that a case file can still refer to them.
+//! A table maps each constant's name to the value that gameday uses when a scenario omits the setting. Constants that
+//! are not modelled are listed here with their values, so that a case file can still refer to them.
 
 mod cluster_autoscaler;
 mod hpa;
@@ -108,8 +108,8 @@ fn seconds(unit: &str) -> Result<f64, String> {
     }
 }
 
-/// Finds a constant by name, ignoring case and punctuation, or else by its significant words if exactly one constant
-/// matches.
+/// Finds a constant by name, ignoring case and punctuation. If that fails, it compares only the names' significant
+/// words. Returns `None` unless exactly one constant matches.
 fn named<'a>(table: &'a [Constant], name: &str) -> Option<&'a Constant> {
     let exact = folded(name);
     let wanted = words(name);

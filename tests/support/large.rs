@@ -1,7 +1,8 @@
-//! Generates systems of 200 services in which the last service of the file, `culprit`, fails from 0:00:30 to the end.
+//! Generates systems of 200 services. The last service in the scenario file, `culprit`, fails from 0:00:30 to the end
+//! of the run.
 //!
-//! Except in [`Shape::Shared`], no service gets fewer calls than the culprit, so a report that shows only the first or
-//! the busiest services would omit it.
+//! Except in [`Shape::Shared`], the culprit is also among the least busy services. A report that shows only the first
+//! or the busiest services would therefore omit it.
 
 /// The number of services.
 pub const SERVICES: usize = 200;

@@ -1,7 +1,8 @@
-//! Selects the seeded subset of slow test cases that runs by default. A selected case runs with all its assertions.
+//! Selects the slow test cases that run by default, as a seeded random sample. A selected case runs with all its
+//! assertions.
 //!
-//! `GAMEDAY_FULL=all` runs everything, and `GAMEDAY_FULL=scenarios,swarm` all of those suites. `GAMEDAY_SAMPLE=7` draws
-//! another sample.
+//! `GAMEDAY_FULL=all` runs every case. `GAMEDAY_FULL=scenarios,swarm` runs every case of those two suites.
+//! `GAMEDAY_SAMPLE=7` draws another sample.
 
 use sim_core::rng::{hash_name, mix};
 

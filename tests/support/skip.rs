@@ -1,6 +1,7 @@
-//! Reports skipped tests. Each skip is counted and printed. If the `CI` environment variable is set, a skip fails the
-//! test unless `tests/allowed-skips.txt` lists it. `.ci/run` sets `GAMEDAY_ALLOW_SKIPS` on a machine that cannot run
-//! everything.
+//! Reports skipped tests. Each skip is counted and printed.
+//!
+//! If the `CI` environment variable is set, a skip fails the test unless `tests/allowed-skips.txt` lists its reason.
+//! Setting `GAMEDAY_ALLOW_SKIPS` allows all skips. `.ci/run` does that on a machine that cannot run everything.
 
 use std::io::Write;
 use std::sync::atomic::{AtomicU32, Ordering};

@@ -87,7 +87,8 @@ fn advise_reports_unmet_constraints_healthy_systems_and_invalid_options() {
     }
 }
 
-/// Six unused services precede the undersized one, and the budget allows only a few candidate changes.
+/// The scenario lists six unused services before the undersized one. The budget allows only a few candidate changes, so
+/// `advise` must start at the root cause.
 #[test]
 fn changes_to_the_root_cause_are_tried_first() {
     let idle: String =

@@ -2,7 +2,8 @@
 //!
 //! The two `custom_balancer.rs` programs are built as Cargo examples, and `.ci/run` also runs them.
 
-// The `mm1` and `phold` examples are identical in the format 1 and format 2 releases, so one copy of each is compiled.
+// The releases that wrote storage formats 1 and 2 have identical `mm1` and `phold` examples, so only one copy of each
+// is compiled.
 #[expect(dead_code, reason = "only compiled")]
 #[path = "../fixtures/format-1/examples/mm1.rs"]
 mod mm1;

@@ -80,8 +80,8 @@ fn the_capacity_of_mmc_queues_is_within_five_percent_of_theory() {
         assert_eq!((code, &found["bottleneck"]), (if exact > f64::from(today) { 0 } else { 99 }, &"web".into()));
         assert!((number(&found["headroom"]) + 1.0 - limit / f64::from(today)).abs() < 0.01);
         assert_eq!(found["recovery"]["is_metastable"], false);
-        // The search must use at most a third as many runs as a grid search over 35 loads. Such a grid has the same
-        // resolution, but spans only a factor of two in load.
+        // The search must use at most a third as many runs as a grid search over 35 loads. That grid would have the
+        // same resolution as the search, although its highest load is only twice its lowest.
         let grid = 35.0 * number(&found["replications"]);
         assert!(number(&found["limit_runs"]) <= grid / 3.0, "{found}");
     }
@@ -189,7 +189,7 @@ fn cpu_requests_hpa_limits_and_nodes_are_sized_together() {
     let scratch = Scratch::new("capacity-cluster", "s.ron", text);
     let (code, found) = capacity(&scratch, "--reps 4 --for 3x");
     let (sizing, set) = (&found["sizing"], strings(&found["sizing"]["set"]));
-    // Seven pods serve 175 req/s. Each then uses 0.21 cores, and they fit on two nodes.
+    // Seven pods are needed for 175 req/s. Each then uses 0.21 cores, and they fit on two nodes.
     let expected = ["services.web.autoscaler.min=7", "services.web.autoscaler.max=7", "nodes.pool.count=2"];
     assert!(code == 0 && expected.iter().all(|setting| set.contains(setting)), "{sizing}");
     assert!(

@@ -286,7 +286,8 @@ fn every_complete_scenario_is_valid() {
     }
 }
 
-/// Keeps the translation in step with README.md, so that the tests of README.md cover both.
+/// Checks that the Arabic translation has the same commands, numbers and links as README.md, so that the tests of
+/// README.md cover both.
 #[test]
 fn the_arabic_readme_has_the_same_commands_numbers_and_links() {
     let parts = |page: &Page| {

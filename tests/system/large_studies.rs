@@ -13,7 +13,8 @@ use language::text::Source;
 
 use crate::support::scratch::Scratch;
 
-/// Requires that `overrides` give the same scenario, text, fingerprint or errors as parsing the whole edited text.
+/// Asserts that applying `overrides` to `template` gives the same scenario, text, fingerprint or errors as editing the
+/// text and parsing all of it again.
 #[track_caller]
 fn assert_same(template: &Template, overrides: &[String]) -> bool {
     // Build the reference result the slow way, in which each `set` scans the whole text again.

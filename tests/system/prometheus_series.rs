@@ -98,7 +98,7 @@ fn run_reports_an_alert_that_fires_only_on_errors_counted_by_a_proxy() {
     let output = run(FROZEN);
     assert_eq!(output.matches("only because a proxy counts").count(), 1, "{output}");
     assert!(output.contains("Errors: fired only because a proxy counts"), "{output}");
-    // With injected errors, the output must not say that the alert fired only because a proxy counts errors. A few
+    // With injected errors, the output must not claim that the alert fired "only because a proxy counts" errors. A few
     // calls still time out, but the service's own error counts are enough to fire the alert.
     let faults = r#"faults=[
         (what: Errors("50%"), target: (service: "shop"), when: At("2min"), lasts: "4min"),

@@ -92,8 +92,8 @@ fn every_schema_field_and_variant_has_a_row_in_the_reference() {
     assert!(names.is_empty(), "not in docs/reference: {names:?}");
 }
 
-/// The study schema is not derived from the types, so compare it with the names that the parser lists in its error for
-/// an unknown name.
+/// The study schema is not derived from the Rust types, so the two could diverge. When the parser meets an unknown
+/// name, its error lists the valid ones. This test compares that list with the schema.
 #[test]
 fn the_study_schema_has_the_names_that_the_parser_accepts() {
     let schema = study_schema();

@@ -33,8 +33,8 @@ fn run_reports_the_resilience_score_and_fails_below_the_minimum() {
 fn each_command_enforces_the_minimum_resilience_score_or_warns_that_it_was_not_checked() {
     let text = std::fs::read_to_string(crate::support::folder().join("resilience-score.ron")).unwrap();
     let scratch = Scratch::new("resilience-gates", "base.ron", &text.replace("100/s", "20/s"));
-    // Create a pull request's scenario without the minimum score, the fallback and the call policies. Without faults,
-    // it behaves like the base scenario.
+    // Write `pr.ron`, a copy of the base scenario that lacks the minimum score, the fallback and the call policies. It
+    // behaves like the base scenario as long as there are no faults.
     scratch.write("pr.ron", &scratch.read("base.ron").replace("min_resilience_score: \"65%\",", ""));
     scratch.replace("pr.ron", "or_default: true", "or_default: false");
     scratch.replace("pr.ron", "[Bulkhead(at_once: 4), CircuitBreaker(wait: \"10s\"), Timeout(\"200ms\")]", "[]");

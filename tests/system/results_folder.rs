@@ -287,7 +287,8 @@ fn the_summary_is_printed_even_if_the_disk_is_full() {
         assert_eq!(left, 0, "no partial folder stays");
         output
     } else {
-        // Only root can mount. Otherwise, a file size limit of 16 KiB stands in for a full disk.
+        // Only root can mount a small file system. For other users, a file size limit of 16 KiB stands in for a full
+        // disk.
         let limited = "trap '' XFSZ; ulimit -f 16; exec \"$0\" \"$@\"";
         let program = env!("CARGO_BIN_EXE_gameday");
         Command::new("sh").args(["-c", limited, program]).args(run).current_dir(&scratch.0).output().unwrap()
@@ -310,7 +311,8 @@ fn kill_at(file: &Path, removed: bool, mut child: Child) -> bool {
     child.wait().unwrap().code().is_none()
 }
 
-/// Kills 200 runs, each between writing the first new file and removing the last old one.
+/// Kills 200 runs while they replace their results, each at some point between writing the first new file and removing
+/// the last old one.
 #[test]
 fn a_killed_run_leaves_either_the_old_or_the_new_results() {
     if crate::support::skip_long() {

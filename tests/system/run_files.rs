@@ -1,4 +1,5 @@
-//! Tests the files that `gameday run` writes: without a report, with awkward names, and after a late interruption.
+//! Tests the files that `gameday run` writes in special cases: without a report, with awkward names, and after an
+//! interruption that comes once the simulation has ended.
 
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -115,8 +115,8 @@ fn search_finds_a_retry_storm_that_outlasts_its_fault() {
     let scratch = Scratch::new("search-recovery", "shop.ron", SHOP);
     let goal = ["--expect", "good again within 30 seconds after the last fault"];
     assert_eq!(search(&scratch, &goal).0, 0);
-    // Three workers can serve the load, but not twice the load. Arrivals come from a file, which must be stored with
-    // the finding.
+    // Three workers can serve the load, but not twice the load. Arrivals come from a data file, which the search must
+    // store with its finding.
     let times: String = (0..4_000).map(|request| format!("{}\n", 50 * request)).collect();
     scratch.write("data/times.csv", &format!("t_ms\n{times}"));
     scratch.write(

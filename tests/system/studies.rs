@@ -83,9 +83,9 @@ fn finished_runs_are_reused_after_a_rebuild() {
         cells
     };
     let before = cells();
-    // Imitate a rebuild with a copy of the binary that has the same sources but a different date and size.
+    // Imitate a rebuild from the same sources, by making a copy of the binary with a different date and size.
     let copy = scratch.0.join("gameday");
-    // Copy the binary in a shell subprocess. If this process wrote it, a child spawned by a concurrent test could
+    // Copy the binary in a shell subprocess. If this process wrote the copy, a child spawned by a concurrent test could
     // inherit the open write handle, and executing the copy would then fail.
     let write = r#"cp "$0" "$1" && printf x >> "$1""#;
     let written = Command::new("sh").args(["-c", write, env!("CARGO_BIN_EXE_gameday")]).arg(&copy).status().unwrap();

@@ -48,9 +48,9 @@ fn results_of_earlier_releases_are_compared_without_simulating_them_again() {
         assert!(!output.contains("simulating") && output.contains("unpaired") == (format == 1), "{output}");
         let compared = json(&scratch, "diff/study.json");
         for (point, folder) in ["run", "slow-run"].into_iter().enumerate() {
-            // Take the expected mean from `comparison.json` if the fixture has one. In fixtures from commit bef69dee or
-            // later, `summary.json` pools the requests of all replications, whereas `compare` averages the means of the
-            // replications.
+            // Take the expected mean from `comparison.json` if the fixture has one. The `summary.json` of such fixtures
+            // (commit bef69dee or later) is unsuitable: it pools the requests of all replications, whereas `compare`
+            // averages the means of the replications.
             let recorded = if scratch.0.join("comparison.json").exists() {
                 json(&scratch, "comparison.json")["points"][point]["estimates"][0]["mean"].take()
             } else {

@@ -170,8 +170,8 @@ impl<'a> Ranking<'a> {
         subjects
     }
 
-    /// Returns each entity of `kind` with its metrics as text. These entities have no common metric to sort by. They
-    /// are ordered by incident rank, and then from least to most healthy.
+    /// Returns each entity of `kind` with its metrics as text. Entities are ordered by incident rank, and then from
+    /// least to most healthy, because they have no common metric to sort by.
     pub(crate) fn own_metrics(&self, kind: &'a str) -> Vec<(&'a str, Vec<String>)> {
         let health = self.health();
         let of_kind = health.iter().enumerate().rev().filter(|(_, periods)| periods[0][0] == kind);
@@ -194,8 +194,8 @@ impl<'a> Ranking<'a> {
     }
 }
 
-/// Finds, for each service with failed calls, the calling service that had the most failures. Returns that caller's
-/// name with its call rate multiplied by its failure percentage.
+/// Maps each service with failed calls to the calling service that saw the most failures. Each value is a pair: the
+/// caller's name, and its call rate multiplied by its failure percentage.
 fn failing_callers(results: &Results) -> BTreeMap<&str, (&str, f64)> {
     let calls = results.entries("call_graph", ["caller_kind", "caller", "callee", "calls_per_s", "failed_pct"]);
     let number = |text: &str| text.parse::<f64>().unwrap_or(0.0);

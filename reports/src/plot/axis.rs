@@ -62,7 +62,8 @@ impl Axis {
     /// If `min` is not above zero.
     pub(crate) fn logarithmic(min: f64, max: f64, count: usize, label: fn(f64) -> String) -> Axis {
         assert!(min > 0.0, "a logarithmic axis has no zero");
-        // This is the largest number of decades for which three ticks per decade give at most twice `count` ticks.
+        // Each decade has three ticks (1, 2 and 5). Beyond this many decades, that would give more than twice `count`
+        // ticks.
         let decades_max = 0.66 * count as f64;
         let parts: &[f64] = if libm::log10(max / min) > decades_max { &[1.0] } else { &[1.0, 2.0, 5.0] };
         let first = libm::log10(min).floor() as i32 - 1;
@@ -147,7 +148,7 @@ fn round_step(least: f64) -> f64 {
 /// Returns the smallest round tick interval for a time axis that is at least `least` seconds.
 fn clock_step(least: f64) -> f64 {
     const DAY: f64 = 86_400.0;
-    // Seconds, minutes, hours, then one, two and seven days.
+    // The candidate intervals in seconds, from five seconds to seven days.
     const ROUND: [f64; 18] = [
         5.0, 10.0, 15.0, 30.0, 60.0, 120.0, 300.0, 600.0, 900.0, 1_800.0, 3_600.0, 7_200.0, 10_800.0, 21_600.0,
         43_200.0, 86_400.0, 172_800.0, 604_800.0,

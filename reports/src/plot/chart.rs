@@ -17,16 +17,16 @@ const ALT_PERIODS_MAX: usize = 10;
 #[derive(Clone, Debug)]
 pub(crate) struct Caption {
     pub(crate) name: String,
-    /// Hashed into the file name when several charts have the same `name`. It is never displayed. File names are part
-    /// of the output format, so a key must not be reworded.
+    /// A stable identifier that is never displayed. If several charts have the same `name`, its hash is added to the
+    /// file name. File names are part of the output format, so a key must not be reworded.
     pub(crate) key: String,
     pub(crate) title: String,
     pub(crate) subtitle: String,
 }
 
 impl Caption {
-    /// Creates a caption that uses `name` as its key. A name that is built from a service's or metric's name may not be
-    /// unique. In that case, also call [`Chart::keyed`].
+    /// Creates a caption that uses `name` as its key. If `name` may not be unique, for example because it is derived
+    /// from a service's or metric's name, also call [`Chart::keyed`].
     pub(crate) fn new(name: String, title: String, subtitle: String) -> Caption {
         Caption { key: name.clone(), name, title, subtitle }
     }

@@ -183,7 +183,7 @@ impl<'a> Chooser<'a> {
                 _ => cut.push(chart),
             }
         }
-        // Put the charts of components involved in incidents right after the call graph, because no other chart shows a
+        // If a component is involved in an incident, put its charts right after the call graph. No other chart shows a
         // backlog or lost data.
         let after = shown.iter().rposition(|chart| matches!(chart, Chart::Health(_) | Chart::Graph(_)));
         let rest = shown.split_off(after.map_or(shown.len().min(1), |at| at + 1));

@@ -4,7 +4,7 @@
 //! maximum and last point of each pixel column are visible (the M4 aggregation of Jugel et al., VLDB 2014). Keeping
 //! those four preserves every peak, which averaging would not.
 
-/// The minimum number of pixel columns that a line is downsampled to.
+/// Downsampling always uses at least this many pixel columns.
 const COLUMNS_MIN: usize = 32;
 
 /// Splits a line at its gaps (NaN values) and downsamples it to about `budget` points, four per pixel column.
@@ -14,10 +14,10 @@ pub(crate) fn strokes(points: &[(f64, f64)], budget: usize) -> Vec<Vec<(f64, f64
     strokes.map(|stroke| downsampler.downsample(stroke)).collect()
 }
 
-/// Splits and downsamples a step line, which holds each value until the next. Interpolating, as [`strokes`] does, would
-/// make a drop appear before the fault that caused it.
+/// Splits a step line at its gaps and downsamples it to about `budget` points. A step line holds each value until the
+/// next. Interpolating, as [`strokes`] does, would make a drop appear before the fault that caused it.
 ///
-/// Repeated values use none of the budget. Corners are added after downsampling, so that steps stay vertical.
+/// Repeated values do not count towards `budget`. Corners are added after downsampling, so that steps stay vertical.
 pub(crate) fn steps(points: &[(f64, f64)], budget: usize) -> Vec<Vec<(f64, f64)>> {
     // Halve the budget, because each step takes two points: its start and its end.
     let downsampler = Downsampler::new(points, changes(points), budget / 2);

@@ -14,7 +14,7 @@ const ROW: f64 = 25.0;
 const DOT: f64 = 4.5;
 /// Below this chart width in pixels, labels are placed above their dots.
 const STACKED: f64 = 600.0;
-/// The maximum widths of row names and notes, as fractions of the chart's width.
+/// The maximum widths of row names (`NAMES`) and notes (`NOTES`), as fractions of the chart's width.
 const NAMES: f64 = 0.26;
 const NOTES: f64 = 0.3;
 

@@ -17,12 +17,12 @@ use crate::format;
 
 /// An edge or box is drawn in red if its error rate is at least this percentage.
 pub(super) const FAILING: f64 = 1.0;
-/// The maximum width of a box, and the gap between boxes, in pixels.
+/// The maximum width of a box (`BOX_MAX`) and the gap between boxes (`GAP`), in pixels.
 const BOX_MAX: f64 = 210.0;
 const GAP: f64 = 14.0;
 /// The width reserved for an edge that passes through a layer, as a fraction of a box's width.
 const PASSING: f64 = 0.3;
-/// Half the width of the band behind the path to a root cause, in pixels.
+/// Half the width, in pixels, of the translucent band that highlights the path to a root cause.
 const HIGHLIGHT: f64 = 7.0;
 /// The number of passes that reorder the boxes within each layer to reduce edge crossings.
 const SWEEPS: usize = 4;
@@ -66,7 +66,7 @@ pub(crate) fn svg(chart: &GraphChart, canvas: &Canvas) -> String {
         let mut routes: Vec<Vec<(f64, f64)>> = plan.paths.iter().map(|path| route(path, &places)).collect();
         for ((edge, route), path) in chart.edges.iter().zip(&mut routes).zip(&plan.paths) {
             if path[0] != edge.from {
-                // An upward edge is offset, because it may run beside an edge in the opposite direction.
+                // Shift an upward edge sideways, so that it does not cover a downward edge between the same boxes.
                 *route = route.iter().rev().map(|(x, y)| (x + GAP, *y)).collect();
             }
             if edge.is_marked {
@@ -97,8 +97,8 @@ impl Plan {
     fn new(chart: &GraphChart) -> Plan {
         let mut depth = vec![0_usize; chart.nodes.len()];
         let ends = downward(chart);
-        // Repeatedly push each callee below its callers. The edges are acyclic, so the depths settle within one pass
-        // per layer, and there are no more layers than nodes.
+        // Repeatedly push each callee below its callers. The edges are acyclic, so each pass settles at least one more
+        // layer. One pass per node is therefore enough.
         for _ in 0..chart.nodes.len() {
             for &(upper, lower) in &ends {
                 depth[lower] = depth[lower].max(depth[upper] + 1).min(chart.nodes.len());

@@ -8,7 +8,7 @@ use super::primitives::Area;
 use super::style::{Anchor, Canvas, Font, INK};
 use super::titles_and_axes::{Header, paint_x_ticks, small};
 
-/// The height of a row in pixels, and of the space below it.
+/// The height of a row (`ROW`) and of the space below it (`GAP`), in pixels.
 const ROW: f64 = 24.0;
 const GAP: f64 = 5.0;
 /// The minimum width of a bar in pixels, so that short periods stay visible.

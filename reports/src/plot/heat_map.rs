@@ -64,8 +64,8 @@ pub(crate) fn svg(chart: &HeatChart, canvas: &Canvas) -> String {
     })
 }
 
-/// Returns the colour scale, from the minimum to the maximum value. If both are formatted identically, all cells get
-/// one colour.
+/// Returns the colour scale, from the minimum to the maximum value. If these two look the same when formatted, all
+/// cells get one colour.
 pub(super) fn scale(chart: &HeatChart) -> Axis {
     let values = chart.values.iter().flatten().copied().filter(|value| value.is_finite());
     let (from, to) = values.fold((f64::INFINITY, f64::NEG_INFINITY), |(a, b), value| (a.min(value), b.max(value)));

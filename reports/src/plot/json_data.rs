@@ -12,7 +12,8 @@ use super::style::{HEAT, hex};
 
 /// The maximum number of points in a chart, summed over its lines.
 const POINTS_MAX: usize = 24_000;
-/// If a chart has more event ticks than this, ticks closer together than 1/`TICKS_MAX` of the run are merged.
+/// If a chart has more than this many tick marks for events such as faults, nearby marks are merged. Marks are nearby
+/// if they are closer than the run's duration divided by `TICKS_MAX`.
 const TICKS_MAX: usize = 500;
 
 /// Serialises `chart` for the script. `None` if it has no time axis.
@@ -128,8 +129,8 @@ impl Samples {
 }
 
 /// Returns the indices of the points to keep when downsampling. If there are more than `most` points, they are split
-/// into chunks, and each chunk keeps only its minimum, maximum, last point and first gap. About half of `most` points
-/// remain, because a downsampled series must also store its own timestamps.
+/// into chunks, and each chunk keeps only its minimum, maximum, last point and first gap. The target is only about
+/// `most / 2` points, because a downsampled series also needs space for its own timestamps.
 fn kept(points: &[(f64, f64)], most: usize) -> Vec<usize> {
     let all: Vec<usize> = (0..points.len()).collect();
     if all.len() <= most {

@@ -98,7 +98,8 @@ impl<'a> Layout<'a> {
         let tick_width = ticks.map(|tick| face.width(&tick.label)).fold(0.0, f64::max);
         let names = chart.panels.iter().flat_map(|panel| &panel.lines);
         let name_width = names.map(|line| face.width(&line.label).min(canvas.label_width)).fold(0.0, f64::max);
-        // Reserve a minimum label width, so that most time axes on a page are aligned.
+        // Reserve at least the width of "100,000" for the tick labels, so that most charts on a page have the same left
+        // edge and their time axes line up.
         let left = canvas.margin + tick_width.max(face.width("100,000")) + 8.0;
         let right = canvas.width - canvas.margin - LEADER - SWATCH - SPACE - name_width;
 
@@ -182,8 +183,8 @@ impl<'a> Layout<'a> {
 
     fn paint_lines(&self, sheet: &Sheet<'_>, panel: &Panel, area: Area) {
         let plane = sheet.plane(area, &self.x_axis, &panel.axis);
-        // Divide the chart's point budget by the number of panels, but by no more than three. A chart with more panels
-        // may exceed the budget, because its lines would otherwise be too coarse.
+        // Share the chart's point budget among its panels, but give each panel at least a third. A chart with more than
+        // three panels may exceed the budget, because its lines would otherwise be too coarse.
         let points = self.canvas.points / self.panels.len().min(3);
         let stepped = |line: &Line| matches!(line.style, LineStyle::Steps | LineStyle::FilledSteps);
         let needs: Vec<usize> = panel.lines.iter().map(|line| need(&line.points, stepped(line))).collect();
@@ -233,7 +234,8 @@ impl<'a> Layout<'a> {
         }
     }
 
-    /// Paints the horizontal axis below the last panel. Of two labels that would overlap, the later is kept.
+    /// Paints the horizontal axis below the last panel. If two labels would overlap, only the right-hand one is
+    /// painted.
     fn paint_x_axis(&self, sheet: &Sheet<'_>) {
         let Some(area) = self.panels.last() else { return };
         let face = small(self.canvas);

@@ -3,9 +3,9 @@
 //! [`plots`] draws the charts that the results have data for. The output does not depend on installed fonts or
 //! libraries, and the same results give identical bytes.
 //!
-//! `choose` (for runs) and `study` select the charts and describe them with the types in `chart`. `draw` and its
-//! siblings lay them out, `paint` renders them, and `png` rasterises them. `event_periods` finds when faults were active, and
-//! `shaded_periods` draws those periods behind the lines.
+//! `choose` (for runs) and `study` select the charts and describe them with the types in `chart`. Each type of chart
+//! has a module that lays it out, such as `line_chart`. `primitives` draws the shapes, and `png` rasterises the result.
+//! `event_periods` finds when faults were active, and `shaded_periods` lays out those periods behind the lines.
 //!
 //! Every chart has a title, and a subtitle with the sample size and seed. Line charts have only horizontal grid lines,
 //! labels at the ends of the lines instead of a legend, and shaded bands for faults.
@@ -88,7 +88,8 @@ impl RunCharts {
     /// Returns the charts to embed in the HTML report, and the number of charts omitted for lack of room.
     pub(crate) fn for_page(&self) -> (Vec<PagePlot>, usize) {
         let shown = &self.chosen.charts[..self.chosen.shown];
-        // Recompute the names, because in the HTML report they need to be unique only among the charts shown.
+        // Recompute the charts' file names, because in the HTML report they need to be unique only among the charts
+        // shown.
         let wide = |(plot, chart): (&Plot, &Chart)| Plot { name: file_name(shown, chart.caption()), ..plot.clone() };
         (for_page(shown, self.plots.iter().zip(shown).map(wide).collect()), self.chosen.cut)
     }

@@ -1,7 +1,9 @@
-//! Lays out the shaded periods (lanes) on a time axis, and their names: the warm-up, faults and releases.
+//! Lays out and labels the shaded periods on a time axis: the warm-up, faults and releases. A shaded period is called a
+//! lane.
 //!
-//! A few periods get a lane each. A fault that is injected many times would hide the data, so it is drawn as a row of
-//! ticks above each panel instead. Injections that are too close to distinguish share one tick.
+//! If there are only a few periods, each gets its own lane. Shading a fault that is injected many times would hide the
+//! data, so such a fault is drawn as a row of ticks above each panel instead. Injections that are too close to
+//! distinguish share one tick.
 
 use std::collections::BTreeMap;
 
@@ -12,7 +14,7 @@ use super::chart::{LineChart, XAxis};
 use super::event_periods::Window;
 use super::style::Font;
 
-/// A fault or other event that occurs at least this many times is drawn as tick marks instead of shaded periods.
+/// A fault or other event is drawn as tick marks instead of shaded periods if it occurs at least this many times.
 const TICKS_MIN: usize = 6;
 /// The maximum number of shaded periods in a chart. With more, all are drawn as tick marks.
 const OWN_LANES: usize = 20;
@@ -101,7 +103,7 @@ fn named(lanes: impl Iterator<Item = Lane>, plot: (f64, f64), face: Font) -> Vec
     for mut lane in lanes {
         lane.name = face.fitted(&lane.name, plot.1 - plot.0);
         let start = name_start(&lane, plot.1, face);
-        // A short fault that repeats is labelled only once.
+        // If a fault is too short to shade and occurs repeatedly, label only its first occurrence.
         let has_same_name = |(other, _): &(Lane, Option<usize>)| other.name == lane.name;
         let named = lane.right - lane.left >= LANE_MIN || !placed.iter().any(has_same_name);
         let row = free_from.iter().position(|free| named && !lane.name.is_empty() && *free <= start.min(lane.left));

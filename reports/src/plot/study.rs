@@ -146,7 +146,7 @@ impl Chooser<'_> {
         texts.first().map_or_else(String::new, |text| format!("{text} for {count}"))
     }
 
-    /// Whether most combinations of parameter values were run, so that averaging over a parameter is fair.
+    /// Whether most combinations of parameter values were run. Otherwise, an average over a parameter would be biased.
     fn is_grid(&self) -> bool {
         let all: f64 = self.results.factors.iter().map(|factor| factor.levels.len() as f64).product();
         let few = |factor: &Factor| factor.levels.len() < self.results.points.len().max(3);

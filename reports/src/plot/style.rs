@@ -86,8 +86,8 @@ pub(crate) const SEMI_BOLD: &[u8] = include_bytes!("../../fonts/Inter-SemiBold.t
 
 /// The plotters crate divides font sizes by this factor when it writes them to SVG.
 const PLOTTERS_EM: f64 = 1.24;
-/// The ascender plus descender of the Inter font, in em. plotters treats this height as the font size when it measures
-/// text.
+/// The ascender plus descender of the Inter font, in em. When the plotters crate measures text, it treats this height
+/// as the font size.
 const INTER_HEIGHT: f64 = 1.21;
 /// Text widths are multiplied by this factor, in case the browser substitutes a wider font for Inter.
 const SUBSTITUTE: f64 = 1.12;

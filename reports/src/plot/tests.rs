@@ -145,8 +145,8 @@ fn text_is_never_clipped_or_overlapping() {
     }
 }
 
-/// Studies of every design: a small grid, a large grid, one numeric factor, one categorical factor, scattered points,
-/// and one factor at a time.
+/// Builds studies of every design: a small grid, a large grid, one numeric parameter, one categorical parameter,
+/// scattered configurations, and one parameter varied at a time.
 fn studies() -> [StudyResults; 6] {
     let scattered = {
         let mut results = test_studies::grown(12, 12);

@@ -1,8 +1,8 @@
 //! Reads and writes snapshot files, and works out which metrics existed in the gameday version that wrote a file.
 //!
-//! A metric can be absent because it was zero or not observed (`failed.timeout`), or because that gameday version did
-//! not have it. Its later appearance is a regression in the first case and harmless in the second. Format 3 therefore
-//! lists the metrics that it omits.
+//! A metric can be absent from a file because it was zero or not observed (such as `failed.timeout`), or because that
+//! gameday version did not have it. If the metric appears in a later run, that is a regression in the first case and
+//! harmless in the second. Version 3 of the file format therefore lists the metrics that a file omits.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -105,8 +105,8 @@ impl<'a> Snapshot<'a> {
         if is_about_incidents(name) || Miss::ALL.iter().any(|miss| miss.metric() == name) {
             return true;
         }
-        // Do not attribute a metric in a new section to an upgrade: the scenario itself has gained a service, fault or
-        // other entity.
+        // If the metric's whole section is new, the scenario has gained a service, fault or other entity. Do not
+        // attribute such a metric to a gameday upgrade.
         let metric = possible.iter().find(|metric| metric.kind == kind && metric.name == name);
         let metric = metric.filter(|_| self.sections.contains(section));
         match self.format {

@@ -133,8 +133,8 @@ fn is_clear(winner: &Winner) -> bool {
     winner.rivals.is_empty() && nearest(winner).is_none_or(|nearest| nearest.verdict != Verdict::NoDifference)
 }
 
-/// Summarises the winners of several groups, with the number of groups that each has won: "Best by p99 latency across 5
-/// settings of rate: balancer=PeakEwma at 3, a tie at 2. The lead is clear at 3 of 5."
+/// Summarises a study with several groups of configurations, by counting the groups that each winner has won: "Best by
+/// p99 latency across 5 settings of rate: balancer=PeakEwma at 3, a tie at 2. The lead is clear at 3 of 5."
 fn tally(results: &StudyResults, winners: &[Winner]) -> String {
     let best = |winner: &Winner| match leaders(results, winner)[..] {
         [only] => label_within_group(results, winner, only),

@@ -8,8 +8,8 @@ use sim_core::results::{DegradedPeriod, Results};
 use super::{LISTED_MAX, on_average};
 use crate::format;
 
-/// The counters that are reported even if their rate is too low for an incident. Each entry is (metric, kind of harm,
-/// words before the component's name, words after it).
+/// The counters that are reported even if their rate is too low for an incident. Each entry holds the metric, the kind
+/// of harm, and two sentence fragments that go before and after the component's name.
 const TOLERATED: [(&str, Harm, &str, &str); 2] = [
     (metric::STALE, Harm::StaleReads, "reads from", "were stale (missed an acknowledged write)"),
     (metric::HANDLED_AGAIN, Harm::Redelivery, "records in", "were processed more than once"),
@@ -47,7 +47,7 @@ pub(crate) fn anomalies(results: &Results) -> Vec<String> {
     }
     for (name, harm, what, outcome) in TOLERATED {
         let counts = results.of_kind("component").filter(|metric| metric.metric.name == name);
-        // Skip the counts of caches (unit "answers"), because a cache serves stale responses by design.
+        // Skip caches, because they serve stale responses by design. Their counts are recognised by the unit "answers".
         let counts = counts.filter(|metric| metric.metric.unit != "answers" && !is_described(results, harm, metric));
         let sentence = |metric: &MetricValue| {
             format!("{} {what} {} {outcome}{mean}.", format::count(metric.value), metric.metric.subject)

@@ -24,7 +24,7 @@ pub(crate) struct Incident {
     pub(crate) alerts: Option<Fact>,
 }
 
-/// Describes the worst incidents of the one replication that the summary reports on.
+/// Describes the worst incidents. They all come from one replication of the run.
 pub(crate) fn incidents(results: &Results) -> Vec<Incident> {
     let describe = |(at, incident): (usize, &DegradedPeriod)| {
         let mut context = Vec::from_iter(replications(results).filter(|_| at == 0).map(|text| ("Replications", text)));

@@ -56,8 +56,8 @@ pub(crate) fn totals(results: &Results) -> String {
     format!("{}{over} ({rate}){outcome}", format::count(total))
 }
 
-/// Returns the wording for unsuccessful requests. With a backlog, the error rate also includes requests that never
-/// completed.
+/// Returns the phrase for unsuccessful requests: "failed", or "failed or got no response" if the run ended with a
+/// backlog. In that case, the error rate includes requests that never completed.
 fn failed(results: &Results) -> &'static str {
     if backlog(results).is_some() { "failed or got no response" } else { "failed" }
 }

@@ -71,8 +71,8 @@ fn cause(cause: &Cause) -> String {
 
 fn evidence(evidence: &Evidence) -> String {
     match evidence {
-        // If the load equals the capacity, state only the capacity. They are equal when callers wait for responses
-        // before they send more.
+        // If the load equals the capacity, state only the capacity. This happens when callers wait for responses before
+        // they send more requests.
         Evidence::Load { capacity, demand } if (demand / capacity - 1.0).abs() < 0.01 => {
             format!("running at its capacity of {}", rate(*capacity))
         }

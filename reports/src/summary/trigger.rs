@@ -41,8 +41,8 @@ pub(crate) fn facts(results: &Results, index: usize) -> Vec<Fact> {
     facts.into_iter().flatten().collect()
 }
 
-/// Describes what rerunning the scenario without each suspected event showed. Returns `None` if the trigger is only
-/// inferred, because that case gets a separate line.
+/// Describes the result of rerunning the scenario without each suspected trigger. Returns `None` if there are suspects
+/// but the trigger is only inferred, because that case gets a separate line.
 fn conclusion(found: &Attribution) -> Option<String> {
     let causes: Vec<String> = found.with_role(Role::Cause).map(|event| event.description.clone()).collect();
     let all = if causes.len() == 2 { "both" } else { "all of them" };

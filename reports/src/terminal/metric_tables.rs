@@ -18,16 +18,16 @@ const VALUES_MIN: usize = 12;
 /// The heading of the column that shows each row's most frequent error.
 const MAIN_ERROR: &str = "main error";
 
-/// Renders the request metrics of the workloads, regions or services, as selected by `kind`. Errors that the table
-/// cannot show are listed below their row.
+/// Renders the request metrics of the workloads, regions or services, as selected by `kind`. If a row has errors that
+/// the table's columns cannot show, they are listed below that row.
 pub(super) fn table(results: &Results, kind: &str, width: usize, pen: Pen) -> Vec<String> {
     let ranking = Ranking::new(results);
     let (rows, omitted) = select(results, &ranking, kind);
     let name_max = width - VALUES_MIN;
     let names: Vec<String> = rows.iter().map(|row| label(&ranking, (kind, row.subject), NAME_MAX, name_max)).collect();
     let names: Vec<&str> = names.iter().map(String::as_str).collect();
-    // List the column layouts in order of preference. A table that is too wide first drops the worker utilisation
-    // column, because the margins of error are more useful.
+    // List the column layouts in order of preference. If the table is too wide, drop the worker utilisation column
+    // before the margins of error, which are more useful.
     let choices = [columns(&rows, true, 2), columns(&rows, true, 1), columns(&rows, false, 2)];
     let heading = kind.to_uppercase();
     let Some(table) = Table::fit_names(&heading, &names, name_max, choices, width) else { return Vec::new() };
@@ -82,8 +82,8 @@ fn error((name, count): &(&str, f64)) -> String {
     format!("{name} ({})", format::count(*count))
 }
 
-/// Builds the table columns for which any row has a value. Only the first `loads` of the load metrics in [`LOADS`] are
-/// included.
+/// Builds the table's columns, omitting those in which no row has a value. `loads` is the number of load metrics to
+/// include, counted from the start of [`LOADS`].
 fn columns(rows: &[Row<'_>], margins: bool, loads: usize) -> Vec<Column> {
     let metric = |metric: Option<&MetricValue>| {
         let interval = metrics::interval(metric?).filter(|_| margins);

@@ -37,9 +37,10 @@ pub(super) fn title(results: &Results, width: usize, pen: Pen) -> Vec<String> {
     wrapped(&title, width).iter().map(|line| paint(line)).chain(wrapped(&settings, width)).collect()
 }
 
-/// The verdict that sets the title's colour, and its text: "FAILED (1 of 3 checks)".
+/// Returns the verdict that sets the title's colour, and its text: "FAILED (1 of 3 checks)".
 ///
-/// Incidents, data loss and a backlog are named unless a check failed, so that passing checks cannot hide them.
+/// If no check failed, the text also names any incidents, data loss or backlog, so that passing checks cannot hide
+/// them.
 fn verdict(results: &Results) -> (Verdict, String) {
     let of_all = |verdict| format!("{} of {} checks", results.checked(verdict), results.checks.len());
     if results.checked(Verdict::Fail) > 0 {
@@ -58,8 +59,8 @@ fn verdict(results: &Results) -> (Verdict, String) {
     } else {
         let errors = requests::error_rate(results).filter(|rate| *rate > 0.0);
         let errors = errors.map_or_else(String::new, |rate| format!("{} error rate; ", format::percent(rate)));
-        // Mention slow requests in the verdict. Slowness that lasts the whole run is not detected as an incident,
-        // because it may be intended.
+        // Mention slow requests in the verdict, because they may not appear as an incident. Incident detection ignores
+        // slowness that lasts the whole run, since it may be intended.
         let slow = requests::slow(results)
             .map(|share| format!("{} slower than {}; ", format::percent(share), format::duration(results.limit_s)));
         let color = if slow.is_some() { Verdict::Inconclusive } else { color };

@@ -47,8 +47,8 @@ pub fn study_with_constraints(results: &StudyResults, constraints: &[Constraint]
     ])
 }
 
-/// Describes the best configurations of a group. With constraints, lists first the configurations whose whole
-/// confidence interval meets them.
+/// Describes the best configurations of a group. If there are constraints, the configurations that meet them with their
+/// whole confidence interval are listed first.
 fn best(results: &StudyResults, winner: &Winner, constraints: &[Constraint], width: usize) -> Vec<String> {
     let mut lines = wrapped(&format!("{}.", text::sentence(results, winner)), width);
     if constraints.is_empty() {

@@ -46,7 +46,8 @@ fn a_clone_of_a_running_simulation_ends_with_the_same_digest() {
         original.prime(World::start);
         original.run_until(Time::ZERO + scenario.duration / 2);
         let mut clone = original.clone();
-        // Run the clone and then the original, so that any state they share would change the second run.
+        // Run the clone to its end before continuing the original. If the two shared any state, the original's results
+        // would then differ.
         for sim in [&mut clone, &mut original] {
             sim.run_until(Time::ZERO + scenario.duration);
         }

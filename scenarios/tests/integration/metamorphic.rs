@@ -82,8 +82,8 @@ fn an_unused_service_does_not_affect_the_others() {
     for &(name, overrides) in support::sampled_library() {
         let mut before = short_scenario(name, overrides);
         if before.scenario.raft_group().is_some() {
-            // Use an instant control plane. With Raft, all decisions share one log, so the unused service would shift
-            // the next election.
+            // Use an instant control plane. With Raft, all decisions share one log, so adding an unused service would
+            // change the time of the next election.
             before.scenario.cluster.get_or_insert_default().control_plane = ControlPlane::Instant;
         }
         let service = "(memory: (base: \"64MiB\", per_request: \"1MiB\", limit: \"512MiB\"), \
@@ -94,7 +94,7 @@ fn an_unused_service_does_not_affect_the_others() {
              faults: [{faults}], steady_state: {{ \"calm\": (service: \"quiet\", ready: 1) }})"
         ));
         if !before.scenario.nodes.is_empty() {
-            // Give the unused services no pods, which would take node capacity from the other services.
+            // Scale the unused services to zero, because their pods would take node capacity from the other services.
             idle.scenario.services.values_mut().for_each(|service| service.replicas = Some(0));
         }
         let mut after = before.clone();

@@ -1,7 +1,8 @@
-//! The benchmark workloads: M/M/1, PHOLD, and requests whose timeouts are almost all cancelled.
+//! The benchmark workloads: an M/M/1 queue, PHOLD (a standard event queue benchmark), and requests whose timeouts are
+//! almost all cancelled.
 //!
-//! `cargo bench` times them on this kernel. tests/peers runs the same work on other engines, which share [`BenchRng`] so
-//! that all draw the same random numbers at the same cost.
+//! `cargo bench` times them on this kernel, and tests/peers runs the same work on other simulation engines. All engines
+//! use [`BenchRng`], so they draw the same random numbers at the same cost.
 
 use std::collections::VecDeque;
 

@@ -94,14 +94,15 @@ pub enum Distribution {
     ),
 }
 
-/// The largest coefficient of variation. Above it, practically every sample is zero.
+/// The largest allowed coefficient of variation. With a larger one, practically every sample would be zero.
 const CV_MAX: f64 = 1e3;
-/// The smallest non-zero coefficient of variation. Below it, even a duration of 15 minutes would vary by less than 1
-/// ns.
+/// The smallest allowed non-zero coefficient of variation. With a smaller one, even a duration of 15 minutes would vary
+/// by less than 1 ns.
 const CV_MIN: f64 = 1e-12;
-/// The smallest Pareto tail index. Below it, unbounded samples are longer than any run.
+/// The smallest allowed Pareto tail index. With a smaller one and no upper bound, samples would be longer than any run.
 const PARETO_ALPHA_MIN: f64 = 0.01;
-/// The smallest Weibull shape. Below it, the mean is dominated by one sample in 10^9.
+/// The smallest allowed Weibull shape. With a smaller one, the mean would be dominated by values that occur only once
+/// in 10^9 samples.
 const WEIBULL_SHAPE_MIN: f64 = 0.1;
 
 impl Distribution {

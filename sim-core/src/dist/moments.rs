@@ -105,11 +105,11 @@ fn truncated_normal(mean: f64, sd: f64) -> Moments {
     Moments { mean: mean + shift, mean_square: mean * mean + sd * sd + mean * shift }
 }
 
-/// The moment of the given `order` of a Pareto distribution with minimum 1. `reach` is the logarithm of its maximum, if
-/// it has one.
+/// The moment of the given `order` of a Pareto distribution with minimum 1. `reach` is the logarithm of the
+/// distribution's maximum, if it has one.
 ///
-/// The integral of alpha x^(order - alpha - 1) is computed with `expm1`, which stays accurate when alpha is close to
-/// the order.
+/// The moment is proportional to the integral of `x^(order - alpha - 1)` over the distribution's range. That integral
+/// is computed with `expm1`, which stays accurate when `alpha` is close to `order`.
 fn pareto_moment(alpha: f64, reach: Option<f64>, order: f64) -> f64 {
     let Some(reach) = reach else {
         return if alpha > order { alpha / (alpha - order) } else { f64::INFINITY };

@@ -111,7 +111,8 @@ impl Sampler {
     /// Draws a random duration.
     #[inline(always)]
     pub fn draw(&self, rng: &mut impl Draw) -> SimDuration {
-        // The common distributions have a separate fast path, because the code for the others needs many registers.
+        // Handle the common distributions here. The code for the others needs many CPU registers and would slow this
+        // path down, so it is in a separate function.
         match self.0 {
             Kind::Constant(span) => span,
             Kind::Exponential { mean } => draw_exponential(mean, rng),
@@ -137,8 +138,8 @@ impl Sampler {
             Kind::LogNormal { mu, sigma } => return draw_log_normal(*mu, *sigma, rng),
             Kind::Gamma { stage, scale } => scale * stage.draw(rng),
             Kind::GammaSmall { stage, scale, inverse_shape } => {
-                // A gamma sample of shape k is one of shape k + 1 times U^(1/k), where U is uniform between 0 and 1.
-                // Draw -ln U directly, as an exponential sample.
+                // To sample a gamma distribution of shape k, multiply a sample of shape k + 1 by U^(1/k), where U is
+                // uniform between 0 and 1. Here -ln U is drawn directly, as an exponential sample.
                 scale * stage.draw(rng) * libm::exp(-exponential(rng) * inverse_shape)
             }
             Kind::Weibull { scale, inverse_shape } => scale * libm::exp(libm::log(exponential(rng)) * inverse_shape),
@@ -163,8 +164,8 @@ fn draw_log_normal(mu: f64, sigma: f64, rng: &mut impl Draw) -> SimDuration {
     SimDuration::from_nanos_f64(exp2(mu + sigma * normal(rng)))
 }
 
-/// `2^x` to 14 digits: a power series of the fractional part, which is at most 0.5, times a power of two. Unlike libm's
-/// version, it needs no table lookup.
+/// Computes `2^x` to 14 digits. It splits `x` into the nearest integer and a remainder of at most 0.5, and evaluates a
+/// power series for the remainder. Unlike libm's version, it needs no table lookup.
 #[inline(always)]
 fn exp2(x: f64) -> f64 {
     /// Adding this constant to a float rounds it to an integer, which ends up in the low bits of the mantissa.

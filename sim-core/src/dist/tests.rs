@@ -136,7 +136,7 @@ fn samples_stay_in_bounds_and_depend_only_on_the_seed() {
     assert_ne!(all(1), all(2));
     let nearly_constant = read(r#"Gamma(mean:"20ms",cv:1e-200)"#).unwrap().sampler(&recordings());
     assert_eq!(nearly_constant.draw(&mut RequestRng::new(1)), SimDuration::from_millis(20));
-    // Extreme random words must not cause a panic.
+    // Sampling must not panic if the random generator returns all zeros or all ones.
     for word in [0, u64::MAX] {
         struct Stuck(u64, u32);
         impl Draw for Stuck {

@@ -1,8 +1,8 @@
 //! A calendar of the events that are not due yet (Brown, "Calendar queues", 1988).
 //!
 //! Time is divided into buckets of equal width, which wrap around like the days of a year. A bucket is an unordered,
-//! doubly linked list of slots, so adding and removing an event take constant time. An event that is more than one turn
-//! of the calendar away is passed over once in each turn.
+//! doubly linked list of slots, so adding and removing an event take constant time. An event that is due more than one
+//! full cycle ahead stays in its bucket, and is skipped once per cycle until it is due.
 
 use super::due_soon::Near;
 use super::{Slot, key};
@@ -15,8 +15,8 @@ pub(super) const NONE: u32 = 0;
 /// A calendar with at least this many buckets uses prefetching, because its events and their data no longer fit in the
 /// CPU caches.
 const LARGE: usize = if cfg!(test) { 64 } else { 1 << 16 };
-/// The number of buckets that each call of `advance` empties. A large calendar empties more, so that their cache misses
-/// overlap.
+/// The number of buckets that each call of `advance` empties. A large calendar empties `WINDOW_LARGE` buckets instead,
+/// so that the CPU can wait for several cache misses at once.
 const WINDOW: u64 = 8;
 const WINDOW_LARGE: u64 = 32;
 /// The maximum base-2 logarithm of a bucket's width in nanoseconds. With wider buckets, the time covered by one call of
@@ -81,8 +81,8 @@ impl Calendar {
         }
     }
 
-    /// Advances `horizon` by one window of buckets, and moves the events due before it to `near`, which must be empty.
-    /// Returns the scanning cost: the number of buckets visited plus the number of later events skipped.
+    /// Advances `horizon` by one window of buckets. Events that are due before the new horizon move to `near`, which
+    /// must be empty. Returns the scanning cost: the number of buckets visited plus the number of later events skipped.
     #[inline]
     pub(super) fn advance<E>(&mut self, slots: &mut [Slot<E>], near: &mut Near) -> usize {
         let first = (self.horizon >> self.shift) as usize;

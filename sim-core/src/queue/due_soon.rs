@@ -58,7 +58,7 @@ impl Near {
         self.sorted.pop();
     }
 
-    /// Whether [`Near::insert`] is quick for any key.
+    /// Whether the sorted vector is short enough for [`Near::insert`] to be fast for any key.
     #[inline(always)]
     pub(super) fn is_short(&self) -> bool {
         self.sorted.len() < MOVES_MAX

@@ -128,8 +128,10 @@ impl Histogram {
         self.max
     }
 
-    /// The `q` quantile by nearest rank: the midpoint of the bucket that holds value number ceil(q n), clamped to the
-    /// minimum and maximum. The error is at most 1%, and zero below 256. Returns 0 if the histogram is empty.
+    /// Returns the `q` quantile by the nearest-rank method, or 0 if the histogram is empty.
+    ///
+    /// The rank is `ceil(q * count)`. The result is the midpoint of the bucket that holds the value with that rank,
+    /// clamped to the recorded minimum and maximum. Its error is at most 1%, and values below 256 are exact.
     ///
     /// # Panics
     ///

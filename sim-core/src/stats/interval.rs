@@ -1,6 +1,7 @@
 //! Confidence intervals over replications and over paired differences.
 //!
-//! - The mean of n independent replications has a Student's t interval: ± t * s / sqrt(n).
+//! - The mean of n independent replications has a Student's t interval: ± t * s / sqrt(n), where t is the quantile of
+//!   Student's distribution and s is the sample standard deviation.
 //! - Strategies that ran on identical traffic are compared by their difference in each replication. Shared noise
 //!   cancels, so the interval is much narrower than that of either strategy.
 //! - Ratios use the jackknife (Quenouille, 1956), because a mean of ratios is not the ratio of the means.
@@ -153,8 +154,8 @@ mod tests {
 
     #[test]
     fn paired_intervals_have_their_nominal_coverage() {
-        // Run 1,000 experiments with ten paired replications each. The means of the two strategies differ by 0.3. Both
-        // share each replication's noise, and each adds a different amount of its own.
+        // Run 1,000 experiments with ten paired replications each. The means of the two strategies differ by 0.3. In
+        // each replication, both strategies get the same large noise term, plus a small one of their own.
         let mut rng = RequestRng::new(1);
         let mut covered = 0;
         for _ in 0..1_000 {
@@ -180,8 +181,8 @@ mod tests {
             medians += u32::from(Interval::median(&skewed, 0.95).unwrap().contains(1.0));
         }
         assert!((930..=970).contains(&ratios), "{ratios}");
-        // The interval from the 6th to the 15th of 20 sorted values has 95.9% coverage, so expect slightly more than
-        // 950 hits.
+        // The interval from the 6th to the 15th of 20 sorted values has 95.9% coverage, so slightly more than 950 of
+        // the 1,000 intervals should contain the true median.
         assert!((935..=980).contains(&medians), "{medians}");
     }
 

@@ -16,7 +16,8 @@ pub fn mser(values: &[f64]) -> Option<usize> {
     if n < 4 {
         return None;
     }
-    // Iterate backwards, so that each tail's mean and variance can be updated from the previous tail's.
+    // Each truncation point leaves a tail of values. Iterate backwards, so that each tail's mean and variance can be
+    // updated from those of the next shorter tail.
     let mut mean = 0.0;
     let mut squares = 0.0;
     let mut best = (f64::INFINITY, 0);
@@ -63,8 +64,8 @@ mod tests {
             let values: Vec<f64> =
                 (0..400).map(|i| 10.0 * libm::exp(-f64::from(i) / 20.0) + 0.5 * normal(&mut rng)).collect();
             assert_eq!(mser(&values), naive(&values));
-            // The initial bias decays to 2.2 after 30 values and 0.2 after 80, so the detected warm-up should end in
-            // about that range.
+            // The initial bias of 10 decays to 2.2 after 30 values and to 0.2 after 80, while the noise is 0.5. The
+            // detected warm-up should end in about that range; the upper limit of 130 leaves a margin.
             let cut = mser(&values).unwrap();
             assert!((30..=130).contains(&cut), "run {run}: {cut}");
         }

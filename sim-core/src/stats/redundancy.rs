@@ -1,11 +1,11 @@
 //! The theoretical durability and availability of data with replication, repair and backups.
 //!
-//! Fragments fail at random and are replaced. Data is lost when too many are missing at once, so the probability of
-//! loss falls quickly with more fragments or faster repair. The model is a Markov chain whose state is the number of
-//! missing fragments, with data loss as the absorbing state.
+//! Data is stored as fragments (replicas or erasure-coded shards), which fail at random and are replaced. Data is lost
+//! when too many are missing at once, so the probability of loss falls quickly with more fragments or faster repair.
+//! The model is a Markov chain whose state is the number of missing fragments, with data loss as the absorbing state.
 //!
-//! Probabilities below 1e-15 keep their precision because nothing is subtracted: the probability for a year is built
-//! from that for a very short interval by repeated doubling.
+//! Probabilities below 1e-15 keep their precision, because the calculation avoids subtraction. It starts with the
+//! probability for a very short interval, and doubles the interval until it reaches a year.
 //!
 //! The model assumes independent failures, and exponential failure and repair times. It ignores correlated causes such
 //! as fires, operator errors and bugs.
@@ -38,8 +38,8 @@ impl Redundancy {
         (f64::from(self.pieces - missing) * self.failures_a_year, f64::from(repaired) * repairs)
     }
 
-    /// The unavailability: the fraction of time in which too many fragments are missing, if each returns independently
-    /// with its data, as after a restart.
+    /// The unavailability: the fraction of time in which too many fragments are missing. It assumes that each failed
+    /// fragment comes back independently with its data intact, as after a restart.
     pub fn down(&self) -> f64 {
         let up = YEAR.as_secs_f64() / self.failures_a_year;
         let repair = self.repair.as_secs_f64();
@@ -80,8 +80,8 @@ impl Redundancy {
                 change[missing][missing - 1] = repaired / fastest;
             }
         }
-        // The number of jumps in the short interval is Poisson distributed. The series is cut off where terms are
-        // negligible.
+        // Compute the transition matrix for one short interval, by summing over the possible numbers of jumps in it.
+        // That number is Poisson distributed. Negligible terms are left out.
         let mut after = vec![vec![0.0; lost + 1]; lost + 1];
         for count in (1..=lost + 20).rev() {
             after = product(&after, &change);
@@ -114,8 +114,8 @@ fn normalise(chances: &mut [Vec<f64>]) {
 }
 
 /// Returns the fraction of time in which more than `may_miss` independent parts are down. `parts` holds the
-/// unavailability of each. Set `may_miss` to 0 if all parts are required, and to one less than their number if any one
-/// is enough.
+/// unavailability of each. Set `may_miss` to 0 if all parts are required, and to `parts.len() - 1` if any one is
+/// enough.
 pub fn down(parts: &[f64], may_miss: usize) -> f64 {
     // The probability of each number of failed parts. The last entry covers all numbers above `may_miss`.
     let mut chances = vec![0.0; may_miss + 2];

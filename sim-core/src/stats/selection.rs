@@ -91,7 +91,7 @@ impl Selection {
     fn eliminate(&mut self) {
         let stays = |candidate: &usize| self.survivors.iter().all(|&other| !self.is_beaten(*candidate, other));
         self.survivors = self.survivors.iter().copied().filter(stays).collect();
-        // Neither exact ties nor rounding errors may eliminate every alternative.
+        // At least one alternative must survive, even with exact ties or rounding errors.
         assert!(!self.survivors.is_empty(), "the leader is never eliminated");
     }
 

@@ -1,9 +1,10 @@
 //! Quantiles of the normal and Student's t distributions, and the binomial distribution function.
 //!
-//! Both quantiles use Newton's method. The upper tail is decreasing and convex, so an iteration that starts left of the
-//! root converges without overshooting. The tails are libm's `erfc` and the incomplete beta function, evaluated by
-//! Lentz's continued fraction (Press et al., Numerical Recipes, 6.4). The relative error is about 1e-12. These
-//! functions are too slow for inner loops.
+//! Both quantiles are found by applying Newton's method to the upper tail probability. That function is decreasing and
+//! convex, so an iteration that starts left of the root converges without overshooting. The normal tail comes from
+//! libm's `erfc`. Student's tail comes from the incomplete beta function, evaluated by Lentz's continued fraction
+//! (Press et al., Numerical Recipes, 6.4). The relative error is about 1e-12. These functions are too slow for inner
+//! loops.
 
 use std::cell::RefCell;
 use std::f64::consts::{FRAC_1_SQRT_2, PI};
@@ -28,8 +29,8 @@ fn lower_normal_quantile(p: f64) -> f64 {
     -solve_tail(0.0, p, tail, density)
 }
 
-/// Student's two-sided quantile: the t that |T| stays below with probability `level`, for `df`
-/// degrees of freedom (not necessarily a whole number).
+/// The two-sided quantile of Student's t distribution with `df` degrees of freedom, which need not be a whole number. A
+/// random value lies between minus and plus the result with probability `level`.
 ///
 /// # Panics
 ///
@@ -55,7 +56,8 @@ fn solve_student(df: f64, level: f64) -> f64 {
     solve_tail(0.0, (1.0 - level) / 2.0, tail, density)
 }
 
-/// The probability that |T| is `t` or more, for `df` degrees of freedom: the two-sided p-value.
+/// The two-sided p-value of `t` in Student's t distribution with `df` degrees of freedom: the probability that a random
+/// value is at least that far from zero.
 ///
 /// # Panics
 ///
@@ -90,8 +92,8 @@ pub(super) fn chi_square_p_value(df: usize, x: f64) -> f64 {
 /// `-density`.
 fn solve_tail(from: f64, target: f64, tail: impl Fn(f64) -> f64, density: impl Fn(f64) -> f64) -> f64 {
     let mut x = from;
-    // 1,000 iterations are enough: each step adds at least one to ln(1 / tail), so even a tail of 1e-300 takes only
-    // 700.
+    // 1,000 iterations are enough. Far from the root, each step shrinks the tail probability by at least a factor of e,
+    // so even a target of 1e-300 takes only about 700 steps.
     for _ in 0..1_000 {
         let step = (tail(x) - target) / density(x);
         x += step;

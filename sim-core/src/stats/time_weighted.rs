@@ -1,8 +1,9 @@
 //! The time-weighted mean of an integer gauge, such as a queue length or the number of busy workers or replicas.
 //!
-//! The gauge's integral over simulated time is an integer, so it is exact, does not depend on how often the gauge is
-//! set, and can be checked against Little's law. A change of d at time t adds d * (now - t) to the integral at any
-//! later time. Only the sum of d * t is stored, so an update costs one addition.
+//! The gauge's integral over simulated time is an integer. It is therefore exact, does not depend on how often the
+//! gauge is set, and can be checked against Little's law. If the gauge changes by `d` at time `t`, its integral at any
+//! later time `now` changes by `d * (now - t)`. Besides the current value, only the sum of `d * t` is stored, so an
+//! update costs one addition.
 
 use crate::time::Time;
 

@@ -175,7 +175,7 @@ fn table(recommendation: &Recommendation, columns: usize) -> String {
     let gap = if d == 0 { "" } else { "  " };
     let numbers = b + c + d + e + 6 + gap.len();
     let apart = if a + numbers + f + 2 > columns { "\n    " } else { "  " };
-    // A long description continues on further lines, so that the numbers stay on the screen.
+    // Wrap a long description onto further lines, so that the numbers stay on the screen.
     let a = a.min(columns.saturating_sub(numbers).max(columns / 2));
     let mut text = String::new();
     for [label, value, difference, checks, cost, set] in &rows {
@@ -196,7 +196,7 @@ fn rejections(recommendation: &Recommendation, columns: usize) -> String {
         return String::new();
     }
     let metric = &advice.results.metrics[advice.metric];
-    // List the unsafe changes that would have helped. List unhelpful ones only if there are no helpful ones.
+    // Among the unsafe changes, list those that would have helped. If none would have helped, list the others instead.
     let is_any_helpful = rejected.iter().any(|rejection| rejection.helps);
     let unsafe_ones =
         rejected.iter().filter(|rejection| rejection.value.is_some() && rejection.helps == is_any_helpful);
@@ -321,7 +321,8 @@ fn quantity(value: f64, unit: &str) -> String {
     }
 }
 
-/// Formats `value` with zero to three decimal places. The larger the magnitude of `like`, the fewer places are used.
+/// Formats `value` with zero to three decimal places, chosen to suit a number of the size of `like`. Larger numbers get
+/// fewer places.
 fn digits(value: f64, like: f64) -> String {
     let places = match like.abs() {
         0.0 => 0,

@@ -91,7 +91,8 @@ impl Gate {
             }
         }
         self.disrupted = Some(undisrupted.len() < variants.len());
-        // Do not warn that nothing was disrupted if a resilience scorecard runs, because it injects its own faults.
+        // If a resilience scorecard runs, skip the warning that nothing was disrupted. The scorecard injects its own
+        // faults.
         let is_scored = configurations.iter().any(|loaded| loaded.scenario.min_resilience_score.is_some());
         if undisrupted.len() == variants.len() && !is_scored {
             self.warn("nothing was disrupted (no fault, release or drain), so resilience was not compared".to_owned());

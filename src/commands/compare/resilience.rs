@@ -12,7 +12,8 @@ use sim_core::Ratio;
 use sim_core::metric::RESILIENCE_SCORE;
 use sim_core::results::Score;
 
-/// The minimum scores of all variants, without duplicates. As with other checks, each variant must meet them all.
+/// Returns the distinct `min_resilience_score` values of all variants. As with other checks, each variant must meet
+/// them all.
 pub(super) fn minimums(configurations: &Configurations) -> Vec<Ratio> {
     let mut all = Vec::new();
     for least in configurations.iter().filter_map(|loaded| loaded.scenario.min_resilience_score) {

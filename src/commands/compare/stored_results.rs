@@ -30,7 +30,8 @@ use crate::study::{Ended, Session, StudyFolder};
 /// The default number of replications per variant, used unless an option or a recorded results folder sets it.
 const REPLICATIONS: u32 = 10;
 
-/// The results folders of a comparison. Its methods are called in the order in which they are defined.
+/// The results folders that are inputs to a comparison. Call this type's methods in the order in which they are
+/// defined.
 pub(super) struct Recordings<'a> {
     args: &'a CompareArgs,
     console: &'a Console,
@@ -87,8 +88,8 @@ impl<'a> Recordings<'a> {
         Ok(Some(all))
     }
 
-    /// Chooses a replication count that every results folder can supply, so that none has to be simulated again. A
-    /// regression gate needs at least two.
+    /// Chooses a replication count that every results folder can supply, so that none has to be simulated again. With
+    /// `--fail-on-regression`, the count is at least two.
     pub(super) fn default_replications(&self) -> u32 {
         let only_folders = self.folders.len() == self.args.files.len() && self.args.set.is_empty();
         let limiting = self.folders.values().filter(|recording| only_folders || !recording.can_extend);

@@ -15,8 +15,8 @@ pub(super) fn apply(source: Source, path: Option<&str>, console: &Console) -> Re
     Ok(Source::new(source.name(), assumed.text))
 }
 
-/// Writes the values that calibration added to `imported` as an assumptions file, and warns about entries that a later
-/// import would ignore.
+/// Writes an assumptions file with the values that calibration added to `imported`. Warns about any entries that a
+/// later import would ignore.
 pub(super) fn write(imported: &Source, calibrated: &Source, path: &Path, console: &Console) -> anyhow::Result<()> {
     let failure = |errors: Diagnostics| anyhow::anyhow!("{}", errors.render(false));
     let text = Assumptions::extract(imported, calibrated).map_err(failure)?;

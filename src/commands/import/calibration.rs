@@ -60,8 +60,8 @@ pub(super) fn calibrate(
     if let Some(path) = &args.write_assumptions {
         super::assumptions::write(source, &calibration.source, path, console)?;
     }
-    // Warn about a mismatch if the text report is not shown: with JSON output, or with `--quiet` and no `--out`, where
-    // the report would go to standard error.
+    // If the scenario does not match the telemetry, print a warning whenever the text report is not shown. That is the
+    // case with JSON output, and with `--quiet` but no `--out`, which silences the report on standard error.
     if calibration.verdict != Verdict::Matches
         && (args.format != Format::Human || args.out.is_none() && console.is_quiet())
     {

@@ -51,7 +51,7 @@ pub(crate) fn import(args: &ImportArgs, console: &Console) -> anyhow::Result<Exi
         Err(errors) => return Ok(invalid(&errors, console)),
     };
     // Validate the scenario and build the summary in parallel, because both are slow for a large system. With
-    // `--strict`, validation waits, because the summary may abort the import.
+    // `--strict`, validate only afterwards, because gaps found by the summary may abort the import.
     let (summary, checked) = thread::scope(|scope| {
         let checking = (!args.strict).then(|| scope.spawn(|| check(&source, args)));
         let summary = Summary::new(&imported, &draft);
@@ -135,7 +135,7 @@ fn show(summary: &Summary, scenario: Option<&str>, args: &ImportArgs, console: &
     output::json(serde_json::to_value(summary)?, scenario, args, console)
 }
 
-/// Returns the extra newline that is needed to leave a blank line after the summary. Without `--out`, it is empty,
+/// Returns the suffix that leaves a blank line after the summary. With `--out`, it is a newline. Otherwise it is empty,
 /// because the summary then goes through `Console::note`, which appends its own newline.
 fn ending(args: &ImportArgs) -> &'static str {
     if args.out.is_some() { "\n" } else { "" }

@@ -12,8 +12,8 @@ use tempfile::TempDir;
 
 use crate::commands::import::BOUNDARY_VARIABLE;
 
-/// Files larger than this many bytes are copied only if they are under a reviewed path. The import would ignore larger
-/// files elsewhere.
+/// Files larger than this many bytes are copied only if they are under a path that is being reviewed. Elsewhere, the
+/// import would ignore them anyway.
 const BYTES_MAX: u64 = 1 << 20;
 const LINK_MODE: &str = "120000";
 
@@ -61,8 +61,8 @@ impl Checkout {
         real.strip_prefix(&self.root).map_or_else(|_| path.to_owned(), |inner| self.folder.path().join(inner))
     }
 
-    /// Returns the old version of a file passed as an option, such as `--values`. A file that Git ignores, such as one
-    /// with secrets, is used for both versions.
+    /// Returns the path of the old version of a file passed as an option, such as `--values`. If Git ignores the file,
+    /// for example because it holds secrets, the current file stands in for the old one.
     pub(super) fn file(&self, path: &Path) -> anyhow::Result<PathBuf> {
         let old = self.path(path);
         let real = path.canonicalize()?;
@@ -112,7 +112,8 @@ impl Checkout {
         links.iter().try_for_each(|(path, target)| link(path, &String::from_utf8_lossy(target)))
     }
 
-    /// Copies the downloaded charts and the `.env` files that Git ignores, which both versions need.
+    /// Copies downloaded Helm charts and `.env` files from the work tree. Git ignores them, so the old commit lacks
+    /// them, but both versions need them.
     fn copy_untracked(&self) -> anyhow::Result<()> {
         let patterns = [":(glob)**/charts/*.tgz", ":(glob)**/.env"];
         let arguments =

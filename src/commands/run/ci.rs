@@ -61,7 +61,7 @@ fn check_replaceable(path: &Path) -> anyhow::Result<()> {
 /// Checks that the file at `path` is writable, without changing it or leaving a new file behind.
 fn check_writable(path: &Path) -> anyhow::Result<()> {
     let is_new = !path.exists();
-    // Do not open a pipe: its reader would see the end of the input when it is closed again.
+    // Do not open a pipe, because closing it again would signal the end of the input to its reader.
     if !is_new && !path.is_file() {
         return Ok(());
     }

@@ -20,8 +20,8 @@ use crate::{interrupt, stored, study};
 
 /// The name of the HTML report in the folder.
 const REPORT: &str = "report.html";
-/// After Ctrl-C, the HTML report is written only if the scenario has at most this many services and components.
-/// Skipping it loses nothing that is not in the data files.
+/// After Ctrl-C, the HTML report is written only if the scenario has at most this many services and components. Nothing
+/// is lost by skipping the report, because the data files hold the same information.
 const QUICK_PARTS_MAX: usize = 500;
 /// PNG rendering stops this long after Ctrl-C. PNG files are the slowest part of a report, and only duplicate the SVG
 /// files.

@@ -11,7 +11,8 @@ use sim_core::{SimDuration, Time};
 
 use super::scope;
 
-/// The maximum number of steps shown from a request's trace. A longer trace keeps half of them from each end.
+/// The maximum number of steps shown from a request's trace. For a longer trace, only the first and the last `STEPS_MAX
+/// / 2` steps are shown.
 const STEPS_MAX: usize = 50;
 
 /// The maximum number of service or component names listed in one sentence of the output.

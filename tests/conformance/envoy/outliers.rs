@@ -14,8 +14,8 @@ use crate::settings::Settings;
 /// Envoy's default `update_merge_window`, which the recordings did not change.
 const MERGE_WINDOW: SimDuration = SimDuration::from_secs(1);
 const FAILING: BackendId = BackendId(0);
-/// The number of start offsets to try within Envoy's outlier detection interval, because the recordings do not include
-/// the real offset.
+/// The number of start times to try, spread over one outlier detection interval. The recordings do not say where in
+/// Envoy's interval they began.
 const PHASES: u64 = 10;
 
 /// A recorded burst of requests, which is over before any ejection ends.
@@ -99,7 +99,8 @@ fn timeline(case: &Timeline) -> Result<(), String> {
     same("the maximum ejection time", outliers.ejection_max.as_secs_f64(), case.max_ejection_s, 1e-9)?;
     let recorded = &case.gaps_start_and_length_s;
     let end = recorded.last().map(|(start, length)| start + length).ok_or("no ejection was recorded")?;
-    // The request rate is not recorded. It follows from the requests that the host received between ejections.
+    // The request rate is not recorded. Derive it from the number of requests that the failing host received between
+    // ejections.
     let in_service = end - recorded.iter().map(|(_, length)| length).sum::<f64>();
     let spacing = SimDuration::from_secs_f64(in_service / f64::from(case.requests_to_bad.max(1) * hosts));
     let compare = |phase: u64| {

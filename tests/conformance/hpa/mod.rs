@@ -1,7 +1,7 @@
 //! Checks the HorizontalPodAutoscaler against Kubernetes' own table tests.
 //!
-//! Times in the files are in seconds relative to the current time. The earliest is the "zero timestamp", two billion
-//! seconds ago, so the tests use a current time that is late enough to represent it.
+//! The case files give times in seconds relative to the current time. The earliest is the "zero timestamp", two billion
+//! seconds ago. Simulated time cannot be negative, so the tests set the current time later than that.
 
 mod calculation;
 mod controller;

@@ -99,14 +99,15 @@ impl Input {
         routed.counts(self.actual_weights.as_ref().map(|weights| weights.canary))
     }
 
-    /// Returns the traffic weight of the current step. During an abort, it returns the decreasing weight while both
-    /// ReplicaSets exist, and otherwise zero.
+    /// Returns the canary's traffic weight at the current step. During an abort, the weight decreases gradually if both
+    /// ReplicaSets exist, and is otherwise zero.
     fn step_weight(&self) -> u32 {
         let steps = &self.set_weight_steps;
         match (self.aborted, self.stable, self.canary) {
             (false, ..) => steps.get(self.current_step).copied().unwrap_or(self.max_weight),
             (true, Some(stable), Some(canary)) => {
-                // With a scale-down delay, the canary keeps its full size, so its size is ignored.
+                // With a scale-down delay, the canary keeps its full size during the abort. Ignore that size when
+                // computing the weight.
                 let stays = self.abort_scale_down_delay_seconds.is_some_and(|delay| delay > 0);
                 let canary = if stays { 0 } else { SetView::from(canary).available };
                 let stable = SetView::from(stable).available;

@@ -1,4 +1,4 @@
-//! Cases for the InterPodAffinity plug-in.
+//! Checks the scheduler's InterPodAffinity plug-in.
 
 use models::schedule::{
     ClassId, ClassSpec, InterPodAffinity, Labels, Namespaces, PodAffinity, PodTerm, Requirement, Selector,

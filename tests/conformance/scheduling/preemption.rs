@@ -1,4 +1,4 @@
-//! Cases for node selection during preemption.
+//! Checks which node the scheduler selects for preemption.
 
 use std::collections::BTreeMap;
 

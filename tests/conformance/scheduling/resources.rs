@@ -1,4 +1,4 @@
-//! Cases for the NodeResourcesFit and NodeResourcesBalancedAllocation plug-ins.
+//! Checks the scheduler's NodeResourcesFit and NodeResourcesBalancedAllocation plug-ins.
 
 use models::schedule::{
     ClassSpec, FilterChain, FilterPlugin, FitStrategy, InitContainer, Insufficient, NodeResourcesBalancedAllocation,

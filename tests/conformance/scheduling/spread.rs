@@ -1,8 +1,8 @@
-//! Cases for the PodTopologySpread plug-in.
+//! Checks the scheduler's PodTopologySpread plug-in.
 //!
 //! A case gives the number of matching pods per node and constraint. Each constraint selects its pods by a separate
-//! label. A pod without constraints uses the system defaults, which all count the same pods; a case may still list
-//! them.
+//! label. A pod without constraints gets the system's default constraints, which all count the same pods. A case may
+//! still list those defaults.
 
 use models::place::NodeId;
 use models::schedule::{

@@ -1,4 +1,4 @@
-//! Cases for the TaintToleration plug-in.
+//! Checks the scheduler's TaintToleration plug-in.
 
 use models::schedule::{ClassId, ClassSpec, Effect, NodeSpec, Taint, TaintToleration, Toleration};
 use serde::Deserialize;

@@ -15,7 +15,7 @@ const REPLICAS: f64 = 1.0;
 const HISTORY_LIMIT: f64 = 5.0;
 /// The look-back window of Flagger's metric checks.
 const METRIC_INTERVAL: SimDuration = SimDuration::from_secs(60);
-/// The percentage of pods that Flagger waits for.
+/// The percentage of pods that must be ready before Flagger proceeds.
 const READY_THRESHOLD: f64 = 100.0;
 
 pub(super) fn deployment() -> Vec<Constant> {

@@ -1,4 +1,5 @@
-//! The bodies of the fuzz targets. Each gives arbitrary bytes to a parser, and uses the result as a command would.
+//! The bodies of the fuzz targets. Each passes arbitrary bytes to a parser, and then uses the result as a gameday
+//! command would.
 //!
 //! `tests/system/fuzzing.rs` includes this file, so every test run compiles the targets and runs them briefly.
 

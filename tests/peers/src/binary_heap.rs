@@ -1,5 +1,6 @@
-//! A minimal event loop: std's BinaryHeap of (time, sequence, event), without handles, a digest or observers. It
-//! represents a carefully written simulator for a single model.
+//! A minimal event loop, as a baseline for the benchmarks. It uses the standard `BinaryHeap` of (time, sequence,
+//! event), without handles, a digest or observers. It stands for a simulator that was carefully written for a single
+//! model.
 
 use std::cmp::Reverse;
 use std::collections::{BinaryHeap, VecDeque};

@@ -1,4 +1,4 @@
-//! The workloads on gameday's kernel. These are the same worlds that `cargo bench` times.
+//! Runs the benchmark workloads on gameday's kernel, with the same code that `cargo bench` times.
 
 use sim_core::SimDuration;
 

@@ -86,8 +86,8 @@ fn time_ns(entry: &Entry) -> (f64, Tally) {
     (start.elapsed().as_nanos() as f64 / tally.units as f64, tally)
 }
 
-/// Asserts that all engines did the same work. They may differ by an event at the horizon, and by the order of near
-/// ties if they use floating-point time.
+/// Asserts that all engines did roughly the same work. An engine may run one more event at the end of the run. An
+/// engine with floating-point time may also order nearly simultaneous events differently.
 fn assert_same_work(workload: &Workload, tallies: &[Tally]) {
     for (entry, tally) in workload.entries.iter().zip(tallies) {
         let relative_difference = |of: fn(&Tally) -> u64| (of(tally) as f64 / of(&tallies[0]) as f64 - 1.0).abs();

@@ -2,7 +2,7 @@
 //! Time is in nanoseconds.
 //!
 //! One model on one thread represents all objects, because a model per object, connected by ports, would be slower.
-//! Events are cancelled with event keys, as its documentation describes. Deadlines must be in the future, so the
+//! Events are cancelled with event keys, as NeXosim's documentation describes. Deadlines must be in the future, so the
 //! minimum delay is 1 ns.
 
 use std::collections::VecDeque;

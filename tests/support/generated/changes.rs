@@ -1,8 +1,8 @@
-//! Harmful changes to a generated system, each with its expected root cause location, and harmless changes (decoys)
-//! that the diagnosis must not blame.
+//! The changes that tests apply to a generated system. Each harmful change has an expected root cause location.
+//! Harmless changes (decoys) are ones that the diagnosis must not blame.
 //!
-//! A change is sized from the system's load, capacity and timeouts, so it is harmful by construction. No simulation is
-//! used to select or size it.
+//! The size of a harmful change is derived from the system's load, capacity and timeouts, so it is harmful by
+//! construction. No simulation is used to select or size it.
 
 use sim_core::{Draw, Rng};
 
@@ -40,7 +40,7 @@ impl Edit<'_> {
         vec![self.service().name.to_owned()]
     }
 
-    /// Returns the names of this service and its caller, either of which counts as the root cause location.
+    /// Returns the names of this service and its caller. Either one counts as a correct location of the root cause.
     fn link(&mut self) -> Places {
         vec![self.service().name.to_owned(), self.caller().to_owned()]
     }

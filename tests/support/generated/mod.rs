@@ -1,5 +1,5 @@
-//! Generates systems for testing root cause diagnosis. Each has one harmful change and one harmless change (a decoy),
-//! and a healthy variant with only the decoy.
+//! Generates systems for testing root cause diagnosis. Each system has one harmful change and one harmless change (a
+//! decoy). It also has a healthy variant, with only the decoy.
 
 mod changes;
 mod system;
@@ -41,8 +41,8 @@ impl Case {
             service.link == Link::Direct && *at != index && !places.iter().any(|place| place == service.name)
         };
         let all: Vec<usize> = (0..healthy.services.len()).filter(is_bystander).collect();
-        // Half of the time, put the harmless decoy on a service that shows the incident's symptoms. A change on such a
-        // service, just before the symptoms start, is the most likely to be wrongly blamed.
+        // Half of the time, put the harmless decoy on a service that shows the incident's symptoms. The diagnosis is
+        // most likely to blame a decoy that is on such a service and comes just before the symptoms start.
         let victims: Vec<usize> = healthy.path(index).into_iter().filter(is_bystander).collect();
         let candidates = if !victims.is_empty() && rng.chance(0.5) { victims } else { all };
         let index = if candidates.is_empty() { 0 } else { pick(rng, &candidates) };

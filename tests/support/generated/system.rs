@@ -64,7 +64,7 @@ pub(super) enum Link {
     Direct,
     /// The caller falls back to a default response if the call fails.
     Optional,
-    /// The service is called only on a cache miss, and cannot take the full load.
+    /// The service is called only on a cache miss, and could not handle the full load without the cache.
     Cached,
     /// The service hosts a replicated database, and is called through a connection pool.
     Pooled,

@@ -15,8 +15,8 @@ use crate::support::browser::Pointer::Mouse;
 use crate::support::browser::{Browser, DESKTOP, PHONE, key};
 use crate::support::scratch::Scratch;
 
-/// A scenario with the features that a session could get wrong: a warm-up, replications, a load ramp, a chaos monkey
-/// and an operator action triggered by an alert.
+/// A scenario with the features that a `gameday play` session could handle incorrectly: a warm-up, replications, a load
+/// ramp, a chaos monkey and an operator action triggered by an alert.
 const SHOP: &str = r#"// A comment that stays.
 Scenario(
     name: "A <shop>", duration: "6min", warm_up: "10s", replications: 2,
@@ -195,8 +195,8 @@ fn session(scratch: &Scratch) -> Session {
     Session::open(scratch.0.join("shop.ron").to_str().unwrap(), &[]).unwrap()
 }
 
-/// Applies a command, interrupting the simulation as often as possible and resuming it until it finishes. Returns the
-/// final view.
+/// Applies a command, and returns the final view. The simulation is interrupted as often as possible, and resumed each
+/// time until it has finished.
 fn apply(session: &mut Session, mut command: Value) -> Value {
     loop {
         session.apply(serde_json::from_value(command).unwrap(), &|| true).unwrap();
@@ -244,8 +244,8 @@ fn a_load_action_scales_the_rate_and_leaves_later_traffic_identical() {
         let view = apply(&mut session, json!({ "go_to": 70 }));
         let offered = |future: usize, step: usize| view["charts"][future][step]["offered"].as_f64().unwrap();
         let [new, old] = [0, 1].map(|future| (1..60).map(|step| offered(future, step)).sum::<f64>());
-        // With 5,000 randomly scaled requests, the ratio's standard deviation is 0.007. The tolerance is about four
-        // times that.
+        // The action scales the load at random, over about 5,000 requests. At 50%, the ratio of new to old requests
+        // therefore has a standard deviation of 0.007. The tolerance is about four times that.
         assert!((new / old - share).abs() < 0.03, "{to}: {new} of {old}");
         assert!((61..70).all(|step| offered(0, step) == offered(1, step)), "{to}");
     }

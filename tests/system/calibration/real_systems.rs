@@ -1,5 +1,5 @@
-//! Predicts how the real systems in `tests/reality/systems` behave under overload and faults, from recordings of their
-//! normal operation and with no manual edits.
+//! Tests that calibrated scenarios predict how the real systems in `tests/reality/systems` behave under overload and
+//! faults. Each scenario is built from recordings of normal operation, with no manual edits.
 //!
 //! The simulated periods and accuracy targets are the same as in that folder's `predict.py` and `report.py`.
 
@@ -53,8 +53,9 @@ fn predictions(run: &CalibratedRun) -> Vec<(&'static str, f64, f64)> {
     ]
 }
 
-/// Returns the service at the root cause of the worst incident, or the busiest service if there is none. A queue maps
-/// to its consumer, and any other component to the services that use it.
+/// Returns the name of the service at the root cause of the worst incident, or of the busiest service if there is no
+/// incident. If the root cause is a queue or stream, returns its consumer. For any other component, returns the
+/// services that use it.
 fn bottleneck(run: &CalibratedRun) -> String {
     let Some(cause) = run.results.troubles.first().and_then(|incident| incident.why.chain.last()) else {
         let utilisations = run.results.of_kind("service").filter(|result| result.metric.name == "utilisation");

@@ -44,8 +44,8 @@ impl Search {
         crate::support::run_shared(&loaded.unwrap_or_else(|error| panic!("{}\n{}", error.render(false), self.text)))
     }
 
-    /// Asserts that the saved failing scenario fails its check on `harm`, has its root cause at one of `roots`, and is
-    /// healthy without its faults.
+    /// Asserts three things about the saved failing scenario: it fails its check on `harm`, its root cause is at one of
+    /// `roots`, and it is healthy without its faults.
     #[track_caller]
     fn assert_reproduces(&self, harm: Harm, roots: &[&str]) {
         assert_eq!(self.code, 99, "{}", self.text);
@@ -148,8 +148,8 @@ fn shrinking_keeps_the_system_healthy_without_faults() {
 
 #[test]
 fn shrinking_keeps_replicas_whose_removal_would_make_requests_queue() {
-    // The search must not shrink `web` to 4 replicas, because requests would then queue. No incident would show that,
-    // because every response already takes longer than 1 s.
+    // The search must not shrink `web` to 4 replicas, because requests would then queue. Incident detection would not
+    // notice that, because every response already exceeds the 1 s latency threshold.
     let slow = r#"services.web=(replicas: 8, workers: 1, endpoints: { "order": [Work("1500ms"), Use(of: "mails")] })"#;
     let only = r#"search.faults=["ExpiredCertificate"]"#;
     let search = Search::new("capacity", "search/certificate", &["--set", slow, "--set", only]);

@@ -72,7 +72,8 @@ fn services(summary: &Value) -> String {
     services.join(" ")
 }
 
-/// Runs each alternative import command that the summary `chosen` suggests, and returns the services that each imports.
+/// Runs each alternative import command that the import summary `chosen` suggests, and returns the services that each
+/// command imports.
 fn alternatives(scratch: &Scratch, chosen: &Value) -> Vec<String> {
     list(chosen, "alternatives")
         .iter()

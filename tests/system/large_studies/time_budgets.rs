@@ -131,8 +131,8 @@ fn ctrl_c_ends_a_command_that_is_waiting_on_stdin() {
     let scratch = system("reading");
     for arguments in [["check", "/dev/stdin"], ["import", "-"]] {
         let mut child = scratch.command(&arguments).stdin(Stdio::piped()).spawn().unwrap();
-        // Write more than the pipe's buffer holds, which proves that the command has started reading. Keep the pipe
-        // open so that it waits for more.
+        // Write more than the pipe's buffer holds, so that the write returns only once the command has started reading.
+        // Keep the pipe open, so that the command waits for more input.
         let mut input = child.stdin.take().unwrap();
         input.write_all("# comment\n".repeat(30_000).as_bytes()).unwrap();
         interrupt(child);

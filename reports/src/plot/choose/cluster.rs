@@ -48,7 +48,7 @@ impl Chooser<'_> {
     }
 
     /// Builds a panel of ready replicas for the services whose replica count changed. Also returns a subtitle note that
-    /// explains the root-cause marker and counts omitted services.
+    /// explains the `*` on root causes and counts omitted services.
     pub(super) fn sizes(&self) -> Option<(Panel, String)> {
         let series = self.series("replicas", "service")?;
         let ready = series.columns.iter().position(|column| column.name == "ready")?;
@@ -113,7 +113,7 @@ impl Chooser<'_> {
             named("failures", panel("failed calls per second", "1/s", failed, Scale::Linear)),
         ];
         let (names, panels): (Vec<&str>, Vec<Panel>) = panels.into_iter().flatten().unzip();
-        // Keep this key stable: it is hashed into the chart's file name, and includes the names of the panels.
+        // Do not reword this key or the panel names in it, because its hash can be part of the chart's file name.
         let key = format!("{service}: {}", listed(&names));
         let title = format!("Scaling of {service}: {}", listed(&names));
         let released = self.windows.iter().any(|window| window.service.is_some());

@@ -13,7 +13,8 @@ impl Chooser<'_> {
     /// Returns the charts that are written as files but not shown in the HTML report. `omitted` holds the charts that
     /// the report left out.
     pub(super) fn only_as_files(&self, mut omitted: Vec<Chart>) -> Vec<Chart> {
-        // Write no files for omitted charts of components, shards and policies, because there are dozens of them.
+        // If the report omits a chart of a component, shard or policy, do not write it as a file either. There can be
+        // dozens of such charts.
         let is_detail = |chart: &Chart| {
             ["-by-component", "-by-shard", "-by-policy"].iter().any(|end| chart.caption().name.ends_with(end))
         };

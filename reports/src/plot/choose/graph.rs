@@ -131,8 +131,8 @@ impl<'a> Chooser<'a> {
         [role, kind, rate, Some(load)].into_iter().flatten().filter(|line| !line.is_empty()).collect()
     }
 
-    /// Returns the title of a box that groups several nodes, such as "12 healthy services", and extra lines that count
-    /// its other kinds of node.
+    /// Returns the text of a box that groups several nodes: a title such as "12 healthy services", and extra lines that
+    /// count the other kinds of node in the box.
     fn group_text(&self, content: Content, members: &[&Node<'_>]) -> (String, Vec<String>) {
         let adjective = match content {
             Content::Healthy => "healthy ",

@@ -98,8 +98,8 @@ impl Chooser<'_> {
         rows.truncate(ROWS_MAX);
         let known = || rows.iter().flat_map(|(_, values)| values).copied().filter(|value| value.is_finite());
         let (least, most) = known().fold((f64::INFINITY, 0.0_f64), |(a, b), value| (a.min(value), b.max(value)));
-        // Skip a heat map whose values are all equal, unless rows of zeros were dropped from it. A constant error rate
-        // on only some services is still worth showing.
+        // Skip a heat map whose values are all equal. The exception is a map from which all-zero rows were dropped: a
+        // constant error rate on only some services is still worth showing.
         if all < heat_map.subjects_min || drawable == 0 || (most <= least && drawable == all) {
             return None;
         }

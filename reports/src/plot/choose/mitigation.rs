@@ -1,4 +1,4 @@
-//! Builds a single-panel chart of an outage with and without one mitigation, for use outside a report.
+//! Builds a single-panel chart that compares an outage with and without one mitigation, for use outside a report.
 //!
 //! The chart shows the error rate. If under 1% of requests failed, it shows the median latency of the busiest workload.
 

@@ -62,8 +62,8 @@ impl<'a> Chooser<'a> {
         let all = shown.len();
         self.ranking.sort(&mut shown, |&distribution| {
             let busy = self.ranking.metrics.traffic((kind, &distribution.subject));
-            // Sort by traffic if all lines fit, so that their colours match the other charts. Otherwise keep those with
-            // the highest p99.
+            // If all lines fit, sort them by traffic so that their colours match the other charts. Otherwise, keep the
+            // lines with the highest p99.
             (
                 (kind, &distribution.subject),
                 if all > LINES.len() { distribution.histogram.quantile(0.99) as f64 } else { busy },

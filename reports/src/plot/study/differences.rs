@@ -39,8 +39,8 @@ impl Chooser<'_> {
         }
         let mut measured = all.clone();
         measured.retain(|comparison| study::placeholder_text(results, comparison).is_none());
-        // Plot relative differences if every comparison has one and no value drops to nearly zero. Otherwise, plot
-        // absolute differences in the metric's unit.
+        // Plot relative differences if every comparison has one and no metric falls to nearly zero, relative to its
+        // baseline. Otherwise, plot absolute differences in the metric's unit.
         let relative =
             measured.iter().all(|comparison| comparison.relative.is_some_and(|(share, ..)| share > LEAST - 1.0));
         let unit = if definition.unit == "%" { "pp" } else { &definition.unit };

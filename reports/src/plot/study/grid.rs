@@ -229,7 +229,8 @@ fn best_of_each_column(candidates: &[Cell], values: &[Vec<f64>], better: Better)
     candidates.iter().filter(is_best).copied().collect()
 }
 
-/// The horizontal axis of a factor: to scale if its levels are numeric, otherwise categorical.
+/// The horizontal axis for a swept parameter. It is drawn to scale if the parameter's values are numeric, and is
+/// otherwise categorical.
 fn factor_axis(factor: &Factor) -> XAxis {
     let name = factor.name.clone();
     let known: Vec<(f64, &str)> =

@@ -1,9 +1,9 @@
 //! Builds main effects charts: the mean of a metric at each value of each parameter, averaged over the other
 //! parameters.
 //!
-//! The further apart a parameter's dots are, the larger its effect. In a one-at-a-time design, each dot is a single
-//! configuration. In a scattered design, parameter values rarely repeat, so every configuration is plotted against each
-//! numeric parameter.
+//! The further apart a parameter's dots are, the larger its effect. If the study varies one parameter at a time, each
+//! dot is a single configuration. If its configurations are scattered instead of forming a grid, parameter values
+//! rarely repeat. Every configuration is then plotted against each numeric parameter.
 
 use sim_core::order::Order;
 use sim_core::results::possible;
@@ -98,7 +98,8 @@ impl Chooser<'_> {
         points
     }
 
-    /// One scatter plot per numeric factor, for designs that are neither a grid nor one-at-a-time.
+    /// Builds one scatter plot per numeric parameter, for studies that neither form a grid nor vary one parameter at a
+    /// time.
     pub(super) fn by_factor(&self, metric: usize) -> Vec<Chart> {
         if self.is_grid() || self.is_one_at_a_time() {
             return Vec::new();

@@ -7,7 +7,8 @@ use crate::plot::chart::{Chart, Mark, Measure, ScatterChart};
 use crate::{format, study};
 
 impl Chooser<'_> {
-    /// Plots each of the frontier's metrics against its first metric, which is the cost if there is one.
+    /// Builds scatter plots of the metrics that define the Pareto frontier. Each plots one metric against the first,
+    /// which is the cost if the study has one.
     pub(super) fn frontiers(&self) -> Vec<Chart> {
         let over = &self.results.frontier_metrics;
         let Some((&x, others)) = over.split_first() else { return Vec::new() };

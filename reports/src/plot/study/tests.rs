@@ -1,5 +1,5 @@
-//! Tests that study charts name parameters, show ties, respect constraints and never plot the one-hour placeholder
-//! latency of failed requests.
+//! Tests the charts of a study. They must name parameters, show ties and respect constraints. They must never plot the
+//! placeholder latency of one hour that is assigned to failed requests.
 
 use sim_core::metric;
 
@@ -75,7 +75,7 @@ fn a_heat_map_never_outlines_a_cell_that_misses_a_constraint() {
         let chart = heat(results);
         [chart.framed, chart.infeasible]
     };
-    // The lowest value at 180/s is infeasible.
+    // Make the configuration with the lowest value at 180/s infeasible.
     let mut results = balancers();
     let winner = &mut results.winners[1];
     (winner.best, winner.excluded, winner.comparisons) = (2, vec![3], vec![]);

@@ -59,8 +59,8 @@ fn an_overloaded_collector_drops_traces_of_failed_requests() {
         [100.0, 100.0, 0.0]
     );
     assert_eq!(left(&[r#"monitoring.tracing=(head: "1%")"#])[0], 1.0);
-    // When `shop` drops the trace context, there are twice as many traces, and the collector evicts each one before its
-    // sampling decision. With more memory it keeps them, but every trace is incomplete.
+    // When `shop` drops the trace context, there are twice as many traces, so the collector evicts each one before
+    // deciding whether to sample it. With more memory, the collector keeps the traces, but all of them are incomplete.
     assert_eq!(left(&["services.shop.tracing=Drops"])[0], 0.0);
     assert_eq!(left(&["services.shop.tracing=Drops", "monitoring.tracing.tail.num_traces=200000"])[..2], [100.0, 0.0]);
 }
@@ -85,8 +85,8 @@ fn a_silenced_alert_does_not_page() {
         let results = support::run("noisy-pager", &["duration=15min", "workloads.customers.rate=100/s", &silence]);
         results.figure("pager", "", "messages").expect("there is a pager").value
     };
-    // The zone is lost at minute 10, and each silence lasts 9 minutes, so only the one that starts at minute 9 mutes
-    // `InstanceDown`. The error alert pages in both cases.
+    // The zone is lost at minute 10. The silence lasts 9 minutes, so it mutes `InstanceDown` if it starts at minute 9,
+    // but not if it starts at minute 0. The error alert pages in both cases.
     assert_eq!((messages("0s"), messages("9min")), (13.0, 1.0));
 }
 
@@ -97,7 +97,7 @@ fn times_fired(name: &str, alert: &str, more: &[&str]) -> f64 {
 
 #[test]
 fn an_instance_that_cannot_be_scraped_is_reported_down() {
-    // Each fault hides a zone's servers from Prometheus: they are lost, paused or partitioned.
+    // Each fault stops Prometheus from scraping one zone's servers, by losing, pausing or partitioning them.
     for fault in ["LoseZone()", "Pause()", "Partition()"] {
         let fault = format!("faults[0].what={fault}");
         assert_eq!(times_fired("noisy-pager", "InstanceDown", &["duration=16min", &fault]), 12.0, "{fault}");

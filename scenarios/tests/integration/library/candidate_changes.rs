@@ -1,7 +1,8 @@
-//! Tests that the candidate changes of `advise` include the fix that a scenario's comment recommends, or one nearly as
+//! Tests that `gameday advise` proposes the fix that a scenario's header comment recommends, or one that is nearly as
 //! good.
 //!
-//! Not covered: the ranking of changes (tests/system/advise.rs), and the fixes that `advise` is documented not to find.
+//! Not covered: the ranking of changes (tests/system/advise.rs), and the fixes that the documentation says `advise`
+//! cannot find.
 
 use language::schema::Scenario;
 use language::text::Source;
@@ -166,8 +167,8 @@ fn advise_proposes_the_known_model_serving_and_release_fixes() {
     assert_offered(MODELS_AND_DELIVERY);
 }
 
-/// `gameday advise` silently skips a built-in candidate change that does not parse, so only this test would detect such
-/// a mistake.
+/// Checks that every candidate change parses and leaves the faults unchanged. `gameday advise` silently skips a
+/// built-in candidate that does not parse, so no other test would detect that mistake.
 #[test]
 fn every_candidate_parses_and_keeps_the_faults() {
     for (name, ..) in [CONTROL, RESILIENCE, DATA, MODELS_AND_DELIVERY].concat() {

@@ -184,7 +184,8 @@ fn offered_load_counts_calls_when_they_start() {
     assert_eq!(column("calls", "shop", "calls"), column("traffic", "w", "offered"));
     assert!(column("calls", "shop", "failed").iter().any(|failed| *failed > 300.0));
     let [begun, ok, failed] = ["requests", "ok", "failed"].map(|name| value(&results, "service", "shop", name));
-    // About 1,000 requests are still in flight at the end: 100 req/s were queued during the last ten seconds.
+    // About 1,000 requests are still in flight at the end, because the queue accepted 100 req/s during the last ten
+    // seconds.
     assert!((900.0..1_100.0).contains(&(begun - ok - failed)), "{begun} {ok} {failed}");
 }
 
@@ -197,8 +198,8 @@ fn a_dead_node_counts_towards_neither_capacity_nor_requests() {
         faults: [(what: LoseNodes, target: (region: "eu", zone: 1), when: At("1min"))],"#
     ));
     let requested = |t_s| at(&results, "cluster", "", "cpu_requested", t_s);
-    // Pods request 8 of 16 cores at first, 4 of the remaining 8 after the node loss, and all 8 once the lost pods are
-    // replaced.
+    // At first, pods request 8 of 16 cores. After the node loss, they request 4 of the remaining 8. Once the lost pods
+    // are replaced, they request all 8.
     assert_eq!([30.0, 180.0, 590.0].map(requested), [50.0, 50.0, 100.0]);
     // No memory usage is reported, because the scenario does not model it.
     assert!(results.figure("cluster", "", "memory.used").is_none());
@@ -238,8 +239,8 @@ fn a_drain_blocked_by_a_budget_until_it_is_cancelled_counts_as_failed() {
     );
 }
 
-/// A dead node never reports that its pods have ended, so the drain stops waiting for them 30 s after their grace
-/// period.
+/// A dead node never reports that its pods have terminated. The drain therefore gives up waiting for them 30 s after
+/// their grace period ends.
 #[test]
 fn the_cluster_autoscaler_removes_a_dead_node() {
     let results = run(&format!(

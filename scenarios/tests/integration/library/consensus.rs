@@ -122,8 +122,8 @@ fn a_member_that_lost_its_disk_is_down_until_it_is_replaced() {
     assert_eq!((replaced.len(), replaced[0].0.as_str()), (1, "config member 0"));
     assert_between(replaced[0].1, 240.0, 240.1);
 
-    // With two of three members left, losing another one loses the quorum. The last member cannot add a replacement on
-    // its own.
+    // One of the three members is already lost, so losing a second one loses the quorum. The last member cannot add a
+    // replacement on its own.
     assert!(all_failed(&run(&["actions=[]"])) > 4_000.0);
     let late = run(&[r#"actions[0].when=At("6min")"#]);
     assert!(all_failed(&late) > 4_000.0);

@@ -144,8 +144,8 @@ fn no_request_is_lost_or_counted_twice() {
         let in_flight = world.calls_in_flight() as u64;
         assert!(if one_hop { waiting == in_flight } else { waiting <= in_flight }, "{name}: {waiting}, {in_flight}");
 
-        // The metrics must agree with the counts of the `Count` observer, and that observer must not have changed the
-        // run.
+        // The metrics must agree with the counts of the `Count` observer. Attaching that observer must not change the
+        // run's digest.
         let results = support::run(name, &overrides);
         let metric = |name| value(&results, "", name) as u64;
         assert_eq!((metric("requests"), metric("ok") + metric("failed")), (count.arrived, count.completed), "{name}");
@@ -192,8 +192,8 @@ fn counts_add_up_and_confidence_intervals_stay_in_range() {
 
 #[test]
 fn no_metric_includes_the_warm_up() {
-    // The servers' counts must add up to the service's attempts, apart from those still queued at the start or end of
-    // the measured period.
+    // The attempts counted by the servers must add up to the service's total. Only attempts that are queued at the
+    // start or end of the measured period can make them differ.
     let results =
         support::run("balancers", &["duration=20s", "warm_up=15s", "services.web.balancer=LeastConnections()"]);
     let taken: f64 = (0..10).map(|server| value(&results, &format!("web[{server}]"), "taken")).sum();

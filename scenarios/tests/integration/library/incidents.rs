@@ -1,4 +1,4 @@
-//! Tests the worst incident that is detected in each scenario, and its root cause.
+//! Tests that the expected worst incident and root cause are detected in each scenario.
 //!
 //! The expected times and percentages were read from the time series, independently of the detection code. Where
 //! requests hang, the values come from the detector instead, because the series count a request only when it ends. The
@@ -84,7 +84,7 @@ const WORST: &[(&str, Option<Worst>)] = &[
     ("zone-outage", None),
 ];
 
-/// The scenarios whose worst incident is not one of failed or slow requests.
+/// The scenarios whose worst incident involves some harm other than failed or slow requests.
 const OTHER_HARM: &[(&str, Harm)] = &[
     ("active-active", Harm::LostWrites),
     ("consumer-lag", Harm::Backlog),

@@ -113,8 +113,8 @@ fn the_pods_of_a_lost_zone_are_replaced_in_the_other_zones() {
     assert!(replaced == 10 && least >= 345.0 && most - least >= 20.0 && most <= 400.0);
     assert_eq!(took(&results, "node_lost rejoin"), (4, 900.0, 900.0));
 
-    // A strict zone spread constraint prevents all replacement pods from being scheduled. A small cluster has room for
-    // only some of them.
+    // With a strict zone spread constraint, no replacement pod can be scheduled. With a smaller cluster, only some of
+    // them fit.
     let ready_at = |experiment: &str, t| at(&points(&run(&[experiment]), "replicas", "shop", "ready"), t);
     assert_eq!(ready_at("services.shop.pod.spread=[(over: Zone, max_skew: 1)]", 1_195.0), 16.0);
     assert_eq!(ready_at("nodes.general.count=9", 1_195.0), 20.0);
@@ -222,7 +222,8 @@ fn losing_the_control_plane_quorum_stops_the_autoscaler() {
     let ready = |results: &Results| points(results, "replicas", "shop", "ready");
     let failed = |results: &Results| 100.0 - value(results, "customers", "ok_share");
     let results = run(&[]);
-    // The autoscaler decides 30 s after the zone is lost, but cannot act until the zone returns.
+    // The autoscaler decides to scale 30 s after the zone is lost, but the decision cannot be applied until the zone
+    // returns.
     assert_between(value(&results, "", "leaderless"), 300.0, 304.0);
     assert_between(value(&results, "", "decisions.wait.max"), 270.0, 274.0);
     // The six lost pods still count as ready, because a control plane without a leader cannot mark them unready.
@@ -261,8 +262,8 @@ fn stale_dns_hides_an_api_server_overload_for_twenty_minutes() {
     assert!(share(1_860.0, 3_060.0) < 0.01 && share(3_120.0, 3_600.0) > 0.99);
     let load = points(&results, "api", "", "load");
     assert!(at(&load, 600.0) < 1.0 && at(&load, 620.0) > 99.9 && at(&load, 3_200.0) < 1.0);
-    // The fix is delayed, because the request to remove the telemetry agents must pass through the API server that they
-    // overload.
+    // The fix is delayed. The telemetry agents overload the API server, and the request to remove them must pass
+    // through that same server.
     assert_between(value(&results, "", "decisions.wait.max"), 85.0, 95.0);
     assert_between(super::metrics::rows(&results, "faults")[0][3].parse().unwrap(), 3_085.0, 3_095.0);
     let cause = results.troubles[0].trigger.as_deref().unwrap_or_default();

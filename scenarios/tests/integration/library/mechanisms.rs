@@ -1,4 +1,5 @@
-//! Tests scenarios whose checks pass because of one mechanism, and fail without it.
+//! Tests scenarios that each demonstrate a mechanism. A scenario's checks must pass with the mechanism enabled, and
+//! fail without it.
 
 use sim_core::results::Verdict;
 
@@ -38,7 +39,8 @@ fn the_adaptive_balancer_prefers_the_nearest_region_with_any_number_of_choices()
     for choices in ["1", "2", "16", "None"] {
         let choices = format!("services.web.balancer.choices={choices}");
         let results = run("nearest-region", &["faults=[]", "expect=[]", "duration=1min", &choices]);
-        // The service time alone has a median of 13.4 ms, so this range excludes a trip to another region.
+        // The service time alone has a median of 13.4 ms, so a median latency in this range shows that requests stay in
+        // the nearest region.
         assert_between(value(&results, "users", "latency.p50"), 13.0, 16.0);
     }
 }
@@ -65,8 +67,8 @@ fn model_selection_avoids_a_hung_or_failing_model_without_waiting_for_feedback()
     for what in ["Pause", r#"Errors("100%")"#] {
         let fault = format!(r#"faults=[(what: {what}, target: (service: "medium"), when: At("1min"))]"#);
         let overrides = [&fault, "releases=[]", "duration=5min", r#"workloads.users.policies=[Timeout("1s")]"#];
-        // The balancer stops preferring the failing model after a tenth of its 100 s window, so only about 3% of the
-        // run's requests fail. With round robin, 27% would fail.
+        // The balancer judges models over a 100 s window, and stops preferring the failing model after a tenth of that
+        // time. Only about 3% of the run's requests therefore fail. With round robin, 27% would fail.
         assert_between(value(&run("model-selection", &overrides), "users", "ok_share"), 96.0, 100.0);
     }
 }

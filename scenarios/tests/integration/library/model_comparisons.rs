@@ -26,8 +26,8 @@ fn peeking_at_an_ab_test_raises_false_positives() {
 #[test]
 #[cfg_attr(debug_assertions, ignore = "eighty runs take minutes without optimisation")]
 fn an_ab_test_allows_for_correlation_between_queued_requests() {
-    // Run an A/A test: both versions are identical and 70% utilised, so any winner is a false positive. A significance
-    // test that wrongly treats requests as independent finds a winner in 17 of 40 runs.
+    // Run an A/A test: both versions are identical and 70% utilised, so any winner is a false positive. For comparison,
+    // a significance test that wrongly treats requests as independent finds a winner in 17 of 40 runs.
     let found = support::run(
         "ab-test",
         &[

@@ -53,7 +53,7 @@ fn requests_admitted_by_a_throttle_have_low_latency() {
 
 #[test]
 fn a_running_system_applies_new_settings() {
-    // An autoscaler that an operator enables keeps control, and overrides later manual scaling.
+    // Once an operator has enabled an autoscaler, it overrides any later manual scaling.
     let set = r#"Set(values: ["services.shop.autoscaler=Hpa(min: 20, max: 150, cpu: \"70%\")"])"#;
     assert_between(failed(&run_with_action(set, "")), 7.0, 12.0);
 

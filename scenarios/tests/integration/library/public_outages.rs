@@ -37,8 +37,8 @@ fn each_outage_follows_its_published_timeline_and_fails_its_task() {
         let attempt = Attempt::new(load(name, &[]), name).unwrap();
         for seed in SEEDS {
             let results = simulate(&attempt.on(seed));
-            // Checks must pass on the first seed, but may be inconclusive on the others. In a run with a fault, an
-            // inconclusive check's observed value is still within its limits.
+            // Checks must pass on the first seed, but may be inconclusive on the others. That is acceptable because, in
+            // a run with a fault, an inconclusive verdict means that the observed value is still within the limits.
             let allowed = if seed == SEEDS[0] { Verdict::Pass } else { Verdict::Inconclusive };
             let is_wrong = |verdict: Verdict| verdict != Verdict::Pass && verdict != allowed;
             let wrong: Vec<_> = results.checks.iter().filter(|check| is_wrong(check.verdict)).collect();
@@ -115,8 +115,8 @@ fn slacks_autoscaler_scales_in_during_the_outage() {
 
 #[test]
 fn shrinking_the_kinesis_fleet_early_spares_some_servers() {
-    // The fleet became too large at 5:11. Shrink it 30 minutes later. The earlier membership change takes an hour to
-    // propagate, so by then it has reached only half of the servers.
+    // A scale-out at 5:11 made the fleet too large. Shrink it 30 minutes later. News of the scale-out takes an hour to
+    // reach all servers, so by then only half of them are affected.
     let results = run("kinesis-2020", &[r#"actions[2].when=At("5h41min")"#]);
     assert_between(share_ok(&results, "producers", 7.0 * 3_600.0, 9.0 * 3_600.0), 0.3, 0.7);
 }

@@ -106,8 +106,8 @@ fn canary_analysis_detects_a_bad_release_before_the_on_call_operator() {
     let canary = r#"services.shop.rollout=Canary(steps: [SetWeight(10), Analysis(checks: [ErrorRate(max: "2%")], interval: "2min", count: 2)])"#;
     let rolling = run(&[]);
     let canary = run(&[canary]);
-    // With a rolling update, the defect is found after 45 minutes, and is then deployed again by another pipeline run
-    // that already contained it.
+    // With a rolling update, the defect is found after 45 minutes. Another pipeline run already contains the defect by
+    // then, and deploys it again.
     assert_between(value(&rolling, "shop", "harmed"), 8_000.0, 12_000.0);
     assert_between(value(&rolling, "shop", "restore"), 45.0 * 60.0, 60.0 * 60.0);
     assert_between(value(&canary, "shop", "harmed"), 10.0, 150.0);

@@ -82,8 +82,8 @@ fn a_flushed_cache_fails_requests_until_the_database_refills_it() {
 fn after_the_spike(name: &str, experiment: &str) -> (f64, f64) {
     let whole = support::run(name, &[experiment]);
     let after = support::run(name, &[experiment, "warm_up=60s"]);
-    // Count only completed requests, because a tenth of the requests sent in the 20 s after the warm-up are still in
-    // flight when the run ends.
+    // `ok_share` ignores requests that are still in flight and not overdue. That matters here: the run ends 20 s after
+    // the warm-up, when a tenth of the requests sent in that time are still in flight.
     let share = value(&after, "clients", "ok_share") / 100.0;
     (share, value(&whole, "server", "attempts") / value(&whole, "clients", "requests"))
 }

@@ -112,8 +112,8 @@ fn each_layer_of_a_policy_stack_improves_the_result() {
     };
     let whole = run(&[]);
     let [buyers, visitors] = served(&whole);
-    // Require only 89% good requests for buyers: over half of the payments are late during the slow period, which is
-    // 15% of the run.
+    // Require only 89% good requests for buyers. The slow period is 15% of the run, and over half of the payments in it
+    // miss the latency threshold.
     assert!(buyers > 89.0 && visitors > 99.9, "{buyers}, {visitors}");
     assert!(with(&layers[1..])[1] < 99.8, "without a bulkhead, read-only requests wait too");
     assert!(with(&[layers[0], layers[2], layers[3]])[0] < buyers - 1.5, "without a breaker each tries the dead first");

@@ -1,8 +1,8 @@
 //! A model's probability of a correct prediction, as a function of the question's difficulty.
 //!
-//! Models that find the same questions hard have correlated errors. The probability for each question follows a Beta
-//! distribution whose mean is the model's accuracy, as in [`majority`](super::majority), and a harder question lowers
-//! it for all models. With zero correlation, all questions are equally hard.
+//! Models that find the same questions hard have correlated errors. Across questions, the probability of a correct
+//! prediction follows a Beta distribution whose mean is the model's accuracy, as in [`majority`](super::majority). A
+//! harder question has a lower probability for all models. With zero correlation, all questions are equally hard.
 
 use std::sync::Arc;
 
@@ -11,8 +11,8 @@ use crate::stats::student::incomplete_beta;
 /// The number of difficulty levels.
 const GRADES: usize = 1000;
 
-/// Question difficulty is ignored if the error correlation is below this value, because accuracy would vary by only
-/// about half a percentage point.
+/// If the error correlation is below this value, question difficulty is ignored. It would change accuracy by only about
+/// half a percentage point.
 const CORRELATION_MIN: f64 = 1e-4;
 
 /// A model's accuracy as a function of difficulty. Clones share the table.
@@ -43,11 +43,12 @@ impl Skill {
         self.chances[(difficulty * self.chances.len() as f64) as usize]
     }
 
-    /// Returns whether a prediction is correct, and its confidence from 0 to 1, given a uniform random `sample` in [0,
-    /// 1).
+    /// Simulates a prediction from a random `sample`, which is uniform between 0 and 1. Returns whether the prediction
+    /// is correct, and the model's confidence in it, from 0 to 1.
     ///
-    /// The model's score is the log-odds of its accuracy plus logistic noise, so wrong predictions tend to have low
-    /// confidence.
+    /// Both follow from one score: the log-odds of the model's accuracy, plus logistic noise. The prediction is correct
+    /// if the score is positive, and confidence grows with the score's distance from zero. Wrong predictions therefore
+    /// tend to have low confidence.
     pub fn answer(&self, difficulty: f64, sample: f64) -> (bool, f64) {
         let chance = self.on(difficulty);
         let right = chance * (1.0 - sample);

@@ -1,8 +1,9 @@
 //! Routing between a cheap, weak model and a strong model.
 //!
-//! Questions are grouped by subject or by the weak model's confidence. Sending the right groups to the strong model
-//! achieves most of its accuracy with a fraction of its calls. The order of the groups defines the router: ordering by
-//! accuracy gain is an oracle, and ordering by confidence is a cascade, which calls the weak model first.
+//! Questions are grouped by topic or by the weak model's confidence. Sending only some groups to the strong model can
+//! achieve most of its accuracy with a fraction of the calls. A router is defined by the order in which it sends groups
+//! to the strong model. Ordering by accuracy gain gives the ideal (oracle) router. Ordering by confidence gives a
+//! cascade, which calls the weak model first.
 
 /// A group of questions that are routed to the same model.
 #[derive(Clone, Copy, Debug, PartialEq)]

@@ -10,8 +10,8 @@
 /// correlation between any two voters' errors. It is modelled by drawing each question's difficulty from a Beta
 /// distribution.
 pub fn majority(accuracy: f64, correlation: f64, voters: u32) -> f64 {
-    // The probability of each number of correct votes so far. Votes follow a Pólya urn: the more are correct, the
-    // easier the question is likely to be.
+    // `chances[k]` is the probability that `k` of the votes so far are correct. Votes follow a Pólya urn model: each
+    // correct vote suggests an easier question, and so makes the next vote more likely to be correct.
     let mut chances = vec![1.0];
     for asked in 0..voters {
         let right = |so_far: usize| match asked {

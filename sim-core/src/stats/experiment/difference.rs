@@ -49,7 +49,8 @@ fn share([times, of]: [u64; 2]) -> f64 {
     times as f64 / of as f64
 }
 
-/// The statistic of the classical two-proportion z-test, which pools both arms. Each is given as `[successes, trials]`.
+/// The statistic of the classical two-proportion z-test, which pools both arms. Each arm is given as `[successes,
+/// trials]`.
 pub fn pooled_z(control: [u64; 2], variant: [u64; 2]) -> f64 {
     let both = share([control[0] + variant[0], control[1] + variant[1]]);
     let error = (both * (1.0 - both) * (1.0 / control[1] as f64 + 1.0 / variant[1] as f64)).sqrt();
@@ -82,8 +83,8 @@ pub fn welch(control: &Welford, variant: &Welford) -> (f64, f64) {
     (difference.z(), square(difference.error * difference.error) / (part(control) + part(variant)))
 }
 
-/// The regression slope of each pair's second value on its first. Subtracting this multiple of each user's
-/// pre-experiment value minimises the variance (CUPED).
+/// The regression slope for CUPED variance reduction. Each pair holds one user's values before and during the
+/// experiment. Using `during - slope * before` as the metric minimises its variance.
 pub fn slope(pairs: &[[f64; 2]]) -> f64 {
     let mean = |index: usize| pairs.iter().map(|pair| pair[index]).sum::<f64>() / pairs.len() as f64;
     let before = mean(0);

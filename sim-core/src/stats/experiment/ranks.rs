@@ -32,8 +32,8 @@ pub fn mann_whitney(control: &[f64], variant: &[f64]) -> (f64, f64) {
 
 /// Computes the exact p-value of the Mann-Whitney statistic `u` for samples of `n` and `m` values without ties.
 pub fn mann_whitney_exact(u: f64, n: usize, m: usize) -> f64 {
-    // Compute the probability of each value of the statistic U by recursion. The largest observation either belongs to
-    // the variant and beats all of the control's, or belongs to the control.
+    // Compute the probability of each value of the statistic U by recursion on the largest observation. If it belongs
+    // to the variant, it adds the number of control values to U. If it belongs to the control, it adds nothing.
     let mut rows: Vec<Vec<f64>> = vec![vec![1.0]; n + 1];
     for variants in 1..=m {
         for controls in 1..=n {

@@ -47,8 +47,9 @@ impl Aim {
         self.least(2.0, |n| student_power(2.0 * n - 2.0, effect * (n / 2.0).sqrt(), self.alpha))
     }
 
-    /// The closed-form sample size. `sd_null` and `sd` are the standard deviations of the difference between one sample
-    /// from each arm, without and with the effect.
+    /// Computes the sample size by the closed-form formula. `sd_null` is the standard deviation of the difference
+    /// between one observation from each arm if there is no effect. `sd` is the same standard deviation with the
+    /// effect.
     fn closed(self, sd_null: f64, sd: f64, effect: f64) -> f64 {
         let reach = normal_quantile(1.0 - self.alpha / 2.0) * sd_null + normal_quantile(self.power) * sd;
         (reach / effect * (reach / effect)).ceil()
@@ -108,7 +109,8 @@ pub fn rejects(n: u64, control: f64, variant: f64, alpha: f64) -> f64 {
     control.iter().map(found).sum()
 }
 
-/// The binomial distribution: each number of successes in `n` trials with its probability, unless that is negligible.
+/// The binomial distribution for `n` trials, as pairs of a number of successes and its probability. Pairs with a
+/// negligible probability are omitted.
 fn binomial(n: u64, p: f64) -> Vec<(u64, f64)> {
     const NEGLIGIBLE: f64 = 1e-18;
     let mode = (((n + 1) as f64 * p) as u64).min(n);

@@ -6,9 +6,9 @@
 //! - **Group sequential tests** use equally spaced analyses with stricter boundaries. Pocock's boundary is constant.
 //!   The O'Brien-Fleming boundary starts high, so little power is lost at the final analysis. Boundaries are computed
 //!   by recursive numerical integration (Armitage, McPherson and Rowe, 1969).
-//! - **Always-valid tests** use the likelihood ratio of a normal mixture of differences to no difference. Under the
-//!   null hypothesis it exceeds 1 / p with probability at most p, however often it is checked (Robbins, 1970; Johari et
-//!   al., 2017).
+//! - **Always-valid tests** use the likelihood ratio of two hypotheses: a difference drawn from a normal prior, and no
+//!   difference. If there is no difference, the ratio exceeds 20 with a probability of at most 1 in 20 (and likewise
+//!   for any other threshold), however often it is checked (Robbins, 1970; Johari et al., 2017).
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -48,8 +48,8 @@ impl Rule {
         if looks == 1 {
             return vec![low];
         }
-        // Find the root by the Illinois variant of regula falsi. Halving the function's value at the end that did not
-        // move makes both ends converge.
+        // Find the critical value by regula falsi (false position). As in the Illinois variant, halve the function's
+        // value at the end of the bracket that did not move, so that both ends converge.
         let mut above = excess(low);
         let mut below = excess(high);
         while high - low > 1e-9 {
@@ -67,21 +67,23 @@ impl Rule {
     }
 }
 
-/// The probability that an experiment stops at each analysis, because |z| reaches its boundary. `mean` is the expected
-/// z at the last analysis: 0 without an effect, and about 2.8 where a single test has 80% power.
+/// Returns, for each analysis, the probability that the experiment stops there because the absolute z-score reaches its
+/// boundary. `mean` is the expected z-score at the last analysis. It is 0 without an effect, and about 2.8 for an
+/// effect that a single test detects with 80% power.
 pub fn stops(bounds: &[f64], mean: f64) -> Vec<f64> {
     const STEP: f64 = 0.2;
     let drift = mean / (bounds.len() as f64).sqrt();
     let tail = |x: f64| 0.5 * libm::erfc(x * std::f64::consts::FRAC_1_SQRT_2);
     let density = |x: f64| libm::exp(-0.5 * x * x) / (2.0 * std::f64::consts::PI).sqrt();
-    // The distribution of the test statistic's running sum over the analyses, as pairs of grid point and probability.
-    // The sum starts at zero.
+    // Track the distribution of the running sum behind the z-score, which gains one normal term per analysis. The
+    // distribution is stored as pairs of grid point and probability. The sum starts at zero.
     let mut places = vec![(0.0, 1.0)];
     let mut look = |(index, bound): (usize, &f64)| {
         let edge = bound * ((index + 1) as f64).sqrt();
         let beyond = |(at, chance): &(f64, f64)| chance * (tail(edge - at - drift) + tail(edge + at + drift));
         let stops = places.iter().map(beyond).sum();
-        // Use Simpson's rule to integrate over the sums that stay within the boundary and so reach the next analysis.
+        // Experiments whose sum stays within the boundary continue to the next analysis. Integrate over those sums with
+        // Simpson's rule.
         let pairs = (edge / STEP).ceil() as usize;
         let width = edge / pairs as f64;
         let next = |node: usize| {
@@ -97,8 +99,9 @@ pub fn stops(bounds: &[f64], mean: f64) -> Vec<f64> {
 }
 
 impl Difference {
-    /// The likelihood ratio of an effect to no effect. `spread` is the prior variance of the effect. The reciprocal of
-    /// the largest ratio so far is an always-valid p-value.
+    /// The likelihood ratio of the hypothesis that there is an effect to the hypothesis that there is none. `spread` is
+    /// the prior variance of the effect. The reciprocal of the largest ratio so far is a p-value that stays valid
+    /// however often it is checked.
     pub fn likelihood_ratio(self, spread: f64) -> f64 {
         let variance = self.error * self.error;
         let both = variance + spread;
@@ -106,8 +109,8 @@ impl Difference {
     }
 }
 
-/// The factor by which interim analyses with these `bounds` increase the sample size of a single test with the same
-/// power.
+/// Returns how many times more samples an experiment with interim analyses at these `bounds` needs than a single test
+/// with the same power.
 pub fn inflation(bounds: &[f64], aim: Aim) -> f64 {
     let needed = |bounds: &[f64]| {
         let mut low = 0.0;
@@ -134,8 +137,8 @@ mod tests {
         let aim = Aim { alpha: 0.05, power: 0.9 };
         let single = normal_quantile(0.975) + normal_quantile(aim.power);
         let information = inflation(&Rule::Pocock.bounds(4, aim.alpha), aim) * single * single / 0.16;
-        // Allow a small tolerance: a finer grid gives 77.6936, so the published 77.6984 comes from a coarser
-        // integration.
+        // Allow a small tolerance. The published value is 77.6984, but that comes from a coarse integration: a finer
+        // grid gives 77.6936.
         assert!((information / 77.6984 - 1.0).abs() < 1e-4, "{information}");
     }
 

@@ -1,8 +1,8 @@
-//! Tests on generated systems that the first recommendation of `gameday advise` is safe, and restores the SLO if any
+//! Tests `gameday advise` on generated systems. Its first recommendation must be safe, and must restore the SLO if any
 //! candidate change can.
 //!
-//! Each recommendation is applied and simulated independently. To choose the seeds, run
-//! `GAMEDAY_SEEDS=0..30 cargo test --release --test system advice::generated -- --nocapture`.
+//! Each recommendation is applied and simulated independently. To choose the seeds, run `GAMEDAY_SEEDS=0..30 cargo test
+//! --release --test system advice::generated -- --nocapture`.
 
 use std::path::Path;
 
@@ -25,7 +25,8 @@ fn simulate(case: &Case, set: &[&str]) -> Option<Results> {
     Some(crate::support::simulate(&gameday_analysis::parse(&source, Path::new("")).ok()?))
 }
 
-/// The checks that `after` breaks, the kinds of harm that it introduces, and the permanent harm that it increases.
+/// Lists what is worse in `after` than in `before`: checks that it breaks, kinds of harm that it introduces, and
+/// permanent harm that it increases.
 fn damage(before: &Results, after: &Results) -> Vec<String> {
     let checks = before.checks.iter().zip(&after.checks);
     let broken = checks.filter(|(old, new)| old.verdict != Verdict::Fail && new.verdict == Verdict::Fail);
@@ -73,8 +74,9 @@ fn fault(seed: u64) -> Option<String> {
     let after = meets_slo(&changed);
     eprintln!("seed {seed}: {} at {:?}: {first:?}; meets the SLO: {before}, then {after}", case.change, case.places);
     let damage = damage(&baseline, &changed);
-    // A candidate that `advise` rejected does not count as a missed fix if this test cannot verify the reason. The test
-    // can verify rejections for failed checks or increased harm, so it evaluates those candidates itself.
+    // Decide which rejected candidates can still count as a missed fix. This test can verify a rejection for failed
+    // checks or increased harm, so it evaluates such candidates itself. It cannot verify other reasons, so it accepts
+    // those rejections.
     let is_visible =
         |reason: &Value| ["breaks_check", "worsens_check", "increases_harm"].iter().any(|kind| reason["kind"] == *kind);
     let rejected = advice["rejected"].as_array().unwrap().iter();

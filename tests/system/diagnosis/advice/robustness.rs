@@ -1,5 +1,5 @@
-//! Tests that `gameday advise` reports, and continues after, a candidate change that cannot be evaluated or that alters
-//! the load, faults or checks.
+//! Tests how `gameday advise` handles a candidate change that cannot be evaluated, or that alters the load, faults or
+//! checks. It must report the candidate and continue.
 
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};

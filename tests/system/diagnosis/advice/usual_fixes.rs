@@ -58,8 +58,8 @@ fn advise_finds_the_usual_fixes_for_connections() {
     }
 }
 
-/// In the baseline, redeliveries hide a large backlog. Fixing them reveals a smaller backlog, which must not count as
-/// new harm.
+/// In the baseline, redeliveries mask a large backlog. Once they are fixed, a smaller backlog becomes visible, and
+/// `advise` must not count that backlog as new harm.
 #[test]
 fn advise_accepts_a_redelivery_fix_that_reveals_a_smaller_backlog() {
     let text = r#"Scenario(

@@ -20,7 +20,7 @@ const WEAKNESSES: [(&str, &str); 6] = [
     ("three-providers", "no permanent harm"),
 ];
 const SEEDS: u64 = 25;
-/// The default limit of `gameday search`. A search without a finding counts as this many runs.
+/// The default run limit of `gameday search`. A search that finds nothing counts as this many runs.
 const RUNS_MAX: u64 = 300;
 
 /// Returns the number of runs that a search needs to confirm its first violation, or `None` if it finds none.
@@ -35,7 +35,8 @@ fn runs_to_find((name, goal): (&str, &str), seed: u64, strategy: Strategy) -> Op
     outcome.finding.map(|_| outcome.runs)
 }
 
-/// The geometric mean of ratios with its 95% confidence interval, from their logarithms.
+/// Formats the geometric mean of some ratios with its 95% confidence interval. The ratios are given as their
+/// `logarithms`.
 fn ratio(logarithms: &[f64]) -> String {
     let Interval { low, high, .. } = Interval::of(logarithms, 0.95).unwrap();
     let [mean, low, high] = [low.midpoint(high), low, high].map(libm::exp2);

@@ -19,8 +19,8 @@ const ABREAST_MAX: usize = 2;
 const LAYERS_MAX: usize = 8;
 /// When the middle of a long call path is merged into one box, this many nodes stay separate at each end.
 const PATH_ENDS: usize = 3;
-/// The number of top-ranked nodes, among those involved in incidents, that get priority in the diagram. Such a node is
-/// never merged into the middle of a path, and its path may exceed `ABREAST_MAX` by one box per layer.
+/// This many of the top-ranked nodes involved in incidents get priority in the diagram. Such a node is never merged
+/// into the middle of a path, and its path may exceed `ABREAST_MAX` by one box per layer.
 const PROTECTED: usize = 6;
 
 /// A workload, service or component.
@@ -63,8 +63,8 @@ pub(super) struct Collapsed<'g> {
     callers: Vec<Option<usize>>,
     /// For each node, the index of its box.
     homes: Vec<Option<usize>>,
-    /// Pairs of box indices that are always joined by an edge. The second box is a summary of nodes that are reached
-    /// from the first.
+    /// Pairs of box indices that are always joined by an edge. In each pair, the second box summarises nodes that are
+    /// reached from the first.
     anchors: Vec<(usize, usize)>,
     pub(super) groups: Vec<Group>,
 }
@@ -151,7 +151,7 @@ impl<'g> Collapsed<'g> {
         }
     }
 
-    /// Adds `node` to the healthy or degraded group of `layer`, and returns that group.
+    /// Adds `node` to the summary box for healthy or degraded nodes in `layer`, and returns the index of that box.
     fn join(&mut self, layer: usize, node: usize) -> usize {
         let content = if self.nodes[node].is_degraded { Content::Degraded } else { Content::Healthy };
         let found = self.groups.iter().position(|group| group.layer == layer && group.content == content);
@@ -178,8 +178,8 @@ impl<'g> Collapsed<'g> {
         let mut merged: Vec<GraphEdge> = Vec::new();
         for edge in self.edges {
             let Some((from, to)) = self.homes[edge.from].zip(self.homes[edge.to]) else { continue };
-            // Also draw the edge from a group of degraded callers to the top root cause, to show how far the failure
-            // spread.
+            // Also draw the edge from a group of degraded callers to the top-ranked root cause, to show how far the
+            // failure spread.
             let spreads = self.groups[from].content == Content::Degraded
                 && self.nodes[edge.to].position == Some(0)
                 && self.groups[from].layer < self.groups[to].layer;
