@@ -4,7 +4,7 @@
 //! descriptions.
 
 mod capacity;
-mod examples;
+mod help_examples;
 mod review;
 mod study;
 
@@ -23,7 +23,7 @@ pub(crate) use study::{
 
 /// A deterministic discrete-event simulator for capacity planning and chaos engineering
 #[derive(Debug, Parser)]
-#[command(name = "gameday", version, max_term_width = 100, after_help = examples::GAMEDAY)]
+#[command(name = "gameday", version, max_term_width = 100, after_help = help_examples::GAMEDAY)]
 pub(crate) struct Cli {
     #[command(flatten)]
     pub(crate) global: Global,
@@ -69,29 +69,29 @@ pub(crate) enum When {
 #[derive(Debug, Subcommand)]
 pub(crate) enum CliCommand {
     /// Simulate a scenario, print a summary and write a results folder
-    #[command(after_help = examples::RUN)]
+    #[command(after_help = help_examples::RUN)]
     Run(RunArgs),
     /// Run a scenario interactively in the browser: inject faults, rewind and compare outcomes
     Play(PlayArgs),
     /// Run a parameter sweep and rank the configurations, with confidence intervals
-    #[command(after_help = examples::SWEEP)]
+    #[command(after_help = help_examples::SWEEP)]
     Sweep(SweepArgs),
     /// Merge the results of a sharded sweep
     Merge(MergeArgs),
     /// Compare scenarios, variants or recorded results on identical traffic
-    #[command(after_help = examples::COMPARE)]
+    #[command(after_help = help_examples::COMPARE)]
     Compare(CompareArgs),
     /// Rank fixes for an incident by simulating candidate changes, alone and in combination
-    #[command(after_help = examples::ADVISE)]
+    #[command(after_help = help_examples::ADVISE)]
     Advise(AdviseArgs),
     /// Find the highest load at which the checks pass, or the cheapest sizes for a target load
-    #[command(after_help = examples::CAPACITY)]
+    #[command(after_help = help_examples::CAPACITY)]
     Capacity(CapacityArgs),
     /// Test whether a change to the configuration makes the system less resilient, and name the responsible lines
-    #[command(after_help = examples::REVIEW)]
+    #[command(after_help = help_examples::REVIEW)]
     Review(ReviewArgs),
     /// Search for faults that violate a goal, and shrink them to a minimal failing scenario
-    #[command(after_help = examples::SEARCH)]
+    #[command(after_help = help_examples::SEARCH)]
     Search(SearchArgs),
     /// Find the parameter values that optimise a goal (see also `advise --vary`)
     #[command(hide = true)]
@@ -105,13 +105,13 @@ pub(crate) enum CliCommand {
     /// Compare the metrics of scenarios with their stored snapshots
     Snapshot(SnapshotArgs),
     /// Calculate the risk of data loss with replication, erasure coding or backups
-    #[command(after_help = examples::DURABILITY)]
+    #[command(after_help = help_examples::DURABILITY)]
     Durability(DurabilityArgs),
     /// Create a scenario from a template or a built-in scenario
     New(NewArgs),
     /// Create a scenario from Kubernetes manifests, Helm charts, Kustomize overlays, Compose files, nginx.conf and
     /// Prometheus rules, or calibrate one with access logs, traces and metrics
-    #[command(after_help = examples::IMPORT)]
+    #[command(after_help = help_examples::IMPORT)]
     Import(ImportArgs),
     /// Serve the subcommands as Model Context Protocol (MCP) tools over standard input and output
     #[cfg(feature = "mcp")]
@@ -543,7 +543,7 @@ mod tests {
 
     #[test]
     fn help_examples_are_valid_commands() {
-        for example in super::examples::ALL.iter().flat_map(|text| text.lines().skip(1)) {
+        for example in super::help_examples::ALL.iter().flat_map(|text| text.lines().skip(1)) {
             // Split on spaces outside single quotes, as a shell does.
             let mut pieces = example.trim().split('\'').enumerate();
             let words = pieces.by_ref().flat_map(|(index, piece)| match index % 2 {

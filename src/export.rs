@@ -17,7 +17,7 @@ use language::Loaded;
 use sim_core::results::Results;
 
 use crate::args::{Export, RunArgs};
-use crate::folder::Folder;
+use crate::results_folder::Folder;
 
 /// How often an export that is in progress checks for Ctrl-C.
 const POLL: Duration = Duration::from_millis(50);

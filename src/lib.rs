@@ -40,14 +40,14 @@ mod commands;
 mod console;
 mod exit;
 mod export;
-mod folder;
 mod import_hints;
 mod interrupt;
 mod logging;
 mod progress;
 mod reference;
+mod results_folder;
 mod shell_command;
-mod stored;
+mod stored_results;
 mod study;
 
 pub use gameday_api::{Error, Registry, Run, Scenario, Sweep, contract};

@@ -5,14 +5,13 @@
 //! are put on a queue, called the agenda, and run in order. This keeps the stack depth constant.
 
 mod event;
-mod fact;
+mod observer_events;
 mod timer;
 
 use std::collections::VecDeque;
 use std::sync::mpsc::Sender;
 
 pub use event::Event;
-pub use fact::{Fact, Gauge};
 use gameday_algorithms::balance::{Balance, Pool};
 use gameday_algorithms::ids::{
     CallId, ComponentId, DeploymentId, PolicyId, ReplicaId, ReplicaSetId, ServiceId, SiteId, TaskId, WorkloadId,
@@ -22,6 +21,7 @@ use gameday_algorithms::outcome::Outcome;
 use gameday_algorithms::place::RegionId;
 use gameday_algorithms::policy::Turn;
 use gameday_algorithms::support::table::Table;
+pub use observer_events::{Fact, Gauge};
 use sim_core::queue::Queue;
 use sim_core::sim::{self, Cx};
 use sim_core::{Seed, SimDuration, Time};

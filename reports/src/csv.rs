@@ -136,11 +136,11 @@ impl Table {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::test_results;
+    use crate::run_fixtures;
 
     #[test]
     fn csv_headers_are_stable() {
-        let results = test_results::outage();
+        let results = run_fixtures::outage();
         assert_eq!(summary(&results).lines().next(), Some("kind,subject,metric,value,low,high,unit"));
         let files = all_series(&results);
         let headers: Vec<String> =
@@ -191,7 +191,7 @@ mod tests {
 
     #[test]
     fn summary_csv_with_special_characters_in_names_round_trips() {
-        let mut results = test_results::outage();
+        let mut results = run_fixtures::outage();
         results.figures[0].metric.subject = "a,\"b\"\nc".to_owned();
         let text = summary(&results);
         let mut reader = csv::Reader::from_reader(text.as_bytes());

@@ -27,11 +27,11 @@ use sim_core::results::Results;
 pub use study::{study, study_with_findings};
 
 pub use self::capacity::capacity;
-use crate::metrics::ranking::{Ranking, Role};
-use crate::metrics::{self, LOADS, PERCENTILES, Row};
+use crate::metrics_by_subject::subject_ranking::{Ranking, Role};
+use crate::metrics_by_subject::{self, LOADS, PERCENTILES, Row};
 use crate::plot::RunCharts;
 use crate::summary::{margins, summarise};
-use crate::{format, placeholder_latency};
+use crate::{failed_request_latency, format};
 
 /// The script and style sheet that draw interactive time series charts, for use in other pages.
 pub const CHARTS: (&str, &str) = (include_str!("html/chart.js"), include_str!("html/explore.css"));
@@ -112,12 +112,12 @@ fn unbroken(text: &str) -> String {
 fn key_metrics(page: &mut String, results: &Results) {
     page.push_str("<section aria-labelledby=\"figures\">\n<h2 id=\"figures\">Key metrics</h2>\n");
     let ranking = Ranking::new(results);
-    let run = metrics::rows(results, "run");
+    let run = metrics_by_subject::rows(results, "run");
     if !run.is_empty() {
         subjects(page, "All requests", "", &run, &ranking);
     }
-    for kind in metrics::kinds(results) {
-        let mut rows = metrics::rows(results, kind);
+    for kind in metrics_by_subject::kinds(results) {
+        let mut rows = metrics_by_subject::rows(results, kind);
         // Skip the table for a single workload or region, because it would repeat the whole run's row.
         if !run.is_empty() && rows.len() == 1 && ["workload", "region"].contains(&kind) {
             continue;
@@ -139,7 +139,7 @@ fn key_metrics(page: &mut String, results: &Results) {
         let others: Vec<String> = order.map(|text| format!(", then {text}")).collect();
         subjects(page, &format!("By {kind}{}{first}{}", shown_of(all), others.concat()), kind, &rows, &ranking);
     }
-    for kind in metrics::FREE_FORM_KINDS {
+    for kind in metrics_by_subject::FREE_FORM_KINDS {
         let all = ranking.own_metrics(kind);
         let caption = format!("By {kind}{}", shown_of(all.len()));
         let (names, metrics): (Vec<_>, Vec<_>) = all.into_iter().take(SUBJECTS_MAX).unzip();
@@ -210,7 +210,7 @@ fn subjects(page: &mut String, caption: &str, kind: &str, rows: &[Row<'_>], rank
 }
 
 fn shown(metric: &MetricValue) -> String {
-    format::with_margin(metric.value, metrics::interval(metric), &metric.metric.unit)
+    format::with_margin(metric.value, metrics_by_subject::interval(metric), &metric.metric.unit)
 }
 
 fn format_count(metric: Option<&MetricValue>) -> String {
@@ -279,13 +279,14 @@ fn all_metrics(page: &mut String, results: &Results) {
 fn value_and_bounds(metric: &MetricValue, replications: u32) -> [String; 3] {
     let name = &metric.metric.name;
     let unit = &metric.metric.unit;
-    let includes_placeholder = placeholder_latency::is_in_mean(name, metric.value, metric.high, replications);
-    let replacement = placeholder_latency::text(name).filter(|_| includes_placeholder);
+    let includes_placeholder = failed_request_latency::is_in_mean(name, metric.value, metric.high, replications);
+    let replacement = failed_request_latency::text(name).filter(|_| includes_placeholder);
     // Hide confidence bounds that the one-hour placeholder latency of failed requests may have inflated. A single run's
     // interval is computed from at most `BATCHES_MAX` batch means. If one of them is the placeholder, the half-width is
     // at least one hour divided by `BATCHES_MAX`.
-    let is_inflated =
-        metric.high.is_some_and(|high| placeholder_latency::is_placeholder(name, (high - metric.value) * BATCHES_MAX));
+    let is_inflated = metric
+        .high
+        .is_some_and(|high| failed_request_latency::is_placeholder(name, (high - metric.value) * BATCHES_MAX));
     let bound = |bound: Option<f64>| match bound.filter(|_| !includes_placeholder && !is_inflated) {
         Some(bound) => format::quantity(bound, unit),
         None => format::MISSING.to_owned(),
@@ -317,7 +318,7 @@ mod tests {
     use sim_core::metric;
 
     use super::*;
-    use crate::test_results;
+    use crate::run_fixtures;
 
     /// Converts the page to XML by removing the doctype and the script, and closing the `meta` elements.
     fn elements(page: &str) -> String {
@@ -331,11 +332,11 @@ mod tests {
     #[test]
     fn page_is_well_formed_small_and_deterministic() {
         for results in [
-            test_results::outage(),
-            test_results::quiet(),
-            test_results::cluster(),
-            test_results::checked(),
-            test_results::scored(),
+            run_fixtures::outage(),
+            run_fixtures::quiet(),
+            run_fixtures::cluster(),
+            run_fixtures::checked(),
+            run_fixtures::scored(),
         ] {
             let page = report(&results, "Scenario(name: \"a < b\")", "", "gameday run x.ron");
             assert_eq!(page, report(&results, "Scenario(name: \"a < b\")", "", "gameday run x.ron"));
@@ -362,7 +363,7 @@ mod tests {
 
     #[test]
     fn cluster_section_shows_metrics_and_truncated_logs() {
-        let page = report(&test_results::cluster(), "", "", "");
+        let page = report(&run_fixtures::cluster(), "", "", "");
         let text = elements(&page);
         let tree = roxmltree::Document::parse(&text).expect("every element is closed");
         let section = tree.descendants().find(|node| node.attribute("aria-labelledby") == Some("cluster"));
@@ -418,7 +419,7 @@ mod tests {
                 let value = |name, unit, value| MetricValue::new("service", &format!("s{at}"), name, unit, value);
                 [value(metric::REQUESTS, "requests", f64::from(1_000 - at)), value(metric::OK_SHARE, "%", ok)]
             };
-            let results = Results { figures: (0..services).flat_map(service).collect(), ..test_results::quiet() };
+            let results = Results { figures: (0..services).flat_map(service).collect(), ..run_fixtures::quiet() };
             let mut page = String::new();
             key_metrics(&mut page, &results);
             let place = |at: u32| page.find(&format!(">s{at}<")).unwrap_or_else(|| panic!("s{at} in {page}"));
@@ -441,7 +442,7 @@ mod tests {
     #[test]
     fn scenario_text_is_escaped() {
         let evil = "</code></pre><script>alert('x')</script>\"'&";
-        let mut results = test_results::outage();
+        let mut results = run_fixtures::outage();
         results.scenario = evil.to_owned();
         results.description = evil.to_owned();
         for metric in &mut results.figures {
@@ -451,7 +452,7 @@ mod tests {
         for series in &mut results.series {
             series.groups.iter_mut().for_each(|group| group.subject = evil.to_owned());
         }
-        results.tables = vec![test_results::faults(&[(evil, "10", "500")])];
+        results.tables = vec![run_fixtures::faults(&[(evil, "10", "500")])];
         let page = report(&results, evil, evil, evil);
         well_formed(&page);
         let text = elements(&page);
@@ -461,7 +462,7 @@ mod tests {
 
     #[test]
     fn page_of_a_large_run_stays_below_two_megabytes() {
-        let mut results = test_results::cluster();
+        let mut results = run_fixtures::cluster();
         for series in &mut results.series {
             let group = series.groups[0].clone();
             let mut values: Vec<Vec<f64>> = group.values.iter().map(|column| column.repeat(50)).collect();

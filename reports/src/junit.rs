@@ -10,7 +10,7 @@ use std::fmt::Write as _;
 use sim_core::results::{Check, Results, Verdict};
 
 use crate::summary::{UNRELIABLE, contradicts_recording, summarise};
-use crate::{checks, format};
+use crate::{check_descriptions, format};
 
 /// Formats the checks of `results` as JUnit XML. If `whole` is false, the run was interrupted, and the first test case
 /// reports an error.
@@ -87,7 +87,7 @@ fn case(xml: &mut String, suite: &str, name: &str, within: Option<String>) {
 /// Returns the `<failure>` or `<skipped>` element for a check, or `None` if the check passed.
 fn outcome(results: &Results, check: &Check, is_strict: bool) -> Option<String> {
     let because = if check.reason.is_empty() { String::new() } else { format!("; {}", check.reason) };
-    let message = attribute(&(checks::describe(results, check, true) + &because));
+    let message = attribute(&(check_descriptions::describe(results, check, true) + &because));
     match check.verdict {
         Verdict::Pass => None,
         Verdict::Fail => Some(format!("      <failure type=\"check\" message=\"{message}\"/>\n")),
@@ -107,11 +107,11 @@ pub(crate) fn attribute(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::test_results;
+    use crate::run_fixtures;
 
     #[test]
     fn each_check_is_one_test_case() {
-        insta::assert_snapshot!(text(&test_results::checked(), true), @r#"
+        insta::assert_snapshot!(text(&run_fixtures::checked(), true), @r#"
         <?xml version="1.0" encoding="UTF-8"?>
         <testsuites name="gameday" tests="5" failures="1" errors="0" skipped="1">
           <testsuite name="Black Friday &lt;rehearsal&gt;" tests="5" failures="1" errors="0" skipped="1">
@@ -136,7 +136,7 @@ mod tests {
 
     #[test]
     fn names_are_escaped_for_xml() {
-        let mut results = test_results::checked();
+        let mut results = run_fixtures::checked();
         results.scenario = "a \"b\" <c> & 'd' \u{1b}\u{ffff}\n".to_owned();
         results.checks[1].figure = "</testcase> ]]>".to_owned();
         let xml = text(&results, false);

@@ -59,11 +59,11 @@
 
 pub mod access_log;
 pub mod capacity;
-mod checks;
-mod cluster;
+mod check_descriptions;
+mod cluster_lookup;
 pub mod csv;
-mod diagnosis;
 pub mod exposition;
+mod failed_request_latency;
 pub mod finding;
 mod format;
 pub mod format1;
@@ -71,27 +71,27 @@ pub mod grafana;
 pub mod html;
 pub mod junit;
 pub mod markdown;
-mod metrics;
+mod metrics_by_subject;
 pub mod openmetrics;
 pub mod otlp;
 #[cfg(feature = "parquet")]
 pub mod parquet;
-mod placeholder_latency;
 pub mod plot;
-mod release;
+mod release_lookup;
 pub mod review;
 pub mod snapshot;
-mod study;
+mod study_text;
 mod summary;
 pub mod terminal;
 pub mod trace;
+mod worst_incident_summary;
 
 #[cfg(test)]
-mod test_results;
+mod run_fixtures;
 #[cfg(test)]
-mod test_studies;
+mod study_fixtures;
 
-pub use diagnosis::describe_worst_incident;
 pub use plot::{Plot, RunCharts, plots, png, study_plots};
-pub use study::{Constraint, describe_regression};
+pub use study_text::{Constraint, describe_regression};
 pub use summary::trigger::describe_trigger;
+pub use worst_incident_summary::describe_worst_incident;

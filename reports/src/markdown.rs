@@ -6,9 +6,9 @@ use sim_core::metric_value::MetricValue;
 use sim_core::order::Order;
 use sim_core::results::{Check, Mark, Results, Score, Verdict};
 
-use crate::metrics::{self, PERCENTILES, Row};
+use crate::metrics_by_subject::{self, PERCENTILES, Row};
 use crate::summary::{margins, summarise};
-use crate::{checks, format};
+use crate::{check_descriptions, format};
 
 /// The maximum number of rows in each table of services, workloads and so on.
 const SUBJECTS_MAX: usize = 20;
@@ -29,14 +29,14 @@ pub fn summary(results: &Results, command: &str) -> String {
     if !results.scorecard.is_empty() {
         text.push_str("\n| | Principle | Finding | Suggested change |\n|---|---|---|---|\n");
         results.scorecard.iter().for_each(|score| text.push_str(&scored(score)));
-        text.extend(checks::resilience_score(results).map(|score| format!("\n{score}.\n")));
+        text.extend(check_descriptions::resilience_score(results).map(|score| format!("\n{score}.\n")));
     }
     text.push_str("\n<details><summary>Metrics</summary>\n\n");
-    for kind in std::iter::once("run").chain(metrics::kinds(results)) {
-        text.push_str(&table(kind, &metrics::rows(results, kind)));
+    for kind in std::iter::once("run").chain(metrics_by_subject::kinds(results)) {
+        text.push_str(&table(kind, &metrics_by_subject::rows(results, kind)));
     }
-    for kind in metrics::FREE_FORM_KINDS {
-        let subjects = metrics::describe_subjects(results, kind);
+    for kind in metrics_by_subject::FREE_FORM_KINDS {
+        let subjects = metrics_by_subject::describe_subjects(results, kind);
         if subjects.is_empty() {
             continue;
         }
@@ -67,12 +67,12 @@ fn row(results: &Results, check: &Check) -> String {
         Verdict::Inconclusive => "❔",
     };
     let because = if check.reason.is_empty() { String::new() } else { format!(" ({})", check.reason) };
-    let cells = [&checks::name(check), checks::target(check), &check.during].map(plain);
+    let cells = [&check_descriptions::name(check), check_descriptions::target(check), &check.during].map(plain);
     format!(
         "| {sign} {} | {} | {} |\n",
         check.verdict.label().to_uppercase(),
         cells.join(" | "),
-        plain(&(checks::observed(results, check, true) + &because))
+        plain(&(check_descriptions::observed(results, check, true) + &because))
     )
 }
 
@@ -84,7 +84,7 @@ fn scored(score: &Score) -> String {
         Mark::Void | Mark::Unmeasured => "➖",
     };
     let cells = [&format::capitalised(&score.principle), &score.finding, &score.advice].map(|cell| plain(cell));
-    format!("| {sign} {} | {} |\n", checks::mark(score.mark), cells.join(" | "))
+    format!("| {sign} {} | {} |\n", check_descriptions::mark(score.mark), cells.join(" | "))
 }
 
 /// Formats a table of request counts, error rates and latencies, with failing rows first. Returns an empty string if no
@@ -98,7 +98,7 @@ fn table(kind: &str, rows: &[Row<'_>]) -> String {
     }
     let shown = |metric: Option<&MetricValue>| {
         metric.map_or(format::MISSING.to_owned(), |metric| {
-            format::with_margin(metric.value, metrics::interval(metric), &metric.metric.unit)
+            format::with_margin(metric.value, metrics_by_subject::interval(metric), &metric.metric.unit)
         })
     };
     let headings: Vec<&str> = PERCENTILES.iter().map(|(_, heading)| *heading).collect();
@@ -134,11 +134,11 @@ fn plain(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::test_results;
+    use crate::run_fixtures;
 
     #[test]
     fn checks_come_first_and_metrics_are_collapsed() {
-        insta::assert_snapshot!(summary(&test_results::checked(), "gameday run x.ron"), @"
+        insta::assert_snapshot!(summary(&run_fixtures::checked(), "gameday run x.ron"), @"
         ## Black Friday &lt;rehearsal>
 
         **1 of 4 checks failed. crowd SLO, during faults: 68.2% of requests succeeded within 250ms (target: at least 99.9%).**

@@ -257,7 +257,7 @@ mod tests {
 
     use super::*;
     use crate::exposition::check::check;
-    use crate::test_results;
+    use crate::run_fixtures;
 
     fn counters() -> Vec<Counters> {
         let counters_for = |kind: &str, subject: &str| Counters {
@@ -274,7 +274,7 @@ mod tests {
 
     #[test]
     fn releases_are_counted_when_they_finish() {
-        let mut results = test_results::quiet();
+        let mut results = run_fixtures::quiet();
         results.series.clear();
         let row = |text: &str| text.split(' ').map(str::to_owned).collect();
         // In `more`, v4 is superseded and v2 is released again.
@@ -305,8 +305,8 @@ mod tests {
 
     #[test]
     fn samples_are_written_as_openmetrics_and_prometheus_text() {
-        let mut results = test_results::quiet();
-        results.series = vec![test_results::outage().series[5].clone()];
+        let mut results = run_fixtures::quiet();
+        results.series = vec![run_fixtures::outage().series[5].clone()];
         for group in &mut results.series[0].groups {
             (group.t_s, group.values) = (vec![10.0, 20.0], vec![vec![25.0, 50.0], vec![f64::NAN, f64::NAN]]);
         }
@@ -390,7 +390,7 @@ mod tests {
 
     #[test]
     fn final_samples_are_valid_prometheus_text() {
-        for results in [test_results::outage(), test_results::quiet(), test_results::cluster()] {
+        for results in [run_fixtures::outage(), run_fixtures::quiet(), run_fixtures::cluster()] {
             assert_eq!(check(&at_end(&results, &counters())), Ok(()));
         }
     }

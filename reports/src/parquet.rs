@@ -111,11 +111,11 @@ mod tests {
     use parquet::record::Field;
 
     use super::*;
-    use crate::test_results;
+    use crate::run_fixtures;
 
     #[test]
     fn parquet_files_round_trip() {
-        let results = test_results::outage();
+        let results = run_fixtures::outage();
         let all = files(&results).expect("written to memory");
         assert_eq!(all.len(), 1 + results.series.len());
         let rows = |name: &str| {

@@ -14,7 +14,7 @@ pub use file::{check_format, file_text};
 use sim_core::metric_value::Metric;
 use sim_core::results::Results;
 
-use crate::{format, placeholder_latency};
+use crate::{failed_request_latency, format};
 
 /// Snapshots omit metrics of this kind, which describe individual replicas, because there are too many of them.
 const LEFT_OUT: &str = "server";
@@ -100,8 +100,9 @@ pub fn compare_across_releases(
     let difference = |subject: &str, name: &str, unit: &str, was: Option<f64>, is: Option<f64>| {
         let change = was.zip(is).map(|(was, is)| (is - was) / was.abs());
         let placeholder = |value: Option<f64>| {
-            placeholder_latency::text(name)
-                .filter(|_| value.is_some_and(|mean| placeholder_latency::is_in_mean(name, mean, None, replications)))
+            failed_request_latency::text(name).filter(|_| {
+                value.is_some_and(|mean| failed_request_latency::is_in_mean(name, mean, None, replications))
+            })
         };
         let shown = |value: Option<f64>| match (placeholder(value), value) {
             (Some(text), _) => text.to_owned(),
@@ -168,11 +169,11 @@ fn signed(percent: f64) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::test_results;
+    use crate::run_fixtures;
 
     #[test]
     fn snapshot_groups_metrics_by_service_or_workload() {
-        insta::assert_snapshot!(text(&test_results::quiet()), @r"
+        insta::assert_snapshot!(text(&run_fixtures::quiet()), @r"
         scenario: hello
         seed: 1
         replications: 1
@@ -194,7 +195,7 @@ mod tests {
 
     #[test]
     fn identical_snapshots_have_no_differences() {
-        for results in [test_results::outage(), test_results::quiet(), test_results::cluster()] {
+        for results in [run_fixtures::outage(), run_fixtures::quiet(), run_fixtures::cluster()] {
             let text = text(&results);
             let comparison = compare(&text, &text, 0.0).expect("readable");
             assert!(comparison.holds() && comparison.figures > 5 && comparison.text().is_empty());
@@ -203,8 +204,8 @@ mod tests {
 
     #[test]
     fn differences_are_reported_per_metric() {
-        let golden = text(&test_results::quiet());
-        let mut results = test_results::quiet();
+        let golden = text(&run_fixtures::quiet());
+        let mut results = run_fixtures::quiet();
         results.digest += 1;
         let metric =
             |name: &str| results.figures.iter().position(|metric| metric.metric.name == name).expect("measured");
@@ -226,7 +227,7 @@ mod tests {
         ! workload visitors: latency.p99          4.24 ms          3.82 ms  −10.0%
         ! workload visitors: asked                   none  75,600 requests
         ");
-        results.figures = test_results::quiet().figures;
+        results.figures = run_fixtures::quiet().figures;
         assert!(
             compare(&golden, &text(&results), 0.0).expect("readable").holds(),
             "another digest alone is no difference"

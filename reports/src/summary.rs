@@ -6,9 +6,9 @@
 
 pub(crate) mod cluster;
 pub(crate) mod data_anomalies;
-pub(crate) mod delivery;
 pub(crate) mod incident;
 pub(crate) mod monitoring;
+pub(crate) mod releases_and_dora;
 pub(crate) mod requests;
 mod root_cause;
 pub(crate) mod trigger;
@@ -17,7 +17,7 @@ use sim_core::harm::Harm;
 use sim_core::metric_value::MetricValue;
 use sim_core::results::{Results, Series, Verdict};
 
-use crate::{checks, format, metrics};
+use crate::{check_descriptions, format, metrics_by_subject};
 
 /// A headline and the sentences that follow it.
 #[derive(Clone, Debug, PartialEq)]
@@ -53,16 +53,16 @@ pub(crate) fn summarise(results: &Results) -> Summary {
     sentences.extend(monitoring::sentences(results));
     sentences.extend(small_backlog);
     if !results.checks.is_empty() && results.checked(Verdict::Fail) == 0 {
-        sentences.push(format!("{}.", format::capitalised(&checks::totals(results))));
+        sentences.push(format!("{}.", format::capitalised(&check_descriptions::totals(results))));
     }
-    sentences.extend(delivery::sentences(results));
+    sentences.extend(releases_and_dora::sentences(results));
     sentences.extend(cluster::sentences(results));
     sentences.extend(warm_up(results));
     let doubts: Vec<&str> =
         is_incomplete(results).then_some(INCOMPLETE).into_iter().chain(unreliable(results)).collect();
     let headline =
         doubts.iter().map(|doubt| format::capitalised(doubt) + ". ").collect::<String>() + &sentences.remove(0);
-    let misses = checks::misses(results);
+    let misses = check_descriptions::misses(results);
     let verdict = match verdict(results) {
         Verdict::Pass if !misses.is_empty() || results.checked(Verdict::Inconclusive) > 0 => Verdict::Inconclusive,
         Verdict::Pass if !doubts.is_empty() => Verdict::Inconclusive,
@@ -100,7 +100,7 @@ pub(crate) fn first_causes(results: &Results) -> Option<String> {
 }
 
 fn calibration_verdict(results: &Results) -> Option<&str> {
-    Some(crate::cluster::log(results, "calibration")?.rows.first()?.first()?)
+    Some(crate::cluster_lookup::log(results, "calibration")?.rows.first()?.first()?)
 }
 
 /// Whether calibration found that the scenario disagrees with the recorded production data.
@@ -120,13 +120,13 @@ pub(crate) fn unreliable(results: &Results) -> Option<&'static str> {
 
 /// Whether the run was stopped before its end.
 pub(crate) fn is_incomplete(results: &Results) -> bool {
-    let mut caveats = crate::cluster::log(results, "caveats").into_iter().flat_map(|table| &table.rows);
+    let mut caveats = crate::cluster_lookup::log(results, "caveats").into_iter().flat_map(|table| &table.rows);
     caveats.any(|row| row.first().is_some_and(|path| path == "interrupted"))
 }
 
 /// One warning for each way in which the simulation may be more optimistic than the real system.
 pub(crate) fn caveats(results: &Results) -> impl Iterator<Item = String> {
-    let rows = crate::cluster::log(results, "caveats").into_iter().flat_map(|table| &table.rows);
+    let rows = crate::cluster_lookup::log(results, "caveats").into_iter().flat_map(|table| &table.rows);
     rows.filter_map(|row| {
         // Show a `calibration` row as a note, not a warning. Such a row only confirms that the run stays within the
         // conditions that calibration has validated.
@@ -138,7 +138,7 @@ pub(crate) fn caveats(results: &Results) -> impl Iterator<Item = String> {
 
 /// A warning if the scenario still has values marked `// guess`.
 pub(crate) fn guesses(results: &Results) -> Option<String> {
-    let (inputs, them) = match crate::cluster::log(results, "guesses")?.rows.len() {
+    let (inputs, them) = match crate::cluster_lookup::log(results, "guesses")?.rows.len() {
         1 => ("1 input is a placeholder".to_owned(), "it with a measured value"),
         count => (format!("{count} inputs are placeholders"), "them with measured values"),
     };
@@ -153,15 +153,19 @@ pub(crate) fn warm_up(results: &Results) -> Option<String> {
 
 /// One sentence for each consensus store that violated its guarantees.
 fn violations(results: &Results) -> impl Iterator<Item = String> {
-    let violations = results.checks.iter().filter(|check| checks::is_violation(check));
-    violations
-        .map(|check| format!("{}: {}.", format::capitalised(&checks::describe(results, check, false)), check.reason))
+    let violations = results.checks.iter().filter(|check| check_descriptions::is_violation(check));
+    violations.map(|check| {
+        format!("{}: {}.", format::capitalised(&check_descriptions::describe(results, check, false)), check.reason)
+    })
 }
 
 /// Describes the failed checks: "1 of 3 checks failed. crowd.latency.p99: 312 ms (target: below 250ms)."
 fn failed_checks(results: &Results) -> Option<String> {
-    let failed = results.checks.iter().filter(|check| check.verdict == Verdict::Fail && !checks::is_violation(check));
-    let failed: Vec<String> = failed.map(|check| checks::describe(results, check, false)).collect();
+    let failed = results
+        .checks
+        .iter()
+        .filter(|check| check.verdict == Verdict::Fail && !check_descriptions::is_violation(check));
+    let failed: Vec<String> = failed.map(|check| check_descriptions::describe(results, check, false)).collect();
     let all = format::plural(results.checks.len() as f64, "check");
     (!failed.is_empty()).then(|| format!("{} of {all} failed. {}.", failed.len(), clauses(&failed)))
 }
@@ -203,7 +207,7 @@ pub(crate) fn total_traffic(results: &Results) -> Option<&Series> {
 
 /// The note that explains ± and parentheses, if any metric has a confidence interval.
 pub(crate) fn margins(results: &Results) -> Option<&'static str> {
-    let with_interval = |metric: &MetricValue| Some((metric.value, metrics::interval(metric)?));
+    let with_interval = |metric: &MetricValue| Some((metric.value, metrics_by_subject::interval(metric)?));
     let known: Vec<(f64, (f64, f64))> = results.figures.iter().filter_map(with_interval).collect();
     let uneven = known.iter().any(|&(value, ends)| format::is_uneven(value, ends));
     (!known.is_empty()).then_some(match uneven {
@@ -217,7 +221,7 @@ mod tests {
     use sim_core::results::Table;
 
     use super::*;
-    use crate::test_results;
+    use crate::run_fixtures;
 
     fn summary_text(results: &Results) -> String {
         let summary = summarise(results);
@@ -226,7 +230,7 @@ mod tests {
 
     #[test]
     fn guessed_input_warning_follows_the_headline() {
-        let mut results = test_results::outage();
+        let mut results = run_fixtures::outage();
         results.tables.push(Table::new(
             "guesses",
             "line,text",
@@ -240,7 +244,7 @@ mod tests {
 
     #[test]
     fn summary_describes_an_outage() {
-        insta::assert_snapshot!(summary_text(&test_results::outage()), @"
+        insta::assert_snapshot!(summary_text(&run_fixtures::outage()), @"
         Incident from 0:10:00 to 0:15:00 (5 min), recovered: 30% error rate in workload crowd. Replications: 5 of 5 had an incident; one of them is described. Preceded by: the fault Crash stock.
         2.70% of 10,267,055 requests in 5 replications of 29 min failed (81% timeout, 19% queue full).
         Metrics exclude a warm-up of 1 min.
@@ -249,7 +253,7 @@ mod tests {
 
     #[test]
     fn summary_describes_cluster_activity() {
-        insta::assert_snapshot!(summary_text(&test_results::cluster()), @"
+        insta::assert_snapshot!(summary_text(&run_fixtures::cluster()), @"
         Incident from 0:10:00 to 0:15:00 (5 min), recovered: 30% error rate in workload crowd. Preceded by: the fault Crash stock.
         2.70% of 2,053,411 requests in 29 min failed (81% timeout, 19% queue full).
         shop: 40 to 70 replicas, 30.7 replica-hours, 16 scale-outs, 1 scale-in.
@@ -261,7 +265,7 @@ mod tests {
 
     #[test]
     fn consistency_violation_becomes_the_headline() {
-        let mut results = test_results::checked();
+        let mut results = run_fixtures::checked();
         results.checks.push(sim_core::results::Check {
             figure: "promises of config".to_owned(),
             demand: "kept".to_owned(),
@@ -277,7 +281,7 @@ mod tests {
 
     #[test]
     fn unrecovered_incident_lists_active_operator_actions() {
-        let mut results = test_results::outage();
+        let mut results = run_fixtures::outage();
         let incident = &mut results.troubles[0];
         (incident.to_s, incident.in_force) = (None, vec!["the action Throttle crowd to 90/s".to_owned()]);
         assert!(summarise(&results).headline.ends_with("Still active: the action Throttle crowd to 90/s."));
@@ -285,12 +289,12 @@ mod tests {
 
     #[test]
     fn summary_of_a_healthy_run_is_one_sentence() {
-        insta::assert_snapshot!(summary_text(&test_results::quiet()), @"None of 75,600 requests in 30 min failed, p99 4.24 ms.");
+        insta::assert_snapshot!(summary_text(&run_fixtures::quiet()), @"None of 75,600 requests in 30 min failed, p99 4.24 ms.");
     }
 
     #[test]
     fn summary_reports_a_run_without_requests() {
-        let mut results = test_results::quiet();
+        let mut results = run_fixtures::quiet();
         results.requests = 0;
         results.figures.clear();
         results.series.clear();

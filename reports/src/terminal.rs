@@ -17,7 +17,7 @@ mod table;
 use sim_core::results::{Results, Verdict};
 pub use study::{study, study_with_constraints};
 
-use crate::{format, metrics, summary};
+use crate::{format, metrics_by_subject, summary};
 
 /// The smallest width at which tables are legible, in columns.
 const WIDTH_MIN: usize = 40;
@@ -40,8 +40,11 @@ pub fn summary(results: &Results, width: usize, color: bool) -> String {
     sections.extend(overview::findings(results, width, pen));
     sections.push(scorecard::section(results, width, pen));
     sections.push(overview::requests(results, width, pen));
-    sections.extend(metrics::kinds(results).into_iter().map(|kind| metric_tables::table(results, kind, width, pen)));
-    sections.extend(metrics::FREE_FORM_KINDS.map(|kind| metric_tables::own_metrics(results, kind, width, pen)));
+    sections.extend(
+        metrics_by_subject::kinds(results).into_iter().map(|kind| metric_tables::table(results, kind, width, pen)),
+    );
+    sections
+        .extend(metrics_by_subject::FREE_FORM_KINDS.map(|kind| metric_tables::own_metrics(results, kind, width, pen)));
     sections.push(release::section(results, width, pen));
     sections.extend(cluster::sections(results, width, pen));
     sections.extend(chaos::sections(results, width, pen));
@@ -70,7 +73,7 @@ pub fn quantity(value: f64, unit: &str) -> String {
 
 /// The observed value of a check, as summaries show it.
 pub fn observed(check: &sim_core::results::Check) -> String {
-    crate::checks::format_value(check, false)
+    crate::check_descriptions::format_value(check, false)
 }
 
 /// Joins the non-empty sections with blank lines, and ends with a line break.
@@ -156,11 +159,11 @@ pub fn wrapped(text: &str, width: usize) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::test_results;
+    use crate::run_fixtures;
 
     #[test]
     fn outage_summary_renders_at_full_width() {
-        insta::assert_snapshot!(summary(&test_results::outage(), 120, false), @"
+        insta::assert_snapshot!(summary(&run_fixtures::outage(), 120, false), @"
         Black Friday <rehearsal>: DEGRADED (1 incident; no checks)    30 min simulated, seed 42, 5 replications
 
         INCIDENT  0:10:00 to 0:15:00 (5 min), recovered
@@ -200,7 +203,7 @@ mod tests {
 
     #[test]
     fn cluster_summary_has_replica_and_self_healing_tables() {
-        let text = summary(&test_results::cluster(), 100, false);
+        let text = summary(&run_fixtures::cluster(), 100, false);
         let from = text.find("REPLICAS ").unwrap_or(0);
         let to = text.find("offered  ").unwrap_or(0);
         insta::assert_snapshot!(text[from..to].trim_end(), @"
@@ -221,7 +224,7 @@ mod tests {
 
     #[test]
     fn healthy_run_summary_fits_a_narrow_terminal() {
-        insta::assert_snapshot!(summary(&test_results::quiet(), 60, false), @"
+        insta::assert_snapshot!(summary(&run_fixtures::quiet(), 60, false), @"
         hello: NO INCIDENTS (no checks)
         30 min simulated, seed 1, 1 replication
 
@@ -245,7 +248,7 @@ mod tests {
     #[test]
     fn checks_come_first_and_keep_their_verdicts_in_a_narrow_terminal() {
         let checks = |width| {
-            let text = summary(&test_results::checked(), width, false);
+            let text = summary(&run_fixtures::checked(), width, false);
             let from = text.find("\nCHECKS").unwrap_or(0);
             let to = text.find("\nINCIDENT").unwrap_or(0);
             text[from..to].trim().to_owned()
@@ -276,7 +279,7 @@ mod tests {
 
     #[test]
     fn sparklines_show_replicas_and_fault_periods() {
-        let text = summary(&test_results::cluster(), 80, false);
+        let text = summary(&run_fixtures::cluster(), 80, false);
         let from = text.find("\noffered ").unwrap_or(0);
         insta::assert_snapshot!(text[from..].trim(), @"
         offered        ████████▇▇▇▇▇▇▇▇▇▆▆▆▆▆▆▆▆▆▆▆▆▇▇▇▇▇▇▇▇▇████████  max 1,449 req/s
@@ -296,12 +299,12 @@ mod tests {
     #[test]
     fn no_line_exceeds_the_terminal_width() {
         for results in [
-            test_results::outage(),
-            test_results::quiet(),
-            test_results::cluster(),
-            test_results::checked(),
-            test_results::scored(),
-            test_results::explained(),
+            run_fixtures::outage(),
+            run_fixtures::quiet(),
+            run_fixtures::cluster(),
+            run_fixtures::checked(),
+            run_fixtures::scored(),
+            run_fixtures::explained(),
         ] {
             for width in 0..130 {
                 let text = summary(&results, width, false);
@@ -313,7 +316,7 @@ mod tests {
 
     #[test]
     fn colour_only_adds_escape_codes_and_names_cannot_inject_them() {
-        let mut results = test_results::checked();
+        let mut results = run_fixtures::checked();
         results
             .figures
             .iter_mut()
@@ -329,7 +332,7 @@ mod tests {
 
     #[test]
     fn incident_section_labels_the_root_cause_and_its_effects() {
-        let text = summary(&test_results::explained(), 100, false);
+        let text = summary(&run_fixtures::explained(), 100, false);
         insta::assert_snapshot!(text[..text.find("\nWORKLOAD").unwrap_or(0)].trim(), @"
         Black Friday <rehearsal>: DEGRADED (1 incident and data loss; no checks)
         30 min simulated, seed 42, 1 replication

@@ -167,7 +167,7 @@ mod tests {
     }
 
     #[test]
-    fn coverage_guidance_finds_one_case_in_a_million() {
+    fn coverage_guided_search_finds_a_one_in_a_million_input_within_1000_trials() {
         let mut explorer = Explorer::new(Seed::new(1));
         let opens = (0..1_000).any(|_| {
             let case = explorer.propose(&Lock);

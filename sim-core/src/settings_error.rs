@@ -139,7 +139,7 @@ mod tests {
     }
 
     #[test]
-    fn within_and_under_prefix_the_error_path() {
+    fn the_within_and_under_methods_add_a_prefix_to_the_error_path() {
         let error = SettingsError::at("[0]", format_args!("must be at 0s")).within("by[1]").within("").within("Sum[2]");
         assert_eq!(error.path(), "Sum[2].by[1][0]");
         assert_eq!(error.to_string(), "Sum[2].by[1][0]: must be at 0s");

@@ -426,7 +426,7 @@ mod tests {
     }
 
     #[test]
-    fn step_runs_one_event_and_skips_events_at_time_max() {
+    fn step_runs_one_event_and_events_scheduled_at_the_maximum_time_never_run() {
         let mut sim = sim(&[(1, Event::Note(1)), (4, Event::Note(2)), (u64::MAX, Event::Note(3))]);
         assert_eq!([sim.step(), sim.step(), sim.step()], [Some(at(1)), Some(at(4)), None]);
         assert_eq!(sim.now(), at(4));
@@ -492,7 +492,7 @@ mod tests {
     }
 
     #[test]
-    fn all_observers_see_an_event_before_the_facts_that_it_emits() {
+    fn all_observers_are_notified_of_an_event_before_any_output_that_it_emits() {
         let log = std::cell::RefCell::default();
         let mut second = Log(&log, "b");
         sim_observed(&[(1, Event::Note(7))], (Log(&log, "a"), &mut second)).run_until(at(9));

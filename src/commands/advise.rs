@@ -17,9 +17,9 @@ use rayon::ThreadPool;
 use crate::args::{AdviseArgs, Format};
 use crate::console::Console;
 use crate::exit::Exit;
-use crate::folder::{self, Kind};
 use crate::interrupt::{self, Budget};
 use crate::progress::StudyReporter;
+use crate::results_folder::{self, Kind};
 use crate::shell_command;
 use crate::study::{StudyFolder, save_and_print, stopped, threads};
 
@@ -29,7 +29,7 @@ const PLANNED: f64 = 0.8;
 const RESERVED: f64 = 0.03;
 
 pub(crate) fn advise(args: &AdviseArgs, console: &Console) -> anyhow::Result<Exit> {
-    args.out.iter().try_for_each(|path| folder::check(path, Kind::Study))?;
+    args.out.iter().try_for_each(|path| results_folder::check(path, Kind::Study))?;
     interrupt::listen()?;
     let threads = threads(args.threads)?;
     let budget = Budget::new(args.shard.is_none().then_some(args.budget));

@@ -14,11 +14,11 @@ use serde_json::json;
 use crate::args::{CapacityArgs, Format, Lost, Repetitions};
 use crate::console::Console;
 use crate::exit::Exit;
-use crate::folder::{self, Folder, Kind};
 use crate::interrupt::{self, Budget};
 use crate::progress::StudyReporter;
+use crate::results_folder::{self, Folder, Kind};
 use crate::shell_command;
-use crate::stored::{Simulator, marked};
+use crate::stored_results::{Simulator, marked};
 use crate::study::{Cells, threads};
 
 /// The part of the wall-clock budget that is reserved for writing the results.
@@ -88,7 +88,7 @@ fn begin(args: &CapacityArgs) -> anyhow::Result<Cells> {
     let place = args.out.clone().unwrap_or_else(|| Path::new("results").join(format!("{stem}-capacity")));
     let folder = Folder::begin(&place, Kind::Capacity)?;
     let plan = marked(json!({ "gameday": env!("CARGO_PKG_VERSION"), "capacity": true }));
-    let written = folder.write_now(folder::PLAN, format!("{plan:#}\n"));
+    let written = folder.write_now(results_folder::PLAN, format!("{plan:#}\n"));
     written.with_context(|| format!("cannot write to {}", place.display()))?;
     Ok(Cells { folder, simulator: Simulator::current_with_verdicts() })
 }

@@ -3,7 +3,7 @@
 //! With `--fail-on-regression` it is a CI gate. See docs/guides/ci.md.
 
 mod gate;
-mod resilience;
+mod resilience_score_check;
 mod stored_results;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -26,31 +26,31 @@ use stored_results::Recordings;
 use crate::args::{CompareArgs, Format, StudyArgs};
 use crate::console::Console;
 use crate::exit::Exit;
-use crate::folder::{self, Kind};
-use crate::stored::sweep::{self, StoredPlan};
-use crate::stored::{Simulator, marked};
+use crate::results_folder::{self, Kind};
+use crate::stored_results::sweep::{self, StoredPlan};
+use crate::stored_results::{Simulator, marked};
 use crate::study::{Addition, Ended, Session, StudyFolder, cell_files, save_and_print, summary};
 use crate::{import_hints, shell_command};
 
 pub(crate) fn compare(args: &CompareArgs, console: &Console) -> anyhow::Result<Exit> {
     let places: Vec<PathBuf> = args.files.iter().map(PathBuf::from).collect();
-    places.iter().try_for_each(|path| folder::check_format(path))?;
-    if let Some(search) = places.iter().find(|path| folder::kind(path) == Some(Kind::Search)) {
+    places.iter().try_for_each(|path| results_folder::check_format(path))?;
+    if let Some(search) = places.iter().find(|path| results_folder::kind(path) == Some(Kind::Search)) {
         bail!("{} contains a search; compare its finding-N.ron files instead", search.display());
     }
-    if let Some(plan) = places.iter().find(|path| folder::kind(path) == Some(Kind::Capacity)) {
+    if let Some(plan) = places.iter().find(|path| results_folder::kind(path) == Some(Kind::Capacity)) {
         bail!("{} contains a capacity plan; compare scenarios, runs or sweeps instead", plan.display());
     }
-    if let Some(review) = places.iter().find(|path| folder::kind(path) == Some(Kind::Review)) {
+    if let Some(review) = places.iter().find(|path| results_folder::kind(path) == Some(Kind::Review)) {
         bail!("{} contains a review; compare its finding-N-old.ron and finding-N-new.ron instead", review.display());
     }
-    let folders = args.files.iter().filter(|file| is_folder(file) && folder::kind(Path::new(file)).is_none());
+    let folders = args.files.iter().filter(|file| is_folder(file) && results_folder::kind(Path::new(file)).is_none());
     let manifests = Diagnostics(folders.filter_map(|folder| import_hints::hint(folder)).collect());
     if !manifests.0.is_empty() {
         console.diagnostics(&manifests);
         return Ok(Exit::Invalid);
     }
-    let kept = places.iter().filter(|path| folder::kind(path) == Some(Kind::Study)).count();
+    let kept = places.iter().filter(|path| results_folder::kind(path) == Some(Kind::Study)).count();
     if kept == 0 {
         return compare_runs(args, console);
     }
@@ -161,7 +161,7 @@ fn compare_runs(args: &CompareArgs, console: &Console) -> anyhow::Result<Exit> {
     request.variants = variants(args)?;
     request.set.clone_from(&args.common);
     request.margin = args.fail_on_regression.map_or(MARGIN, |threshold| threshold.fraction());
-    args.study.out.iter().try_for_each(|path| folder::check(path, Kind::Study))?;
+    args.study.out.iter().try_for_each(|path| results_folder::check(path, Kind::Study))?;
     let session = Session::begin(&args.study, console)?;
     let mut recordings = Recordings::read(args, console)?;
     let prepared = recordings.load_scenarios(&request).and_then(|scenarios| {

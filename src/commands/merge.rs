@@ -11,9 +11,9 @@ use gameday_experiments::study::{Finished, Share, Work, analyse};
 use crate::args::MergeArgs;
 use crate::console::Console;
 use crate::exit::Exit;
-use crate::folder::{self, PLAN};
-use crate::stored::Simulator;
-use crate::stored::sweep::{self, StoredPlan};
+use crate::results_folder::{self, PLAN};
+use crate::stored_results::Simulator;
+use crate::stored_results::sweep::{self, StoredPlan};
 use crate::study::{StudyFolder, cell_files, save_and_print, show};
 
 pub(crate) fn merge(args: &MergeArgs, console: &Console) -> anyhow::Result<Exit> {
@@ -52,6 +52,6 @@ pub(crate) fn merge(args: &MergeArgs, console: &Console) -> anyhow::Result<Exit>
 }
 
 fn read_plan(path: &Path) -> anyhow::Result<StoredPlan> {
-    folder::check_format(path)?;
+    results_folder::check_format(path)?;
     StoredPlan::find(path)?.with_context(|| format!("{} does not contain a study: {PLAN} is missing", path.display()))
 }

@@ -12,7 +12,7 @@ use crate::args::NewArgs;
 use crate::console::Console;
 use crate::exit::Exit;
 use crate::shell_command;
-use crate::stored::data_files;
+use crate::stored_results::data_files;
 
 /// The name, description and text of each template.
 const TEMPLATES: &[(&str, &str, &str)] = &[

@@ -23,7 +23,7 @@ use crate::args::PlayArgs;
 use crate::browser;
 use crate::console::Console;
 use crate::exit::Exit;
-use crate::stored::data_files;
+use crate::stored_results::data_files;
 
 /// The wall-clock time for which the server simulates before it responds to a request from the page.
 const SLICE: Duration = Duration::from_millis(100);

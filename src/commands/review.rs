@@ -17,11 +17,11 @@ use super::run::ci;
 use crate::args::{ReviewArgs, ReviewFormat};
 use crate::console::Console;
 use crate::exit::Exit;
-use crate::folder::{self, Folder, Kind};
 use crate::interrupt::{self, Budget};
 use crate::progress::StudyReporter;
+use crate::results_folder::{self, Folder, Kind};
 use crate::shell_command::quoted_path;
-use crate::stored::{Simulator, data_files, marked};
+use crate::stored_results::{Simulator, data_files, marked};
 use crate::study::{Cells, threads};
 
 /// The part of the wall-clock budget that is reserved for writing the results.
@@ -75,7 +75,7 @@ pub(crate) fn review(args: &ReviewArgs, console: &Console) -> anyhow::Result<Exi
 fn begin(place: &Path) -> anyhow::Result<Cells> {
     let folder = Folder::begin(place, Kind::Review)?;
     let plan = marked(json!({ "gameday": env!("CARGO_PKG_VERSION"), "review": true }));
-    let written = folder.write_now(folder::PLAN, format!("{plan:#}\n"));
+    let written = folder.write_now(results_folder::PLAN, format!("{plan:#}\n"));
     written.with_context(|| format!("cannot write to {}", place.display()))?;
     Ok(Cells { folder, simulator: Simulator::current_with_verdicts() })
 }

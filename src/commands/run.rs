@@ -3,7 +3,7 @@
 
 pub(super) mod ci;
 mod files;
-mod task;
+mod outage_exercise;
 
 use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
@@ -25,9 +25,9 @@ use self::files::{Finished, Written};
 use crate::args::{Format, ProgressStyle, RunArgs};
 use crate::console::Console;
 use crate::exit::Exit;
-use crate::folder::{Folder, Kind};
 use crate::progress::{Reporter, StudyReporter};
-use crate::stored::data_files;
+use crate::results_folder::{Folder, Kind};
+use crate::stored_results::data_files;
 use crate::{browser, export, interrupt, shell_command, study};
 
 pub(crate) fn run(args: &RunArgs, console: &Console) -> anyhow::Result<Exit> {
@@ -43,7 +43,7 @@ pub(crate) fn run(args: &RunArgs, console: &Console) -> anyhow::Result<Exit> {
         }
     };
     if args.task {
-        return task::judge(loaded, args, console);
+        return outage_exercise::judge(loaded, args, console);
     }
     for unmeasured in language::validate::unmeasured(&loaded.inputs) {
         console.note(&unmeasured.message);

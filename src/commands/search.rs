@@ -21,11 +21,11 @@ use sim_core::SimDuration;
 use crate::args::{Format, SearchArgs};
 use crate::console::Console;
 use crate::exit::Exit;
-use crate::folder::{self, Folder, Kind};
 use crate::interrupt::{self, Budget};
 use crate::progress::StudyReporter;
+use crate::results_folder::{self, Folder, Kind};
 use crate::shell_command;
-use crate::stored::{Simulator, data_files, marked};
+use crate::stored_results::{Simulator, data_files, marked};
 use crate::study::{Cells, threads};
 
 /// The default limits on runs and wall-clock time, used if neither `--runs` nor `--budget` is given. The search ends at
@@ -153,12 +153,13 @@ impl Progress for Timed<'_> {
 /// was when the first shard started.
 fn known(folder: &Folder, subject: &Subject, args: &SearchArgs) -> anyhow::Result<Vec<Vec<ScheduledFault>>> {
     let of = args.shard.as_ref().map(|_| json!([Fingerprint::of(&subject.given), args.expect, args.runs]));
-    let plan = folder::plan(folder.place()).filter(|plan| Some(&plan["of"]) == of.as_ref()).unwrap_or_else(|| {
-        let known = folder::manifest(folder.place()).unwrap_or_default();
-        json!({ "gameday": env!("CARGO_PKG_VERSION"), "of": of, "search": known["search"] })
-    });
+    let plan =
+        results_folder::plan(folder.place()).filter(|plan| Some(&plan["of"]) == of.as_ref()).unwrap_or_else(|| {
+            let known = results_folder::manifest(folder.place()).unwrap_or_default();
+            json!({ "gameday": env!("CARGO_PKG_VERSION"), "of": of, "search": known["search"] })
+        });
     let known = remembered(&plan, folder.place())?;
-    let written = folder.write_now(folder::PLAN, format!("{:#}\n", marked(plan)));
+    let written = folder.write_now(results_folder::PLAN, format!("{:#}\n", marked(plan)));
     written.with_context(|| format!("cannot write to {}", folder.place().display()))?;
     Ok(known)
 }
@@ -183,7 +184,7 @@ fn save(cells: Cells, report: &mut SearchReport<'_>, args: &SearchArgs) -> anyho
         report.outcome.closest.iter().filter(|(.., measured)| finding.is_none() && measured.is_clearly_missed());
     let known = suspect
         .map(|(schedule, ..)| schedule.clone())
-        .chain(remembered(&folder::manifest(&place).unwrap_or_default(), &place)?);
+        .chain(remembered(&results_folder::manifest(&place).unwrap_or_default(), &place)?);
     let mut schedules = Vec::new();
     for schedule in finding.iter().flat_map(|found| [found.schedule.clone(), found.unshrunk.clone()]).chain(known) {
         if !schedules.contains(&schedule) && schedules.len() < KNOWN_MAX {

@@ -6,14 +6,14 @@ use serde_json::json;
 use crate::args::{Format, Shard, SweepArgs};
 use crate::console::Console;
 use crate::exit::Exit;
-use crate::folder::{self, Kind};
+use crate::results_folder::{self, Kind};
 use crate::study::{Ended, Session, StudyFolder, default_folder, describe, save_and_print, show};
 use crate::{interrupt, shell_command};
 
 pub(crate) fn sweep(args: &SweepArgs, console: &Console) -> anyhow::Result<Exit> {
     let path = args.study.out.clone().unwrap_or_else(|| default_folder(&args.file));
     if !args.dry_run {
-        folder::check(&path, Kind::Study)?;
+        results_folder::check(&path, Kind::Study)?;
     }
     let session = Session::begin(&args.study, console)?;
     let files = std::slice::from_ref(&args.file);

@@ -10,13 +10,13 @@ use serde_json::json;
 use crate::args::{Format, TuneArgs};
 use crate::console::Console;
 use crate::exit::Exit;
-use crate::folder::{self, Kind};
 use crate::progress::StudyReporter;
+use crate::results_folder::{self, Kind};
 use crate::shell_command::quoted;
 use crate::study::{Session, StudyFolder, save_and_print, show};
 
 pub(crate) fn tune(args: &TuneArgs, console: &Console) -> anyhow::Result<Exit> {
-    args.study.out.iter().try_for_each(|path| folder::check(path, Kind::Study))?;
+    args.study.out.iter().try_for_each(|path| results_folder::check(path, Kind::Study))?;
     let session = Session::begin(&args.study, console)?;
     let files = std::slice::from_ref(&args.file);
     let prepared = request(args).and_then(|request| session.prepare(request, files));

@@ -1,6 +1,6 @@
 //! Code shared by the subcommands that run studies: applies the options, runs the plan and prints the results.
 
-mod estimate;
+mod dry_run_estimate;
 mod run_store;
 mod study_folder;
 
@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicBool;
 
 use anyhow::Context;
-pub(crate) use estimate::describe;
+pub(crate) use dry_run_estimate::describe;
 use gameday_experiments::study::{
     Finished, Limit, Plan, Replications, Request, Sample, Share, Store, Study, Work, analyse,
 };
@@ -25,7 +25,7 @@ use crate::args::{Format, StudyArgs};
 use crate::console::Console;
 use crate::exit::Exit;
 use crate::progress::StudyReporter;
-use crate::stored::marked;
+use crate::stored_results::marked;
 use crate::{interrupt, shell_command};
 
 /// The options and resources of a running study.

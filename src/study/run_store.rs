@@ -14,8 +14,8 @@ use gameday_analysis::run::Run;
 use gameday_experiments::study::{CellName, Claim, ClaimResult, Fingerprint, Record, Store, gather};
 use language::Loaded;
 
-use crate::folder::Folder;
-use crate::stored::Simulator;
+use crate::results_folder::Folder;
+use crate::stored_results::Simulator;
 
 /// The folder of finished runs within a study's folder.
 const FOLDER: &str = "cells";

@@ -16,10 +16,10 @@ use sim_core::study::StudyResults;
 
 use super::run_store::{Cells, remove_stale_claims};
 use crate::console::Console;
-use crate::folder::{self, Folder, Kind, PLAN};
 use crate::interrupt::is_requested;
-use crate::stored::sweep::{STUDY, StoredPlan};
-use crate::stored::{Simulator, marked};
+use crate::results_folder::{self, Folder, Kind, PLAN};
+use crate::stored_results::sweep::{STUDY, StoredPlan};
+use crate::stored_results::{Simulator, marked};
 
 /// A study's results folder, opened for writing.
 #[derive(Debug)]
@@ -44,7 +44,7 @@ impl StudyFolder {
     ///
     /// `shared` means that other processes may be writing to the same folder.
     pub(crate) fn begin(path: &Path, plan: &Plan, shared: bool, console: &Console) -> anyhow::Result<StudyFolder> {
-        folder::check(path, Kind::Study)?;
+        results_folder::check(path, Kind::Study)?;
         let simulator = Simulator::current();
         if let Some(stored) = StoredPlan::find(path)? {
             // Check that processes sharing this folder run the same study. Skip the check for a folder in the old
@@ -68,7 +68,7 @@ impl StudyFolder {
 
     /// Makes the folder at `path` ready to receive the recorded runs of `from`.
     pub(crate) fn for_merge(path: &Path, from: &StoredPlan) -> anyhow::Result<StudyFolder> {
-        folder::check(path, Kind::Study)?;
+        results_folder::check(path, Kind::Study)?;
         if let Some(stored) = StoredPlan::find(path)? {
             stored.check_same(&from.plan, &from.simulator, path)?;
         }

@@ -16,9 +16,9 @@ use sim_core::stats::experiment::{
 use sim_core::stats::{Interval, Welford, normal_p_value, student_p_value};
 use sim_core::{Draw, Ratio, RequestRng};
 
-use crate::balance::each_supported;
-use crate::case::Case;
-use crate::json::{Plain, parameters, parameters_except};
+use crate::case_result::Case;
+use crate::json_cases::{Plain, parameters, parameters_except};
+use crate::nginx_and_haproxy_balancing::each_supported;
 
 /// Runs each conformance case in `file`, choosing the statistical function to test by the case's `kind`.
 pub(crate) fn experiments(file: &str) -> Vec<Case> {

@@ -9,9 +9,9 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use sim_core::{SimDuration, Time};
 
-use crate::balance::each;
-use crate::case::Case;
-use crate::json::{Plain, parameters, parameters_except, read};
+use crate::case_result::Case;
+use crate::json_cases::{Plain, parameters, parameters_except, read};
+use crate::nginx_and_haproxy_balancing::each;
 
 /// The allowed difference from a recorded time, in seconds.
 const TOLERANCE: f64 = 0.01;
@@ -35,7 +35,7 @@ fn route(input: &Value, expected: &Value) -> Result<(), String> {
     let receivers: Vec<Value> = receivers.into_iter().map(|name| json!({ "name": name })).collect();
     let config = config(&json!({ "route": input["route"], "receivers": receivers }))?;
     let labels: Labels = parameters(&input["labels"])?;
-    crate::json::expect(expected, "receivers", config.receivers_of(&labels))
+    crate::json_cases::expect(expected, "receivers", config.receivers_of(&labels))
 }
 
 /// Parses a configuration given as JSON, which is valid YAML.

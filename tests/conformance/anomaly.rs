@@ -13,9 +13,9 @@ use serde::Deserialize;
 use serde_json::Value;
 use sim_core::{SimDuration, Time};
 
-use crate::case::Case;
-use crate::inputs;
-use crate::json::{Plain, parameters, read};
+use crate::case_files;
+use crate::case_result::Case;
+use crate::json_cases::{Plain, parameters, read};
 
 /// The allowed difference from a published score, in points.
 const TOLERANCE: f64 = 1e-6;
@@ -55,7 +55,7 @@ struct Labelled {
 }
 
 pub(crate) fn anomaly(file: &str, folder: &Path) -> Vec<Case> {
-    let File { scores_on_these_files, cases } = match crate::json::parse(file) {
+    let File { scores_on_these_files, cases } = match crate::json_cases::parse(file) {
         Ok(file) => file,
         Err(error) => return Case::unreadable(error),
     };
@@ -83,7 +83,7 @@ pub(crate) fn anomaly(file: &str, folder: &Path) -> Vec<Case> {
     all.extend(detectors.iter().map(|detector| {
         let scores: Option<Vec<Score>> = series.iter().map(|series| series.judge(detector)).collect();
         match scores.map(|scores| Score::percentage(&scores)) {
-            None => inputs::missing(detector.name(), "a series"),
+            None => case_files::missing(detector.name(), "a series"),
             Some(percentage) if percentage > weakest => Case::new(detector.name(), || Ok(())),
             Some(percentage) => {
                 Case::new(detector.name(), || Err(format!("worth {percentage:.1}, the weakest known {weakest:.1}")))
@@ -98,7 +98,7 @@ impl Labelled {
         let windows: Vec<(usize, usize)> = read(&case.expected["windows"])?;
         let file: String = parameters(&case.input["file"])?;
         let value = |line: &str| line.split_once(',')?.1.parse().ok();
-        let text = inputs::find(folder, "open-anomaly", &file).and_then(|path| std::fs::read_to_string(path).ok());
+        let text = case_files::find(folder, "open-anomaly", &file).and_then(|path| std::fs::read_to_string(path).ok());
         Ok(Labelled {
             values: text.and_then(|text| text.lines().skip(1).map(value).collect()),
             windows: windows.into_iter().map(|(first, last)| first..=last).collect(),

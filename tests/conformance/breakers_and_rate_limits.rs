@@ -7,13 +7,13 @@ use serde::Deserialize;
 use serde_json::Value;
 use sim_core::{Rate, Ratio, RequestRng, SimDuration, Time};
 
-use crate::case::Case;
+use crate::case_result::Case;
+use crate::case_settings_parser::Settings;
 use crate::csv_table::Row;
-use crate::experiment::{Experiment, Metric};
 use crate::experiment_plan::Part;
-use crate::json::numbered;
+use crate::json_cases::numbered;
 use crate::metric_comparison::{Check, Expected};
-use crate::settings::Settings;
+use crate::steady_state_experiment::{Experiment, Metric};
 
 fn at(millis: f64) -> Time {
     Time::from_nanos((millis * 1e6).round() as u64)

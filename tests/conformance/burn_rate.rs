@@ -9,8 +9,8 @@ use serde::Deserialize;
 use serde_json::Value;
 use sim_core::{Ratio, SimDuration, Time};
 
-use crate::case::Case;
-use crate::json::{cases, expect, parameters, parameters_except, read};
+use crate::case_result::Case;
+use crate::json_cases::{cases, expect, parameters, parameters_except, read};
 
 const MINUTE: SimDuration = SimDuration::from_secs(60);
 

@@ -11,19 +11,19 @@ use serde::Deserialize;
 use serde_json::json;
 use sim_core::{Draw, Keys, Rng, Seed, SimDuration, Time};
 
-use crate::case::Case;
+use crate::case_files;
+use crate::case_result::Case;
 use crate::control_variates::Estimate;
 use crate::csv_table::Row;
-use crate::inputs;
 
 /// Parses cache settings with the field names of a scenario file.
 pub(crate) fn cache(settings: serde_json::Value) -> Cache {
-    crate::json::convert(settings).expect("the settings are those of a cache")
+    crate::json_cases::convert(settings).expect("the settings are those of a cache")
 }
 
 /// Reads and decompresses the cache trace `name`. Returns `None` if the file is missing.
 fn recording(folder: &Path, name: &str) -> Option<Result<String, String>> {
-    let packed = std::fs::read(inputs::find(&folder.join("cache-traces"), "cache-traces", name)?).ok()?;
+    let packed = std::fs::read(case_files::find(&folder.join("cache-traces"), "cache-traces", name)?).ok()?;
     let mut text = String::new();
     Some(GzDecoder::new(&packed[..]).read_to_string(&mut text).map(|_| text).map_err(|error| error.to_string()))
 }
@@ -53,7 +53,7 @@ fn recorded(
         };
         let read = || recording(folder, &file_name).map(|text| text.and_then(|text| requests(&text)));
         match recordings.entry(file_name.clone()).or_insert_with(read) {
-            None => inputs::missing(name, &file_name),
+            None => case_files::missing(name, &file_name),
             Some(requests) => Case::new(name, || row.run(|row| run(row, requests.as_ref().map_err(Clone::clone)?))),
         }
     };
@@ -386,7 +386,7 @@ const RUNS: u32 = 50;
 /// Runs the `cold-cache-brooker` cases, which compare the recovery of a flushed cache with Brooker's published
 /// simulation.
 pub(crate) fn cold_cache(file: &str) -> Vec<Case> {
-    let file: ColdCaches = match crate::json::parse(file) {
+    let file: ColdCaches = match crate::json_cases::parse(file) {
         Ok(file) => file,
         Err(error) => return Case::unreadable(error),
     };

@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use sim_core::stats::redundancy::down;
 use sim_core::{Draw, RequestRng, SimDuration, Time};
 
-use crate::json::{expect, parameters, parameters_except};
+use crate::json_cases::{expect, parameters, parameters_except};
 
 const MS: SimDuration = SimDuration::from_millis(1);
 

@@ -7,9 +7,9 @@ use serde_json::Value;
 use sim_core::SimDuration;
 use sim_core::stats::redundancy::{Backups, Redundancy, YEAR, down};
 
-use crate::balance::each;
-use crate::case::Case;
-use crate::json::{Plain, parameters, parameters_except};
+use crate::case_result::Case;
+use crate::json_cases::{Plain, parameters, parameters_except};
+use crate::nginx_and_haproxy_balancing::each;
 
 const ERROR_MAX: f64 = 1e-9;
 

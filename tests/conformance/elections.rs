@@ -10,8 +10,8 @@ use models::raft::{Body, Entry, Input, Loss, MemberId, Members, Message, Payload
 use serde::Deserialize;
 use sim_core::{Distribution, Draw, Recordings, Seed, SimDuration, Time};
 
-use crate::case::Case;
-use crate::json::flat;
+use crate::case_result::Case;
+use crate::json_cases::flat;
 
 const TRIALS: u32 = 10_000;
 const DISTANCE_MAX: f64 = 0.08;

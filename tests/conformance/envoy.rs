@@ -14,9 +14,9 @@ use serde::Deserialize;
 use sim_core::{Observer, Ratio, RequestRng, Seed, Sim, SimDuration, Time};
 
 pub(crate) use self::outliers::outliers;
-use crate::case::Case;
-use crate::json::numbered;
-use crate::settings::Settings;
+use crate::case_result::Case;
+use crate::case_settings_parser::Settings;
+use crate::json_cases::numbered;
 
 fn same(what: &str, got: f64, recorded: f64, off: f64) -> Result<(), String> {
     if (got - recorded).abs() <= off { Ok(()) } else { Err(format!("{what} is {got}, recorded {recorded}")) }

@@ -6,10 +6,10 @@ use std::collections::BTreeMap;
 
 use rayon::iter::{IntoParallelRefIterator, ParallelIterator};
 
-use crate::case::{Case, is_in_sample};
+use crate::case_result::{Case, is_in_sample};
 use crate::csv_table::Row;
-use crate::experiment::Experiment;
 use crate::metric_comparison::{Check, examine};
+use crate::steady_state_experiment::Experiment;
 
 /// An experiment, and the checks on its results.
 pub(crate) type Part = (Experiment, Vec<Check>);

@@ -1,10 +1,10 @@
 //! Checks fork-join calls, in which a request calls several leaf servers in parallel and waits for the slowest.
 
 use crate::csv_table::Row;
-use crate::experiment::{Experiment, Metric};
 use crate::experiment_plan::Part;
 use crate::metric_comparison::{Check, Expected, Width};
-use crate::queues::{exponential, percentile, quantile_check, relaxation};
+use crate::queueing_formulas::{exponential, percentile, quantile_check, relaxation};
+use crate::steady_state_experiment::{Experiment, Metric};
 
 fn forking(services: String, leaves: u32, rate: f64, settle: f64, length: f64) -> Experiment {
     Experiment {

@@ -11,9 +11,9 @@ use serde::Deserialize;
 use sim_core::rng::hash_words;
 use sim_core::{RequestRng, SimDuration, Time};
 
-use crate::case::Case;
+use crate::case_result::Case;
 use crate::csv_table::Row;
-use crate::json::{flat, parameters};
+use crate::json_cases::{flat, parameters};
 
 /// Servers behind a consistent hash table. Each `seed` gives them different identities, and so a different ring.
 struct Servers {

@@ -12,7 +12,7 @@ use serde_json::json;
 use sim_core::{SimDuration, Time};
 
 use crate::caches::cache;
-use crate::case::Case;
+use crate::case_result::Case;
 
 #[derive(Deserialize)]
 struct File {
@@ -53,7 +53,7 @@ struct Expected {
 
 /// Runs the `http-cache` cases, which replay request timelines recorded against Varnish and nginx.
 pub(crate) fn http_cache(file: &str) -> Vec<Case> {
-    let file: File = match crate::json::parse(file) {
+    let file: File = match crate::json_cases::parse(file) {
         Ok(file) => file,
         Err(error) => return Case::unreadable(error),
     };
@@ -62,8 +62,8 @@ pub(crate) fn http_cache(file: &str) -> Vec<Case> {
             return Case::left_out(recorded.id, "HTTP caching headers are not modelled");
         }
         Case::new(recorded.id, || {
-            let input = crate::json::parameters(&recorded.input)?;
-            let expected = crate::json::convert(recorded.expected).map_err(|error| error.to_string())?;
+            let input = crate::json_cases::parameters(&recorded.input)?;
+            let expected = crate::json_cases::convert(recorded.expected).map_err(|error| error.to_string())?;
             compare(&input, &expected)
         })
     };

@@ -13,12 +13,12 @@ use language::text::Source;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
 
-use crate::case::Case;
-use crate::{inputs, json};
+use crate::case_result::Case;
+use crate::{case_files, json_cases};
 
 #[derive(Deserialize)]
 struct Cases {
-    cases: Vec<json::Plain>,
+    cases: Vec<json_cases::Plain>,
 }
 
 #[derive(Deserialize)]
@@ -31,17 +31,17 @@ struct Input {
 
 /// Runs the `imports` cases, each of which imports real configuration files and checks the extracted values.
 pub(crate) fn imports(file: &str, folder: &Path) -> Vec<Case> {
-    let Cases { cases } = match crate::json::parse(file) {
+    let Cases { cases } = match crate::json_cases::parse(file) {
         Ok(cases) => cases,
         Err(error) => return Case::unreadable(error),
     };
-    let case = |case: json::Plain| {
-        let input: Input = match json::parameters(&case.input) {
+    let case = |case: json_cases::Plain| {
+        let input: Input = match json_cases::parameters(&case.input) {
             Ok(input) => input,
             Err(error) => return Case::new(case.id, || Err(error)),
         };
-        match inputs::find(folder, "open-imports", &input.folder) {
-            None => inputs::missing(case.id, &input.folder),
+        match case_files::find(folder, "open-imports", &input.folder) {
+            None => case_files::missing(case.id, &input.folder),
             Some(place) => Case::new(case.id, || run(&place, &input, &case.kind, &case.expected)),
         }
     };

@@ -15,8 +15,8 @@ use sim_core::dist::{Distribution, Recordings};
 use sim_core::rng::hash_name;
 use sim_core::{Ratio, RequestRng, Seed, SimDuration, Time};
 
-use crate::case::Case;
-use crate::json::{Plain, expect, parameters, read};
+use crate::case_result::Case;
+use crate::json_cases::{Plain, expect, parameters, read};
 
 #[derive(Deserialize)]
 struct File {
@@ -24,7 +24,7 @@ struct File {
 }
 
 pub(crate) fn llm_serving(file: &str) -> Vec<Case> {
-    let file: File = match crate::json::parse(file) {
+    let file: File = match crate::json_cases::parse(file) {
         Ok(file) => file,
         Err(error) => return Case::unreadable(error),
     };

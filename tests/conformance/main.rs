@@ -13,32 +13,31 @@
 mod ab_testing;
 mod alertmanager;
 mod anomaly;
-mod balance;
 mod breakers_and_rate_limits;
 mod burn_rate;
 mod caches;
-mod case;
+mod case_files;
+mod case_result;
+mod case_settings_parser;
 mod control_variates;
 mod csv_table;
 mod database_replication;
 mod durability;
 mod elections;
 mod envoy;
-mod experiment;
 mod experiment_plan;
-mod exposition;
-mod failover;
 mod fork_join;
 mod hashing;
 mod hpa;
 mod http_cache;
 mod imports;
-mod inputs;
-mod json;
+mod json_cases;
 mod llm_serving;
-mod messages;
+mod load_balancing_theory;
+mod message_queues_and_streams;
 mod metastable_failure;
 mod metric_comparison;
+mod nginx_and_haproxy_balancing;
 mod node_scaling;
 mod optimistic_concurrency;
 mod pipelines;
@@ -46,26 +45,27 @@ mod pods;
 mod pools;
 mod probes;
 mod prom_rules;
-mod queues;
+mod prometheus_text_format;
+mod queueing_formulas;
 mod real_proxies;
-mod replication;
+mod redis_cluster_failover;
 mod retries;
 mod rollouts;
-mod routing;
 mod scheduling;
-mod settings;
 mod sharding;
 mod slo_burn;
+mod steady_state_experiment;
 mod strict_json;
-mod traces;
+mod trace_context;
 mod upstream_defaults;
+mod write_conflicts;
 
 use std::collections::BTreeMap;
 use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-use case::Case;
+use case_result::Case;
 use experiment_plan::Plan;
 use gameday_test_support::skip;
 
@@ -84,21 +84,25 @@ enum Family {
 fn family(name: &str) -> Option<Family> {
     use Family::{Cases, Folder, Plans};
     Some(match name {
-        "nginx-swrr" => Cases(balance::nginx_swrr),
-        "nginx-swrr-failures" => Cases(balance::nginx_swrr_failures),
-        "leastconn" => Cases(balance::leastconn),
+        "nginx-swrr" => Cases(nginx_and_haproxy_balancing::nginx_swrr),
+        "nginx-swrr-failures" => Cases(nginx_and_haproxy_balancing::nginx_swrr_failures),
+        "leastconn" => Cases(nginx_and_haproxy_balancing::leastconn),
         "consistent-hash" => Cases(hashing::consistent_hash),
         "ring-balance-ensemble" => Cases(hashing::ring_balance_ensemble),
-        "queue-mm1" => Plans(|file| experiment_plan::rows(file, &["lambda", "mu"], queues::mm1)),
-        "queue-mmc" => Plans(|file| experiment_plan::rows(file, &["c", "rho"], queues::mmc)),
-        "queue-mmck" => Plans(|file| experiment_plan::rows(file, &["c", "K_total", "rho_offered"], queues::mmck)),
-        "erlang-b" => Plans(|file| experiment_plan::rows(file, &["c", "offered_erlangs"], queues::erlang_b)),
-        "queue-mg1" => Plans(|file| experiment_plan::rows(file, &["service", "rho"], queues::mg1)),
-        "routing-exact" => Plans(|file| experiment_plan::rows(file, &["servers", "rho"], routing::exact)),
-        "jsq-p2c-exact-small" => {
-            Plans(|file| experiment_plan::rows(file, &["servers", "rho", "policy"], routing::small))
+        "queue-mm1" => Plans(|file| experiment_plan::rows(file, &["lambda", "mu"], queueing_formulas::mm1)),
+        "queue-mmc" => Plans(|file| experiment_plan::rows(file, &["c", "rho"], queueing_formulas::mmc)),
+        "queue-mmck" => {
+            Plans(|file| experiment_plan::rows(file, &["c", "K_total", "rho_offered"], queueing_formulas::mmck))
         }
-        "lb-policies" => Plans(|file| experiment_plan::rows(file, &["servers", "rho", "policy"], routing::policies)),
+        "erlang-b" => Plans(|file| experiment_plan::rows(file, &["c", "offered_erlangs"], queueing_formulas::erlang_b)),
+        "queue-mg1" => Plans(|file| experiment_plan::rows(file, &["service", "rho"], queueing_formulas::mg1)),
+        "routing-exact" => Plans(|file| experiment_plan::rows(file, &["servers", "rho"], load_balancing_theory::exact)),
+        "jsq-p2c-exact-small" => {
+            Plans(|file| experiment_plan::rows(file, &["servers", "rho", "policy"], load_balancing_theory::small))
+        }
+        "lb-policies" => {
+            Plans(|file| experiment_plan::rows(file, &["servers", "rho", "policy"], load_balancing_theory::policies))
+        }
         "scatter-gather" => Plans(|file| experiment_plan::rows(file, &["n"], fork_join::scatter)),
         "fork-join-queues" => Plans(|file| experiment_plan::rows(file, &["n", "rho"], fork_join::join)),
         "retry-amplification" => {
@@ -136,7 +140,7 @@ fn family(name: &str) -> Option<Family> {
         "pdb" => Cases(pods::pdb),
         "pod-delete-rank" => Cases(pods::pod_delete_rank),
         "cluster-autoscaler" => Cases(node_scaling::cluster_autoscaler),
-        "prom-exposition" => Cases(exposition::prom_exposition),
+        "prom-exposition" => Cases(prometheus_text_format::prom_exposition),
         "prom-rules" => Cases(prom_rules::prom_rules),
         "burn-rate" => Cases(burn_rate::burn_rate),
         "slo-burn" => Cases(slo_burn::slo_burn),
@@ -157,17 +161,17 @@ fn family(name: &str) -> Option<Family> {
         "cold-cache-brooker" => Cases(caches::cold_cache),
         "http-cache" => Cases(http_cache::http_cache),
         "imports" => Folder(imports::imports),
-        "queues" => Cases(messages::queues),
+        "queues" => Cases(message_queues_and_streams::queues),
         "llm-serving" => Cases(llm_serving::llm_serving),
         "redis-keyslots" => Cases(sharding::redis_keyslots),
         "sharding" => Cases(sharding::sharding),
         "durability" => Cases(durability::durability),
         "experiments" => Cases(ab_testing::experiments),
-        "replication" => Cases(replication::replication),
-        "redis-failover" => Cases(failover::redis_failover),
+        "replication" => Cases(write_conflicts::replication),
+        "redis-failover" => Cases(redis_cluster_failover::redis_failover),
         "alertmanager" => Cases(alertmanager::alertmanager),
         "anomaly" => Folder(anomaly::anomaly),
-        "traces" => Cases(traces::traces),
+        "traces" => Cases(trace_context::traces),
         "reality" => Folder(real_proxies::cases),
         _ => return None,
     })

@@ -11,7 +11,7 @@ use serde::Deserialize;
 use sim_core::stats::Welford;
 use sim_core::{Observer, Seed, Sim, Time};
 
-use crate::case::Case;
+use crate::case_result::Case;
 
 const RUNS: u32 = 120;
 /// The allowed difference between simulated and published results, in standard errors.
@@ -81,7 +81,7 @@ fn scenario(run: &str) -> Result<String, String> {
 /// Runs the `collapse-brooker` cases, which compare request and success rates around an overload with Brooker's
 /// published runs.
 pub(crate) fn collapse(file: &str) -> Vec<Case> {
-    let recorded: Recorded = match crate::json::parse(file) {
+    let recorded: Recorded = match crate::json_cases::parse(file) {
         Ok(recorded) => recorded,
         Err(error) => return Case::unreadable(error),
     };

@@ -6,7 +6,7 @@
 //! fresh sample three times as large, in which a real error is more evident.
 
 use crate::control_variates::{Control, Estimate};
-use crate::experiment::{Experiment, Metric, Replication};
+use crate::steady_state_experiment::{Experiment, Metric, Replication};
 
 /// The tolerance, in standard errors.
 const ERRORS_MAX: f64 = 3.5;

@@ -15,12 +15,12 @@ use serde::Deserialize;
 use serde_json::{Map, Value};
 use sim_core::{Bytes, Cores, Ratio, SimDuration, Time};
 
-use crate::case::Case;
-use crate::json;
+use crate::case_result::Case;
+use crate::json_cases;
 
 /// Runs the cases of the family `cluster-autoscaler`.
 pub(crate) fn cluster_autoscaler(file: &str) -> Vec<Case> {
-    json::cases(file, |kind, input, expected| match kind {
+    json_cases::cases(file, |kind, input, expected| match kind {
         "ca.estimate" => packing::estimated(input, expected),
         "ca.utilization" => utilized(input, expected),
         "ca.removable" => removable(input, expected),
@@ -136,7 +136,7 @@ struct Use {
 }
 
 fn utilized(input: &Value, expected: &Value) -> Result<(), String> {
-    let case: Use = json::parameters(input)?;
+    let case: Use = json_cases::parameters(input)?;
     let settings = ClusterAutoscalerSettings {
         ignore_daemon_sets_utilization: case.skip_daemon_set_pods,
         ignore_mirror_pods_utilization: case.skip_mirror_pods,
@@ -144,12 +144,12 @@ fn utilized(input: &Value, expected: &Value) -> Result<(), String> {
     };
     let (cluster, node) = one_node(resources(case.node.cpu, case.node.memory), &case.pods);
     let found = utilization(&settings, &cluster, node, now());
-    json::expect(expected, "error", found.is_none())?;
+    json_cases::expect(expected, "error", found.is_none())?;
     let Some(found) = found else {
         return expected.get("utilization").map_or(Ok(()), |_| Err("utilization: none".to_owned()));
     };
-    json::expect(expected, "cpu", found.cpu)?;
-    json::expect(expected, "memory", found.memory)?;
+    json_cases::expect(expected, "cpu", found.cpu)?;
+    json_cases::expect(expected, "memory", found.memory)?;
     let tolerance = expected.get("tolerance").and_then(Value::as_f64).unwrap_or(0.0);
     match expected.get("utilization").and_then(Value::as_f64) {
         Some(wanted) if (found.most() - wanted).abs() > tolerance * wanted.abs() => {
@@ -174,7 +174,7 @@ fn node_view(node: u32) -> NodeView {
 }
 
 fn removable(input: &Value, expected: &Value) -> Result<(), String> {
-    let case: Shrinking = json::parameters(input)?;
+    let case: Shrinking = json_cases::parameters(input)?;
     let all = case.empty_nodes + case.drain_nodes;
     let mut unneeded = Unneeded::default();
     unneeded.update(Time::ZERO, (0..all).map(|node| (NodeId(node), node >= case.empty_nodes)));
@@ -182,8 +182,8 @@ fn removable(input: &Value, expected: &Value) -> Result<(), String> {
     let size = PoolSize { size: case.target_size, deletions: case.ongoing_deletions, min: case.min_size };
     let mut pools = BTreeMap::from([(PoolId(0), size)]);
     let found = unneeded.removable_at(now(), &ClusterAutoscalerSettings::default(), &views, &mut pools);
-    json::expect(expected, "removeEmpty", found.empty.len())?;
-    json::expect(expected, "removeDrain", found.drain.len())
+    json_cases::expect(expected, "removeEmpty", found.empty.len())?;
+    json_cases::expect(expected, "removeDrain", found.drain.len())
 }
 
 #[derive(Deserialize)]
@@ -199,7 +199,7 @@ struct Looks {
 }
 
 fn unneeded_since(input: &Value, expected: &Value) -> Result<(), String> {
-    let case: Looks = json::parameters(input)?;
+    let case: Looks = json_cases::parameters(input)?;
     let mut names: Vec<&String> = case.first.nodes.iter().chain(&case.second.nodes).collect();
     names.sort();
     names.dedup();
@@ -214,7 +214,7 @@ fn unneeded_since(input: &Value, expected: &Value) -> Result<(), String> {
         Some(((*name).clone(), Value::from(since.since(Time::ZERO).as_secs_f64())))
     };
     let found: BTreeMap<String, Value> = names.iter().filter_map(since).collect();
-    let wanted: BTreeMap<String, f64> = expected.get("since").map_or(Ok(BTreeMap::new()), json::read)?;
+    let wanted: BTreeMap<String, f64> = expected.get("since").map_or(Ok(BTreeMap::new()), json_cases::read)?;
     let same = found.len() == wanted.len()
         && wanted.iter().all(|(name, since)| found.get(name).and_then(Value::as_f64) == Some(*since));
     if same { Ok(()) } else { Err(format!("since: {found:?} instead of {wanted:?}")) }
@@ -255,7 +255,7 @@ impl Up {
 }
 
 fn eligibility(input: &Value, expected: &Value) -> Result<(), String> {
-    let case: Up = json::parameters(input)?;
+    let case: Up = json_cases::parameters(input)?;
     let mut settings = ClusterAutoscalerSettings {
         scale_down_unready: case.scale_down_unready,
         ignore_daemon_sets_utilization: case.ignore_daemon_sets,
@@ -286,7 +286,7 @@ fn eligibility(input: &Value, expected: &Value) -> Result<(), String> {
         deleting: case.deleting(),
         ..node_view(0)
     };
-    json::expect(expected, "eligible", eligible(&settings, &cluster, &view, now()).is_ok())
+    json_cases::expect(expected, "eligible", eligible(&settings, &cluster, &view, now()).is_ok())
 }
 
 #[derive(Deserialize)]
@@ -306,7 +306,7 @@ struct Waste {
 }
 
 fn least_waste(input: &Value, expected: &Value) -> Result<(), String> {
-    let case: Waste = json::parameters(input)?;
+    let case: Waste = json_cases::parameters(input)?;
     let sum = |of: fn(&Size) -> u64| case.pods.iter().map(of).sum();
     let requested = resources(sum(|pod| pod.cpu), sum(|pod| pod.memory));
     let offer = |(index, group): (usize, &NodeGroup)| Offer {
@@ -329,7 +329,7 @@ fn least_waste(input: &Value, expected: &Value) -> Result<(), String> {
 }
 
 fn most_pods(input: &Value, expected: &Value) -> Result<(), String> {
-    let options: Map<String, Value> = json::parameters(&input["options"])?;
+    let options: Map<String, Value> = json_cases::parameters(&input["options"])?;
     let offer = |(index, pods): (usize, &Value)| Offer {
         pool: PoolId(index as u32),
         nodes: 1,
@@ -341,5 +341,5 @@ fn most_pods(input: &Value, expected: &Value) -> Result<(), String> {
     let offers: Vec<Offer> = options.values().enumerate().map(offer).collect();
     let best = Expander::MostPods(MostPods::default()).best(&offers);
     let names: Vec<&String> = options.keys().collect();
-    json::expect(expected, "best", best.into_iter().map(|index| names[index].clone()).collect::<Vec<String>>())
+    json_cases::expect(expected, "best", best.into_iter().map(|index| names[index].clone()).collect::<Vec<String>>())
 }

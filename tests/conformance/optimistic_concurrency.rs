@@ -11,7 +11,7 @@ use sim_core::sim::{Cx, Sim, World};
 use sim_core::stats::Welford;
 use sim_core::{Rng, Seed, SimDuration, Time, rng, ziggurat};
 
-use crate::case::Case;
+use crate::case_result::Case;
 use crate::csv_table::Row;
 
 const RUNS: u32 = 400;

@@ -6,8 +6,8 @@ use models::pipeline::{Conclusion, Concurrency, Graph, Group, Job};
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
 
-use crate::case::Case;
-use crate::json::{Plain, expect, parameters};
+use crate::case_result::Case;
+use crate::json_cases::{Plain, expect, parameters};
 
 #[derive(Deserialize)]
 struct File {
@@ -15,7 +15,7 @@ struct File {
 }
 
 pub(crate) fn pipelines(file: &str) -> Vec<Case> {
-    let file: File = match crate::json::parse(file) {
+    let file: File = match crate::json_cases::parse(file) {
         Ok(file) => file,
         Err(error) => return Case::unreadable(error),
     };

@@ -12,8 +12,8 @@ use serde::Deserialize;
 use serde_json::{Map, Value};
 use sim_core::{SimDuration, Time};
 
-use crate::case::Case;
-use crate::json::{self, expect, parameters};
+use crate::case_result::Case;
+use crate::json_cases::{self, expect, parameters};
 
 /// The current time, late enough to subtract any pod's age from it.
 const NOW: Time = Time::from_nanos(1_000_000_000_000_000_000);
@@ -95,7 +95,7 @@ impl Bench {
 }
 
 pub(crate) fn backoff(file: &str) -> Vec<Case> {
-    json::cases(file, |kind, input, expected| {
+    json_cases::cases(file, |kind, input, expected| {
         let input: BackoffInput = parameters(input)?;
         let mut bench = Bench::new(&input);
         match kind {
@@ -166,10 +166,10 @@ fn crash_loop(input: &BackoffInput) -> Vec<Value> {
 }
 
 pub(crate) fn endpoints(file: &str) -> Vec<Case> {
-    json::cases(file, |kind, input, expected| {
+    json_cases::cases(file, |kind, input, expected| {
         let addresses = input["podIPs"].as_array().is_some_and(|ips| !ips.is_empty());
         let pod = EndpointPod {
-            phase: input.get("phase").map_or(Ok(Phase::Running), json::phase)?,
+            phase: input.get("phase").map_or(Ok(Phase::Running), json_cases::phase)?,
             has_address: addresses || input["podIP"].as_str().is_some_and(|ip| !ip.is_empty()),
             ready: flag(input, "podReady"),
             terminating: flag(input, "terminating"),
@@ -200,7 +200,7 @@ struct BudgetInput {
 }
 
 pub(crate) fn pdb(file: &str) -> Vec<Case> {
-    json::cases(file, |kind, input, expected| {
+    json_cases::cases(file, |kind, input, expected| {
         if kind != "pdb.status" {
             return Err(format!("unknown kind {kind}"));
         }
@@ -226,7 +226,7 @@ pub(crate) fn pdb(file: &str) -> Vec<Case> {
 }
 
 pub(crate) fn pod_delete_rank(file: &str) -> Vec<Case> {
-    json::cases(file, |kind, input, expected| {
+    json_cases::cases(file, |kind, input, expected| {
         if kind != "pods.delete_order" {
             return Err(format!("unknown kind {kind}"));
         }
@@ -258,7 +258,7 @@ fn deletable(pod: &Value) -> Result<Deletable, String> {
     let count = |key: &str| pod[key].as_u64().unwrap_or(0);
     Ok(Deletable {
         assigned: flag(pod, "node"),
-        phase: json::phase(&pod["phase"])?,
+        phase: json_cases::phase(&pod["phase"])?,
         ready: flag(pod, "ready"),
         cost: pod["deletionCost"].as_i64().unwrap_or(0) as i32,
         colocated: count("rank") as u32,

@@ -14,8 +14,8 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use sim_core::{SimDuration, Time};
 
-use crate::balance::each;
-use crate::case::Case;
+use crate::case_result::Case;
+use crate::nginx_and_haproxy_balancing::each;
 
 #[derive(Deserialize)]
 struct Entry {
@@ -101,7 +101,7 @@ fn any_phase(period: i64, step: i64, run: impl Fn(i64) -> Result<(), String>) ->
 
 fn pgbouncer(entry: &Entry) -> Result<(), String> {
     let mut settings: PgBouncer =
-        crate::json::convert(json!({ "to": "postgres" })).map_err(|error| error.to_string())?;
+        crate::json_cases::convert(json!({ "to": "postgres" })).map_err(|error| error.to_string())?;
     let mut size = 0;
     let mut after = 5;
     for (key, value) in &entry.input.config {
@@ -152,7 +152,8 @@ fn pgbouncer(entry: &Entry) -> Result<(), String> {
 }
 
 fn hikaricp(entry: &Entry) -> Result<(), String> {
-    let mut settings: Pool = crate::json::convert(json!({ "to": "database" })).map_err(|error| error.to_string())?;
+    let mut settings: Pool =
+        crate::json_cases::convert(json!({ "to": "database" })).map_err(|error| error.to_string())?;
     let mut opening = 0;
     let mut housekeeping = 30_000;
     for (key, value) in &entry.input.config {

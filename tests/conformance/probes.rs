@@ -8,8 +8,8 @@ use models::pod::{ContainerId, Phase, RestartPolicy};
 use serde_json::Value;
 use sim_core::{SimDuration, Time};
 
-use crate::case::Case;
-use crate::json;
+use crate::case_result::Case;
+use crate::json_cases;
 
 /// The current time, which never advances. Running containers started before it.
 const NOW: Time = Time::from_nanos(1_000_000_000_000_000);
@@ -25,7 +25,7 @@ struct Observed {
 }
 
 pub(crate) fn probes(file: &str) -> Vec<Case> {
-    json::cases(file, |_, input, expected| {
+    json_cases::cases(file, |_, input, expected| {
         let mut prober = Prober::new(kind(input)?, settings(input));
         let mut observed = Observed::default();
         for step in steps(input) {
@@ -63,9 +63,9 @@ impl Observed {
 /// value only the last. The value "unset" accepts any result.
 fn expect(expected: &Value, key: &str, observed: &[Value]) -> Result<(), String> {
     match expected.get(key) {
-        Some(Value::Array(_)) => json::expect(expected, key, observed),
+        Some(Value::Array(_)) => json_cases::expect(expected, key, observed),
         Some(Value::String(unset)) if unset == "unset" => Ok(()),
-        _ => json::expect(expected, key, observed.last().cloned()),
+        _ => json_cases::expect(expected, key, observed.last().cloned()),
     }
 }
 
@@ -127,7 +127,7 @@ fn pod(kind: ProbeKind, input: &Value, step: &Value) -> Result<ProbedPod, String
     let phase = match field("phase") {
         None => Some(Phase::Running),
         Some(Value::Null) => None,
-        Some(phase) => Some(json::phase(phase)?),
+        Some(phase) => Some(json_cases::phase(phase)?),
     };
     let age = SimDuration::from_secs_f64(field("secondsSinceStart").and_then(Value::as_f64).unwrap_or(0.0));
     let state = match field("container").map(Value::as_str) {

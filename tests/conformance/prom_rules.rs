@@ -12,7 +12,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use sim_core::{SimDuration, Time};
 
-use crate::case::Case;
+use crate::case_result::Case;
 
 type Labels = BTreeMap<String, String>;
 
@@ -100,7 +100,7 @@ struct Segment {
 }
 
 pub(crate) fn prom_rules(file: &str) -> Vec<Case> {
-    let file: File = match crate::json::parse(file) {
+    let file: File = match crate::json_cases::parse(file) {
         Ok(file) => file,
         Err(error) => return Case::unreadable(error),
     };

@@ -23,7 +23,7 @@ use serde::Deserialize;
 use sim_core::sim::Observer;
 use sim_core::{Ratio, SimDuration, Time};
 
-use crate::case::Case;
+use crate::case_result::Case;
 use crate::csv_table::Row as Line;
 
 /// The relative tolerance for latencies without overload.
@@ -102,7 +102,7 @@ pub(crate) fn table(results: &str, folder: &Path) -> Result<String, String> {
 }
 
 fn rows(results: &str) -> Result<Vec<Row>, String> {
-    crate::json::parse(results).map_err(|error| error.to_string())
+    crate::json_cases::parse(results).map_err(|error| error.to_string())
 }
 
 fn seconds(folder: &Path) -> Result<Vec<Line>, String> {

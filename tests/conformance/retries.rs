@@ -9,11 +9,11 @@ use rayon::iter::{IntoParallelRefIterator, ParallelIterator};
 use serde::Deserialize;
 use sim_core::{Observer, Seed, Sim, Time};
 
-use crate::case::Case;
+use crate::case_result::Case;
 use crate::csv_table::Row;
-use crate::experiment::{Experiment, Metric};
 use crate::experiment_plan::{Part, Plan};
 use crate::metric_comparison::{Check, Expected};
+use crate::steady_state_experiment::{Experiment, Metric};
 
 fn failing(services: String, attempts: u32) -> Experiment {
     Experiment {
@@ -63,7 +63,7 @@ struct Layer {
 
 /// Plans checks of retry amplification in a chain of services, where each retries the next and the last always fails.
 pub(crate) fn layers(file: &str) -> Vec<Plan> {
-    let layers: Layers = match crate::json::parse(file) {
+    let layers: Layers = match crate::json_cases::parse(file) {
         Ok(layers) => layers,
         Err(error) => return vec![Plan::failed(error)],
     };

@@ -13,12 +13,12 @@ use models::place::NodeId;
 use models::schedule::{ClassId, Cluster, Filter, Score};
 use serde_json::{Map, Value};
 
-use crate::case::Case;
-use crate::json;
+use crate::case_result::Case;
+use crate::json_cases;
 
 /// Runs the cases of the family `scheduler`.
 pub(crate) fn scheduler(file: &str) -> Vec<Case> {
-    json::cases(file, |kind, input, expected| match kind {
+    json_cases::cases(file, |kind, input, expected| match kind {
         "sched.fit" => resources::fit(input, expected),
         "sched.least_allocated" | "sched.most_allocated" | "sched.requested_to_capacity_ratio" => {
             resources::allocated(kind, input, expected)
@@ -62,14 +62,14 @@ fn expect_scores(
     let mut scores = Vec::new();
     if !plugin.score(cluster, class, &ids, &mut scores) {
         let missed = expected.get("scores").map(|_| Err("scores: none".to_owned()));
-        return missed.unwrap_or_else(|| json::expect(expected, "status", "Skip"));
+        return missed.unwrap_or_else(|| json_cases::expect(expected, "status", "Skip"));
     }
-    json::expect(expected, "status", "Success")?;
+    json_cases::expect(expected, "status", "Success")?;
     if expected.get("scores").is_some_and(Value::is_array) {
-        return json::expect(expected, "scores", scores);
+        return json_cases::expect(expected, "scores", scores);
     }
     let scores = nodes.iter().zip(scores).map(|((name, _), score)| (name.clone(), Value::from(score)));
-    json::expect(expected, "scores", scores.collect::<Map<_, _>>())
+    json_cases::expect(expected, "scores", scores.collect::<Map<_, _>>())
 }
 
 /// Checks each node's filter status. The case gives a map by node name, or a single status if there is only one node.

@@ -10,10 +10,10 @@ use serde::Deserialize;
 use serde_json::Value;
 use sim_core::{Bytes, Keys, RequestRng, Time};
 
-use crate::balance::each;
-use crate::case::Case;
+use crate::case_result::Case;
 use crate::database_replication;
-use crate::json::{parameters, parameters_except, read};
+use crate::json_cases::{parameters, parameters_except, read};
+use crate::nginx_and_haproxy_balancing::each;
 
 /// Compares key slots with those computed by a real Redis server.
 pub(crate) fn redis_keyslots(file: &str) -> Vec<Case> {
@@ -26,7 +26,7 @@ pub(crate) fn redis_keyslots(file: &str) -> Vec<Case> {
         key: String,
         slot: u16,
     }
-    let file: File = match crate::json::parse(file) {
+    let file: File = match crate::json_cases::parse(file) {
         Ok(file) => file,
         Err(error) => return Case::unreadable(error),
     };
@@ -383,7 +383,7 @@ fn latencies(input: &Placement, leader: &str, reads: &str, faults: &str) -> Resu
         wan = wan.collect::<String>(),
         workloads = workloads.collect::<String>(),
     );
-    let results = crate::experiment::results(&scenario)?;
+    let results = crate::steady_state_experiment::results(&scenario)?;
     let latency = |from: &str, to: &str| {
         let metric = |name: &str| results.figure("workload", &format!("{from} {to}"), name).map(|metric| metric.value);
         match metric("ok_share") {

@@ -9,7 +9,7 @@ use monitoring::slo::{Burn, BurnAlert, Indicator, Objective};
 use serde::Deserialize;
 use sim_core::{Ratio, SimDuration, Time};
 
-use crate::case::Case;
+use crate::case_result::Case;
 
 #[derive(Deserialize)]
 struct File {
@@ -71,7 +71,7 @@ struct Expected {
 }
 
 pub(crate) fn slo_burn(file: &str) -> Vec<Case> {
-    let File { policies, cases } = match crate::json::parse(file) {
+    let File { policies, cases } = match crate::json_cases::parse(file) {
         Ok(file) => file,
         Err(error) => return Case::unreadable(error),
     };

@@ -16,8 +16,8 @@ use serde::Deserialize;
 use serde_json::Value;
 use sim_core::SimDuration;
 
-use crate::case::Case;
-use crate::json::{self, expect, parameters};
+use crate::case_result::Case;
+use crate::json_cases::{self, expect, parameters};
 
 /// A default value of an upstream project.
 struct Constant {
@@ -81,7 +81,7 @@ struct Named {
 /// text after the unit is a comment.
 pub(crate) fn constants(file: &str) -> Vec<Case> {
     let table = table();
-    json::cases(file, |kind, input, expected| {
+    json_cases::cases(file, |kind, input, expected| {
         if kind != "constant" {
             return Err(format!("unknown kind {kind}"));
         }

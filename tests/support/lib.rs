@@ -4,11 +4,11 @@
 pub mod browser;
 pub mod fixtures;
 pub mod generated;
-pub mod incidents;
-pub mod large;
-pub mod sample;
+pub mod incident_scenarios;
+pub mod large_systems;
 mod short_scenarios;
 pub mod skip;
+pub mod slow_case_sampling;
 mod temp_folder;
 
 use std::collections::BTreeMap;
@@ -29,9 +29,9 @@ pub fn skip(reason: &str) {
 
 /// Whether to skip the current slow test, because it is not in the sample selected for this test run. Reports the skip.
 pub fn skip_long() -> bool {
-    let is_skipped = !sample::includes("scenarios", &test_name());
+    let is_skipped = !slow_case_sampling::includes("scenarios", &test_name());
     if is_skipped {
-        skip(sample::REASON);
+        skip(slow_case_sampling::REASON);
     }
     is_skipped
 }
@@ -39,10 +39,14 @@ pub fn skip_long() -> bool {
 /// Returns the subset of `cases` that this test run samples from `suite`, and reports the rest as skipped.
 pub fn sampled<T>(suite: &str, cases: impl IntoIterator<Item = T>) -> Vec<T> {
     let cases = cases.into_iter().enumerate();
-    let (run, rest): (Vec<_>, Vec<_>) = cases.partition(|(index, _)| sample::includes(suite, &index.to_string()));
+    let (run, rest): (Vec<_>, Vec<_>) =
+        cases.partition(|(index, _)| slow_case_sampling::includes(suite, &index.to_string()));
     if !rest.is_empty() {
-        skip::report(&format!("{}, {} of {} cases", test_name(), rest.len(), run.len() + rest.len()), sample::REASON)
-            .unwrap();
+        skip::report(
+            &format!("{}, {} of {} cases", test_name(), rest.len(), run.len() + rest.len()),
+            slow_case_sampling::REASON,
+        )
+        .unwrap();
     }
     run.into_iter().map(|(_, case)| case).collect()
 }

@@ -17,7 +17,7 @@ const SHOP: &str = r#"Scenario(
 )"#;
 
 #[test]
-fn effective_changes_are_found_on_any_number_of_threads() {
+fn advise_recommends_the_same_effective_changes_with_one_or_two_threads() {
     if crate::support::skip_long() {
         return;
     }

@@ -45,7 +45,7 @@ impl Balance for Cached {
 }
 
 #[test]
-fn a_balancer_that_cannot_be_copied_serves_both_versions_of_a_canary() {
+fn a_custom_balancer_without_duplicate_support_gives_the_same_results_in_a_canary_release() {
     let Loaded { scenario, inputs, .. } = support::load("bad-canary", &["duration=70s", "replications=1"]);
     let [shared, copied] = [false, true].map(|can_duplicate| {
         let prepare = |world: &mut World| {

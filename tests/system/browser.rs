@@ -277,7 +277,7 @@ fn by_finger(browser: &Browser, _: &Scratch) {
 }
 
 #[test]
-fn overlaid_variants_match_their_separate_runs() {
+fn comparison_charts_show_the_same_values_for_a_variant_as_a_separate_run_of_it() {
     let more = "services.stock.replicas=6";
     let Some((browser, scratch)) = opened("variants", &["compare", "shop.ron", "--set", more, "--reps", "2"]) else {
         return;

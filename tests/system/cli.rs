@@ -325,7 +325,7 @@ fn a_built_in_outage_is_found_by_name_unless_a_local_file_has_that_name() {
 }
 
 #[test]
-fn an_outage_task_is_solved_by_overrides_or_an_edited_copy() {
+fn a_built_in_outage_exercise_can_be_solved_with_overrides_or_an_edited_scenario_file() {
     let scratch = with_hello("task");
     let judged = |arguments: &[&str]| scratch.code(&[&["run", "--task"], arguments].concat());
     assert_eq!(judged(&["kinesis-2020"]), 99);

@@ -35,7 +35,7 @@ fn assert_same(template: &Template, overrides: &[String]) -> bool {
 }
 
 #[test]
-fn a_template_matches_a_full_parse_for_candidate_changes_to_the_library_scenarios() {
+fn overriding_a_parsed_scenario_matches_reparsing_it_for_candidate_changes_to_library_scenarios() {
     let mut valid = 0;
     for (index, (name, _)) in built_in::all().into_iter().enumerate() {
         let template = Template::read(name, &[]).unwrap();
@@ -62,7 +62,7 @@ Scenario(
 )"#;
 
 #[test]
-fn a_template_matches_a_full_parse_for_new_entries_shorthands_and_invalid_overrides() {
+fn overriding_a_parsed_scenario_matches_reparsing_it_for_new_entries_shorthands_and_errors() {
     let template = Template::new(Source::new("shop.ron", SHOP), Path::new("")).unwrap();
     let valid = [
         "services.web.endpoints={\"b\": [Work(\"1ms\")], \"a\": [Call(to: \"a.b\")]}",
@@ -97,7 +97,7 @@ fn a_template_matches_a_full_parse_for_new_entries_shorthands_and_invalid_overri
 }
 
 #[test]
-fn a_template_reads_each_file_once() {
+fn variants_of_a_parsed_scenario_reuse_its_data_files_without_reading_them_again() {
     let scratch = Scratch::new("variants-files", "shop.ron", SHOP);
     scratch.write("times.csv", "t_ms\n1\n2\n");
     scratch.write("rules.yaml", "groups:\n- name: all\n  rules:\n  - alert: Down\n    expr: up == 0\n");

@@ -5,7 +5,7 @@ use std::process::Command;
 
 use serde_json::{Value, json};
 
-use crate::support::fixtures::series::{CLUSTER, FROZEN, OUTAGE, RULES, cases, rules};
+use crate::support::fixtures::prometheus_series::{CLUSTER, FROZEN, OUTAGE, RULES, cases, rules};
 use crate::support::scratch::Scratch;
 
 const SCRAPE_S: usize = 15;
@@ -49,7 +49,7 @@ fn firing_at(alerts: &str, time: usize) -> Value {
 }
 
 #[test]
-fn promtool_fires_the_same_alerts_on_the_export() {
+fn promtool_fires_the_same_alerts_as_the_simulation_on_the_exported_metrics() {
     if Command::new("promtool").arg("--version").output().is_err() {
         return crate::support::skip("promtool is not installed (Debian: prometheus)");
     }

@@ -59,7 +59,7 @@ fn a_folder_with_unrelated_files_is_refused_before_the_run() {
 }
 
 #[test]
-fn only_partial_folders_of_dead_processes_are_removed() {
+fn temporary_results_folders_are_removed_only_if_the_run_that_created_them_has_died() {
     let scratch = with_tiny("partial");
     let foreign = ["dl.partial/film", "dl.partial-1/film", "dl.partial-2/lock", "dl.partial-2/new/film"];
     foreign.iter().for_each(|file| scratch.write(file, ""));

@@ -212,7 +212,7 @@ fn tune_tries_each_candidate_once() {
 }
 
 #[test]
-fn a_best_value_near_zero_is_not_tied_with_much_worse_ones() {
+fn tune_does_not_report_a_near_zero_best_error_rate_as_tied_with_much_worse_ones() {
     let set = "--set=services.web.queue=0 --set=duration=4s --cap=20";
     let mut arguments = vec!["tune", "queue.ron", "--vary=services.web.replicas=1,2,30", "--goal=min error_rate"];
     arguments.extend(set.split(' '));

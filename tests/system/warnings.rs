@@ -1,7 +1,7 @@
 //! Tests the warnings that `check`, `run` and the study subcommands print about a valid scenario.
 
 use crate::support::fixtures::containers::scenario;
-use crate::support::incidents::path;
+use crate::support::incident_scenarios::path;
 use crate::support::scratch::Scratch;
 
 #[test]

@@ -7,17 +7,17 @@
 pub mod built_in;
 pub mod cell;
 pub mod derived_metrics;
-mod loading;
 pub mod metrics;
 mod progress;
 mod prometheus_series;
 pub mod run;
-mod template;
+mod scenario_loading;
+mod scenario_template;
 
-pub use loading::{explain, folder_of, known_metrics, load, load_from, parse, warnings, warnings_of};
 pub use progress::Progress;
 pub use prometheus_series::scraped_series;
-pub use template::Template;
+pub use scenario_loading::{explain, folder_of, known_metrics, load, load_from, parse, warnings, warnings_of};
+pub use scenario_template::Template;
 
 /// A hash of the sources of this crate that affect simulation results.
 pub const SOURCE_HASH: &str = env!("SOURCE_HASH");

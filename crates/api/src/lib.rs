@@ -3,9 +3,9 @@
 //! This crate is internal to gameday. Programs use it through `gameday`.
 
 pub mod contract;
-mod registry;
 mod result_caveats;
 mod run;
+mod strategy_registry;
 pub mod summary;
 mod sweep;
 
@@ -16,9 +16,9 @@ use std::sync::atomic::AtomicBool;
 use language::text::Diagnostics;
 use scripting::Failure;
 
-pub use self::registry::Registry;
 pub use self::result_caveats::qualifications;
 pub use self::run::Run;
+pub use self::strategy_registry::Registry;
 pub use self::sweep::Sweep;
 
 /// A scenario file with overrides.

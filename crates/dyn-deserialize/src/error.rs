@@ -8,7 +8,7 @@ use std::fmt;
 
 use serde::de::{self, Expected, Unexpected};
 
-use crate::protocol::{Done, Names};
+use crate::object_safe_traits::{Done, Names};
 
 #[derive(Debug)]
 pub(crate) struct Error(Box<Kind>);

@@ -6,9 +6,9 @@ use std::fmt;
 use serde::de::{self, Deserializer, VariantAccess};
 
 use crate::error::Held;
-use crate::protocol::{self, EnumPart, Hint, Input, MapPart, Visit, take};
+use crate::object_safe_traits::{self, EnumPart, Hint, Input, MapPart, Visit, take};
 
-pub(crate) struct Seed<'a>(pub(crate) protocol::Seed<'a>);
+pub(crate) struct Seed<'a>(pub(crate) object_safe_traits::Seed<'a>);
 
 impl<'de> de::DeserializeSeed<'de> for Seed<'_> {
     type Value = ();

@@ -11,14 +11,14 @@
 
 mod error;
 mod format_adapter;
-mod protocol;
+mod object_safe_traits;
 mod type_adapter;
 pub mod yaml;
 
 use std::marker::PhantomData;
 
 use format_adapter::Seed;
-use protocol::take;
+use object_safe_traits::take;
 use serde::de::{Deserialize, DeserializeOwned, DeserializeSeed, Deserializer};
 use type_adapter::with_seed;
 
@@ -43,7 +43,7 @@ pub struct Erased<T>(Box<Read<T>>);
 
 /// A type-erased function that deserializes a `T`. It passes a serde seed to its callback, which runs the seed on the
 /// input. It returns the value, or `None` on failure.
-type Read<T> = dyn Fn(&mut dyn FnMut(protocol::Seed<'_>) -> Result<(), ()>) -> Option<T> + Send + Sync;
+type Read<T> = dyn Fn(&mut dyn FnMut(object_safe_traits::Seed<'_>) -> Result<(), ()>) -> Option<T> + Send + Sync;
 
 impl<T> Erased<T> {
     /// Reads an `S`, and passes it to `convert`.
@@ -77,7 +77,7 @@ pub fn from_ron<T: DeserializeOwned>(reader: &mut ron::Deserializer<'_>) -> Resu
 }
 
 #[inline(never)]
-fn read_ron(reader: &mut ron::Deserializer<'_>, seed: protocol::Seed<'_>) -> Result<(), RonError> {
+fn read_ron(reader: &mut ron::Deserializer<'_>, seed: object_safe_traits::Seed<'_>) -> Result<(), RonError> {
     let mut track = serde_path_to_error::Track::new();
     let result = Seed(seed).deserialize(serde_path_to_error::Deserializer::new(reader, &mut track));
     result.map_err(|error| RonError::new(track.path(), error))

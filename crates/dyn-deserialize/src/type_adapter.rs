@@ -6,7 +6,7 @@ use std::fmt;
 use serde::de::{self, DeserializeSeed, Unexpected, Visitor};
 
 use crate::error::Error;
-use crate::protocol::{Done, EnumPart, Hint, Input, MapPart, Names, Seed, Source, Visit, take};
+use crate::object_safe_traits::{Done, EnumPart, Hint, Input, MapPart, Names, Seed, Source, Visit, take};
 
 /// Passes a type-erased `seed` to `run`. Returns the value that the seed deserialised, or `None` if `run` did not use
 /// the seed.

@@ -28,46 +28,46 @@
 //! ```
 
 mod applications;
-mod build_variables;
-mod builds;
 mod calls;
 pub mod changes;
 mod compose;
-mod draft;
-mod files;
+mod container_config_files;
+mod dockerfile_variables;
+mod draft_scenario;
+mod field_accounting;
 mod format;
 mod haproxy;
+mod image_sources;
 mod kubernetes;
 pub mod layout;
-mod ledger;
-mod listeners;
-mod mounts;
+mod listen_address_mismatches;
 mod nginx;
-mod origin;
-mod pipeline;
 mod port_protocols;
+mod prometheus_rules;
 mod proxy;
 mod reader_state;
-mod ron;
-mod rules;
+mod referenced_files;
+mod ron_output;
 mod scenario;
+mod stages;
 pub mod summary;
 mod system;
 #[cfg(test)]
 mod tests;
 mod typo_detection;
 mod units;
+mod value_origin;
 mod yaml;
 mod yaml_outline;
 
 use std::fmt;
 
-pub use draft::Draft;
-pub use files::FileSystem;
-pub use ledger::Omission;
-pub use origin::{DraftValue, Location, Origin, Origins, Sourced};
+pub use draft_scenario::Draft;
+pub use field_accounting::Omission;
 use reader_state::Reading;
+pub use referenced_files::FileSystem;
 pub use system::*;
+pub use value_origin::{DraftValue, Location, Origin, Origins, Sourced};
 
 /// An input file.
 #[derive(Clone, Debug)]
@@ -138,7 +138,7 @@ pub fn read(files: &[File]) -> Result<System, ImportError> {
 ///
 /// If no input can be read.
 pub fn read_with(inputs: &[File], files: &dyn FileSystem, options: &Options) -> Result<System, ImportError> {
-    pipeline::read(inputs, files, options, &|file| yaml::documents(&file.name, &file.text))
+    stages::read(inputs, files, options, &|file| yaml::documents(&file.name, &file.text))
 }
 
 #[doc(hidden)]

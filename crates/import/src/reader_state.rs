@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::files::FileSystem;
+use crate::referenced_files::FileSystem;
 use crate::system::System;
 use crate::yaml::ParseError;
 use crate::{ImportError, Options, calls, kubernetes};

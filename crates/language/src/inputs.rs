@@ -1,6 +1,6 @@
 //! Loads the data files that a scenario refers to. Each is read once, and shared by all replications.
 
-mod rules;
+mod prometheus_rule_files;
 mod scripts;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,12 +16,12 @@ use monitoring::watch::{Excess, Watch};
 use sim_core::dist::{Distribution, Recordings};
 use sim_core::{SimDuration, Time};
 
-pub use self::rules::{rule_files, rules_only};
+pub use self::prometheus_rule_files::{rule_files, rules_only};
+use crate::csv_recordings::{self, FileError};
 use crate::data_files::DataFiles;
 use crate::extensions::Extensions;
 use crate::schema::{Monitoring, SLO_PERIODS, Scenario, Step, Workload, walk};
 use crate::series::{Demand, Exports};
-use crate::trace::{self, FileError};
 
 /// The default Alertmanager configuration, for a scenario that has none.
 const DEFAULT_ALERTMANAGER_CONFIG: &str = "
@@ -190,8 +190,8 @@ impl Inputs {
         let mut rules = Vec::new();
         let mut entries = Vec::new();
         for entry in &monitoring.rules {
-            if rules::is_inline(entry) || !self.lists(entry) {
-                let read = rules::read(entry, folder, settings).map(|read| rules.push(read));
+            if prometheus_rule_files::is_inline(entry) || !self.lists(entry) {
+                let read = prometheus_rule_files::read(entry, folder, settings).map(|read| rules.push(read));
                 entries.extend(read.is_ok().then_some(entry));
                 self.record_error(entry, "", read);
             }
@@ -200,7 +200,7 @@ impl Inputs {
         if let Some(file) = &monitoring.alertmanager
             && !self.lists(file)
         {
-            let read = trace::read_text(folder, file).map_err(String::from).and_then(|(text, may_quote)| {
+            let read = csv_recordings::read_text(folder, file).map_err(String::from).and_then(|(text, may_quote)| {
                 config = text.parse().map_err(|error| match may_quote {
                     true => format!("{file}: {error}"),
                     false => hidden(file),
@@ -245,7 +245,7 @@ impl Inputs {
         for excess in watch.excesses(duration) {
             match (excess, &monitoring.alertmanager) {
                 (Excess::Rules(at, problems), _) if at < entries.len() => {
-                    self.record_error(entries[at], "", Err(rules::describe(entries[at], &problems)));
+                    self.record_error(entries[at], "", Err(prometheus_rule_files::describe(entries[at], &problems)));
                 }
                 (Excess::Detector(name, message), _) => self.record_error(&name, DETECTOR, Err(message)),
                 (Excess::Alertmanager(message), Some(file)) => {
@@ -273,16 +273,18 @@ impl Inputs {
                 let file = &times.file;
                 let column = &times.column;
                 self.add_trace(folder, ("times", file, column), column, &|all| {
-                    trace::read_times(folder, file, column).map(|times| all.insert_times(file, column, times))
+                    csv_recordings::read_times(folder, file, column).map(|times| all.insert_times(file, column, times))
                 });
                 if let Some(work) = &times.work {
                     self.add_trace(folder, ("work", file, work), work, &|all| {
-                        trace::read_spans(folder, file, Some(work)).map(|works| all.insert_works(file, work, works))
+                        csv_recordings::read_spans(folder, file, Some(work))
+                            .map(|works| all.insert_works(file, work, works))
                     });
                 }
                 if let Some(tokens) = &times.tokens {
                     self.add_trace(folder, ("tokens", file, &tokens.0), &tokens.1, &|all| {
-                        trace::read_tokens(folder, file, tokens).map(|read| all.insert_tokens(file, tokens, read))
+                        csv_recordings::read_tokens(folder, file, tokens)
+                            .map(|read| all.insert_tokens(file, tokens, read))
                     });
                 }
             }
@@ -295,7 +297,7 @@ impl Inputs {
             return;
         }
         self.add_trace(folder, ("counts", file, column), column, &|all| {
-            trace::read_counts(folder, file, column).map(|counts| all.insert_counts(file, column, counts))
+            csv_recordings::read_counts(folder, file, column).map(|counts| all.insert_counts(file, column, counts))
         });
     }
 
@@ -326,7 +328,7 @@ impl Inputs {
                 continue;
             }
             let read = folder.cached(format_args!("durations {:?} {:?}", recording.file, recording.column), || {
-                let spans = trace::read_spans(folder, recording.file, recording.column)?;
+                let spans = csv_recordings::read_spans(folder, recording.file, recording.column)?;
                 let seconds: Vec<f64> = spans.into_iter().map(SimDuration::as_secs_f64).collect();
                 let mut recordings = Recordings::default();
                 recordings.insert(recording, &seconds).map(|()| recordings)

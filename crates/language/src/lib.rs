@@ -35,23 +35,23 @@ use std::path::Path;
 
 pub mod bundles;
 pub mod catalog;
+mod csv_recordings;
 mod data_files;
 pub mod extensions;
 pub mod inputs;
 pub mod layout;
+mod scenario_template;
 pub mod schema;
 pub mod series;
-mod template;
 pub mod text;
-mod trace;
 pub mod validate;
 
 pub use data_files::DataFiles;
 use extensions::Extensions;
 pub use gameday_syntax::outages;
 use inputs::Inputs;
+pub use scenario_template::Template;
 use schema::{Fault, Scenario};
-pub use template::Template;
 use text::{Diagnostic, Diagnostics, Guess, Source};
 
 /// A validated scenario that is ready to run.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::model::{Body, Model, Node};
+use crate::inferred_model::{Body, Model, Node};
 
 impl Model {
     /// Sums `value(callee)` over the calls that an average request to `endpoint` waits for. A group of parallel calls
@@ -120,7 +120,7 @@ impl Model {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::{Endpoint, Flow, Workload};
+    use crate::inferred_model::{Endpoint, Flow, Workload};
 
     #[test]
     fn calls_per_request_multiplies_nested_fan_out() {

@@ -4,8 +4,8 @@
 //! maximisation. The Bayesian information criterion (BIC) chooses among them. Each component gets the mean and the
 //! variance of its samples, because these decide the queueing.
 
+use crate::duration_statistics::{condensed, mean, variance};
 use crate::formatting::{duration, significant};
-use crate::samples::{condensed, mean, variance};
 
 /// The minimum duration, in seconds. Shorter measured durations are rounded up to it.
 pub(crate) const SHORTEST: f64 = 1e-6;
@@ -230,7 +230,7 @@ mod tests {
     use sim_core::stats::normal_quantile;
 
     use super::*;
-    use crate::samples::sorted;
+    use crate::duration_statistics::sorted;
 
     fn quantiles(count: usize, value: impl Fn(f64) -> f64) -> Vec<f64> {
         (0..count).map(|index| value((index as f64 + 0.5) / count as f64)).collect()

@@ -5,10 +5,10 @@ use std::collections::BTreeSet;
 
 use telemetry::Latency;
 
-use crate::base::Base;
+use crate::base_scenario::Base;
+use crate::duration_statistics::quantile;
 use crate::formatting::percent;
-use crate::model::{Body, Model};
-use crate::samples::quantile;
+use crate::inferred_model::{Body, Model};
 
 /// A guessed call is removed as impossible only if this quantile of the caller's latency is below the callee's median.
 const SLOW_REQUEST_QUANTILE: f64 = 0.99;

@@ -24,24 +24,24 @@
 //! # Ok::<(), String>(())
 //! ```
 
-mod base;
+mod base_scenario;
+mod calibration_stages;
 mod call_graph;
 mod capacity;
 mod distribution_fit;
+mod duration_statistics;
 mod fit;
 mod formatting;
 mod implausible_calls;
+mod inferred_model;
 mod load_profile;
-mod model;
-mod normalise;
-mod pipeline;
 mod recording_quality;
 mod results;
-mod samples;
+mod scenario_writer;
+mod span_grouping;
 mod structure;
-mod unknowns;
+mod undetermined_values;
 mod validate;
-mod write;
 
 use std::io::Read;
 use std::path::Path;
@@ -49,7 +49,7 @@ use std::path::Path;
 use language::text::{Diagnostics, Source};
 use telemetry::{ReadOptions, Telemetry};
 
-pub use self::model::Unknown;
+pub use self::inferred_model::Unknown;
 pub use self::results::{Calibration, EndpointMetrics, Fitted, ImportSummary, Row, Verdict};
 
 /// Telemetry collected from one or more files.
@@ -136,7 +136,7 @@ impl Recordings {
             files: &self.files,
             has_one_entry: None,
         };
-        pipeline::calibrate(source, folder, evidence, progress)
+        calibration_stages::calibrate(source, folder, evidence, progress)
     }
 
     /// Runs [`Recordings::calibrate`], and returns only the calibrated scenario, the notes and the per-endpoint

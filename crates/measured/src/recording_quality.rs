@@ -2,7 +2,7 @@
 //! points.
 
 use crate::formatting::{percent, time};
-use crate::model::Model;
+use crate::inferred_model::Model;
 
 /// An error rate above this fraction at an entry point suggests that the recording was made during an incident.
 const FAILED_MAX: f64 = 0.25;

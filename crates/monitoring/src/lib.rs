@@ -27,6 +27,7 @@
 //! assert_eq!(store.label_strings(&down[0].labels)["job"], "shop");
 //! ```
 
+mod alert_template;
 pub mod alertmanager;
 pub mod anomaly;
 pub mod limits;
@@ -39,7 +40,6 @@ pub mod rules;
 pub mod sampling;
 pub mod series;
 pub mod slo;
-mod template;
 #[cfg(test)]
 mod tests;
 pub mod trace_context;

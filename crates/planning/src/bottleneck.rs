@@ -10,9 +10,9 @@ use models::policy::CallPolicy;
 
 use crate::load_limit_search::Limit;
 use crate::results::Bottleneck;
-use crate::runner::Halt;
 use crate::sizing::size_settings::Knobs;
 use crate::system_under_test::{INITIAL_REPLICATIONS, Point, System};
+use crate::variant_runner::Halt;
 
 /// Root causes are analysed in a run at this multiple of the maximum sustainable load.
 const OVERLOAD: f64 = 1.25;

@@ -5,7 +5,7 @@ use language::text::key;
 use sim_core::SimDuration;
 
 use crate::capacity_settings::Survive;
-use crate::runner::Error;
+use crate::variant_runner::Error;
 
 /// The time allowed for a lost node to be detected and its pods to leave the load balancers. It is excluded from the
 /// metrics.

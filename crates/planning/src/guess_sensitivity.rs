@@ -7,8 +7,8 @@ use sim_core::SimDuration;
 
 use crate::results::{GuessEffect, Guesses};
 use crate::ron_tree::Item;
-use crate::runner::Halt;
 use crate::system_under_test::{Point, System};
+use crate::variant_runner::Halt;
 
 /// The maximum number of guessed values that the sensitivity analysis varies.
 const VARIED_MAX: usize = 100;
@@ -105,7 +105,7 @@ mod tests {
     use super::scaled;
 
     #[test]
-    fn scaling_a_line_changes_service_times_and_workers_but_not_rate_or_run_duration() {
+    fn scaling_a_guessed_value_changes_service_times_and_workers_but_not_rate_or_run_duration() {
         let work = r#""get": [Work(LogNormal(mean: "5ms", cv: 1)), Call(to: "db")], // guess"#;
         assert_eq!(scaled(work, 2.0), work.replace("5ms", "10ms"));
         assert_eq!(

@@ -2,8 +2,9 @@
 //! [`review`] compares two versions of a system, and [`Assumptions`] carry measurements from one import to the next.
 //!
 //! ```text
-//! capacity_settings ──▶ system_under_test (load, loss) ──▶ load_limit_search (runner, trial)
-//!     ──▶ bottleneck, recovery, sizing, guess_sensitivity ──▶ capacity
+//! capacity_settings ──▶ system_under_test (load_scaling, capacity_loss)
+//!     ──▶ load_limit_search (variant_runner, variant_results)
+//!     ──▶ bottleneck, overload_recovery, sizing, guess_sensitivity ──▶ capacity_analysis
 //! ```
 //!
 //! A trial is the scenario with some overrides, run and judged as `gameday run --reps N` would. All trials have the same
@@ -25,24 +26,24 @@
 
 mod assumptions;
 mod bottleneck;
-mod capacity;
+mod capacity_analysis;
 mod capacity_loss;
 mod capacity_settings;
 mod guess_sensitivity;
 mod load_limit_search;
 mod load_scaling;
-mod recovery;
+mod overload_recovery;
 mod results;
 pub mod review;
 mod ron_tree;
-mod runner;
 mod sizing;
 mod system_under_test;
-mod trial;
+mod variant_results;
+mod variant_runner;
 
 pub use assumptions::{Assumed, Assumptions};
 pub use capacity_settings::{Question, Survive, Target};
 pub use results::{
     Bottleneck, Capacity, Change, CheckValue, Cost, CurvePoint, GuessEffect, Guesses, Recovery, Sizing, Status,
 };
-pub use runner::{Error, Runner};
+pub use variant_runner::{Error, Runner};

@@ -7,8 +7,8 @@
 use std::ops::RangeInclusive;
 
 use crate::load_scaling::rounded;
-use crate::runner::Halt;
 use crate::system_under_test::{INITIAL_REPLICATIONS, Point, PointOutcome, REPLICATION_GROWTH, System};
+use crate::variant_runner::Halt;
 
 /// The lowest and highest loads that are tried, as multiples of the scenario's current load.
 const FACTORS: RangeInclusive<f64> = 1.0 / 1_024.0..=65_536.0;

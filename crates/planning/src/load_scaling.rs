@@ -5,8 +5,8 @@ use language::text::{self, did_you_mean, key};
 use models::traffic::{Arrivals, Profile};
 use sim_core::{Rate, Ratio, SimDuration, Time};
 
-use crate::runner::Error;
-use crate::trial::Trial;
+use crate::variant_results::Trial;
+use crate::variant_runner::Error;
 
 /// The workloads that a capacity analysis scales.
 pub(crate) struct Load<'a> {

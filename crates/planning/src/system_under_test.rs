@@ -13,8 +13,8 @@ use language::schema::Scenario;
 use crate::capacity_loss::{self, Loss};
 use crate::capacity_settings::Question;
 use crate::load_scaling::Load;
-use crate::runner::{Halt, TrialRunner};
-use crate::trial::Trial;
+use crate::variant_results::Trial;
+use crate::variant_runner::{Halt, TrialRunner};
 
 /// The number of replications with which each load and configuration is first tested.
 pub(crate) const INITIAL_REPLICATIONS: u32 = 2;

@@ -9,20 +9,20 @@
 mod autoscaler;
 mod balancer;
 mod canary_check;
+mod compilation;
 mod engine;
-mod failure;
 mod lint;
-mod program;
 mod retry;
 mod return_value_check;
 mod running_script;
+mod runtime_error;
 mod strict_comparisons;
 
 #[cfg(doc)]
 use models::script::Program;
 
-pub use self::failure::Failure;
-pub use self::program::{Text, compile};
+pub use self::compilation::{Text, compile};
+pub use self::runtime_error::Failure;
 
 /// A hash of the sources of this crate that affect simulation results.
 #[doc(hidden)]

@@ -7,8 +7,8 @@ use models::script::Role;
 use rhai::{AST, ASTNode, Dynamic, Expr, FnCallExpr, Position, Scope, Stmt};
 
 use crate::balancer;
+use crate::compilation::Text;
 use crate::engine::ENGINE;
-use crate::program::Text;
 use crate::running_script::FIRST;
 use crate::strict_comparisons::COMPARISONS;
 

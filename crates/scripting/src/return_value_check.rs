@@ -2,8 +2,8 @@
 
 use rhai::{AST, ASTFlags, ASTNode, Expr, Position, Stmt};
 
+use crate::compilation::Text;
 use crate::lint::LintError;
-use crate::program::Text;
 
 /// Rejects a script that can never have a result, or that discards a value which looks like one.
 pub(crate) fn check_result(text: &Text, ast: &AST) -> Result<(), LintError> {

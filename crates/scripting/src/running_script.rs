@@ -8,9 +8,9 @@ use models::script::Parameter;
 use rhai::{AST, Dynamic, EvalAltResult, Map, Position, Scope};
 use sim_core::{Rate, Ratio, RequestRng, SimDuration, Time};
 
+use crate::compilation::{Checked, lower_first};
 use crate::engine::{CALLS_MAX, DRAWS, ELEMENTS_MAX, ENGINE, OPERATIONS_MAX, STRICT_ENGINE};
-use crate::failure::Failure;
-use crate::program::{Checked, lower_first};
+use crate::runtime_error::Failure;
 
 /// The names of the variables that are available in every kind of script.
 pub(crate) const COMMON: [&str; 2] = [STATE, FIRST];

@@ -3,7 +3,7 @@
 //!
 //! Rounds have fixed sizes and are evaluated in order, so the result does not depend on the number of threads.
 
-mod confirm;
+mod confirm_violation;
 mod shrink;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,13 +16,13 @@ use sim_core::rng::{hash_name, mix};
 use sim_core::search::{Coverage, Explorer};
 use sim_core::{Seed, SimDuration, Time};
 
-use crate::coverage::magnitude;
 use crate::fault::ScheduledFault;
 use crate::goal::{Goal, Measured};
 use crate::outcome::{Finding, Missed, Outcome};
+use crate::run_record::{CompletedRun, SearchTrial};
 use crate::searched_scenario::{Case, Edits, Subject};
+use crate::state_coverage::magnitude;
 use crate::tested_scope::Scope;
-use crate::trial::{CompletedRun, SearchTrial};
 
 /// The minimum and maximum number of schedules per round. Rounds start small, so that an easy finding is confirmed
 /// early.

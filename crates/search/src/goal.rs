@@ -13,7 +13,7 @@ use sim_core::metric_value::Better;
 use sim_core::results::{Check, Verdict};
 use sim_core::{SimDuration, metric};
 
-use crate::harm::{HarmGoal, Incident};
+use crate::incident_goals::{HarmGoal, Incident};
 
 /// A goal counts as clearly missed when a run uses at least this multiple of the goal's allowance (its error budget).
 pub(crate) const CLEARLY: f64 = 1.2;

@@ -32,25 +32,25 @@
 //! ```
 
 mod counterexample;
-mod coverage;
 mod explore;
 mod fault;
 mod fault_validation;
 mod goal;
-mod harm;
+mod incident_goals;
 mod outcome;
-mod redundancy;
-mod run_summary;
+mod run_comparison;
+mod run_record;
 mod schedule_space;
 mod searched_scenario;
+mod state_coverage;
+mod surviving_replicas;
 mod tested_scope;
-mod trial;
 
 pub use counterexample::{CounterexampleTrace, trace_counterexample};
 pub use explore::{Limits, Strategy, explore, hunt};
 pub use fault::ScheduledFault;
 pub use goal::{Goal, Measured};
-pub use harm::Incident;
+pub use incident_goals::Incident;
 pub use outcome::{Finding, Missed, Outcome};
 pub use searched_scenario::Subject;
 pub use tested_scope::{Scope, Untested};

@@ -12,7 +12,7 @@ use sim_core::{Draw, RequestRng, Time};
 use crate::fault::{Effect, Extent, KINDS, Kind, ScheduledFault, Strength};
 use crate::fault_validation::Validator;
 use crate::goal::Goal;
-use crate::redundancy::{Redundancy, dependencies};
+use crate::surviving_replicas::{Redundancy, dependencies};
 use crate::tested_scope::Untested;
 
 /// The round numbers that shrinking prefers for a fault's strength (`ROUND`) and duration (`ROUND_SECONDS`).

@@ -16,9 +16,9 @@ use sim_core::SimDuration;
 
 use crate::fault::{Kind, ScheduledFault};
 use crate::goal::{self, Goal, Measured};
-use crate::harm::Timing;
+use crate::incident_goals::Timing;
+use crate::run_record::CompletedRun;
 use crate::schedule_space::{BoundsError, Faults};
-use crate::trial::CompletedRun;
 
 /// By default, faults start no earlier than 1/`LEAD_IN_DIVISOR` of the way through the run, excluding its warm-up.
 const LEAD_IN_DIVISOR: u64 = 10;

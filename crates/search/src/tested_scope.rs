@@ -7,10 +7,10 @@ use sim_core::SimDuration;
 use sim_core::harm::Harm;
 
 use crate::fault::{KINDS, ScheduledFault};
-use crate::harm::Incident;
-use crate::redundancy::UNCONFINED;
+use crate::incident_goals::Incident;
+use crate::run_record::CompletedRun;
 use crate::searched_scenario::Subject;
-use crate::trial::CompletedRun;
+use crate::surviving_replicas::UNCONFINED;
 
 /// Why a kind of fault was not tested.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -104,7 +104,7 @@ Scenario(
 )"#;
 
     #[test]
-    fn guess_marks_count_only_after_a_value() {
+    fn a_guess_comment_marks_a_placeholder_only_if_it_follows_a_value_that_is_not_overridden() {
         let source = Source::new("shop.ron", TEXT);
         let guesses: Vec<_> = source.guesses().into_iter().map(|guess| (guess.line, guess.text)).collect();
         assert_eq!(guesses, [(7, "rate: \"10/s\",".to_owned()), (10, "Work(\"2ms\"),".to_owned())]);

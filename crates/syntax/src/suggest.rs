@@ -84,7 +84,7 @@ mod tests {
     }
 
     #[test]
-    fn help_points_to_features_that_are_configured_elsewhere() {
+    fn help_for_an_unknown_name_suggests_a_similar_name_or_says_where_the_feature_is_configured() {
         let known = ["Timeout", "Retry"];
         for (name, help) in [
             ("load_shedding", "set `shedding: CoDel()` on the service; known: Timeout, Retry"),

@@ -8,14 +8,14 @@ mod error;
 mod input;
 pub mod logs;
 pub mod metrics;
-mod requests;
+mod request_statistics;
 pub mod route;
 pub mod time;
 pub mod traces;
 
 use std::io::Read;
 
-pub use requests::{Interval, Latency, RequestStats, ServiceName, Vantage};
+pub use request_statistics::{Interval, Latency, RequestStats, ServiceName, Vantage};
 
 /// The telemetry of any number of files.
 #[derive(Debug, Default)]

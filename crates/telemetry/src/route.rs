@@ -203,7 +203,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn identifiers_and_parameters_become_stars() {
+    fn ids_and_parameters_in_paths_are_replaced_by_wildcards() {
         for address in [
             "/products/17?a=b/c",
             "https://shop.example.com:443/products/17#top",

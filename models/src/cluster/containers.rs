@@ -21,7 +21,7 @@ use sim_core::sim::Cx;
 use sim_core::{EventHandle, RequestRng, SimDuration, Time};
 
 use super::PodEvent;
-use super::metrics::MetricSeries;
+use super::container_resource_metrics::MetricSeries;
 use super::sidecar::Sidecar;
 use crate::world::{Event, World};
 

@@ -11,43 +11,44 @@
 //! control plane applies it. The pure state machines (probes, backoff, scheduling, scaling and others) are in `pod/`,
 //! `node/`, `schedule/` and `scale/`. This module connects them to the simulation.
 
-mod api;
 mod api_objects;
+mod api_server_traffic;
+mod blocked_drains_and_rollouts;
 mod cloud_provider;
 mod command;
+mod container_resource_metrics;
 mod container_stats;
 mod containers;
 mod control_plane;
 mod delayed_commands;
 mod drain;
-mod endpoint;
 mod fault_targets;
 mod gauges;
 mod gitops;
 mod memory_pressure;
-mod metrics;
 mod node;
+mod per_region_clusters;
 mod pod;
 mod pod_lifecycle;
 mod probing;
 mod provisioning;
-mod regional;
+mod readiness_propagation;
 mod release;
 mod replica_set;
 mod scaling;
 mod scheduling;
 mod scrape_targets;
 mod sidecar;
-mod stall_reasons;
 mod startup_dependencies;
-mod stateful;
+mod stateful_sets;
 mod termination;
 mod version_defects;
 
 use std::collections::BTreeMap;
 
-pub(crate) use api::Api;
 pub use api_objects::{ContainerObject, ContainerState, NodeObject, PodObject, ReplicaSetObject, WorkloadObject};
+pub(crate) use api_server_traffic::Api;
+pub use blocked_drains_and_rollouts::{RefusedEvictions, Unready};
 pub(crate) use cloud_provider::Provider;
 pub use cloud_provider::ProviderSettings;
 pub(crate) use command::Issued;
@@ -88,7 +89,6 @@ pub use scrape_targets::Scraped;
 use serde::{Deserialize, Serialize};
 use sim_core::dist::{Distribution, Recordings, Sampler};
 use sim_core::{EventHandle, Seed, SimDuration, Time};
-pub use stall_reasons::{RefusedEvictions, Unready};
 pub use startup_dependencies::Needs;
 pub use version_defects::{Defects, Leak, UnderLoad};
 
@@ -191,12 +191,12 @@ pub(crate) struct Cluster {
     /// The node-hours of removed nodes, by pool. The last entry is for dedicated nodes.
     hours: Vec<f64>,
     /// The periods in which disruption budgets refused evictions.
-    refusals: stall_reasons::RefusalLog,
+    refusals: blocked_drains_and_rollouts::RefusalLog,
     /// The services whose unready pods can always be evicted.
     evict_unready: Vec<ServiceId>,
     /// The services whose containers are not restarted.
     stay_down: Vec<ServiceId>,
-    stateful: stateful::StatefulSets,
+    stateful: stateful_sets::StatefulSets,
     remediation: Remediation,
     seed: Seed,
 }
@@ -278,10 +278,10 @@ impl Cluster {
             provider,
             nodes: Table::default(),
             hours: vec![0.0],
-            refusals: stall_reasons::RefusalLog::default(),
+            refusals: blocked_drains_and_rollouts::RefusalLog::default(),
             evict_unready: Vec::new(),
             stay_down: Vec::new(),
-            stateful: stateful::StatefulSets::default(),
+            stateful: stateful_sets::StatefulSets::default(),
             remediation: Remediation::default(),
             free_nodes: Vec::new(),
             seed,

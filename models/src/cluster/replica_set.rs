@@ -1,6 +1,6 @@
 //! Replica sets: pods created from one template. The controller adds and removes pods to reach the desired count.
 //!
-//! The replica sets of a StatefulSet only hold its pods. The controller in `stateful.rs` adds and removes them.
+//! The replica sets of a StatefulSet only hold its pods. The controller in `stateful_sets.rs` adds and removes them.
 
 use std::collections::VecDeque;
 
@@ -17,7 +17,7 @@ use sim_core::dist::Sampler;
 use sim_core::sim::Cx;
 use sim_core::{Draw, RequestRng, SimDuration, Time};
 
-use super::stateful::Decision;
+use super::stateful_sets::Decision;
 use super::{Command, Needs, PodRecord, ProbeTemplate, Scaling};
 use crate::chaos::Occurrence;
 use crate::world::{Due, World};

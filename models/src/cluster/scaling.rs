@@ -8,8 +8,8 @@ use gameday_algorithms::scale::{Bounds, ContainerReading, Decision, PodReading, 
 use sim_core::sim::Cx;
 use sim_core::{Bytes, Cores, EventHandle, SimDuration, Time};
 
+use super::container_resource_metrics::Scrape;
 use super::containers::MAIN;
-use super::metrics::Scrape;
 use super::{Cluster, Command};
 use crate::world::{Event, Fact, World};
 

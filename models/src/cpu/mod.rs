@@ -12,7 +12,7 @@
 //! the coarser weights of cgroup v2, and the CPU use of system daemons.
 
 mod cgroup;
-mod prefetch;
+mod host_cache_prefetch;
 mod scheduler;
 mod settings;
 #[cfg(test)]

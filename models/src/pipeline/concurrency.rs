@@ -139,7 +139,7 @@ mod tests {
     }
 
     #[test]
-    fn max_queue_holds_at_most_100_runs() {
+    fn a_concurrency_group_in_max_queue_mode_holds_at_most_100_pending_runs() {
         let mut group = Group::default();
         let settings = settings(false, Queue::Max);
         assert!((0..=100).all(|run| group.enter(run, &settings).is_empty()));

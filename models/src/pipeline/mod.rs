@@ -7,7 +7,7 @@
 //! ```
 //!
 //! `run`, `condition` and `concurrency` are pure state machines that follow GitHub Actions and decide which jobs run.
-//! `delivery` executes them in the simulation, where a deployment is an ordinary release with its own rollout. Health
+//! `runtime` executes them in the simulation, where a deployment is an ordinary release with its own rollout. Health
 //! checks, analyses and rollbacks therefore belong to the rollout.
 //!
 //! There is one branch, and each push contains all earlier ones, so an undetected defect also ships with the next
@@ -18,18 +18,18 @@
 
 pub mod concurrency;
 mod condition;
-mod delivery;
-mod rework;
+mod defect_rework;
 mod run;
+mod runtime;
 
 pub use concurrency::{Concurrency, Group};
 pub use condition::Condition;
-pub(crate) use delivery::Pipelines;
-pub use delivery::{Change, Pipeline, PipelineEvent, Team};
+pub use defect_rework::Reworked;
 pub use gameday_algorithms::ids::{JobId, PipelineId};
 use gameday_algorithms::support::validation::refuse;
-pub use rework::Reworked;
 pub use run::{Conclusion, Graph, Run};
+pub(crate) use runtime::Pipelines;
+pub use runtime::{Change, Pipeline, PipelineEvent, Team};
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Distribution, Ratio, SettingsError, SimDuration, forward_check};

@@ -2,7 +2,7 @@
 
 mod parallel_attempts;
 mod pending_queue;
-mod upstream;
+mod shard_and_version_routing;
 
 use std::collections::VecDeque;
 

@@ -8,10 +8,10 @@
 //! that slot. A task that has borrowed a pooled connection calls the connected replica directly, and its parallel calls
 //! share the connection.
 
-mod addresses;
 mod lifecycle;
-mod processes;
+mod pools_and_process_exit;
 mod registry;
+mod replica_selection;
 mod runtime;
 mod streams;
 

@@ -4,15 +4,16 @@
 //! wait for a worker in a bounded queue, and are rejected when it is full. The [CPU model](crate::cpu) decides how fast
 //! the requests in service run.
 
+mod canary_traffic_split;
 mod cpu;
 mod fault_effects;
 mod queue;
-mod servers;
+mod replica_storage;
 mod shed;
-mod versions;
 
 use std::collections::{BTreeMap, VecDeque};
 
+pub(crate) use canary_traffic_split::{SplitStats, Versions};
 pub(crate) use cpu::PodCpu;
 pub(crate) use fault_effects::Condition;
 pub use fault_effects::Effect;
@@ -22,14 +23,13 @@ pub use gameday_algorithms::ids::{ReplicaId, ServiceId};
 use gameday_algorithms::outcome::Outcome;
 use gameday_algorithms::place::{Place, Reachability, RegionId};
 pub(crate) use queue::WaitQueue;
+pub(crate) use replica_storage::Servers;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-pub(crate) use servers::Servers;
 use shed::Shedder;
 pub use shed::Shedding;
 use sim_core::stats::TimeWeighted;
 use sim_core::{Bytes, Cores, EventHandle, SettingsError, SimDuration, Time, forward_check};
-pub(crate) use versions::{SplitStats, Versions};
 
 use crate::cpu::{CgroupId, CpuSettings};
 use crate::requests::call::Queued;

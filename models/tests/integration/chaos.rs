@@ -359,7 +359,7 @@ fn clock_running_ahead_expires_deadlines_early() {
 }
 
 #[test]
-fn brownout_affects_new_pods_but_slow_fault_does_not() {
+fn a_brownout_fault_also_affects_replacement_pods_but_a_slow_fault_does_not() {
     let kill = || Fault { lasts: None, ..on_all(Disruption::DeletePods(Default::default()), 15, 0) };
     let brown = Disruption::BrownOut(BrownOut { slow: 4.0, errors: Ratio::new(0.5) });
     let (_, log) = run(Fixture::default().world(), vec![on_all(brown, 10, 20), kill()], 50);

@@ -345,7 +345,7 @@ impl Policy for Auditor {
 }
 
 #[test]
-fn every_admitted_call_is_settled_exactly_once() {
+fn every_call_admitted_by_a_policy_is_completed_or_cancelled_exactly_once() {
     let samples = [
         CallPolicy::Timeout(Timeout(SimDuration::from_millis(170))),
         CallPolicy::Deadline(Deadline(SimDuration::from_millis(230))),

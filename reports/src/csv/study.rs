@@ -123,7 +123,7 @@ fn settings(results: &StudyResults, point: usize) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::test_studies::balancers;
+    use crate::study_fixtures::balancers;
 
     #[test]
     fn csv_headers_are_stable() {

@@ -6,7 +6,7 @@ use sim_core::results::Results;
 
 use super::table::{Column, table};
 use crate::format;
-use crate::metrics::ranking::Ranking;
+use crate::metrics_by_subject::subject_ranking::Ranking;
 
 /// The maximum number of rows in the Causes table. causes.csv has all causes.
 const CAUSES_MAX: usize = 12;

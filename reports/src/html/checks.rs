@@ -3,7 +3,7 @@
 use sim_core::results::{Check, Results};
 
 use super::table::{Column, table};
-use crate::{checks, format};
+use crate::{check_descriptions, format};
 
 pub(super) fn section(page: &mut String, results: &Results) {
     if results.checks.is_empty() {
@@ -12,12 +12,12 @@ pub(super) fn section(page: &mut String, results: &Results) {
     page.push_str("<section aria-labelledby=\"checks\">\n<h2 id=\"checks\">Checks</h2>\n");
     let cells = |cell_text: &dyn Fn(&Check) -> String| results.checks.iter().map(cell_text).collect::<Vec<_>>();
     let mut columns = vec![
-        Column::names("check", cells(&checks::name)),
+        Column::names("check", cells(&check_descriptions::name)),
         // The result is the second column, so that it is visible on a phone.
         Column::verdicts("result", cells(&|check| check.verdict.label().to_owned())),
-        Column::text("expected", cells(&|check| checks::target(check).to_owned())),
+        Column::text("expected", cells(&|check| check_descriptions::target(check).to_owned())),
         Column::text("time window", cells(&|check| check.during.clone())),
-        Column::numbers("observed", cells(&|check| checks::observed(results, check, true))),
+        Column::numbers("observed", cells(&|check| check_descriptions::observed(results, check, true))),
         Column::long_text(
             "reason",
             cells(&|check| match check.reason.is_empty() {

@@ -7,11 +7,11 @@ use sim_core::results::Results;
 
 use super::table::{Column, table, titled};
 use super::{SUBJECTS_MAX, escape, shown_of, unbroken};
-use crate::cluster::{self, FLEET, Fleet, HealingOutcomes};
+use crate::cluster_lookup::{self, FLEET, Fleet, HealingOutcomes};
 use crate::format;
-use crate::metrics::ranking::Ranking;
+use crate::metrics_by_subject::subject_ranking::Ranking;
 use crate::plot::display_names;
-use crate::release::{self, Release};
+use crate::release_lookup::{self, Release};
 
 /// The maximum number of entries shown per log. The CSV file has all of them.
 pub(super) const LOG_MAX: usize = 50;
@@ -20,14 +20,14 @@ const LOG_OPEN: usize = 12;
 
 /// Writes the Cluster section, if the results include a cluster.
 pub(super) fn section(page: &mut String, results: &Results) {
-    let facts = cluster::facts(results);
-    let mut fleets = cluster::fleets(results);
-    let healed = cluster::healing_outcomes(results);
+    let facts = cluster_lookup::facts(results);
+    let mut fleets = cluster_lookup::fleets(results);
+    let healed = cluster_lookup::healing_outcomes(results);
     // If the table is truncated, services that were scaled come first.
     let is_long = fleets.len() > SUBJECTS_MAX;
-    let was_scaled = |fleet: &Fleet<'_>| is_long && cluster::changes(fleet.desired);
+    let was_scaled = |fleet: &Fleet<'_>| is_long && cluster_lookup::changes(fleet.desired);
     Ranking::new(results).sort(&mut fleets, |fleet| (("service", fleet.service), f64::from(was_scaled(fleet))));
-    let logs: Vec<&Log> = LOGS.iter().filter(|log| cluster::log(results, log.name).is_some()).collect();
+    let logs: Vec<&Log> = LOGS.iter().filter(|log| cluster_lookup::log(results, log.name).is_some()).collect();
     if facts.is_empty() && fleets.is_empty() && logs.is_empty() {
         return;
     }
@@ -39,7 +39,7 @@ pub(super) fn section(page: &mut String, results: &Results) {
         }
         page.push_str("</dl>\n");
     }
-    let releases = release::releases(results);
+    let releases = release_lookup::releases(results);
     if !releases.is_empty() {
         released(page, &releases);
     }
@@ -60,7 +60,7 @@ fn released(page: &mut String, releases: &[Release<'_>]) {
         Column::text("outcome", column(&|release| release.outcome())),
         Column::text("reason", column(&|release| release.reason.clone().unwrap_or_default())),
     ];
-    for (at, (_, heading)) in release::METRICS.iter().enumerate() {
+    for (at, (_, heading)) in release_lookup::METRICS.iter().enumerate() {
         columns.push(Column::numbers(heading, column(&|release| release.metric(at))));
     }
     columns.retain(Column::has_content);
@@ -69,7 +69,7 @@ fn released(page: &mut String, releases: &[Release<'_>]) {
 
 fn replicas(page: &mut String, all: &[Fleet<'_>]) {
     let fleets = &all[..all.len().min(SUBJECTS_MAX)];
-    let metric = |metric: Option<&MetricValue>| metric.map_or(format::MISSING.to_owned(), cluster::count);
+    let metric = |metric: Option<&MetricValue>| metric.map_or(format::MISSING.to_owned(), cluster_lookup::count);
     let mut columns = vec![Column::names("service", fleets.iter().map(|fleet| fleet.service.to_owned()).collect())];
     for (at, (_, heading)) in FLEET.iter().enumerate() {
         columns.push(Column::numbers(heading, fleets.iter().map(|fleet| metric(fleet.values[at])).collect()));
@@ -82,7 +82,7 @@ fn healings(page: &mut String, healed: &[HealingOutcomes]) {
     let column = |cell_text: &dyn Fn(&HealingOutcomes) -> String| healed.iter().map(cell_text).collect::<Vec<String>>();
     let columns = [
         Column::names("cause", column(&|entry| entry.cause.clone())),
-        Column::text("action", column(&|entry| cluster::spaced(&entry.action))),
+        Column::text("action", column(&|entry| cluster_lookup::spaced(&entry.action))),
         Column::numbers("succeeded", column(&|entry| format::count(entry.succeeded))),
         Column::numbers("failed", column(&|entry| format::count(entry.failed))),
         Column::numbers("in progress at end", column(&|entry| format::count(entry.unfinished))),
@@ -250,7 +250,7 @@ const LOGS: [Log; 10] = [
 
 impl Log {
     fn write(&self, page: &mut String, results: &Results) {
-        let Some(log) = cluster::log(results, self.name) else { return };
+        let Some(log) = cluster_lookup::log(results, self.name) else { return };
         let column = |name: &str| log.columns.iter().position(|known| known == name);
         let columns = self.columns.iter().filter_map(|(name, heading, cell)| {
             let at = column(name)?;
@@ -298,7 +298,7 @@ impl Cell {
             (Cell::Duration, Some(seconds)) => format::measured_duration(seconds),
             (Cell::Number, Some(number)) => format::count(number),
             (Cell::Event, _) => display_names::event(text).to_owned(),
-            (Cell::Label, _) => cluster::spaced(text),
+            (Cell::Label, _) => cluster_lookup::spaced(text),
             _ => text.to_owned(),
         }
     }

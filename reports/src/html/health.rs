@@ -5,7 +5,7 @@ use sim_core::results::Results;
 
 use super::table::{Column, table};
 use crate::format;
-use crate::metrics::ranking::{HealthPeriod, Ranking};
+use crate::metrics_by_subject::subject_ranking::{HealthPeriod, Ranking};
 use crate::plot::display_names;
 
 /// The maximum number of rows in the Service health table. health.csv has all periods.

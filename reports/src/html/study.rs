@@ -9,7 +9,7 @@ use super::page_layout;
 use super::table::{Column, table};
 use crate::format;
 use crate::plot::{misses_constraint, study_plots_for_page};
-use crate::study::{
+use crate::study_text::{
     behind, difference, footer, group_label, headline, infeasible, label_within_group, leaders, p_value, percent,
     placeholder_text, point_label, relative, runs, sentence, value,
 };
@@ -235,7 +235,7 @@ fn facts(results: &StudyResults) -> Vec<(&'static str, String)> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::test_studies::{balancers, grown};
+    use crate::study_fixtures::{balancers, grown};
 
     #[test]
     fn headline_comes_first_and_sections_are_in_order() {

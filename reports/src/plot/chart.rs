@@ -1,6 +1,6 @@
 //! The data model of a chart, independent of its size and layout.
 //!
-//! [`choose`](super::choose) builds charts from results, and [`line_chart`](super::line_chart) renders them at any size. The
+//! [`choose`](super::chart_selection) builds charts from results, and [`line_chart`](super::line_chart) renders them at any size. The
 //! alternative text is derived from the same data, so it always agrees with the picture.
 
 use plotters::style::RGBColor;

@@ -145,7 +145,7 @@ mod tests {
     }
 
     #[test]
-    fn unused_point_budget_goes_to_other_lines() {
+    fn chart_points_that_short_lines_do_not_need_are_allotted_to_longer_lines() {
         assert_eq!(allotted(&[1_000, 10, 400, 10], 900), [480, 10, 400, 10]);
         assert_eq!(allotted(&[1_000, 1_000], 900), [450, 450]);
         assert_eq!(allotted(&[5, 6], 900), [5, 6]);

@@ -113,12 +113,12 @@ mod tests {
     use sim_core::results::Table;
 
     use super::*;
-    use crate::test_results;
+    use crate::run_fixtures;
 
     #[test]
     fn fault_periods_end_when_cleared_or_with_the_run() {
-        let mut results = test_results::quiet();
-        results.tables = vec![test_results::faults(&[
+        let mut results = run_fixtures::quiet();
+        results.tables = vec![run_fixtures::faults(&[
             ("Crash 1 of shop", "60", "60"),
             ("LoseNodes zone 1", "100", "300"),
             ("LoseNodes zone 1", "120", "400"),
@@ -133,12 +133,12 @@ mod tests {
         LoseNodes zone 1: 120 to 400
         Drain: 200 to 1800
         ");
-        assert_eq!(windows(&test_results::outage()), []);
+        assert_eq!(windows(&run_fixtures::outage()), []);
     }
 
     #[test]
     fn periods_distinguish_faults_from_releases() {
-        let mut results = test_results::quiet();
+        let mut results = run_fixtures::quiet();
         let row = |at: &str| [at, "shop", "v2"].map(str::to_owned).to_vec();
         results.tables = vec![Table::new("releases", "t_s,service,release", vec![row("30"), row("90"), row("150")])];
         let only = windows(&results);
@@ -150,7 +150,7 @@ mod tests {
             to_s: 150.0,
         };
         assert_eq!((kinds(&only).as_str(), &only[..]), ("releases", &[release][..]));
-        results.tables.push(test_results::faults(&[("Drain", "20", "")]));
+        results.tables.push(run_fixtures::faults(&[("Drain", "20", "")]));
         assert_eq!(kinds(&windows(&results)), "faults and releases");
         results.tables.remove(0);
         assert_eq!(kinds(&windows(&results)), "faults");

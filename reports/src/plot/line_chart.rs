@@ -13,7 +13,7 @@ use super::primitives::{Area, Sheet};
 use super::shaded_periods::{LANE_MIN, Lane, LaneStyle as LaneLook, lanes, name_start};
 use super::style::{AXIS, Anchor, Canvas, FAULT_EDGE, FAULT_LANE, FAULT_TINT, Font, INK, PAPER, QUIET_LANE};
 use super::titles_and_axes::{Header, paint_y_grid, small};
-use super::{bars, forest_plot, graph, health_timeline, heat_map, scatter};
+use super::{bars, call_graph, forest_plot, health_timeline, heat_map, scatter};
 
 /// Widths of lines in pixels.
 const LINE: f64 = 2.0;
@@ -44,7 +44,7 @@ pub(crate) fn svg(chart: &Chart, canvas: &Canvas) -> String {
         Chart::Heat(chart) => heat_map::svg(chart, canvas),
         Chart::Health(chart) => health_timeline::svg(chart, canvas),
         Chart::Scatter(chart) => scatter::svg(chart, canvas),
-        Chart::Graph(chart) => graph::svg(chart, canvas),
+        Chart::Graph(chart) => call_graph::svg(chart, canvas),
     }
 }
 

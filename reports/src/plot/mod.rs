@@ -3,23 +3,23 @@
 //! [`plots`] draws the charts that the results have data for. The output does not depend on installed fonts or
 //! libraries, and the same results give identical bytes.
 //!
-//! `choose` (for runs) and `study` select the charts and describe them with the types in `chart`. Each type of chart
-//! has a module that lays it out, such as `line_chart`. `primitives` draws the shapes, and `png` rasterises the result.
-//! `event_periods` finds when faults were active, and `shaded_periods` lays out those periods behind the lines.
+//! `chart_selection` (for runs) and `study` select the charts and describe them with the types in `chart`. Each type of
+//! chart has a module that lays it out, such as `line_chart`. `primitives` draws the shapes, and `png` rasterises the
+//! result. `event_periods` finds when faults were active, and `shaded_periods` lays out those periods behind the lines.
 //!
 //! Every chart has a title, and a subtitle with the sample size and seed. Line charts have only horizontal grid lines,
 //! labels at the ends of the lines instead of a legend, and shaded bands for faults.
 
 mod axis;
 mod bars;
+mod call_graph;
 mod capacity;
 mod chart;
-mod choose;
+mod chart_selection;
 pub(crate) mod display_names;
 mod downsample;
 pub(crate) mod event_periods;
 mod forest_plot;
-mod graph;
 mod health_timeline;
 mod heat_map;
 mod json_data;
@@ -68,7 +68,7 @@ pub(crate) struct PagePlot {
 
 /// The charts of a run, selected and drawn once for both its files and its [page](crate::html::report_with).
 pub struct RunCharts {
-    chosen: choose::Chosen,
+    chosen: chart_selection::Chosen,
     /// The rendered version of each chart in `chosen`, in the same order.
     plots: Vec<Plot>,
 }
@@ -76,7 +76,7 @@ pub struct RunCharts {
 impl RunCharts {
     /// Selects and draws the charts that `results` have data for.
     pub fn of(results: &Results) -> RunCharts {
-        let chosen = choose::charts(results);
+        let chosen = chart_selection::charts(results);
         RunCharts { plots: drawn(&chosen.charts, &WIDE), chosen }
     }
 
@@ -102,8 +102,11 @@ pub fn plots(results: &Results) -> Vec<Plot> {
 
 /// Draws an outage with and without the mitigation `change` in one small chart; `None` if there is no traffic to plot.
 pub fn remedy(bad: &Results, mitigated: &Results, change: &str) -> Option<Plot> {
-    drawn(&[choose::mitigation::chart(bad, mitigated, change)?], &Canvas { width: 880.0, panel_height: 220.0, ..WIDE })
-        .pop()
+    drawn(
+        &[chart_selection::mitigation_comparison::chart(bad, mitigated, change)?],
+        &Canvas { width: 880.0, panel_height: 220.0, ..WIDE },
+    )
+    .pop()
 }
 
 /// Draws the charts of a study, most important first. `variants` holds the time series of each configuration.

@@ -132,7 +132,7 @@ mod tests {
     }
 
     #[test]
-    fn only_nearby_ticks_are_merged() {
+    fn fault_markers_are_merged_only_if_they_are_close_together() {
         let ticks = joined([10.0, 12.0, 15.0, 30.0, 90.0].map(tick_at).to_vec());
         let ticks: Vec<_> = ticks.iter().map(|tick| (tick.left, tick.right)).collect();
         assert_eq!(ticks, [(10.0, 15.0), (30.0, 30.0), (90.0, 90.0)]);

@@ -21,8 +21,8 @@ use sim_core::study::{Factor, StudyResults, Winner};
 
 use super::axis::Axis;
 use super::chart::{Caption, Chart, LineChart, XAxis};
-use super::choose::run_overlay;
-use crate::{format, placeholder_latency, study};
+use super::chart_selection::run_overlay;
+use crate::{failed_request_latency, format, study_text};
 
 /// The maximum number of charts in a report, which limits its length and file size.
 const CHARTS: usize = 20;
@@ -96,7 +96,7 @@ impl Chooser<'_> {
         let mut series = series.clone();
         for group in &mut series.groups {
             if let Some(point) = self.results.points.iter().position(|point| point.label == group.subject) {
-                group.subject = study::point_label(self.results, point);
+                group.subject = study_text::point_label(self.results, point);
             }
         }
         let panels =
@@ -116,7 +116,7 @@ impl Chooser<'_> {
 
     fn caption(&self, name: &str, title: String, notes: &[&str]) -> Caption {
         let results = self.results;
-        let runs = format::plural(study::runs(results) as f64, "replication");
+        let runs = format::plural(study_text::runs(results) as f64, "replication");
         let mut parts = vec![format!("n = {runs} of {}", format::plural(results.points.len() as f64, "configuration"))];
         parts.push(format!("seed {}", results.seed));
         parts.extend(notes.iter().filter(|note| !note.is_empty()).map(|note| (*note).to_owned()));
@@ -127,14 +127,14 @@ impl Chooser<'_> {
     /// [placeholder] latency of failed requests.
     fn placeholder(&self, metric: usize, points: &[usize]) -> Option<&'static str> {
         let is_included =
-            || points.iter().any(|point| placeholder_latency::is_in_estimate(self.results, *point, metric));
-        placeholder_latency::text(&self.results.metrics[metric].name).filter(|_| is_included())
+            || points.iter().any(|point| failed_request_latency::is_in_estimate(self.results, *point, metric));
+        failed_request_latency::text(&self.results.metrics[metric].name).filter(|_| is_included())
     }
 
-    /// Returns a metric's mean and margin over `points` from [`study::mean_over`], or `None` if the mean includes the
+    /// Returns a metric's mean and margin over `points` from [`study_text::mean_over`], or `None` if the mean includes the
     /// one-hour placeholder latency of failed requests.
     fn measured(&self, metric: usize, points: &[usize]) -> Option<(f64, Option<f64>)> {
-        study::mean_over(self.results, metric, points).filter(|_| self.placeholder(metric, points).is_none())
+        study_text::mean_over(self.results, metric, points).filter(|_| self.placeholder(metric, points).is_none())
     }
 
     /// Returns a subtitle note that counts the configurations omitted because too many requests failed for a latency in

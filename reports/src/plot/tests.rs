@@ -6,7 +6,7 @@ use sim_core::results::{self, Column, Results, Series, Table};
 use sim_core::study::StudyResults;
 
 use super::*;
-use crate::{test_results, test_studies};
+use crate::{run_fixtures, study_fixtures};
 
 /// Collects each text with its bounding box in display pixels, as rendered in the embedded font.
 fn texts(group: &Group, found: &mut Vec<(String, resvg::tiny_skia::Rect)>) {
@@ -25,7 +25,7 @@ fn texts(group: &Group, found: &mut Vec<(String, resvg::tiny_skia::Rect)>) {
 
 /// Adds faults to `results` that overlap, are instantaneous, or last beyond the end of the run.
 fn faulty(mut results: Results) -> Results {
-    results.tables = vec![test_results::faults(&[
+    results.tables = vec![run_fixtures::faults(&[
         ("stock: a third of the workers die", "600", "900"),
         ("Crash 1 of stock", "700", "700"),
         ("Crash 1 of stock", "720", "720"),
@@ -43,7 +43,7 @@ fn faulty(mut results: Results) -> Results {
 /// Builds results whose line labels compete for space: twelve services with long names, whose lines end at the same
 /// value.
 fn crowded() -> Results {
-    let mut results = test_results::outage();
+    let mut results = run_fixtures::outage();
     for series in results.series.iter_mut().filter(|series| series.kind == "service") {
         let group = series.groups[0].clone();
         let subject = |at: usize| format!("a-service-with-quite-a-long-name-{at}");
@@ -54,7 +54,7 @@ fn crowded() -> Results {
 
 #[test]
 fn svg_and_png_output_is_deterministic() {
-    let results = faulty(test_results::outage());
+    let results = faulty(run_fixtures::outage());
     let first = plots(&results);
     let second = plots(&results);
     assert_eq!(first, second);
@@ -67,7 +67,7 @@ fn svg_and_png_output_is_deterministic() {
 #[test]
 fn charts_of_similarly_named_workloads_get_distinct_file_names() {
     let named = |names: [&str; 2]| {
-        let mut results = test_results::outage();
+        let mut results = run_fixtures::outage();
         for series in results.series.iter_mut().filter(|series| series.kind == "workload") {
             series.groups.iter_mut().zip(names).for_each(|(group, name)| group.subject = name.to_owned());
         }
@@ -89,10 +89,10 @@ fn charts_of_similarly_named_workloads_get_distinct_file_names() {
 #[test]
 fn run_charts_are_selected_by_the_data_available() {
     let names = |results: &Results| {
-        let choose::Chosen { charts, shown, .. } = choose::charts(results);
+        let chart_selection::Chosen { charts, shown, .. } = chart_selection::charts(results);
         charts[..shown].iter().map(|chart| chart.caption().name.clone()).collect::<Vec<_>>().join("\n")
     };
-    insta::assert_snapshot!(names(&test_results::outage()), @"
+    insta::assert_snapshot!(names(&run_fixtures::outage()), @"
     overview
     replicas-shop
     latency
@@ -114,25 +114,25 @@ fn run_charts_are_selected_by_the_data_available() {
     ");
     let first =
         |results: &Results| plots(results).into_iter().take(3).map(|plot| plot.title).collect::<Vec<_>>().join("\n");
-    insta::assert_snapshot!(first(&test_results::cluster()), @"
+    insta::assert_snapshot!(first(&run_fixtures::cluster()), @"
     Run overview
     Scaling of shop: load, replicas, CPU, latency and failures
     Cluster nodes, pods and utilisation
     ");
-    insta::assert_snapshot!(names(&test_results::quiet()), @"
+    insta::assert_snapshot!(names(&run_fixtures::quiet()), @"
     overview
     latency
     latency-tail-by-workload
     percentiles-by-workload
     ");
-    let nothing = Results { series: vec![], figures: vec![], distributions: vec![], ..test_results::quiet() };
+    let nothing = Results { series: vec![], figures: vec![], distributions: vec![], ..run_fixtures::quiet() };
     assert_eq!(names(&nothing), "");
 }
 
 #[test]
 fn text_is_never_clipped_or_overlapping() {
     for results in
-        [test_results::outage(), test_results::quiet(), test_results::cluster(), test_results::meshed(), crowded()]
+        [run_fixtures::outage(), run_fixtures::quiet(), run_fixtures::cluster(), run_fixtures::meshed(), crowded()]
     {
         for super::PagePlot { wide, phone, .. } in super::RunCharts::of(&faulty(results)).for_page().0 {
             [wide, phone].iter().for_each(assert_legible);
@@ -149,12 +149,12 @@ fn text_is_never_clipped_or_overlapping() {
 /// scattered configurations, and one parameter varied at a time.
 fn studies() -> [StudyResults; 6] {
     let scattered = {
-        let mut results = test_studies::grown(12, 12);
+        let mut results = study_fixtures::grown(12, 12);
         results.points.retain(|point| point.levels[0] == (point.levels[1] * 5) % 12);
         (results.comparisons, results.winners, results.frontier) = (vec![], vec![], vec![0, 4, 7]);
         results
     };
-    let mut apart = test_studies::grown(6, 5);
+    let mut apart = study_fixtures::grown(6, 5);
     apart.points.retain(|point| point.levels[0] == 0 || point.levels[1] == 0);
     (apart.comparisons, apart.winners, apart.frontier) = (vec![], vec![], vec![]);
     let alone = |factor: usize, mut results: StudyResults| {
@@ -164,14 +164,14 @@ fn studies() -> [StudyResults; 6] {
         (results.comparisons, results.winners, results.frontier) = (vec![], vec![], vec![]);
         results
     };
-    let quantity = alone(0, test_studies::grown(7, 2));
-    let names = alone(1, test_studies::grown(2, 7));
-    [test_studies::balancers(), test_studies::grown(5, 9), quantity, names, scattered, apart]
+    let quantity = alone(0, study_fixtures::grown(7, 2));
+    let names = alone(1, study_fixtures::grown(2, 7));
+    [study_fixtures::balancers(), study_fixtures::grown(5, 9), quantity, names, scattered, apart]
 }
 
 #[test]
-fn spread_call_graph_and_tail_charts_are_drawn() {
-    let all: Vec<Plot> = [test_results::meshed(), crowded()].iter().flat_map(plots).collect();
+fn replication_variation_call_graph_and_tail_latency_charts_have_the_expected_alt_text() {
+    let all: Vec<Plot> = [run_fixtures::meshed(), crowded()].iter().flat_map(plots).collect();
     let described = |name: &str| all.iter().find(|plot| plot.name == name).map_or("missing", |plot| plot.alt.as_str());
     insta::assert_snapshot!(described("spread"), @"Variation across replications: median, 50% and 95% ranges. p99 latency (ms): median: peak 2.00 s at 0:15:00. failed requests per second: median: peak 300/s at 0:15:00. n = 10,267,055 requests in 5 replications · seed 42 · 10 s intervals.");
     insta::assert_snapshot!(described("call-graph"), @"Call graph with call rates and error rates. crowd: p99 217 ms. shop: p99 207 ms · CPU 30.6%. partners & friends: p99 117 ms. stock: p99 27.0 ms · CPU 39.5%. payments: p99 63.6 ms · CPU 11.0%. crowd calls shop: 927/s, 2.97% errors. partners & friends calls shop: 100/s, 0.230% errors. shop calls stock. shop calls payments: 205/s. shop calls recommendations-and-more: 1,027/s. shop calls search: 800/s. payments calls ledger: 205/s. payments calls fraud: 205/s, 12.5% errors. search calls stock. recommendations-and-more calls profiles: 1,027/s. fraud calls profiles. n = 10,267,055 requests in 5 replications · seed 42 · edges show the first replication.");
@@ -242,9 +242,9 @@ fn fault_edges(svg: &str) -> Vec<(f64, f64, f64)> {
 
 #[test]
 fn fault_marker_lines_do_not_cross_panel_titles() {
-    let mut results = test_results::cluster();
+    let mut results = run_fixtures::cluster();
     // Inject faults early in the run, so that their marker lines fall on the left, where the panel titles are.
-    results.tables = vec![test_results::faults(&[("Crash 1 of shop", "20", "20"), ("Drain", "70", "70")])];
+    results.tables = vec![run_fixtures::faults(&[("Crash 1 of shop", "20", "20"), ("Drain", "70", "70")])];
     let plots = plots(&results);
     let plot = plots.iter().find(|plot| plot.name == "cluster").expect("a chart of panels");
     let mut found = Vec::new();
@@ -260,7 +260,7 @@ fn fault_marker_lines_do_not_cross_panel_titles() {
 
 #[test]
 fn line_that_ends_early_is_not_extended_to_its_label() {
-    let mut results = test_results::quiet();
+    let mut results = run_fixtures::quiet();
     for group in results.series.iter_mut().flat_map(|series| &mut series.groups) {
         let half = group.t_s.len() / 2;
         // Only one line ends early, so the time axis keeps its length.
@@ -287,7 +287,7 @@ fn every_chart_colour_has_a_dark_mode_equivalent() {
     let mut dark: Vec<String> = style::DARK.map(|(color, _)| written(color)).to_vec();
     // These colours are the same in light and dark mode.
     dark.extend(style::HEAT.into_iter().chain([style::ON_PALE, style::ON_DARK, style::FRAME]).map(written));
-    let of_runs = [crowded(), test_results::cluster(), test_results::meshed()]
+    let of_runs = [crowded(), run_fixtures::cluster(), run_fixtures::meshed()]
         .into_iter()
         .flat_map(|results| plots(&faulty(results)));
     for plot in of_runs.chain(studies().iter().flat_map(|study| study_plots(study, None))) {
@@ -300,7 +300,7 @@ fn every_chart_colour_has_a_dark_mode_equivalent() {
 
 #[test]
 fn workload_names_are_escaped_in_svg_and_plain_in_alt_text() {
-    let results = test_results::outage();
+    let results = run_fixtures::outage();
     let plots = plots(&results);
     let latency = plots.iter().find(|plot| plot.name == "latency").expect("a latency");
     assert!(latency.svg.contains("partners &amp; friends"));
@@ -309,7 +309,7 @@ fn workload_names_are_escaped_in_svg_and_plain_in_alt_text() {
 
 #[test]
 fn charts_render_with_gaps_extreme_values_and_isolated_points() {
-    let mut results = test_results::quiet();
+    let mut results = run_fixtures::quiet();
     for series in &mut results.series {
         for column in series.groups.iter_mut().flat_map(|group| &mut group.values) {
             column.iter_mut().enumerate().for_each(|(at, value)| match at % 4 {
@@ -320,7 +320,7 @@ fn charts_render_with_gaps_extreme_values_and_isolated_points() {
             });
         }
     }
-    let mut lone = test_results::quiet();
+    let mut lone = run_fixtures::quiet();
     for group in lone.series.iter_mut().flat_map(|series| &mut series.groups) {
         group.t_s.truncate(1);
         group.values.iter_mut().for_each(|column| column.truncate(1));
@@ -343,7 +343,7 @@ fn releasing(versions: usize) -> Results {
     };
     let columns = vec![column("share", "%"), column("error_rate", "%"), column("ready", "replicas")];
     let groups = (0..versions).map(group).collect();
-    let mut results = test_results::quiet();
+    let mut results = run_fixtures::quiet();
     results.series.push(Series { name: "versions".to_owned(), kind: "version".to_owned(), columns, groups });
     results
 }
@@ -384,11 +384,11 @@ fn traffic_switch_is_drawn_as_a_vertical_step() {
 
 #[test]
 fn hundreds_of_injections_are_drawn_as_ticks_in_a_small_svg() {
-    let mut results = test_results::outage();
+    let mut results = run_fixtures::outage();
     let at: Vec<String> =
         (0..600).map(|injection| (60 + 2 * injection).to_string()).chain(["1790".to_owned()]).collect();
     let entries: Vec<(&str, &str, &str)> = at.iter().map(|at| ("monkey", at.as_str(), at.as_str())).collect();
-    results.tables = vec![test_results::faults(&entries)];
+    results.tables = vec![run_fixtures::faults(&entries)];
     let plots = plots(&results);
     let plot = plots.iter().find(|plot| plot.name == "overview").expect("an overview");
     assert!(plot.alt.contains("ticks: monkey × 601"), "{}", plot.alt);

@@ -5,7 +5,7 @@ use sim_core::metric_value::MetricValue;
 use sim_core::results::Results;
 
 use super::{LISTED_MAX, clauses, in_first, rest};
-use crate::cluster::{self, Fleet, HealingOutcomes};
+use crate::cluster_lookup::{self, Fleet, HealingOutcomes};
 use crate::format;
 
 /// Control plane and cloud provider delays shorter than this many seconds are not reported. For comparison, autoscalers
@@ -14,8 +14,8 @@ const DELAY_MIN_S: f64 = 10.0;
 
 /// One sentence for each finding about the cluster.
 pub(crate) fn sentences(results: &Results) -> Vec<String> {
-    let fleets = cluster::fleets(results);
-    let resized: Vec<&Fleet<'_>> = fleets.iter().filter(|fleet| cluster::changes(fleet.desired)).collect();
+    let fleets = cluster_lookup::fleets(results);
+    let resized: Vec<&Fleet<'_>> = fleets.iter().filter(|fleet| cluster_lookup::changes(fleet.desired)).collect();
     let mut sentences: Vec<String> = resized.iter().take(LISTED_MAX).map(|fleet| size(fleet, results)).collect();
     sentences.extend(rest(resized.len(), LISTED_MAX, "service", "scaled"));
     sentences.extend(operator_actions(results));
@@ -26,7 +26,7 @@ pub(crate) fn sentences(results: &Results) -> Vec<String> {
     sentences.extend(leaderless(results));
     sentences.extend(unschedulable(results));
     sentences.extend(stalled_pods(results));
-    sentences.extend(healing(&cluster::healing_outcomes(results)));
+    sentences.extend(healing(&cluster_lookup::healing_outcomes(results)));
     sentences.extend(cost(results));
     sentences
 }
@@ -37,7 +37,9 @@ fn size(fleet: &Fleet<'_>, results: &Results) -> String {
     let least = known().fold(f64::INFINITY, f64::min);
     let most = known().fold(0.0, f64::max);
     let mut parts = vec![format!("{} to {} replicas{}", format::count(least), format::count(most), in_first(results))];
-    parts.extend(fleet.metric(metric::REPLICA_HOURS).map(|hours| format!("{} replica-hours", cluster::count(hours))));
+    parts.extend(
+        fleet.metric(metric::REPLICA_HOURS).map(|hours| format!("{} replica-hours", cluster_lookup::count(hours))),
+    );
     let events = |name: &str, noun: &str| fleet.metric(name).map(|times| format::plural(times.value, noun));
     parts.extend(events(metric::SCALED_OUT, "scale-out"));
     parts.extend(events(metric::SCALED_IN, "scale-in"));
@@ -117,7 +119,7 @@ fn leaderless(results: &Results) -> Vec<String> {
 /// Describes the pods that never found a node: "6 pods of shop are unschedulable at the end of the run: 0/3 nodes are
 /// available: 3 node(s) had untolerated taint."
 fn unschedulable(results: &Results) -> Vec<String> {
-    let rows = cluster::log(results, "unplaced").map_or(&[][..], |table| &table.rows);
+    let rows = cluster_lookup::log(results, "unplaced").map_or(&[][..], |table| &table.rows);
     let sentence = |row: &Vec<String>| {
         let [deployment, pods, why] = row.as_slice() else { return None };
         let number: f64 = pods.parse().ok()?;
@@ -132,7 +134,7 @@ fn unschedulable(results: &Results) -> Vec<String> {
 /// Describes the pods that are still stuck when the run ends: "From 0:02:00 to the end of the run, pod db-1 is not
 /// replaced while its node is unreachable."
 fn stalled_pods(results: &Results) -> Vec<String> {
-    let rows = cluster::log(results, "holdups").map_or(&[][..], |table| &table.rows);
+    let rows = cluster_lookup::log(results, "holdups").map_or(&[][..], |table| &table.rows);
     let sentence = |row: &Vec<String>| {
         let [from, until, _, reason, details] = row.as_slice() else { return None };
         let from = format::clock(from.parse().ok()?);
@@ -175,9 +177,9 @@ fn healing(healed: &[HealingOutcomes]) -> Option<String> {
 /// no price.
 fn cost(results: &Results) -> Option<String> {
     let metric = |name: &str| results.figure("cluster", "", name);
-    let hours =
-        metric(metric::NODE_HOURS).map_or(String::new(), |hours| format!(" for {} node-hours", cluster::count(hours)));
+    let hours = metric(metric::NODE_HOURS)
+        .map_or(String::new(), |hours| format!(" for {} node-hours", cluster_lookup::count(hours)));
     let tokens = metric(metric::COST_PER_MILLION_TOKENS).filter(|cost| cost.value.is_finite());
-    let tokens = tokens.map_or(String::new(), |cost| format!(", {} per million tokens", cluster::count(cost)));
-    Some(format!("Cost: {}{hours}{tokens}.", cluster::count(metric(metric::COST)?)))
+    let tokens = tokens.map_or(String::new(), |cost| format!(", {} per million tokens", cluster_lookup::count(cost)));
+    Some(format!("Cost: {}{hours}{tokens}.", cluster_lookup::count(metric(metric::COST)?)))
 }

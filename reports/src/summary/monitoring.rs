@@ -98,7 +98,7 @@ fn explained<'a>(rules: impl Iterator<Item = &'a AlertRule>) -> String {
 /// Lists the false alarms: "Alerts that fired without an incident: HighLatency." Alerts that fire even without the
 /// fault are listed elsewhere.
 fn false_alerts(results: &Results) -> Option<String> {
-    let metrics = crate::metrics::index::Index::new(results);
+    let metrics = crate::metrics_by_subject::index::Index::new(results);
     let without_fault =
         |alert: &str| metrics.metric(("alert", alert), metric::FIRED_WITHOUT_FAULT).map_or(0.0, |count| count.value);
     let false_alarms = results.of_kind("alert").filter(|metric| metric.metric.name == metric::RANG_FOR_NOTHING);

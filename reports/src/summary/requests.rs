@@ -6,7 +6,7 @@ use sim_core::results::Results;
 
 use super::{LISTED_MAX, root_cause};
 use crate::format;
-use crate::metrics::{self, PERCENTILES};
+use crate::metrics_by_subject::{self, PERCENTILES};
 
 /// The smallest percentage of slow, degraded or unfinished requests that is reported.
 const REPORTED_MIN: f64 = 1.0;
@@ -69,19 +69,19 @@ fn measured_seconds(results: &Results) -> f64 {
 
 /// The number of requests in all replications, excluding the warm-up.
 fn total(results: &Results) -> f64 {
-    let mean = metrics::run(results).and_then(|row| row.requests).map(|metric| metric.value);
+    let mean = metrics_by_subject::run(results).and_then(|row| row.requests).map(|metric| metric.value);
     mean.map_or(results.requests as f64, |mean| (mean * f64::from(results.replications)).round())
 }
 
 /// The number of failed requests in all replications, if there are any.
 fn failures(results: &Results) -> Option<f64> {
-    let mean: f64 = metrics::run(results)?.failed.iter().map(|(_, count)| count).sum();
+    let mean: f64 = metrics_by_subject::run(results)?.failed.iter().map(|(_, count)| count).sum();
     (mean > 0.0).then(|| (mean * f64::from(results.replications)).round())
 }
 
 /// The percentage of all requests that did not succeed.
 pub(crate) fn error_rate(results: &Results) -> Option<f64> {
-    if let Some(rate) = metrics::run(results).and_then(|row| row.error_rate()) {
+    if let Some(rate) = metrics_by_subject::run(results).and_then(|row| row.error_rate()) {
         return Some(rate);
     }
     let sum = |name: &str| {
@@ -100,7 +100,7 @@ pub(super) fn has_bad_requests(results: &Results) -> bool {
 
 /// The most frequent errors with their share of all failures: "81% timeout, 19% queue full".
 pub(crate) fn errors(results: &Results) -> Option<String> {
-    let failed = metrics::run(results)?.failed;
+    let failed = metrics_by_subject::run(results)?.failed;
     let total: f64 = failed.iter().map(|(_, count)| count).sum();
     let main = failed.iter().take(LISTED_MAX).filter(|(_, count)| *count >= 0.01 * total);
     let main = main.map(|(error, count)| format!("{:.0}% {}", 100.0 * count / total, error.replace(['_', '-'], " ")));
@@ -130,7 +130,7 @@ pub(crate) fn slow(results: &Results) -> Option<f64> {
 
 /// The percentage of requests that were still in flight at the end of the run.
 fn unfinished(results: &Results) -> Option<f64> {
-    let row = metrics::run(results)?;
+    let row = metrics_by_subject::run(results)?;
     let requests = row.requests?.value;
     let ended = row.ended?;
     Some(100.0 * (requests - ended) / requests)
@@ -149,10 +149,10 @@ pub(crate) fn backlog(results: &Results) -> Option<String> {
 
 /// Formats the run's latency percentiles: "p50 57.0 ms, p95 88.9 ms, p99 108 ms (successful requests)".
 pub(crate) fn latency(results: &Results) -> Option<String> {
-    let percentiles = PERCENTILES.iter().zip(metrics::run(results)?.percentiles).take(3);
+    let percentiles = PERCENTILES.iter().zip(metrics_by_subject::run(results)?.percentiles).take(3);
     let percentiles = percentiles.filter_map(|((_, name), metric)| Some(format!("{name} {}", percentile(metric?)?)));
     let percentiles: Vec<String> = percentiles.collect();
-    let mixed = if metrics::rows(results, "workload").len() > 1 { ", all workloads" } else { "" };
+    let mixed = if metrics_by_subject::rows(results, "workload").len() > 1 { ", all workloads" } else { "" };
     let list = percentiles.join(", ");
     (!list.is_empty()).then(|| match list.ends_with(')') {
         true => format!("{list} for successful requests{mixed}"),
@@ -163,7 +163,7 @@ pub(crate) fn latency(results: &Results) -> Option<String> {
 /// Formats the run's tail latency: "p99 212 ms". Returns `None` with several workloads, because their combined p99
 /// describes none of them.
 fn tail(results: &Results) -> Option<String> {
-    let metric = match &metrics::rows(results, "workload")[..] {
+    let metric = match &metrics_by_subject::rows(results, "workload")[..] {
         [only] => only.percentiles[2]?,
         [] => results.figure("run", "", metric::LATENCY_P99)?,
         _ => return None,
@@ -174,7 +174,7 @@ fn tail(results: &Results) -> Option<String> {
 
 /// Formats a latency with its margin of error, or with "(unstable)" instead if it varied too much during the run.
 fn percentile(metric: &MetricValue) -> Option<String> {
-    let interval = metrics::interval(metric);
+    let interval = metrics_by_subject::interval(metric);
     let is_stable = interval.is_none_or(|(low, high)| high - low < UNSTABLE * metric.value);
     let shown = format::with_margin(metric.value, interval.filter(|_| is_stable), &metric.metric.unit);
     metric.value.is_finite().then(|| if is_stable { shown } else { format!("{shown} (unstable)") })

@@ -8,7 +8,7 @@ use sim_core::results::Results;
 use super::Pen;
 use super::table::{self, Column};
 use crate::format;
-use crate::metrics::index::Index;
+use crate::metrics_by_subject::index::Index;
 
 /// The sections on faults and on steady-state checks. Either may be empty.
 pub(super) fn sections(results: &Results, width: usize, pen: Pen) -> [Vec<String>; 2] {

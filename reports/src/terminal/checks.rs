@@ -4,7 +4,7 @@ use sim_core::order::Order;
 use sim_core::results::{Results, Verdict};
 
 use super::{BOLD, DIM, GAP, Pen, ROWS_MAX, color_of, indented};
-use crate::checks;
+use crate::check_descriptions;
 
 /// Formats the CHECKS section, with failed checks first and inconclusive checks next.
 pub(super) fn section(results: &Results, width: usize, pen: Pen) -> Vec<String> {
@@ -19,7 +19,7 @@ pub(super) fn section(results: &Results, width: usize, pen: Pen) -> Vec<String> 
     let mut lines = vec![pen.paint(BOLD, "CHECKS")];
     for check in &shown {
         let label = format!("  {}", check.verdict.label().to_uppercase());
-        let text = checks::describe(results, check, true);
+        let text = check_descriptions::describe(results, check, true);
         lines.extend(pen.labelled((color_of(check.verdict), &label), &text, indent, width));
         lines.extend(indented(&check.reason, indent, width).iter().map(|line| pen.paint(DIM, line)));
     }

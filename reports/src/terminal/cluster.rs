@@ -4,9 +4,9 @@ use sim_core::results::Results;
 
 use super::table::{self, Column};
 use super::{BOLD, GAP, Pen, indented};
-use crate::cluster::{self, FLEET, Fleet, HealingOutcomes};
+use crate::cluster_lookup::{self, FLEET, Fleet, HealingOutcomes};
 use crate::format;
-use crate::metrics::ranking::Ranking;
+use crate::metrics_by_subject::subject_ranking::Ranking;
 
 /// The priority of each column of the replica table, in the order of [`FLEET`]. A narrow terminal drops the lowest
 /// first.
@@ -18,10 +18,11 @@ pub(super) fn sections(results: &Results, width: usize, pen: Pen) -> [Vec<String
 }
 
 fn replicas(results: &Results, width: usize, pen: Pen) -> Vec<String> {
-    let mut fleets = cluster::fleets(results);
+    let mut fleets = cluster_lookup::fleets(results);
     Ranking::new(results).sort(&mut fleets, |fleet| (("service", fleet.service), 0.0));
     let names: Vec<&str> = fleets.iter().map(|fleet| fleet.service).collect();
-    let cell = |fleet: &Fleet<'_>, at: usize| fleet.values[at].map_or(format::MISSING.to_owned(), cluster::count);
+    let cell =
+        |fleet: &Fleet<'_>, at: usize| fleet.values[at].map_or(format::MISSING.to_owned(), cluster_lookup::count);
     let column = |(at, (_, heading)): (usize, &(&str, &str))| {
         Column::new(heading, IMPORTANCE[at], fleets.iter().map(|fleet| cell(fleet, at)).collect())
     };
@@ -29,10 +30,10 @@ fn replicas(results: &Results, width: usize, pen: Pen) -> Vec<String> {
 }
 
 fn healing(results: &Results, width: usize, pen: Pen) -> Vec<String> {
-    let healed = cluster::healing_outcomes(results);
+    let healed = cluster_lookup::healing_outcomes(results);
     let name = |entry: &HealingOutcomes| match (entry.cause.as_str(), entry.action.as_str()) {
         ("drained", "drain") => "node drain".to_owned(),
-        (cause, action) => format!("{cause}: {}", cluster::spaced(action)),
+        (cause, action) => format!("{cause}: {}", cluster_lookup::spaced(action)),
     };
     let names: Vec<String> = healed.iter().map(name).collect();
     let names: Vec<&str> = names.iter().map(String::as_str).collect();
@@ -51,7 +52,7 @@ fn healing(results: &Results, width: usize, pen: Pen) -> Vec<String> {
 
 /// Formats the RESOURCES section, with one line per resource. Resources with only one value share the last line.
 fn resources(results: &Results, width: usize, pen: Pen) -> Vec<String> {
-    let facts = cluster::facts(results);
+    let facts = cluster_lookup::facts(results);
     let heading = (!facts.is_empty()).then(|| pen.paint(BOLD, "RESOURCES"));
     let (long, short): (Vec<String>, Vec<String>) =
         facts.into_iter().map(|(name, fact)| format!("{name}: {fact}")).partition(|fact| fact.contains(" · "));

@@ -6,8 +6,8 @@ use sim_core::results::Results;
 use super::table::{Column, Table};
 use super::{BOLD, DIM, GAP, NAME_MAX, Pen, RED, ROWS_MAX, WIDTH_MIN, cut, display_width, indented, wrapped};
 use crate::format;
-use crate::metrics::ranking::{Ranking, Subject};
-use crate::metrics::{self, LOADS, PERCENTILES, Row};
+use crate::metrics_by_subject::subject_ranking::{Ranking, Subject};
+use crate::metrics_by_subject::{self, LOADS, PERCENTILES, Row};
 
 /// The maximum display width of a component's or policy's name.
 const OWN_NAME_MAX: usize = 44;
@@ -63,7 +63,7 @@ fn label(ranking: &Ranking<'_>, subject: Subject<'_>, name_max: usize, width: us
 /// Rows that belong to no incident are ranked by error rate. If there are too many rows, those without errors are left
 /// out. If all are healthy, the busiest are kept.
 fn select<'a>(results: &'a Results, ranking: &Ranking<'_>, kind: &str) -> (Vec<Row<'a>>, Vec<Row<'a>>) {
-    let mut rows = metrics::rows(results, kind);
+    let mut rows = metrics_by_subject::rows(results, kind);
     let is_long = rows.len() > ROWS_MAX;
     // Both sorts are stable, so equal rows keep the scenario's order.
     if is_long {
@@ -86,7 +86,7 @@ fn error((name, count): &(&str, f64)) -> String {
 /// include, counted from the start of [`LOADS`].
 fn columns(rows: &[Row<'_>], margins: bool, loads: usize) -> Vec<Column> {
     let metric = |metric: Option<&MetricValue>| {
-        let interval = metrics::interval(metric?).filter(|_| margins);
+        let interval = metrics_by_subject::interval(metric?).filter(|_| margins);
         metric.map(|metric| format::with_margin(metric.value, interval, &metric.metric.unit))
     };
     let count = |metric: Option<&MetricValue>| metric.map(|metric| format::count(metric.value));
@@ -138,7 +138,7 @@ pub(super) fn own_metrics(results: &Results, kind: &str, width: usize, pen: Pen)
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::test_results;
+    use crate::run_fixtures;
 
     /// The first word of every row of the service table, and the lines that count omitted services.
     fn services(results: &Results) -> (Vec<String>, Vec<String>) {
@@ -150,24 +150,24 @@ mod tests {
 
     #[test]
     fn many_healthy_services_are_collapsed() {
-        let (rows, counts) = services(&test_results::forty(3));
+        let (rows, counts) = services(&run_fixtures::forty(3));
         assert_eq!(rows, ["s39", "s38", "s37"]);
         assert_eq!(counts, ["37 other services had no errors"]);
-        let (rows, counts) = services(&test_results::forty(0));
+        let (rows, counts) = services(&run_fixtures::forty(0));
         assert_eq!((rows.len(), rows[0].as_str()), (ROWS_MAX, "s0"));
         assert_eq!(counts, ["16 other services had no errors"]);
     }
 
     #[test]
     fn failing_services_are_listed_in_preference_to_healthy_ones() {
-        let (rows, counts) = services(&test_results::forty(30));
+        let (rows, counts) = services(&run_fixtures::forty(30));
         assert_eq!(rows, (16..40).rev().map(|at| format!("s{at}")).collect::<Vec<_>>());
         assert_eq!(counts, ["6 other services also had errors", "10 other services had no errors"]);
     }
 
     #[test]
     fn the_root_cause_comes_first() {
-        assert_eq!(services(&test_results::outage()).0, ["shop", "payments", "stock"]);
-        assert_eq!(services(&test_results::explained()).0, ["stock", "shop", "payments"]);
+        assert_eq!(services(&run_fixtures::outage()).0, ["shop", "payments", "stock"]);
+        assert_eq!(services(&run_fixtures::explained()).0, ["stock", "shop", "payments"]);
     }
 }

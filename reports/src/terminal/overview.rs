@@ -4,8 +4,8 @@ use sim_core::results::{Results, Verdict};
 
 use super::{BOLD, GAP, Pen, YELLOW, color_of, cut, display_width, indented, wrapped};
 use crate::summary::incident::{self, Incident};
-use crate::summary::{self, cluster, data_anomalies, delivery, monitoring, requests};
-use crate::{checks, format};
+use crate::summary::{self, cluster, data_anomalies, monitoring, releases_and_dora, requests};
+use crate::{check_descriptions, format};
 
 /// The column at which the text beside a section heading starts.
 const INDENT: usize = 10;
@@ -19,7 +19,9 @@ pub(super) fn title(results: &Results, width: usize, pen: Pen) -> Vec<String> {
             _ => (Verdict::Inconclusive, "INCOMPLETE (the run was stopped early)".to_owned()),
         };
     }
-    for doubt in checks::miss_count(results).into_iter().chain(summary::unreliable(results).map(str::to_owned)) {
+    for doubt in
+        check_descriptions::miss_count(results).into_iter().chain(summary::unreliable(results).map(str::to_owned))
+    {
         text = format!("{text}; {doubt}");
         verdict = if verdict == Verdict::Fail { verdict } else { Verdict::Inconclusive };
     }
@@ -70,8 +72,10 @@ fn verdict(results: &Results) -> (Verdict, String) {
 
 /// Formats the warnings about faults that matched no target, behaviour that is not simulated, and guessed input values.
 pub(super) fn warning(results: &Results, width: usize, pen: Pen) -> Vec<String> {
-    let warnings =
-        checks::misses(results).into_iter().chain(summary::caveats(results)).chain(summary::guesses(results));
+    let warnings = check_descriptions::misses(results)
+        .into_iter()
+        .chain(summary::caveats(results))
+        .chain(summary::guesses(results));
     warnings.flat_map(|warning| wrapped(&warning, width)).map(|line| pen.paint(YELLOW, &line)).collect()
 }
 
@@ -95,7 +99,7 @@ pub(super) fn findings(results: &Results, width: usize, pen: Pen) -> [Vec<String
     let sections = [
         ("DATA LOSS", data_anomalies::lost(results)),
         ("DATA ANOMALIES", data_anomalies::anomalies(results)),
-        ("RELEASES", delivery::sentences(results)),
+        ("RELEASES", releases_and_dora::sentences(results)),
         ("CLUSTER", cluster::sentences(results)),
         ("MONITORING", monitoring::sentences(results)),
     ];
@@ -129,7 +133,7 @@ pub(super) fn requests(results: &Results, width: usize, pen: Pen) -> Vec<String>
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::test_results;
+    use crate::run_fixtures;
 
     fn text(results: &Results) -> String {
         verdict(results).1
@@ -137,7 +141,7 @@ mod tests {
 
     #[test]
     fn the_worst_check_decides_the_verdict() {
-        let mut results = test_results::checked();
+        let mut results = run_fixtures::checked();
         assert_eq!(text(&results), "FAILED (1 of 4 checks)");
         results.checks.remove(1);
         assert_eq!(text(&results), "INCONCLUSIVE (1 of 3 checks), with 1 incident");
@@ -149,11 +153,11 @@ mod tests {
 
     #[test]
     fn run_without_checks_is_labelled_no_incidents_or_degraded_instead_of_passed() {
-        assert_eq!(text(&test_results::quiet()), "NO INCIDENTS (no checks)");
-        let errors = Results { troubles: Vec::new(), ..test_results::outage() };
+        assert_eq!(text(&run_fixtures::quiet()), "NO INCIDENTS (no checks)");
+        let errors = Results { troubles: Vec::new(), ..run_fixtures::outage() };
         assert_eq!(text(&errors), "NO INCIDENTS (2.70% error rate; no checks)");
-        assert_eq!(text(&test_results::explained()), "DEGRADED (1 incident and data loss; no checks)");
-        let mut backlog = test_results::quiet();
+        assert_eq!(text(&run_fixtures::explained()), "DEGRADED (1 incident and data loss; no checks)");
+        let mut backlog = run_fixtures::quiet();
         backlog.figures[0].value *= 2.0;
         assert_eq!(text(&backlog), "DEGRADED (backlog; no checks)");
     }

@@ -3,11 +3,11 @@
 use sim_core::results::{Mark, Results};
 
 use super::{BOLD, DIM, GAP, GREEN, Pen, RED, YELLOW, cut, display_width, indented, wrapped};
-use crate::{checks, format};
+use crate::{check_descriptions, format};
 
 /// Formats the SCORECARD section, with one or more lines per resilience principle. Empty if the run has no scorecard.
 pub(super) fn section(results: &Results, width: usize, pen: Pen) -> Vec<String> {
-    let marks = results.scorecard.iter().map(|score| checks::mark(score.mark).len()).max().unwrap_or(0);
+    let marks = results.scorecard.iter().map(|score| check_descriptions::mark(score.mark).len()).max().unwrap_or(0);
     let names = results.scorecard.iter().map(|score| display_width(&score.principle)).max().unwrap_or(0);
     let indent = marks + names + 3 * GAP;
     let mut lines = Vec::from_iter((marks > 0).then(|| pen.paint(BOLD, "SCORECARD")));
@@ -18,7 +18,7 @@ pub(super) fn section(results: &Results, width: usize, pen: Pen) -> Vec<String> 
             Mark::Not => RED,
             Mark::Void | Mark::Unmeasured => DIM,
         };
-        let mark = pen.paint(code, &format!("{:marks$}", checks::mark(score.mark)));
+        let mark = pen.paint(code, &format!("{:marks$}", check_descriptions::mark(score.mark)));
         let principle = cut(&format::capitalised(&score.principle), width - marks - 2 * GAP);
         // Put the finding on the same line as the resilience principle's name if the terminal is wide enough, and
         // otherwise below it.
@@ -35,18 +35,18 @@ pub(super) fn section(results: &Results, width: usize, pen: Pen) -> Vec<String> 
             lines.extend(advice.iter().map(|line| pen.paint(DIM, line)));
         }
     }
-    lines.extend(checks::resilience_score(results).iter().flat_map(|score| indented(score, GAP, width)));
+    lines.extend(check_descriptions::resilience_score(results).iter().flat_map(|score| indented(score, GAP, width)));
     lines
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::test_results;
+    use crate::run_fixtures;
 
     #[test]
     fn each_principle_shows_its_result_finding_and_advice() {
-        let lines = |width| section(&test_results::scored(), width, Pen { color: false }).join("\n");
+        let lines = |width| section(&run_fixtures::scored(), width, Pen { color: false }).join("\n");
         insta::assert_snapshot!(lines(80), @r#"
         SCORECARD
           PASS     Bulkhead      with payment frozen, 0 % of <visitors> are served

@@ -6,7 +6,7 @@ use sim_core::results::{Group, Results, Series};
 
 use super::{DIM, GAP, Pen, RED, cut, display_width};
 use crate::format;
-use crate::metrics::ranking::{Ranking, counted};
+use crate::metrics_by_subject::subject_ranking::{Ranking, counted};
 use crate::plot::event_periods::{KINDS, Window, windows};
 use crate::summary::total_traffic;
 

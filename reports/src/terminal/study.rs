@@ -8,7 +8,7 @@ use sim_core::study::{Comparison, StudyResults, Verdict, Winner};
 use super::table::{Column, Table};
 use super::{BOLD, DIM, GAP, GREEN, NAME_MAX, Pen, RED, WIDTH_MIN, cut, display_width, indented, joined, wrapped};
 use crate::format;
-use crate::study::{self as text, Constraint};
+use crate::study_text::{self as text, Constraint};
 
 /// The maximum number of rows in a table. The CSV files have all rows.
 const ROWS_MAX: usize = 40;
@@ -223,7 +223,7 @@ fn titled(title: &str, lines: Vec<String>, width: usize, pen: Pen) -> Vec<String
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::test_studies::{balancers, failing, tied};
+    use crate::study_fixtures::{balancers, failing, tied};
 
     #[test]
     fn winners_come_first_with_confidence_intervals() {
@@ -288,7 +288,7 @@ mod tests {
     }
 
     #[test]
-    fn latency_made_unmeasurable_by_failures_is_replaced_by_the_error_rate_change() {
+    fn comparison_shows_the_error_rate_change_if_too_many_requests_failed_to_measure_latency() {
         insta::assert_snapshot!(study(&failing(), 100, false), @"
         Two balancers
         Does it matter?

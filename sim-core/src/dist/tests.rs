@@ -185,7 +185,7 @@ fn invalid_distributions_are_rejected_with_a_reason() {
 }
 
 #[test]
-fn recordings_are_listed_and_validated() {
+fn empirical_distributions_list_their_data_files_and_reject_empty_or_invalid_data() {
     let mixture = read(r#"Mixture([(1,Empirical(file:"a.csv")),(2,Empirical(file:"b.csv",column:"ms"))])"#).unwrap();
     let named = [Recording { file: "a.csv", column: None }, Recording { file: "b.csv", column: Some("ms") }];
     assert_eq!(mixture.recordings(), named);

@@ -131,7 +131,7 @@ fn the_bucket_width_adapts_to_the_event_rate() {
 }
 
 #[test]
-fn a_large_queue_passes_events_to_preload_before_they_are_due() {
+fn a_large_queue_calls_the_preload_hook_for_events_before_they_are_due() {
     let mut queue = Queue::default();
     (0..1_000).for_each(|id| _ = queue.push(Time::from_nanos(id << 24), id));
     let announced = std::cell::RefCell::new(Vec::new());

@@ -291,7 +291,7 @@ mod tests {
         }
 
         #[test]
-        fn the_fraction_above_is_off_by_no_more_than_a_bucket(values in values(), threshold in any::<u64>(), shift in 0u32..64) {
+        fn the_fraction_of_values_above_a_threshold_is_accurate_to_within_one_bucket(values in values(), threshold in any::<u64>(), shift in 0u32..64) {
             let threshold = threshold >> shift;
             let histogram = histogram_of(&values);
             let above = values.iter().filter(|value| **value > threshold).count() as f64;

@@ -9,27 +9,27 @@
 //! - [`ensemble`] computes the accuracy of model ensembles and routers.
 //! - [`experiment`] analyses A/B tests.
 
+mod confidence_interval;
 pub mod ensemble;
 pub mod experiment;
 mod histogram;
-mod holm;
-mod interval;
-mod mser;
+mod holm_correction;
+mod ranking_and_selection;
 pub mod redundancy;
-mod selection;
 mod student;
 mod summary;
 mod time_weighted;
+mod warm_up_detection;
 mod welford;
 
+pub use confidence_interval::Interval;
 pub use histogram::{Bucket, Histogram};
-pub use holm::holm;
-pub use interval::Interval;
-pub use mser::mser;
-pub use selection::Selection;
+pub use holm_correction::holm;
+pub use ranking_and_selection::Selection;
 pub use student::{normal_p_value, normal_quantile, student, student_p_value};
 pub use summary::{interpolated_quantile, mean, median_high, median_low, observed_quantile};
 pub use time_weighted::TimeWeighted;
+pub use warm_up_detection::mser;
 pub use welford::Welford;
 
 #[doc(hidden)]

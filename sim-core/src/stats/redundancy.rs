@@ -167,7 +167,7 @@ mod tests {
     }
 
     #[test]
-    fn rare_loss_probability_is_the_inverse_of_mean_time_to_loss() {
+    fn a_small_annual_loss_probability_equals_one_over_the_mean_years_to_data_loss() {
         assert!((TWO_REPLICAS.mean_years_to_loss() - 2.0).abs() < 1e-15);
         let rare = Redundancy { failures_a_year: 1e-3, repair: SimDuration::from_secs(60), ..TWO_REPLICAS };
         let expected = 1.0 / rare.mean_years_to_loss();

@@ -18,13 +18,13 @@ use sim_core::metric::{LATENCY_ALL_P99, LATENCY_P99};
 use sim_core::metric_value::Metric;
 use sim_core::rng::hash_name;
 
-use super::resilience;
+use super::resilience_score_check;
 use crate::args::CompareArgs;
 use crate::console::Console;
-use crate::folder::{self, Kind};
 use crate::interrupt;
 use crate::progress::StudyReporter;
-use crate::stored::run::RecordedRun;
+use crate::results_folder::{self, Kind};
+use crate::stored_results::run::RecordedRun;
 use crate::study::{Ended, Session, StudyFolder};
 
 /// The default number of replications per variant, used unless an option or a recorded results folder sets it.
@@ -51,7 +51,7 @@ impl<'a> Recordings<'a> {
     pub(super) fn read(args: &'a CompareArgs, console: &'a Console) -> anyhow::Result<Recordings<'a>> {
         let mut folders = BTreeMap::new();
         for (index, file) in args.files.iter().enumerate().filter(|(_, file)| super::is_folder(file)) {
-            let is_run = folder::kind(Path::new(file)) == Some(Kind::Run);
+            let is_run = results_folder::kind(Path::new(file)) == Some(Kind::Run);
             let reason = match is_run.then(|| RecordedRun::read(Path::new(file))).transpose()? {
                 None => "it has no readable manifest.json",
                 Some(run) if run.replications == 0 => "its run was interrupted",
@@ -260,7 +260,7 @@ impl<'a> Recordings<'a> {
                 )
             })?)
         };
-        let minimums = resilience::minimums(&prepared.configurations);
+        let minimums = resilience_score_check::minimums(&prepared.configurations);
         let judge = |index: usize| -> anyhow::Result<Option<Observed>> {
             let Some(mut observed) = observe(index)? else { return Ok(None) };
             if minimums.is_empty() {
@@ -274,9 +274,9 @@ impl<'a> Recordings<'a> {
                     self.console.warning(&format!("simulating {file} for a resilience score, which it did not record"));
                 }
                 let loaded = &*prepared.configurations.get(index);
-                score = session.threads.install(|| resilience::score(loaded, &reporter, session.stop));
+                score = session.threads.install(|| resilience_score_check::score(loaded, &reporter, session.stop));
             }
-            resilience::judge(&mut observed, &minimums, score);
+            resilience_score_check::judge(&mut observed, &minimums, score);
             Ok((!session.stop.load(Ordering::Relaxed)).then_some(observed))
         };
         let observed = (0..prepared.configurations.len()).map(judge).collect();

@@ -14,9 +14,9 @@ use serde_json::json;
 
 use crate::args::{Export, RunArgs};
 use crate::export::{self, Files};
-use crate::folder::Folder;
-use crate::stored::data_files::{self, DataFile};
-use crate::{interrupt, stored, study};
+use crate::results_folder::Folder;
+use crate::stored_results::data_files::{self, DataFile};
+use crate::{interrupt, stored_results, study};
 
 /// The name of the HTML report in the folder.
 const REPORT: &str = "report.html";
@@ -73,7 +73,7 @@ pub(super) fn write(
         "scenario.ron" | REPORT => Ok(None),
         name => folder.write_new(name, content),
     })?;
-    folder.write("scenario.ron", stored::marked_scenario(&scenario))?;
+    folder.write("scenario.ron", stored_results::marked_scenario(&scenario))?;
     let manifest = json!({
         "gameday": env!("CARGO_PKG_VERSION"),
         "scenario": results.scenario,

@@ -7,9 +7,9 @@ use serde_json::Value;
 use sim_core::{Ratio, SimDuration, Time};
 
 use super::{Bench, same};
-use crate::case::Case;
-use crate::json;
-use crate::settings::Settings;
+use crate::case_result::Case;
+use crate::case_settings_parser::Settings;
+use crate::json_cases;
 
 /// Envoy's default `update_merge_window`, which the recordings did not change.
 const MERGE_WINDOW: SimDuration = SimDuration::from_secs(1);
@@ -44,9 +44,9 @@ struct Timeline {
 
 /// Runs the cases of the family `envoy-outlier`.
 pub(crate) fn outliers(file: &str) -> Vec<Case> {
-    json::numbered(file, "case", |case: &Value| match case.get("gaps_start_and_length_s") {
-        Some(_) => timeline(&json::parameters(case)?),
-        None => burst(&json::parameters(case)?),
+    json_cases::numbered(file, "case", |case: &Value| match case.get("gaps_start_and_length_s") {
+        Some(_) => timeline(&json_cases::parameters(case)?),
+        None => burst(&json_cases::parameters(case)?),
     })
 }
 

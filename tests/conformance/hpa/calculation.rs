@@ -13,11 +13,11 @@ use serde_json::Value;
 use sim_core::{Bytes, Cores, SimDuration};
 
 use super::{at, now, phase};
-use crate::case::Case;
-use crate::json::{self, expect, parameters};
+use crate::case_result::Case;
+use crate::json_cases::{self, expect, parameters};
 
 pub(crate) fn replica_calc(file: &str) -> Vec<Case> {
-    json::cases(file, |kind, input, expected| match kind {
+    json_cases::cases(file, |kind, input, expected| match kind {
         "hpa.resource" | "hpa.custom" => replicas(parameters(input)?, expected),
         "hpa.group_pods" => group_pods(parameters(input)?, expected),
         "hpa.requests" => requests(parameters(input)?, expected),

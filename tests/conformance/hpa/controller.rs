@@ -16,11 +16,11 @@ use super::calculation::{resources, sample};
 use super::{
     BehaviorCase, EventCase, RecommendationCase, at, behavior_settings, changes, defaults, now, phase, recommendations,
 };
-use crate::case::Case;
-use crate::json::{self, expect, parameters};
+use crate::case_result::Case;
+use crate::json_cases::{self, expect, parameters};
 
 pub(crate) fn controller(file: &str) -> Vec<Case> {
-    json::cases(file, |kind, input, expected| match kind {
+    json_cases::cases(file, |kind, input, expected| match kind {
         "hpa.reconcile" => reconcile(&parameters(input)?, expected),
         _ => Err(format!("unknown kind {kind}")),
     })

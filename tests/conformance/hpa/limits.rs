@@ -12,11 +12,11 @@ use super::{
     BehaviorCase, EventCase, PolicyCase, RecommendationCase, behavior_settings, changes, defaults, now, policy,
     recommendations, select,
 };
-use crate::case::Case;
-use crate::json::{self, expect, parameters, parameters_except};
+use crate::case_result::Case;
+use crate::json_cases::{self, expect, parameters, parameters_except};
 
 pub(crate) fn behavior(file: &str) -> Vec<Case> {
-    json::cases(file, |kind, input, expected| match kind {
+    json_cases::cases(file, |kind, input, expected| match kind {
         "hpa.rate_limit" => rate_limit(parameters(input)?, expected),
         "hpa.policy_limit" => policy_limit(parameters(input)?, expected),
         "hpa.legacy_limit" => legacy_limit(parameters(input)?, expected),
@@ -27,7 +27,7 @@ pub(crate) fn behavior(file: &str) -> Vec<Case> {
 }
 
 pub(crate) fn stabilization(file: &str) -> Vec<Case> {
-    json::cases(file, |kind, input, expected| match kind {
+    json_cases::cases(file, |kind, input, expected| match kind {
         "hpa.stabilize_legacy" => stabilize_legacy(parameters(input)?, expected),
         "hpa.stabilize_behavior" => stabilize_behavior(parameters(input)?, expected),
         _ => Err(format!("unknown kind {kind}")),

@@ -9,7 +9,7 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use super::resources;
-use crate::json;
+use crate::json_cases;
 
 #[derive(Deserialize)]
 struct Node {
@@ -68,7 +68,7 @@ struct Packing {
 }
 
 pub(super) fn estimated(input: &Value, expected: &Value) -> Result<(), String> {
-    let case: Packing = json::parameters(input)?;
+    let case: Packing = json_cases::parameters(input)?;
     let mut cluster = Cluster::new(DefaultSpread::System);
     for (index, node) in case.existing.iter().enumerate() {
         cluster.add_node(&node.spec(&format!("old-{index}")));
@@ -84,10 +84,10 @@ pub(super) fn estimated(input: &Value, expected: &Value) -> Result<(), String> {
     let mut filters = FilterChain::new(&SchedulerSettings::default().filters);
     let max_nodes = (case.max_nodes > 0).then_some(case.max_nodes);
     let found = estimate(&cluster, &mut filters, &case.template.spec("template"), &groups, max_nodes);
-    json::expect(expected, "nodes", found.nodes)?;
-    json::expect(expected, "scheduledPods", found.pods.len())?;
+    json_cases::expect(expected, "nodes", found.nodes)?;
+    json_cases::expect(expected, "scheduledPods", found.pods.len())?;
     let class = found.pods.first().map(|(_, class)| *class);
     let one_class = found.pods.iter().all(|(_, other)| Some(*other) == class);
     let group = groups.iter().position(|group| Some(group.class) == class).filter(|_| one_class);
-    json::expect(expected, "scheduledGroup", group.map_or(Value::Null, Value::from))
+    json_cases::expect(expected, "scheduledGroup", group.map_or(Value::Null, Value::from))
 }

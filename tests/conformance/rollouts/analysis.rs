@@ -4,8 +4,8 @@ use models::rollout::analysis::{Counters, Limits, Status, verdict};
 use serde::Deserialize;
 use serde_json::Value;
 
-use crate::case::Case;
-use crate::json::{self, expect, parameters};
+use crate::case_result::Case;
+use crate::json_cases::{self, expect, parameters};
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -82,7 +82,7 @@ fn run_status(input: &Value) -> Result<Status, String> {
 }
 
 pub(crate) fn argo_analysis(file: &str) -> Vec<Case> {
-    json::cases(file, |kind, input, expected| {
+    json_cases::cases(file, |kind, input, expected| {
         let status = match kind {
             "analysis.metric_status" => metric_status(parameters(input)?)?,
             "analysis.run_status" => run_status(input)?,

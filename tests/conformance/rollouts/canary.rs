@@ -8,8 +8,8 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use super::Set;
-use crate::case::Case;
-use crate::json::{self, expect, read};
+use crate::case_result::Case;
+use crate::json_cases::{self, expect, read};
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -119,7 +119,7 @@ impl Input {
 }
 
 pub(crate) fn argo_canary(file: &str) -> Vec<Case> {
-    json::cases(file, |kind, value: &Value, expected| {
+    json_cases::cases(file, |kind, value: &Value, expected| {
         let input: Input = read(value)?;
         let counts = match kind {
             "canary.basic" => input.basic(),

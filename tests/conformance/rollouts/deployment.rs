@@ -7,8 +7,8 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use sim_core::SimDuration;
 
-use crate::case::Case;
-use crate::json::{self, expect, read};
+use crate::case_result::Case;
+use crate::json_cases::{self, expect, read};
 
 #[derive(Default, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
@@ -84,7 +84,7 @@ impl Input {
 }
 
 pub(crate) fn rolling_update(file: &str) -> Vec<Case> {
-    json::cases(file, |kind, value, expected| {
+    json_cases::cases(file, |kind, value, expected| {
         let rule = kind.strip_prefix("deploy.").ok_or_else(|| format!("unknown kind {kind}"))?;
         match rule {
             "complete" | "progressing" | "timed_out" => progress(rule, value, expected),

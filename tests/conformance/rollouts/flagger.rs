@@ -5,8 +5,8 @@ use models::rollout::{Phase, Progressive};
 use serde::Deserialize;
 use serde_json::Value;
 
-use crate::case::Case;
-use crate::json::{self, expect, read};
+use crate::case_result::Case;
+use crate::json_cases::{self, expect, read};
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase", default)]
@@ -101,7 +101,7 @@ fn length(expected: &Value, key: &str) -> usize {
 }
 
 pub(crate) fn flagger(file: &str) -> Vec<Case> {
-    json::cases(file, |kind, value, expected| {
+    json_cases::cases(file, |kind, value, expected| {
         let input: Input = read(value)?;
         match kind {
             "flagger.weights" => {

@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use super::cluster::Fixture;
 use super::{Named, expect_scores, expect_status};
-use crate::json;
+use crate::json_cases;
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -60,13 +60,13 @@ struct Pods {
 }
 
 pub(super) fn score(input: &Value, expected: &Value) -> Result<(), String> {
-    let case: Pods = json::parameters(input)?;
+    let case: Pods = json_cases::parameters(input)?;
     let (fixture, class, nodes) = case.build();
     expect_scores(&mut case.plugin(), &fixture.cluster, class, &nodes, expected)
 }
 
 pub(super) fn filter(input: &Value, expected: &Value) -> Result<(), String> {
-    let case: Pods = json::parameters(input)?;
+    let case: Pods = json_cases::parameters(input)?;
     let (fixture, class, nodes) = case.build();
     expect_status(&mut case.plugin(), &fixture.cluster, class, &nodes, expected)
 }

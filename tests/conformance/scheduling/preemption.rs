@@ -8,7 +8,7 @@ use serde::Deserialize;
 use serde_json::{Map, Value};
 use sim_core::{SimDuration, Time};
 
-use crate::json;
+use crate::json_cases;
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -38,12 +38,12 @@ enum Entry {
 }
 
 pub(super) fn pick(input: &Value, expected: &Value) -> Result<(), String> {
-    let case: Preemption = json::parameters(input)?;
+    let case: Preemption = json_cases::parameters(input)?;
     let names: Vec<&String> = case.victims.keys().collect();
     let candidates: Result<Vec<Candidate>, String> =
         names.iter().enumerate().map(|(index, name)| case.candidate(index, name)).collect();
     let picked = pick_node(&candidates?).map(|index| names[index].as_str());
-    let wanted: Option<Vec<String>> = expected.get("nodeIn").map(json::read).transpose()?;
+    let wanted: Option<Vec<String>> = expected.get("nodeIn").map(json_cases::read).transpose()?;
     match (wanted, picked) {
         (Some(wanted), Some(picked)) if !wanted.iter().any(|name| name == picked) => {
             Err(format!("{picked} instead of one of {wanted:?}"))
@@ -55,7 +55,7 @@ pub(super) fn pick(input: &Value, expected: &Value) -> Result<(), String> {
 
 impl Preemption {
     fn candidate(&self, index: usize, name: &str) -> Result<Candidate, String> {
-        let entries: Vec<Entry> = json::read(&self.victims[name])?;
+        let entries: Vec<Entry> = json_cases::read(&self.victims[name])?;
         let starts = self.start_times.get(name);
         let victim = |(at, entry): (usize, &Entry)| {
             let (priority, own) = self.read(entry)?;

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use super::cluster::{Amounts, Fixture};
 use super::expect_scores;
-use crate::json;
+use crate::json_cases;
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -29,7 +29,7 @@ fn init(amounts: &Amounts) -> InitContainer {
 
 /// Compares the resources that a node lacks for a pod, and checks that the fit filter agrees.
 pub(super) fn fit(input: &Value, expected: &Value) -> Result<(), String> {
-    let case: Fit = json::parameters(input)?;
+    let case: Fit = json_cases::parameters(input)?;
     let mut fixture = Fixture::new();
     let node = fixture.cluster.add_node(&case.allocatable.node());
     fixture.occupy(case.used.requests(), node);
@@ -49,7 +49,7 @@ pub(super) fn fit(input: &Value, expected: &Value) -> Result<(), String> {
         return Err(format!("the filter says {fits}, but {short:?} is short"));
     }
     let entry = |Insufficient { resource, requested, used, capacity }: Insufficient| json!({"resource": resource, "requested": requested, "used": used, "capacity": capacity});
-    json::expect(expected, "insufficient", short.into_iter().map(entry).collect::<Vec<_>>())
+    json_cases::expect(expected, "insufficient", short.into_iter().map(entry).collect::<Vec<_>>())
 }
 
 #[derive(Deserialize)]
@@ -76,7 +76,7 @@ struct Allocation {
 
 /// Compares the scores of LeastAllocated, MostAllocated and RequestedToCapacityRatio.
 pub(super) fn allocated(kind: &str, input: &Value, expected: &Value) -> Result<(), String> {
-    let case: Allocation = json::parameters(input)?;
+    let case: Allocation = json_cases::parameters(input)?;
     let strategy = match kind {
         "sched.least_allocated" => FitStrategy::LeastAllocated,
         "sched.most_allocated" => FitStrategy::MostAllocated,
@@ -90,7 +90,7 @@ pub(super) fn allocated(kind: &str, input: &Value, expected: &Value) -> Result<(
 }
 
 pub(super) fn balanced(input: &Value, expected: &Value) -> Result<(), String> {
-    let case: Allocation = json::parameters(input)?;
+    let case: Allocation = json_cases::parameters(input)?;
     let resources = case.resources.clone();
     scores(&case, NodeResourcesBalancedAllocation { resources }, expected)
 }
@@ -110,7 +110,7 @@ fn scores(case: &Allocation, mut plugin: impl Score, expected: &Value) -> Result
 
 /// Checks that the `NodeResourcesFit` settings are accepted or rejected as the case expects.
 pub(super) fn config(input: &Value, expected: &Value) -> Result<(), String> {
-    let case: Allocation = json::parameters(input)?;
+    let case: Allocation = json_cases::parameters(input)?;
     let fit = NodeResourcesFit { resources: case.resources, ..NodeResourcesFit::default() };
-    json::expect(expected, "valid", fit.check().is_ok())
+    json_cases::expect(expected, "valid", fit.check().is_ok())
 }

@@ -15,7 +15,7 @@ use sim_core::Time;
 
 use super::cluster::Fixture;
 use super::{Named, expect_scores, expect_status};
-use crate::json;
+use crate::json_cases;
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -63,7 +63,7 @@ struct Spread {
 const SYSTEM: [(&str, u32); 2] = [("kubernetes.io/hostname", 3), ("topology.kubernetes.io/zone", 5)];
 
 pub(super) fn score(input: &Value, expected: &Value) -> Result<(), String> {
-    let case: Spread = json::parameters(input)?;
+    let case: Spread = json_cases::parameters(input)?;
     let (fixture, class, nodes) = case.build(WhenUnsatisfiable::ScheduleAnyway);
     let candidates: Vec<Named> =
         case.nodes.iter().zip(nodes).filter(|(node, _)| node.candidate).map(|(_, n)| n).collect();
@@ -71,7 +71,7 @@ pub(super) fn score(input: &Value, expected: &Value) -> Result<(), String> {
 }
 
 pub(super) fn filter(input: &Value, expected: &Value) -> Result<(), String> {
-    let case: Spread = json::parameters(input)?;
+    let case: Spread = json_cases::parameters(input)?;
     let (fixture, class, nodes) = case.build(WhenUnsatisfiable::DoNotSchedule);
     expect_status(&mut PodTopologySpread::default(), &fixture.cluster, class, &nodes, expected)
 }

@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use super::cluster::Fixture;
 use super::{Named, expect_scores, expect_status};
-use crate::json;
+use crate::json_cases;
 
 #[derive(Deserialize)]
 struct Tolerated {
@@ -33,13 +33,13 @@ struct Tolerations {
 }
 
 pub(super) fn score(input: &Value, expected: &Value) -> Result<(), String> {
-    let case: Tolerations = json::parameters(input)?;
+    let case: Tolerations = json_cases::parameters(input)?;
     let (fixture, class, nodes) = case.build(&case.nodes);
     expect_scores(&mut TaintToleration::default(), &fixture.cluster, class, &nodes, expected)
 }
 
 pub(super) fn filter(input: &Value, expected: &Value) -> Result<(), String> {
-    let case: Tolerations = json::parameters(input)?;
+    let case: Tolerations = json_cases::parameters(input)?;
     let (fixture, class, nodes) = case.build(std::slice::from_ref(&case.taints));
     expect_status(&mut TaintToleration::default(), &fixture.cluster, class, &nodes, expected)
 }

@@ -24,7 +24,7 @@ const STRATEGIES: [(&str, &str, &str); 6] = [
 ];
 
 #[test]
-fn by_rate_scales_to_the_load() -> Result<(), gameday::Error> {
+fn the_custom_by_rate_autoscaler_scales_replicas_to_the_request_rate() -> Result<(), gameday::Error> {
     my_strategies::registry().install()?;
     let scenario = Scenario::load("shop.ron")?;
     let run = scenario.set("services.web.autoscaler", "ByRate(per_replica: 20, max: 12)").run()?;
@@ -34,7 +34,7 @@ fn by_rate_scales_to_the_load() -> Result<(), gameday::Error> {
 }
 
 #[test]
-fn each_strategy_keeps_its_contract() -> Result<(), gameday::Error> {
+fn each_custom_strategy_passes_the_contract_tests_of_its_kind() -> Result<(), gameday::Error> {
     my_strategies::registry().install()?;
     contract::autoscaler("ByRate(per_replica: 20, max: 12)");
     contract::balancer("FillFirst(full: 4)");
@@ -46,7 +46,7 @@ fn each_strategy_keeps_its_contract() -> Result<(), gameday::Error> {
 }
 
 #[test]
-fn each_strategy_is_swept_against_a_built_in_one() -> Result<(), gameday::Error> {
+fn each_custom_strategy_gives_different_results_from_a_built_in_one_in_a_sweep() -> Result<(), gameday::Error> {
     my_strategies::registry().install()?;
     for (path, own, built_in) in STRATEGIES {
         let sweep = Scenario::load("shop.ron")?.sweep().vary(path, [own, built_in]).replications(2).run()?;
@@ -56,7 +56,7 @@ fn each_strategy_is_swept_against_a_built_in_one() -> Result<(), gameday::Error>
 }
 
 #[test]
-fn the_command_line_knows_the_strategies() {
+fn cli_subcommands_list_validate_and_run_custom_strategies() {
     let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join("my-strategies");
     std::fs::create_dir_all(&folder).unwrap();
     std::fs::copy("shop.ron", folder.join("shop.ron")).unwrap();

@@ -1,17 +1,17 @@
 //! Generates systems for testing root cause diagnosis. Each system has one harmful change and one harmless change (a
 //! decoy). It also has a healthy variant, with only the decoy.
 
-mod changes;
-mod system;
+mod harmful_changes_and_decoys;
+mod healthy_system;
 
 use std::path::Path;
 
-use changes::{DECOYS, Edit};
+use harmful_changes_and_decoys::{DECOYS, Edit};
+use healthy_system::{Link, System, pick};
 use language::Loaded;
 use language::text::Source;
 use sim_core::results::DegradedPeriod;
 use sim_core::{Draw, Seed};
-use system::{Link, System, pick};
 
 /// A generated system and its known root cause.
 pub struct Case {
@@ -32,7 +32,7 @@ impl Case {
     pub fn generate(seed: u64) -> Case {
         let rng = &mut Seed::new(seed).stream("diagnosis");
         let mut healthy = System::generate(seed, rng);
-        let (change, index) = changes::draw(&healthy, rng);
+        let (change, index) = harmful_changes_and_decoys::draw(&healthy, rng);
         let at_s = 90 + rng.below(61);
         let mut harmed = healthy.clone();
         let places = (change.apply)(&mut Edit { system: &mut harmed, rng, index, at_s });

@@ -236,7 +236,7 @@ fn an_action_leaves_the_results_before_it_unchanged() {
 }
 
 #[test]
-fn a_load_action_scales_the_rate_and_leaves_later_traffic_identical() {
+fn a_temporary_load_action_scales_the_request_rate_and_leaves_traffic_after_it_unchanged() {
     let scratch = shop("load");
     for (to, share) in [("0%", 0.0), ("50%", 0.5), ("250%", 2.5)] {
         let mut session = session(&scratch);

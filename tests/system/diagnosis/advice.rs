@@ -2,7 +2,7 @@
 //! nothing unsafe.
 
 mod generated_systems;
-mod robustness;
+mod problem_candidates;
 mod usual_fixes;
 
 use serde_json::Value;

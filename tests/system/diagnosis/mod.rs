@@ -3,8 +3,8 @@
 #![expect(clippy::print_stderr, reason = "the measurements are read with --nocapture")]
 
 mod advice;
-mod gates;
+mod ci_gates;
 mod output;
 mod search;
 
-use crate::support::incidents::{load, path, run};
+use crate::support::incident_scenarios::{load, path, run};

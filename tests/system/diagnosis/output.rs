@@ -1,6 +1,6 @@
 //! Tests how `gameday run` reports the impact of incidents and the events that triggered them.
 
-use crate::support::fixtures::triggers::{fault, faults, text};
+use crate::support::fixtures::incident_triggers::{fault, faults, text};
 use crate::support::scratch::Scratch;
 
 #[test]

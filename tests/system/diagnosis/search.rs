@@ -1,9 +1,9 @@
 //! Tests that `gameday search` finds every kind of harm by default, writes failing scenarios that reproduce it, and
 //! reports what it did not test.
 
-mod components;
+mod component_faults;
 mod fault_kinds;
-mod strategies;
+mod random_versus_guided;
 
 use serde_json::{Value, json};
 use sim_core::harm::Harm;
@@ -61,7 +61,7 @@ impl Search {
 }
 
 #[test]
-fn the_default_goals_find_a_rebalance_loop() {
+fn search_with_default_goals_finds_a_consumer_group_rebalance_loop() {
     let search = Search::new("loop", "rebalance-loop", &[]);
     search.assert_output(99, &["Goal violated: recovers within 4min (backlog)", "no recovery in", "backlog of orders"]);
     assert_eq!(search.data["finding"]["unrecovered"], true);
@@ -94,7 +94,7 @@ fn search_finds_other_kinds_of_harm_when_the_slo_passes() {
 }
 
 #[test]
-fn a_check_on_a_kind_of_harm_replaces_its_default_goal() {
+fn an_explicit_dead_letter_check_replaces_the_default_search_goal_for_dead_letters() {
     let tolerant = r#"expect=[(metric: "harm.dead_letters", below: 1000)]"#;
     let search = Search::new("tolerant", "search/certificate", &["--set", tolerant, "--runs", "20"]);
     search.assert_output(
@@ -136,7 +136,7 @@ fn a_temporary_incident_in_the_fault_free_run_is_not_blamed_on_injected_faults()
 }
 
 #[test]
-fn shrinking_keeps_the_system_healthy_without_faults() {
+fn a_minimised_failing_scenario_is_still_healthy_when_its_faults_are_removed() {
     let bounds = r#"search=(faults: ["Duplication"], targets: ["payment"], at_most: 1, lasts: "5s")"#;
     let arguments = ["--expect", "nobody charged twice", "--set", bounds, "--set", "duration=40s"];
     let search = Search::new("shrunk", "shrunk-too-far", &arguments);
@@ -147,7 +147,7 @@ fn shrinking_keeps_the_system_healthy_without_faults() {
 }
 
 #[test]
-fn shrinking_keeps_replicas_whose_removal_would_make_requests_queue() {
+fn minimising_a_failing_scenario_keeps_replicas_whose_removal_would_make_requests_queue() {
     // The search must not shrink `web` to 4 replicas, because requests would then queue. Incident detection would not
     // notice that, because every response already exceeds the 1 s latency threshold.
     let slow = r#"services.web=(replicas: 8, workers: 1, endpoints: { "order": [Work("1500ms"), Use(of: "mails")] })"#;

@@ -1,4 +1,4 @@
 //! Tests `gameday import` on folders and files.
 
 mod encodings;
-mod layout;
+mod repositories;

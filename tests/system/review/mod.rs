@@ -210,7 +210,7 @@ fn fixing_one_broken_selector_does_not_hide_a_newly_broken_one() {
 }
 
 #[test]
-fn replicas_that_are_no_longer_restarted_are_a_regression() {
+fn review_reports_disabling_the_compose_restart_policy_as_a_regression() {
     let scratch = scratch();
     let old = "services:\n  web: {image: shop, ports: ['80'], restart: always, deploy: {replicas: 2}}\n";
     let (code, found) = review(&scratch, old, &edited(old, "always", "'no'"), "");

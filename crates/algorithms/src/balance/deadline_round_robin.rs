@@ -7,7 +7,7 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::Time;
 
-use super::deadlines::Deadlines;
+use super::earliest_deadline_first::Deadlines;
 use super::{BackendId, Backends, Balance, BuildContext, Choice, Settings};
 
 /// Weighted round robin with Envoy's earliest-deadline-first ordering.

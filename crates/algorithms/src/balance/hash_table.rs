@@ -223,7 +223,7 @@ mod tests {
         }
 
         #[test]
-        fn a_key_goes_to_the_next_or_the_nearest_point(hash in any::<u64>(), nearest in any::<bool>()) {
+        fn a_key_maps_to_the_next_ring_point_or_to_the_nearest_one_if_configured(hash in any::<u64>(), nearest in any::<bool>()) {
             let mut table = HashTable::new(Table::Ring { points: 5, nearest });
             table.update(&backends(&[1, 2]));
             // The distance forwards along the ring or, with `nearest`, in the shorter direction.
@@ -247,7 +247,7 @@ mod tests {
     }
 
     #[test]
-    fn a_shared_ring_has_envoys_number_of_points() {
+    fn ring_points_are_divided_among_backends_by_weight_as_in_envoy() {
         assert_eq!(shared_counts(1024, &[1; 10]), [103; 10]);
         assert_eq!(shared_counts(1024, &[1, 0, 1, 1]), [342, 0, 342, 342]);
         assert_eq!(shared_counts(8, &[2, 4, 6]), [2, 4, 6]);

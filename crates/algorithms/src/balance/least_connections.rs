@@ -17,9 +17,9 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Draw, Time};
 
+use super::least_connections_index::Ranks;
 use super::load_buckets::Levels;
 use super::min_tree::MinTree;
-use super::rank_index::Ranks;
 use super::smooth_round_robin::Credits;
 use super::{BackendId, Backends, Balance, BuildContext, Choice, PassiveHealth, Picked, Settings, Settled};
 

@@ -5,15 +5,13 @@
 //! applies passive health checks and outlier detection, and is the interface that the simulation uses. [`Balancer`]
 //! lists the built-in algorithms.
 
-mod adaptive;
+mod alternative_calls;
 mod anycast;
 mod backends;
 mod balancer_tree;
-mod best_model;
-mod cache_aware;
 mod consistent_hash;
 mod deadline_round_robin;
-mod deadlines;
+mod earliest_deadline_first;
 mod exponential_decay;
 mod fast_weighted_round_robin;
 mod geo_dns;
@@ -21,34 +19,36 @@ mod geographic;
 mod hash_table;
 mod join_idle_queue;
 mod least_connections;
+mod least_connections_index;
 mod load_buckets;
 mod locality;
 mod min_tree;
+mod model_selection_bandit;
 mod outliers;
 mod passive_health;
 mod peak_ewma;
 mod pool;
 mod power_of_choices;
+mod prefix_cache_routing;
 mod priorities;
-mod proxy;
+mod proxy_limits_and_health_checks;
 mod random;
-mod rank_index;
 mod region_routing;
 mod regional_stats;
 mod round_robin;
-mod server_group;
-mod shared_instance;
 mod slow_start;
 mod smooth_round_robin;
 #[cfg(test)]
 mod tests;
 mod tiers;
+mod uncloneable_balancer;
+mod weighted_score;
 
-pub use adaptive::Adaptive;
+#[doc(hidden)]
+pub use alternative_calls::GroupState;
+pub use alternative_calls::ServerGroup;
 pub use anycast::Anycast;
 pub use backends::Backends;
-pub use best_model::BestModel;
-pub use cache_aware::{CacheAware, Part, Router};
 pub use consistent_hash::{ConsistentHash, Table};
 pub use deadline_round_robin::DeadlineRoundRobin;
 pub use fast_weighted_round_robin::FastWeightedRoundRobin;
@@ -57,24 +57,24 @@ pub use geographic::{Geographic, Regions};
 pub use join_idle_queue::JoinIdleQueue;
 pub use least_connections::{LeastConnections, Ties};
 pub use locality::Locality;
+pub use model_selection_bandit::BestModel;
 pub use outliers::Outliers;
 pub use passive_health::{FailureKind, PassiveHealth};
 pub use peak_ewma::PeakEwma;
 pub use pool::Pool;
 pub use power_of_choices::{PowerOfChoices, Sampling};
+pub use prefix_cache_routing::{CacheAware, Part, Router};
 pub use priorities::Priorities;
-pub use proxy::{Checks, Proxy};
+pub use proxy_limits_and_health_checks::{Checks, Proxy};
 pub use random::Random;
 pub use round_robin::RoundRobin;
-#[doc(hidden)]
-pub use server_group::GroupState;
-pub use server_group::ServerGroup;
-#[doc(hidden)]
-pub use shared_instance::cloneable;
 use sim_core::{Ratio, RequestRng, SettingsError, SimDuration, Time};
 pub use slow_start::SlowStart;
 pub use smooth_round_robin::SmoothWeightedRoundRobin;
 pub use tiers::{Split, Tier, Tiers};
+#[doc(hidden)]
+pub use uncloneable_balancer::cloneable;
+pub use weighted_score::Adaptive;
 
 use crate::outcome::Outcome;
 use crate::place::{Place, RegionId, ZoneId};

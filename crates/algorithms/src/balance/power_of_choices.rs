@@ -13,7 +13,7 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Draw, SettingsError, Time, forward_check};
 
-use super::deadlines::Deadlines;
+use super::earliest_deadline_first::Deadlines;
 use super::{BackendId, Backends, Balance, BuildContext, Choice, Follows, Settings, WhenFull};
 
 /// Power of two choices (P2C): picks the least loaded of a few randomly sampled replicas.

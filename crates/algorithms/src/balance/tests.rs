@@ -126,7 +126,7 @@ fn ended(outcome: Outcome) -> Settled {
 
 #[test]
 fn every_registered_balancer_has_a_test_config_that_round_trips_through_ron() {
-    // Skip the `Script` balancer, which needs the script interpreter. tests/system/strategies/ covers it.
+    // Skip the `Script` balancer, which needs the script interpreter. tests/system/custom_strategies/ covers it.
     for listing in Balancer::LIST.iter().filter(|listing| listing.name != "Script") {
         assert!(samples().iter().any(|sample| sample.name() == listing.name), "no sample of {}", listing.name);
         assert!(!listing.about.is_empty());
@@ -440,7 +440,7 @@ fn join_idle_queue_picks_idle_backends_first() {
 }
 
 #[test]
-fn distinct_sampling_never_picks_the_busiest_backend() {
+fn power_of_choices_never_picks_the_busiest_backend_if_it_samples_without_replacement() {
     for (sampling, avoided) in [("Distinct", true), ("Repetition", false)] {
         let mut bench = Bench::new(&format!("PowerOfChoices(sampling: {sampling})"), &[1, 1, 1]);
         while bench.pool.backends().connections[1] < 1_000 {
@@ -514,7 +514,7 @@ fn peak_ewma_decays_like_finagle() {
 }
 
 #[test]
-fn adaptive_balancer_reacts_to_each_signal() {
+fn adaptive_balancer_avoids_a_backend_with_high_cpu_memory_errors_or_connections() {
     for signal in ["cpu", "memory", "errors", "connections"] {
         let others: String = ["cpu", "memory", "latency", "errors", "connections"]
             .iter()
@@ -589,7 +589,7 @@ fn balancer_instances_track_only_their_own_calls() {
 }
 
 #[test]
-fn tier_weights_each_group_by_its_available_backends() {
+fn tiered_balancer_weights_each_region_by_the_total_weight_of_its_available_backends() {
     let tiers = "Tiers([(split: Region, balancer: SmoothWeightedRoundRobin()), (balancer: RoundRobin())])";
     // Backends 0 and 3 share the first region, so the three regions have weights 4, 2 and 2. Backend 3 then goes down,
     // which lowers the first region's weight to 1.

@@ -11,7 +11,7 @@
 //!
 //! Not modelled: the CPU cost of TLS, flow control, head-of-line blocking, the accept queue and port exhaustion.
 
-mod groups;
+mod interchangeable_groups;
 mod leases;
 mod resolver;
 mod settings;
@@ -21,7 +21,7 @@ mod table;
 mod tried_addresses;
 
 #[doc(hidden)]
-pub use groups::{ConnectError, Groups, Slot};
+pub use interchangeable_groups::{ConnectError, Groups, Slot};
 #[doc(hidden)]
 pub use leases::Leases;
 #[doc(hidden)]

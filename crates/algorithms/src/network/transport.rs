@@ -65,7 +65,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_total_timeout_matches_the_linux_documentation() {
+    fn the_total_tcp_retransmission_timeout_matches_the_linux_documentation() {
         assert_eq!(total_timeout(SimDuration::ZERO), SimDuration::from_millis(924_600));
     }
 

@@ -54,7 +54,7 @@ fn at(millis: u64) -> Time {
 
 proptest! {
     #[test]
-    fn window_limiters_match_a_log_of_all_calls(times in instants(), limit in 1u32..9, window in 1u64..300) {
+    fn fixed_and_sliding_window_rate_limiters_match_a_naive_implementation(times in instants(), limit in 1u32..9, window in 1u64..300) {
         let (span, mut passed) = (SimDuration::from_millis(window), [Vec::new(), Vec::new()]);
         let mut fixed = FixedWindow { limit, window: span }.build();
         let mut sliding = SlidingWindow { limit, window: span, estimated: false }.build();

@@ -28,10 +28,10 @@ use std::collections::VecDeque;
 use sim_core::{Draw, RequestRng, SimDuration, Time};
 
 use super::configuration::{Configuration, MemberId, Members};
+use super::deliberate_bugs::Mutant;
 use super::journal::{Ballot, Journal, Loss, Undo, WriteId};
 use super::log::{Entry, Index, Log, Payload, Position, Snapshot, Term};
 use super::message::{Body, Message, Round};
-use super::mutant::Mutant;
 use super::progress::{Flow, Progress};
 use super::settings::{Reads, Settings};
 use crate::support::labelled::labelled;

@@ -7,23 +7,23 @@
 mod blocking_disk_sync;
 pub mod check;
 pub mod configuration;
+mod deliberate_bugs;
 pub mod group;
 pub mod journal;
 pub mod linearizable;
 pub mod log;
 pub mod member;
 pub mod message;
-mod mutant;
 pub mod progress;
 mod settings;
 pub mod transcript;
 
 pub use configuration::{Configuration, MemberId, Members};
+pub use deliberate_bugs::Mutant;
 pub use journal::Loss;
 pub use log::{Entry, Index, Payload, Position, Snapshot, Term};
 pub use member::{Input, Member, Output, Role};
 pub use message::{Body, Message};
-pub use mutant::Mutant;
 pub use settings::{Reads, Settings};
 
 #[cfg(test)]

@@ -4,7 +4,7 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{SettingsError, SimDuration, forward_check};
 
-use super::mutant::Mutant;
+use super::deliberate_bugs::Mutant;
 use crate::support::validation::refuse;
 
 /// How a Raft group serves linearizable reads without writing to the log.

@@ -9,30 +9,30 @@
 //! supply each request's service time ([`Works`]).
 
 mod bursty;
-mod clients;
-pub(crate) mod counts;
 mod deterministic;
 mod herd;
+mod persistent_clients;
 mod poisson;
 mod profile;
 mod rate_curve;
-mod times;
-mod traces;
+mod recorded_arrival_times;
+pub(crate) mod recorded_counts;
+mod recordings;
 
 pub use bursty::{Bursty, Phase};
-pub use clients::Clients;
-pub use counts::Counts;
 pub use deterministic::Deterministic;
 use dyn_clone::DynClone;
 pub use herd::Herd;
+pub use persistent_clients::Clients;
 pub use poisson::Poisson;
 pub use profile::{Profile, Shape};
+pub use recorded_arrival_times::Times;
+pub use recorded_counts::Counts;
+pub use recordings::{CountTrace, TimeTrace, Traces, Works};
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::dist::Distribution;
 use sim_core::{Rng, SettingsError, Time, forward_check, strategies};
-pub use times::Times;
-pub use traces::{CountTrace, TimeTrace, Traces, Works};
 
 use crate::support::validation::refuse;
 

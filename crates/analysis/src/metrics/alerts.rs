@@ -8,7 +8,7 @@ mod check_reliability;
 mod detections;
 mod outcomes;
 mod paging;
-mod uncertainty;
+mod production_differences;
 
 use std::collections::BTreeMap;
 

@@ -1,6 +1,6 @@
 //! Evaluates the `expect` entries of a scenario as pass, fail or inconclusive.
 //!
-//! A check applies to a metric over the whole run or over a time window. The metric's [estimate](super::intervals) is a
+//! A check applies to a metric over the whole run or over a time window. The metric's [estimate](super::confidence_intervals) is a
 //! range of values. The check passes if the whole range meets the limit, fails if the whole range misses it, and is
 //! inconclusive otherwise. The range is normally the confidence interval. If the data does not support a confidence
 //! interval, a more cautious range is used. The results do not show that range.
@@ -33,9 +33,9 @@ use sim_core::metric_value::{Metric, MetricValue};
 use sim_core::results::{Check, DegradedPeriod, Verdict};
 use sim_core::{SimDuration, Time, metric};
 
-use super::derived::Totals;
-use super::intervals::{self, Support, latency};
-use super::{Catalogue, Replication, alerts, derived, detect_incidents, load, stream};
+use super::confidence_intervals::{self, Support, latency};
+use super::derived_values::Totals;
+use super::{Catalogue, Replication, alerts, derived_values, detect_incidents, load, stream};
 
 /// Evaluates every `expect` entry of the scenario.
 pub fn checks(layout: &Layout<'_>, replications: &[Replication]) -> Vec<Check> {
@@ -118,7 +118,10 @@ fn check(
             let seen: Vec<_> =
                 replications.iter().map(|replication| good(scenario, replication, workload, expect)).collect();
             let values = measured(&mut seen.iter().map(|(value, _)| *value));
-            (Bounds::for_objective(expect)?, intervals::from_values(&values, &seen.first()?.1, replications.len(), "%"))
+            (
+                Bounds::for_objective(expect)?,
+                confidence_intervals::from_values(&values, &seen.first()?.1, replications.len(), "%"),
+            )
         }
         None => {
             let text = expect.metric.as_deref()?;
@@ -135,7 +138,7 @@ fn check(
                 occurrences = values.iter().filter(|count| **count >= 1.0).count();
             }
             objection = alerts::objection(layout, &found.metric, (bounds.above, bounds.below), &values, replications);
-            (bounds, intervals::estimate(layout, replications, during, found, &values))
+            (bounds, confidence_intervals::estimate(layout, replications, during, found, &values))
         }
     };
     let is_disrupted = || replications.iter().any(|replication| is_disrupted(layout, replication, during));
@@ -338,7 +341,7 @@ fn nameable(
     subjects: &[Subject],
 ) -> Vec<MetricValue> {
     let mut list = window_metrics(layout, replication, during, subjects);
-    list.extend(derived::metrics(layout, replication, during, subjects));
+    list.extend(derived_values::metrics(layout, replication, during, subjects));
     list
 }
 

@@ -327,7 +327,7 @@ pub(super) fn tables(layout: &Layout<'_>, replication: &Replication) -> Vec<Tabl
         Table::new("scaling", "t_s,deployment,from,to,reason", scalings.collect()),
         chaos::faults(layout, replication),
     ];
-    tables.extend(super::pod_stalls::table(layout, replication));
+    tables.extend(super::stateful_set_stalls::table(layout, replication));
     tables.extend(super::gitops::table(layout, replication));
     if !scenario.actions.is_empty() {
         tables.push(chaos::actions(layout, replication));

@@ -5,7 +5,7 @@ pub(super) mod blocked_operations;
 pub(super) mod call_paths;
 mod cold_starts;
 pub(super) mod component_signals;
-mod counted_harm;
+mod harmful_event_counts;
 pub(super) mod queues;
 pub(super) mod requests;
 

@@ -1,6 +1,6 @@
 //! Turns measured replications into results: metrics with confidence intervals, time series and distributions.
 //!
-//! `intervals` combines the replications of a metric, and decides whether it has a confidence interval.
+//! `confidence_intervals` combines the replications of a metric, and decides whether it has a confidence interval.
 
 mod alerts;
 mod call_graph;
@@ -9,23 +9,23 @@ mod check_validation;
 mod checks;
 mod cluster;
 mod component_readings;
+mod confidence_intervals;
 mod connections;
 mod containers;
 mod cpu;
-mod derived;
+mod derived_values;
+mod dora;
 mod faults_without_effect;
 mod gitops;
 pub mod harm;
 mod health;
 mod incidents;
-mod intervals;
 pub mod names;
-mod pipeline;
-mod pod_stalls;
 mod release;
 mod replication_spread;
-mod resources;
+mod resource_time_series;
 mod root_cause;
+mod stateful_set_stalls;
 mod telemetry;
 pub mod timeline;
 pub mod triggers;
@@ -33,11 +33,11 @@ pub mod triggers;
 pub use chaos::journal;
 pub use check_validation::expectations;
 pub use checks::{catalogue, checks, known};
+pub use confidence_intervals::over_replications;
 use gameday_engine::alerting::Alerting;
 use gameday_engine::measure::{Measure, Meter, Readings, ServiceMeter, StepMetrics, Tally};
 use gameday_engine::telemetry::TelemetryStats;
 pub use incidents::detect_incidents;
-pub use intervals::over_replications;
 use language::layout::Layout;
 use language::schema::{During, Scenario, Service};
 use models::cluster::ReplicaSetId;
@@ -109,7 +109,7 @@ pub(crate) fn over_all(layout: &Layout<'_>, replications: &[Replication]) -> Vec
         if values.is_empty() || (is_rare && values.iter().all(|value| *value == 0.0)) {
             return None;
         }
-        let estimate = intervals::estimate(layout, replications, During::Whole, metric, &values)?;
+        let estimate = confidence_intervals::estimate(layout, replications, During::Whole, metric, &values)?;
         let (low, high) = estimate.interval().unzip();
         Some(MetricValue { metric: metric.metric.clone(), value: estimate.value, low, high, sections: Vec::new() })
     };
@@ -177,7 +177,7 @@ pub(crate) fn metrics(layout: &Layout<'_>, replication: &Replication) -> Vec<Met
     }
     list.extend(component_readings::metrics(layout, replication));
     list.extend(release::metrics(layout, replication));
-    list.extend(pipeline::metrics(layout, replication));
+    list.extend(dora::metrics(layout, replication));
     list.extend(cluster::metrics(layout, replication));
     let incidents = detect_incidents(layout, replication);
     list.extend(chaos::metrics(layout, replication, incidents));
@@ -288,7 +288,7 @@ pub(crate) fn tables(layout: &Layout<'_>, replication: &Replication) -> Vec<Tabl
     let mut tables = cluster::tables(layout, replication);
     tables.extend(cluster::members(layout, replication));
     tables.extend(release::table(layout, replication));
-    tables.extend(pipeline::table(layout, replication));
+    tables.extend(dora::table(layout, replication));
     tables.extend(call_graph::table(layout, replication));
     tables.extend(call_graph::component_uses(layout.scenario));
     if let Some(alerts) = &replication.alerts {
@@ -322,7 +322,7 @@ pub(crate) fn series(layout: &Layout<'_>, replication: &Replication) -> Vec<Seri
     }
     list.extend(root_cause::series(layout, measure));
     list.push(utilisation(scenario, measure));
-    list.extend(resources::series(scenario, measure));
+    list.extend(resource_time_series::series(scenario, measure));
     list.extend(cluster::series(layout, replication));
     list.extend(release::series(layout, replication));
     list.extend(component_readings::series(layout, replication));

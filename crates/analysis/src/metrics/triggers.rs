@@ -5,9 +5,9 @@
 //! repeatedly without an incident. The result is a correlation, which `gameday_experiments::confirm` can test.
 
 mod candidates;
+mod harm_mechanism;
 pub mod incident_overlap;
 mod measurement_index;
-mod mechanism;
 mod search_scope;
 pub mod surges;
 

@@ -238,7 +238,7 @@ fn an_ambiguous_metric_name_is_rejected() {
 }
 
 #[test]
-fn windows_without_faults_or_measured_time_are_rejected() {
+fn a_check_window_is_rejected_if_it_refers_to_absent_faults_or_lies_within_the_warm_up() {
     let faults = GOOD.split_once("    faults: [").map(|(before, _)| before).unwrap_or_default();
     let text = format!(
         "{faults}    warm_up: \"5min\",\n    expect: [\n        (metric: \"run.ok\", above: 1, during: Faults),\n        (metric: \"run.ok\", above: 1, during: Between(\"1min\", \"5min\")),\n    ],\n)\n"

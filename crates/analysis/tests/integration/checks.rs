@@ -164,7 +164,7 @@ fn hanging_requests_miss_the_slo() {
 }
 
 #[test]
-fn a_missed_limit_fails_in_a_run_with_a_fault_or_an_incident() {
+fn a_check_beyond_its_threshold_fails_if_the_run_had_a_fault_or_incident() {
     const HEALTHY: &str = r#"Scenario(name: "gate", duration: "10min",
         services: { "web": (workers: 1, queue: 10, endpoints: { "get": [Work("20ms")] }) },
         workloads: { "users": (to: "web/get", rate: "10/s") })"#;

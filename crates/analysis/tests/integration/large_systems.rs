@@ -58,7 +58,7 @@ fn only_the_used_cache_among_hundreds_reports_a_hit_ratio() {
 }
 
 #[test]
-fn a_long_table_of_replicas_is_cut_and_keeps_the_service_that_was_scaled() {
+fn the_html_report_truncates_a_long_replica_table_but_keeps_the_service_that_scaled() {
     let services = each(60, &|at| {
         format!(
             r#""s{at}": (workers: 1, autoscaler: Hpa(min: 1, max: 5, cpu: "50%"),
@@ -177,7 +177,7 @@ fn hundreds_of_recording_rules_with_one_name_are_all_evaluated() {
 }
 
 #[test]
-fn rules_give_the_same_alerts_on_a_second_thread_and_when_a_fault_waits_for_them() {
+fn alerts_are_identical_with_one_or_two_threads_and_with_an_alert_triggered_fault() {
     let with = |threads, fault: &str| {
         let fields = format!(
             r#"duration: "3min", monitoring: (scrape_delay: "0s", rules: [{:?}]),

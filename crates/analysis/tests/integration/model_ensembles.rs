@@ -165,7 +165,7 @@ fn a_cached_wrong_prediction_stays_wrong() {
 }
 
 #[test]
-fn an_earlier_wrong_prediction_does_not_taint_a_cached_value() {
+fn a_wrong_prediction_earlier_in_a_request_does_not_mark_the_value_that_it_caches_as_wrong() {
     let ask = |component: &str, steps: &str| {
         let results = crate::helpers::run(format!(
             r#"Scenario(

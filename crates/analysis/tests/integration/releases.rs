@@ -78,7 +78,7 @@ fn waiting(shares: &[u32]) -> String {
 }
 
 #[test]
-fn traffic_share_triggers_follow_the_router_weight() {
+fn faults_triggered_by_a_versions_traffic_percentage_start_when_the_rollout_reaches_it() {
     let steps = r#"[SetWeight(10), Pause("1min"), SetWeight(50), Pause("1min")]"#;
     let results = run(&format!("Canary(steps: {steps})"), "", "", &waiting(&[1, 10, 50, 100]));
     let at: Vec<f64> = begun(&results).into_iter().map(|(_, at)| at).collect();

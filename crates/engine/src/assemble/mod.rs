@@ -5,10 +5,10 @@ mod cluster;
 mod components;
 mod connections;
 mod nodes;
+mod operator_config_changes;
 mod pipelines;
 mod releases;
 mod request_plan;
-mod runtime_changes;
 
 use language::inputs::Inputs;
 use language::layout::Layout;

@@ -13,14 +13,14 @@ use sim_core::rng::hash_name;
 use sim_core::{Draw, RequestRng, Seed, Time};
 
 use super::error_budget::Budget;
+use super::kube_workload_series::Workloads;
 use super::nodes::Nodes;
 use super::pods::Pods;
-use super::proxy::Proxy;
+use super::proxy_call_counters::Proxy;
 use super::releases::Releases;
 use super::requests::{self, Requests};
 use super::samples::Samples;
 use super::scrape::{Scrape, Subject, flag};
-use super::workloads::Workloads;
 
 /// Decides which scrapes are lost.
 #[derive(Clone, Copy)]

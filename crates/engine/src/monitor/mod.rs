@@ -10,19 +10,19 @@
 //! Prometheus runs in the first zone of the first region. Its own failure is not modelled.
 
 mod error_budget;
-mod export;
 mod exporters;
+mod kube_workload_series;
 mod nodes;
 mod pods;
 mod prometheus;
-mod proxy;
+mod proxy_call_counters;
 mod releases;
 mod requests;
 mod run_loop;
 mod samples;
 mod scrape;
+mod series_recording;
 mod series_registry;
-mod workloads;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -42,12 +42,12 @@ use sim_core::sim::Observer;
 use sim_core::{Seed, SimDuration, Time};
 
 pub use self::error_budget::Budget;
-pub use self::export::{ScrapedSeries, record_series};
 use self::exporters::Exporters;
 use self::prometheus::Prometheus;
 pub(crate) use self::requests::code;
 pub(crate) use self::run_loop::run_watched;
 use self::scrape::Scrape;
+pub use self::series_recording::{ScrapedSeries, record_series};
 use crate::telemetry::{Telemetry, TelemetryStats};
 
 /// The monitoring of one replication.

@@ -14,7 +14,7 @@ use sim_core::SimDuration;
 use sim_core::order::Order;
 
 use super::pods::Pod;
-use super::proxy::Proxy;
+use super::proxy_call_counters::Proxy;
 use super::scrape::{Key, Observations, Scrape, Subject, Targets};
 
 /// The exporters whose metrics need a `RequestMeter`, which counts requests inside the simulation.

@@ -10,21 +10,21 @@
 //!
 //! The session never reads the wall clock. The caller says how far to advance and when its time budget is spent.
 
-mod edit;
 mod incidents;
-mod replay;
-mod view;
+mod scenario_edits;
+mod session_json;
+mod time_seeking;
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 
-pub use edit::{Change, List};
 use language::Loaded;
 use language::inputs::Inputs;
 use language::text::{Code, Diagnostic, Diagnostics, Source};
-use replay::{Replay, Sample};
+pub use scenario_edits::{Change, List};
 use serde::Deserialize;
 use sim_core::{SimDuration, Time};
+use time_seeking::{Replay, Sample};
 
 /// Interactive actions happen at a multiple of this duration.
 const TIME_RESOLUTION: SimDuration = SimDuration::from_millis(1);
@@ -143,7 +143,7 @@ impl Session {
             Command::GoTo(seconds) => self.present = self.nearest_time(seconds),
             Command::Switch(branch) => self.switch(branch),
             Command::Act { list, name, fields } => {
-                let source = edit::act(self.branch(), list, &name, &fields, self.present)?;
+                let source = scenario_edits::act(self.branch(), list, &name, &fields, self.present)?;
                 let extends_branch = self.shown.branch > 0 && self.present >= self.branch().reached;
                 self.adopt(source, (!extends_branch).then_some(name))?;
             }

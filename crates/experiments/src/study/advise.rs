@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! candidates ──▶ candidate_order ──▶ candidate_search (first_round, enlarge, combine, select) ──▶ ranking
-//!                  └─ suspects         └─ criteria (goal, checks, harm), healthy_releases
+//!                  └─ suspect_services └─ criteria (goal, checks, harm), release_promotion_check
 //! ```
 //!
 //! A candidate is rejected if it breaks or worsens a check, increases any kind of harm, blocks a healthy release, or
@@ -19,11 +19,11 @@ mod criteria;
 mod evaded_faults;
 mod first_round;
 mod goal;
-mod healthy_releases;
 mod ranking;
+mod release_promotion_check;
 mod report;
 mod runner;
-mod suspects;
+mod suspect_services;
 
 use std::cell::OnceCell;
 use std::io;
@@ -45,10 +45,10 @@ pub use self::report::{
     Advice, CheckResult, ExtraCost, Mitigation, Outcome, Reason, Recommendation, Rejection, Shift, Standing,
 };
 use self::runner::Runner;
+use super::definition::Request;
 use super::execute::Work;
-use super::factor::Factor;
 use super::prepare::{Prepared, Study};
-use super::request::Request;
+use super::varied_parameters::Factor;
 
 /// The default budget of `gameday advise`, in simulation events. Simulating this many takes a few minutes on two cores.
 const EVENTS: u64 = 1_500_000_000;

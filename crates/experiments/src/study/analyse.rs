@@ -12,9 +12,9 @@ use sim_core::stats::{Interval, Welford, holm, student_p_value};
 use sim_core::study::{Comparison, Estimate, Factor, Point, StudyResults, Verdict, Winner};
 
 use super::execute::Sample;
-use super::factor::Level;
 use super::plan::Plan;
-use super::recorded_means::{LEVEL, Summary, unpaired};
+use super::stored_mean_comparison::{LEVEL, Summary, unpaired};
+use super::varied_parameters::Level;
 
 /// The smallest difference between two percentages that matters, in percentage points.
 const SHARE_MARGIN: f64 = 0.1;

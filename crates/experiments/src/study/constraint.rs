@@ -3,8 +3,8 @@
 //! A constraint has exactly one comparison. Names refer to factors, quantities include their units, and `+ - * /` must
 //! be surrounded by spaces. Strategies can be compared with `==` and `!=`.
 
-use super::factor::{Factor, Level, UnknownFactor, find};
 use super::quantity::magnitude;
+use super::varied_parameters::{Factor, Level, UnknownFactor, find};
 
 /// A parsed constraint.
 #[derive(Clone, Debug, PartialEq)]

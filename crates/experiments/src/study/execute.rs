@@ -18,7 +18,7 @@ use sim_core::rng::{hash_name, mix};
 use super::advise::{CHECK, check_values};
 use super::configurations::Configurations;
 use super::plan::{Plan, Repeat};
-use super::store::{ClaimResult, Record, Store, gather, once};
+use super::work_sharing::{ClaimResult, Record, Store, gather, once};
 
 /// The maximum number of result files. Larger sweeps store runs in batches, because shared file systems are slow with
 /// many small files.

@@ -24,8 +24,8 @@ use sim_core::stats::Interval;
 
 use super::Progress;
 use super::configurations::Configurations;
-use super::recorded_means::LEVEL;
-use super::store::{Record, Store};
+use super::stored_mean_comparison::LEVEL;
+use super::work_sharing::{Record, Store};
 
 /// The maximum number of replications used to compare checks and harm. It is limited because all are in memory at once.
 pub const REPLICATIONS_MAX: u32 = 200;

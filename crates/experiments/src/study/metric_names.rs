@@ -5,10 +5,10 @@ use gameday_analysis::metrics::Catalogue;
 use language::text::{Code, Diagnostics};
 use sim_core::metric_value::{Attention, Metric};
 
+use super::definition::Request;
+use super::file_options::Replications;
 use super::objectives::{Goal, Limit};
 use super::plan::Repeat;
-use super::request::Request;
-use super::schema::Replications;
 
 const REPLICATIONS_MAX: u32 = 100_000;
 

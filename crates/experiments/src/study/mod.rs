@@ -1,7 +1,7 @@
 //! Studies: parameter sweeps, paired comparisons, tuning and mitigation search, with confidence intervals.
 //!
 //! ```text
-//! file, arguments ──▶ request ──▶ prepare ──▶ plan ──▶ execute ──▶ analyse ──▶ results
+//! file, arguments ──▶ definition ──▶ prepare ──▶ plan ──▶ execute ──▶ analyse ──▶ results
 //!                                  (design, constraint)  (cell)
 //! ```
 //!
@@ -13,22 +13,22 @@ mod advise;
 mod analyse;
 mod configurations;
 mod constraint;
-mod design;
+mod definition;
 mod execute;
-mod factor;
+mod experimental_design;
+mod file_options;
 pub mod gate;
 mod metric_names;
 mod objectives;
 mod plan;
 mod prepare;
 mod quantity;
-mod recorded_means;
-mod request;
-mod schema;
 mod sobol;
-mod store;
+mod stored_mean_comparison;
 mod timelines;
 mod tune;
+mod varied_parameters;
+mod work_sharing;
 
 pub use advise::{
     Advice, Candidates, CheckResult, ExtraCost, INDIFFERENCE, Mitigation, Outcome, Reason, Recommendation, Rejection,
@@ -36,19 +36,19 @@ pub use advise::{
 };
 pub use analyse::{across, across_metrics, analyse, analyse_with_summaries};
 pub use configurations::Configurations;
+pub use definition::{MARGIN, Request, Variant};
 pub use execute::{Finished, Sample, Share, Work};
-pub use factor::{Factor, Level, split_outside};
+pub use file_options::{Design, Precision, Replications, WarmUp};
 pub use gameday_analysis::Progress;
 pub use gameday_analysis::cell::{Cell, CellName, Fingerprint};
 pub use objectives::{Goal, Limit};
 pub use plan::{Plan, PlannedPoint, Repeat};
 pub use prepare::{Prepared, Study};
-pub use recorded_means::Summary;
-pub use request::{MARGIN, Request, Variant};
-pub use schema::{Design, Precision, Replications, WarmUp};
-pub use store::{Claim, ClaimResult, Record, Store, gather, once};
+pub use stored_mean_comparison::Summary;
 pub use timelines::variants;
 pub use tune::{Search, Tuned, tune, tune_on};
+pub use varied_parameters::{Factor, Level, split_outside};
+pub use work_sharing::{Claim, ClaimResult, Record, Store, gather, once};
 
 #[doc(hidden)]
 #[deprecated(note = "renamed to `ClaimResult`")]

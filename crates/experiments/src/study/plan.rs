@@ -9,9 +9,9 @@ use serde::{Deserialize, Serialize};
 use sim_core::SimDuration;
 use sim_core::metric_value::Metric;
 
-use super::factor::Level;
+use super::file_options::Precision;
 use super::objectives::{Goal, Limit};
-use super::schema::Precision;
+use super::varied_parameters::Level;
 
 /// What a study runs and reports.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

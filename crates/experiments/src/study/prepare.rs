@@ -19,11 +19,11 @@ use sim_core::{SimDuration, metric};
 
 use super::configurations::{Configurations, in_parallel};
 use super::constraint::{Constraint, ConstraintError};
-use super::design;
-use super::factor::{self, Level};
+use super::definition::Request;
+use super::experimental_design;
+use super::file_options::{Design, WarmUp};
 use super::plan::{Plan, PlannedPoint};
-use super::request::Request;
-use super::schema::{Design, WarmUp};
+use super::varied_parameters::{self, Level};
 
 /// A study plan, with the loaded scenario of each configuration that it compares.
 #[derive(Clone, Debug)]
@@ -147,7 +147,7 @@ impl Request {
         let template =
             Arc::new(Template::read(&self.scenario, &self.set).map_err(|found| self.relocate_all(found, &[]))?);
         let base = template.load(&[]).map_err(|found| self.relocate_all(found, &[]))?;
-        let rows = design::points(&self.design, &self.factors, base.scenario.seed)
+        let rows = experimental_design::points(&self.design, &self.factors, base.scenario.seed)
             .map_err(|error| self.error_at(Code::InvalidValue, &error.path(), error.to_string()))?;
         let rows = self.constrained(rows)?;
         let settings = |levels: &Vec<Level>| levels.iter().flat_map(|level| level.settings.clone()).collect();
@@ -301,7 +301,7 @@ impl Request {
         let whole = vec![(0..points.len()).collect::<Vec<_>>()];
         let compared = match &self.compare {
             Some(name) => Some(
-                factor::find(&self.factors, name)
+                varied_parameters::find(&self.factors, name)
                     .map_err(|error| self.error_at(Code::UnknownReference, "compare", error.to_string()))?,
             ),
             None => self.factors.iter().position(|factor| !factor.is_numeric()),

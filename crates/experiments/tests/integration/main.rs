@@ -1,8 +1,8 @@
 //! Integration tests of studies, scorecards, trigger confirmation and interactive sessions.
 
-mod confirmation;
+mod play_sessions;
 mod scorecard;
-mod sessions;
 mod studies;
+mod trigger_confirmation;
 
 use gameday_test_support as support;

@@ -64,7 +64,7 @@ fn scores(text: &str) -> Vec<Score> {
 }
 
 #[test]
-fn brittle_and_resilient_systems_differ_on_every_principle() {
+fn a_resilient_system_scores_better_than_a_brittle_one_on_every_applicable_scorecard_item() {
     let brittle = scores(BRITTLE);
     let sturdy = scores(STURDY);
     assert_eq!(brittle.len(), 15);

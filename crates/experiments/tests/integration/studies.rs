@@ -166,7 +166,7 @@ fn derived_metrics_work_with_replications_that_another_study_stored() {
 }
 
 #[test]
-fn replications_go_on_until_intervals_are_narrow() {
+fn replications_are_added_until_confidence_intervals_reach_the_target_width() {
     let more = r#"set: ["duration=10s"], metrics: ["latency.mean"], warm_up: "1s",
     replications: Auto(ci_width: "10%", cap: 40), factors: { "workloads.crowd.rate": ["50/s", "190/s"] },"#;
     let prepared = prepared("auto", more);

@@ -4,8 +4,8 @@
 //! assumed to run.
 
 use super::product_table::{Product, glob};
-use crate::origin::{Origin, Sourced};
 use crate::system::MountedFile;
+use crate::value_origin::{Origin, Sourced};
 
 const SHELLS: [&str; 5] = ["sh", "bash", "ash", "dash", "zsh"];
 /// Words that are followed by the program to run, as in `bundle exec puma` and `python -m gunicorn`.

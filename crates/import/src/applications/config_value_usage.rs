@@ -8,9 +8,9 @@
 use std::collections::BTreeMap;
 
 use super::config_values::Input;
-use crate::ledger::{Ledger, Omission};
-use crate::origin::Location;
+use crate::field_accounting::{Ledger, Omission};
 use crate::system::Workload;
+use crate::value_origin::Location;
 
 /// The process inputs (variables, options and configuration keys), each with a flag for whether any workload uses it.
 /// An input that several workloads share appears once.

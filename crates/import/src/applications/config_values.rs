@@ -2,8 +2,8 @@
 
 use super::command::{Word, base_name, part};
 use super::product_detection::Launch;
-use crate::origin::Origin;
 use crate::system::MountedFile;
+use crate::value_origin::Origin;
 
 /// The maximum length of a word that is accepted as the name of a setting.
 const NAME_LENGTH_MAX: usize = 80;

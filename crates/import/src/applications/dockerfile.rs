@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use super::command::{Word, part, split};
-use crate::origin::Origin;
+use crate::value_origin::Origin;
 
 /// A Dockerfile build stage, with the settings that it inherits or declares.
 #[derive(Clone, Debug, Default)]

@@ -1,32 +1,33 @@
 //! Recognises the product that each workload runs, such as gunicorn or Redis, from the table in `products.txt`.
 //!
 //! `product_detection` finds the product. `config_values` lists the options, variables and file keys of its process,
-//! and `settings` looks up the product's settings among them. `capacity`, `clients` and `stores` interpret those
+//! and `settings` looks up the product's settings among them. `concurrency_and_pool_size`, `client_settings`
+//! and `data_stores` interpret those
 //! settings. `config_value_usage` reports the values that no product reads.
 //!
 //! Images are never opened, so a setting in application code or in a file of the image is unknown, and is guessed.
 
-mod capacity;
-mod clients;
+mod client_settings;
 mod command;
+mod concurrency_and_pool_size;
 mod config_value_usage;
 mod config_values;
+mod data_store_operators;
+mod data_stores;
 mod dockerfile;
-mod operators;
 mod product_detection;
 mod product_table;
 mod settings;
-mod stores;
 
 use std::collections::BTreeSet;
 
 use self::config_value_usage::Report;
-pub(crate) use self::operators::operator_objects;
+pub(crate) use self::data_store_operators::operator_objects;
+pub(crate) use self::data_stores::external_store;
 use self::product_detection::Launch;
 use self::settings::Settings;
-pub(crate) use self::stores::external_store;
-use crate::origin::Sourced;
 use crate::system::{Application, Program, Role, System, Workload};
+use crate::value_origin::Sourced;
 
 /// A KEDA scaler measures a message backlog if its type contains one of these substrings.
 const QUEUE_TRIGGERS: [&str; 9] =
@@ -106,7 +107,7 @@ fn is_on_request_path(role: Role) -> bool {
 
 fn describe(role: Sourced<Role>, settings: &mut Settings, has_sentinel: bool) -> Application {
     let product = settings.product;
-    let mut capacity = capacity::capacity(settings);
+    let mut capacity = concurrency_and_pool_size::capacity(settings);
     let process_prefetch = settings.count("process_prefetch");
     let is_stated = capacity.threads.as_ref().is_some_and(|threads| threads.origin.location().is_some());
     let is_plain_worker = role.value == Role::Worker && product.role() != Some(Role::Worker);
@@ -124,13 +125,13 @@ fn describe(role: Sourced<Role>, settings: &mut Settings, has_sentinel: bool) ->
         role,
         runtime: product.name,
         capacity,
-        pool: if engine.is_some() { Default::default() } else { capacity::pool(settings) },
+        pool: if engine.is_some() { Default::default() } else { concurrency_and_pool_size::pool(settings) },
         is_task_queue: false,
         prefetch: settings.count("prefetch"),
         process_prefetch,
         consumers,
-        clients: if engine.is_some() { Default::default() } else { clients::clients(settings) },
+        clients: if engine.is_some() { Default::default() } else { client_settings::clients(settings) },
         startup_seconds: product.list("startup").first().and_then(|seconds| seconds.parse().ok()),
-        store: engine.map(|engine| stores::store(engine, settings, has_sentinel)),
+        store: engine.map(|engine| data_stores::store(engine, settings, has_sentinel)),
     }
 }

@@ -4,8 +4,8 @@
 use super::command::{self, Command, base_name};
 use super::dockerfile::{self, Stage};
 use super::product_table::{Product, candidates, glob, products};
-use crate::origin::Origin;
 use crate::system::{Program, Role, Workload};
+use crate::value_origin::Origin;
 
 /// Name suffixes that do not identify a product, as in `redis-master`.
 const QUALIFIERS: [&str; 10] =

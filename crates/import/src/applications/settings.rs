@@ -4,8 +4,8 @@ use super::command::{base_name, split};
 use super::config_values::{self, Input, Kind};
 use super::product_detection::{Launch, Match, is_image};
 use super::product_table::{Product, glob, unknown};
-use crate::origin::{Origin, Sourced};
 use crate::system::MountedFile;
+use crate::value_origin::{Origin, Sourced};
 
 /// Name patterns of the mounted files to read as configuration, if a product's entry has no `files` key.
 const CONFIGURATION: [&str; 7] =

@@ -5,10 +5,10 @@ use std::collections::BTreeSet;
 use std::rc::Rc;
 
 use super::Survey;
+use super::address_setting_names::Name;
 use super::dependency_evidence::{Clue, Mention, Strength, Target};
-use super::setting_names::Name;
-use crate::origin::Origin;
 use crate::system::{Role, Workload};
+use crate::value_origin::Origin;
 
 /// The destination of a call.
 #[derive(Clone, Debug)]

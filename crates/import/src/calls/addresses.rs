@@ -3,7 +3,7 @@
 //! A name is an address if it is the host of a URL, has a port, or is the value of a key such as `host`. The user
 //! and password of a URL are skipped, so that no part of them is taken for a host.
 
-use super::setting_names::Name;
+use super::address_setting_names::Name;
 
 /// Programs that wait for a host, or test whether it is reachable.
 const WAITING_TOOLS: [&str; 8] = ["nc", "ncat", "netcat", "nslookup", "getent", "dig", "ping", "telnet"];

@@ -4,9 +4,9 @@
 use std::rc::Rc;
 
 use super::address_resolution::{Callee, Node};
+use super::address_setting_names::Name;
 use super::dependency_evidence::{Mention, Strength, Target};
 use super::guessed_calls::{engine, stores, unused_stores, uses};
-use super::setting_names::Name;
 use super::{Survey, addresses};
 
 const UNKNOWN: &str = "no Service in the files has the name in this address, so calls fail unless it exists";

@@ -4,12 +4,12 @@ use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
+use super::address_setting_names::Name;
 use super::addresses::{self, Address};
 use super::hosts::{Host, Hosts};
-use super::setting_names::Name;
 use crate::applications::role_of_image;
-use crate::origin::{Origin, Sourced};
 use crate::system::{MountedFile, Program, Role, Variable, Workload};
+use crate::value_origin::{Origin, Sourced};
 use crate::yaml::shown_key;
 
 /// URL schemes whose host is not a server on the request path.

@@ -4,8 +4,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::address_resolution::{Callee, Link, Node, callee};
+use super::address_setting_names::Name;
 use super::dependency_evidence::{Strength, Target};
-use super::setting_names::Name;
 use super::{Exposure, Survey};
 use crate::system::{Engine, Role, Topology, Workload};
 

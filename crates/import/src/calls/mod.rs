@@ -11,6 +11,7 @@
 //! code that the importer cannot find. `docs/import/calls.md` lists the rules.
 
 mod address_resolution;
+mod address_setting_names;
 mod addresses;
 mod bad_addresses;
 mod dependency_evidence;
@@ -19,7 +20,6 @@ mod graph_algorithms;
 mod graph_pruning;
 mod guessed_calls;
 mod hosts;
-mod setting_names;
 mod shared_address_lists;
 mod workload_index;
 
@@ -31,9 +31,9 @@ use self::dependency_evidence::{Clue, Mention, Scanner, Strength, Target};
 pub(crate) use self::hosts::{Host, Hosts, Known};
 use self::workload_index::{Exposure, Survey};
 use crate::applications::external_store;
-use crate::ledger::Omission;
-use crate::origin::Origin;
+use crate::field_accounting::Omission;
 use crate::system::{Call, CallGraph, Edge, EntryPoint, Outgoing, Role, StoreUse, System, UsedAddress, default_port};
+use crate::value_origin::Origin;
 use crate::yaml::shown_key;
 
 /// The maximum number of entries in [`System::calls`] that come from `envFrom` or `env_file` variables. A list of N

@@ -6,11 +6,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::address_setting_names::Name;
 use super::dependency_evidence::{Clue, Mention, Strength, Target};
-use super::setting_names::Name;
 use super::{Exposure, Survey};
-use crate::origin::Location;
 use crate::system::Role;
+use crate::value_origin::Location;
 
 /// A shared address list is short if it names at most this many services. A workload that has a short list is assumed
 /// to call every service in it, unless a shared list names that workload too.

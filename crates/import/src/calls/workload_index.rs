@@ -1,6 +1,6 @@
 //! Per-workload facts for call inference, indexed by position in [`System::workloads`].
 
-use super::setting_names::Name;
+use super::address_setting_names::Name;
 use crate::system::{Role, Service, System, Workload};
 
 /// How clients can reach a workload.

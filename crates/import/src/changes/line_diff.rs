@@ -6,7 +6,7 @@ use similar::{Algorithm, DiffTag, capture_diff_slices};
 
 use super::revert::Edit;
 use super::{Action, Change};
-use crate::ledger::Omission;
+use crate::field_accounting::Omission;
 
 /// The maximum length of a word that is shown as a setting's name.
 const NAME_MAX: usize = 40;

@@ -3,11 +3,11 @@
 //! YAML is compared field by field, so formatting, comments and the file that holds an object do not count. Other
 //! files are compared line by line. Charts and overlays are compared as they are rendered.
 
-mod fields;
+mod helm_and_kustomize_origins;
 mod line_diff;
 mod object_diff;
 mod revert;
-mod source_lines;
+mod yaml_field_diff;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
@@ -18,7 +18,7 @@ use self::object_diff::Documents;
 use self::revert::Edit;
 use crate::layout::Snapshot;
 use crate::summary::Position;
-use crate::{File, ImportError, Location, Omission, System, pipeline};
+use crate::{File, ImportError, Location, Omission, System, stages};
 
 /// A field or a line that differs.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -112,7 +112,7 @@ impl<'a> Comparison<'a> {
             change.position = Position::new(&change.position.file, change.position.line.unwrap_or(0), renderings);
             change.end_line = change.end_line.filter(|_| change.position.rendered_line.is_none());
         }
-        source_lines::attribute(&mut changes, base, head);
+        helm_and_kustomize_origins::attribute(&mut changes, base, head);
         Comparison { base, head, documents, changes, edits }
     }
 
@@ -154,7 +154,7 @@ fn by_key<'a>(side: &'a Snapshot, texts: &'a BTreeMap<String, String>) -> Texts<
 /// The changes in the files that are not compared as YAML.
 fn text_changes(base: &Snapshot, head: &Snapshot) -> Vec<(Change, Edit)> {
     let [mut old, new] = [base, head].map(|side| {
-        let inputs = side.files.iter().filter(|file| !pipeline::is_yaml(file));
+        let inputs = side.files.iter().filter(|file| !stages::is_yaml(file));
         let inputs: Texts<'_> = inputs.map(|file| (side.key(&file.name), (&*file.name, &*file.text))).collect();
         [inputs, by_key(side, &side.skipped), by_key(side, &side.opened)]
     });

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use super::fields::{self, Difference, Step};
 use super::revert::Edit;
+use super::yaml_field_diff::{self, Difference, Step};
 use super::{Action, Change};
 use crate::yaml::{self, Node, Value};
-use crate::{File, kubernetes, ledger, pipeline};
+use crate::{File, field_accounting, kubernetes, stages};
 
 /// The maximum number of (removed, added) object pairs compared during rename detection.
 const RENAMES_MAX: usize = 40_000;
@@ -21,7 +21,7 @@ pub(super) struct Documents(pub(super) Vec<(usize, Node)>);
 impl Documents {
     pub(super) fn from_files(files: &[File]) -> Documents {
         let mut all = Vec::new();
-        for (index, file) in files.iter().enumerate().filter(|(_, file)| pipeline::is_yaml(file)) {
+        for (index, file) in files.iter().enumerate().filter(|(_, file)| stages::is_yaml(file)) {
             for document in yaml::documents(&file.name, &file.text).unwrap_or_default() {
                 let is_list = document.key("kind").peek().is_some_and(|kind| kind.ends_with("List"));
                 match &document.key("items").value {
@@ -40,7 +40,7 @@ type Identity<'a> = [&'a str; 3];
 fn identity(node: &Node) -> Identity<'_> {
     match kubernetes::is_object(node) {
         true => ["kind", "metadata.name", "metadata.namespace"].map(|path| node.at(path).peek().unwrap_or_default()),
-        false => ["", crate::files::file_name(node.location.file()), ""],
+        false => ["", crate::referenced_files::file_name(node.location.file()), ""],
     }
 }
 
@@ -89,8 +89,10 @@ fn distance(old: &Node, new: &Node) -> Option<usize> {
         let texts = difference.old.and_then(Node::peek).zip(difference.new.and_then(Node::peek));
         texts.is_some_and(|(old, new)| old.replace(before, after) == new)
     };
-    let others =
-        fields::differences(Some(old), Some(new)).iter().filter(|difference| !is_due_to_name(difference)).count();
+    let others = yaml_field_diff::differences(Some(old), Some(new))
+        .iter()
+        .filter(|difference| !is_due_to_name(difference))
+        .count();
     (RENAME_VALUES_PER_DIFFERENCE * others <= scalars(old).min(scalars(new))).then_some(others)
 }
 
@@ -107,7 +109,7 @@ pub(super) fn changes(base: &Documents, head: &Documents) -> Vec<(Change, Edit)>
     let mut is_paired = vec![false; base.0.len()];
     for (document, ((_, new), pair)) in head.0.iter().zip(pair(base, head)).enumerate() {
         pair.iter().for_each(|index| is_paired[*index] = true);
-        for difference in fields::differences(pair.map(|index| &base.0[index].1), Some(new)) {
+        for difference in yaml_field_diff::differences(pair.map(|index| &base.0[index].1), Some(new)) {
             let change = describe(new, &difference);
             found.push((change, Edit::Field { document, path: difference.path, old: difference.old.cloned() }));
         }
@@ -123,8 +125,9 @@ pub(super) fn describe(document: &Node, difference: &Difference<'_>) -> Change {
     let Difference { old, new, .. } = difference;
     let ([kind, name, _], field, (first, last)) = (identity(document), difference.field(), difference.lines());
     let file = new.or(*old).unwrap_or(document).location.file();
-    let shown =
-        |node: &Option<&Node>| ledger::shown_value(node.filter(|_| kind != "Secret" && !field.is_empty())?, &field);
+    let shown = |node: &Option<&Node>| {
+        field_accounting::shown_value(node.filter(|_| kind != "Secret" && !field.is_empty())?, &field)
+    };
     let (before, after) = match difference.path.last() {
         Some(Step::Renamed(before, after)) => (Some(before.clone()), Some(after.clone())),
         _ => (shown(old), shown(new)),

@@ -7,9 +7,9 @@ use std::ops::Range;
 use sim_core::order::Order;
 
 use super::Comparison;
-use super::fields::{self, Step};
+use super::yaml_field_diff::{self, Step};
 use crate::yaml::Node;
-use crate::{File, FileSystem, ImportError, System, pipeline};
+use crate::{File, FileSystem, ImportError, System, stages};
 
 /// How to undo a change.
 #[derive(Debug)]
@@ -39,7 +39,9 @@ pub(super) fn read(comparison: &Comparison<'_>, edits: &[&Edit]) -> Result<Syste
     let mut removed = Vec::new();
     for edit in edits {
         match edit {
-            Edit::Field { document, path, old } => fields::restore(&mut documents[*document].1, path, old.as_ref()),
+            Edit::Field { document, path, old } => {
+                yaml_field_diff::restore(&mut documents[*document].1, path, old.as_ref())
+            }
             Edit::RestoreDocument(node) => {
                 documents.push((files.len(), node.clone()));
                 files.push(File { name: format!("{} ({})", node.location.file(), files.len()), text: String::new() });
@@ -61,7 +63,7 @@ pub(super) fn read(comparison: &Comparison<'_>, edits: &[&Edit]) -> Result<Syste
         Some(documents) => Ok(documents.clone()),
         None => crate::yaml::documents(&file.name, &file.text),
     };
-    pipeline::read(&files, &Overlay { comparison, edits }, &head.options, &parse)
+    stages::read(&files, &Overlay { comparison, edits }, &head.options, &parse)
 }
 
 fn with_old_lines(name: &str, text: String, edits: &[&Edit]) -> String {

@@ -3,16 +3,16 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use super::host_name_redaction::PrivateHosts;
 use super::ports::{Mapping, range};
-use super::private_hosts::PrivateHosts;
 use super::project::{EnvFile, Project, env_file};
 use super::{KIND, mounts, one_or_more, variables};
 use crate::Reading;
 use crate::applications::role_of_image;
-use crate::files::folder;
-use crate::ledger::Omission;
-use crate::origin::{Location, Sourced};
+use crate::field_accounting::Omission;
+use crate::referenced_files::folder;
 use crate::system::{ListeningPort, Process, Program, PublishedPort, Role, System, Variable};
+use crate::value_origin::{Location, Sourced};
 use crate::yaml::{Node, ParseError};
 
 /// The variables of an `env_file`, and whether they were read from an example file such as `.env.example`.

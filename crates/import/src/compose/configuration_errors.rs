@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{KIND, one_or_more, ports};
-use crate::ledger::Omission;
+use crate::field_accounting::Omission;
 use crate::system::{System, Workload};
 use crate::yaml::Node;
 
@@ -120,7 +120,7 @@ fn is_official(image: &str) -> bool {
         "mirror.gcr.io/library/",
         "public.ecr.aws/docker/library/",
     ];
-    !image.is_empty() && PREFIXES.contains(&crate::files::folder(image))
+    !image.is_empty() && PREFIXES.contains(&crate::referenced_files::folder(image))
 }
 
 fn tool(root: &Node) -> Tool {

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::mem;
 
 use super::{entries_mut, key_mut};
-use crate::files::join;
+use crate::referenced_files::join;
 use crate::yaml::{Node, Tag, Value};
 
 /// The keys whose lists a later Compose file replaces instead of appending to.

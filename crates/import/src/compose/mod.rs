@@ -7,19 +7,19 @@
 
 mod command_and_environment;
 mod configuration_errors;
+mod host_name_redaction;
 mod merge;
 mod mounts;
 mod networks;
 mod ports;
-mod private_hosts;
 mod project;
 mod service;
 mod variables;
 
 use std::collections::BTreeSet;
 
+use self::host_name_redaction::PrivateHosts;
 use self::networks::Networks;
-use self::private_hosts::PrivateHosts;
 use crate::calls::{Hosts, Known};
 use crate::system::System;
 use crate::yaml::{Node, ParseError, Value};

@@ -1,9 +1,9 @@
 //! Finds the configuration files that a Compose service sees: bind mounts, `configs`, and what its Dockerfile copies.
 
-use crate::files::{FileSystem, join, read_bounded};
-use crate::mounts::{Mounts, mounted};
-use crate::origin::Location;
+use crate::container_config_files::{Mounts, mounted};
+use crate::referenced_files::{FileSystem, join, read_bounded};
 use crate::system::MountedFile;
+use crate::value_origin::Location;
 use crate::yaml::Node;
 
 /// Reads the Dockerfile of a `build` section. The returned file's path is the build context folder.

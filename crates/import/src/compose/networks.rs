@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::KIND;
-use crate::ledger::Omission;
-use crate::origin::Location;
+use crate::field_accounting::Omission;
 use crate::system::System;
+use crate::value_origin::Location;
 use crate::yaml::Node;
 
 /// The networks of each Compose service, and where its file lists them. A service that uses the host's network has no

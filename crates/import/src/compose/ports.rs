@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
 use super::configuration_errors::Started;
-use crate::ledger::Omission;
+use crate::field_accounting::Omission;
 use crate::yaml::Node;
 
 /// An entry of `ports`.

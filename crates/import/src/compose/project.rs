@@ -8,9 +8,9 @@ use std::rc::Rc;
 use super::merge::{drop_resets, merge, normalise, resolve};
 use super::variables::{self, Scope, Variables};
 use super::{entries_mut, key_mut, one_or_more, take};
-use crate::files::{folder, join};
-use crate::ledger::Omission;
-use crate::origin::Location;
+use crate::field_accounting::Omission;
+use crate::referenced_files::{folder, join};
+use crate::value_origin::Location;
 use crate::yaml::{self, Node, ParseError, Value};
 use crate::{File, Reading};
 

@@ -7,9 +7,9 @@ use super::command_and_environment::{self, Shared};
 use super::one_or_more;
 use super::project::Project;
 use crate::Reading;
-use crate::origin::{Origins, Sourced};
 use crate::system::{Container, Dependency, Probe, Resources, Service, Workload};
 use crate::units::{docker_bytes, seconds};
+use crate::value_origin::{Origins, Sourced};
 use crate::yaml::{Node, ParseError};
 
 const COMPOSE: &str = "Compose";

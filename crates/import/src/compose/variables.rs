@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use crate::ledger::{Ledger, Omission};
-use crate::origin::Location;
+use crate::field_accounting::{Ledger, Omission};
+use crate::value_origin::Location;
 use crate::yaml::{Node, Value};
 
 pub(super) type Variables = BTreeMap<String, String>;

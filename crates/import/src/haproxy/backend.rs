@@ -3,9 +3,9 @@
 //! Sources: HAProxy 3.5, `doc/configuration.txt`, `defaults.h`, `stream_choose_redispatch` and `back_handle_st_cer`.
 
 use super::{Section, TIME, default};
-use crate::origin::Sourced;
 use crate::proxy::directive::{COUNT, Directive, Format, Usage};
 use crate::system::{ActiveCheck, Failure, Forward, Method, PoolServer, Reconnect, ServerPool};
+use crate::value_origin::Sourced;
 
 /// The failures of `retry-on all-retryable-errors` that can be simulated.
 const RETRYABLE: [Failure; 6] = [

@@ -10,12 +10,12 @@ mod syntax;
 use std::collections::{BTreeMap, BTreeSet};
 
 use self::syntax::is_in;
-use crate::files::join;
-use crate::origin::{Location, Sourced};
+use crate::proxy::container_lookup::{self, Environment};
 use crate::proxy::directive::{COUNT, Directive, Format, Recorder, Usage, printable};
-use crate::proxy::image::{self, Environment};
-use crate::proxy::servers::{self, Resolver};
+use crate::proxy::upstream_resolution::{self, Resolver};
+use crate::referenced_files::join;
 use crate::system::{Allowance, Product, Proxy, ProxyEndpoint, ProxyLimit, System, name_and_tag};
+use crate::value_origin::{Location, Sourced};
 use crate::{File, Reading};
 
 /// The supported directives and parameters. They are never reported as unsupported, because the importer skips one only
@@ -118,7 +118,7 @@ pub(crate) fn read(inputs: &[&File], reading: &mut Reading<'_>) {
             |path: &str| path.contains(".cfg") && (path.contains("haproxy") || runs_haproxy(environment.image()));
         let mut sections = Vec::new();
         for file in files.filter(|file| is_own(&file.path) && reading.system.proxies.get(&workload.name).is_none()) {
-            let Some(start) = image::start(file) else { continue };
+            let Some(start) = container_lookup::start(file) else { continue };
             seen.insert(join("", start.file()));
             used.push(file.origin.clone());
             sections.extend(syntax::parse(&file.text, &start, &environment, &mut used));
@@ -162,9 +162,10 @@ fn add(host: Runner<'_>, sections: &[Directive], mut proxy: Proxy, resolver: &mu
     let ports = binds.filter_map(|bind| bind.first().rsplit(':').next()?.parse().ok()).collect();
     let has_neighbours =
         |name: &String| system.workload(name).is_some_and(|workload| workload.process.containers.len() > 1);
-    let is_local = proxy.forwards().any(|forward| servers::is_in_same_pod(&proxy.pools[forward.pool], &ports));
+    let is_local =
+        proxy.forwards().any(|forward| upstream_resolution::is_in_same_pod(&proxy.pools[forward.pool], &ports));
     let rejection = match &host {
-        Runner::Workload(name) => (is_local && has_neighbours(name)).then_some(servers::SAME_POD),
+        Runner::Workload(name) => (is_local && has_neighbours(name)).then_some(upstream_resolution::SAME_POD),
         Runner::Unknown(_) => proxy.endpoints.is_empty().then_some("no frontend leads to a backend"),
     };
     let name = match host {

@@ -5,9 +5,9 @@
 //!
 //! Source: HAProxy 3.5, sections 2.2 and 2.3 of `doc/configuration.txt`.
 
-use crate::origin::{Location, Origin};
+use crate::proxy::container_lookup::Environment;
 use crate::proxy::directive::{Directive, Word};
-use crate::proxy::image::Environment;
+use crate::value_origin::{Location, Origin};
 
 const SECTIONS: &str = "global defaults frontend backend listen resolvers peers userlist mailers cache program \
     http-errors ring log-forward fcgi-app crt-store traces acme";

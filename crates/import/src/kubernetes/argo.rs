@@ -4,10 +4,10 @@
 
 use super::argo_analysis::analysis;
 use super::field_values::{OrDefault, count, from, only, unmodelled};
-use super::strategy::bounds;
+use super::update_strategy::bounds;
 use crate::Reading;
-use crate::origin::Sourced;
 use crate::system::{BY_REPLICA_COUNT, MATCH_TRAFFIC, Step, Strategy, Workload};
+use crate::value_origin::Sourced;
 use crate::yaml::{Node, ParseError};
 
 pub(super) const ARGO: &str = "Argo Rollouts";

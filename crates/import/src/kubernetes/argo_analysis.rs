@@ -10,8 +10,8 @@ use super::Object;
 use super::argo::ARGO;
 use super::field_values::{OrDefault, count, from, number, seconds, unmodelled};
 use crate::Reading;
-use crate::origin::{Origin, Sourced};
 use crate::system::{Analysis, Check, Schedule, System, Workload, namespaces_match};
+use crate::value_origin::{Origin, Sourced};
 use crate::yaml::{Node, ParseError};
 
 /// The pseudo-namespace under which ClusterAnalysisTemplates are stored. No real namespace can have this name.

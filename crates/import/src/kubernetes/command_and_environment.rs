@@ -10,8 +10,8 @@ use std::sync::Arc;
 
 use super::Object;
 use crate::Reading;
-use crate::origin::Sourced;
 use crate::system::{ListeningPort, MountedFile, Program, Secret, Variable, Workload};
+use crate::value_origin::Sourced;
 use crate::yaml::{Node, ParseError};
 
 /// The maximum length to which `$(NAME)` references are expanded. Without a limit, each reference could double a value.

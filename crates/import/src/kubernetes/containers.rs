@@ -9,9 +9,9 @@ use super::field_values::choice;
 use super::probes::{Script, hooks, probes};
 use super::{KNATIVE_SERVICE, resources};
 use crate::Reading;
-use crate::origin::Origins;
 use crate::port_protocols::is_multiplexed;
 use crate::system::{Container, ContainerRole, Member, System, Workload};
+use crate::value_origin::Origins;
 use crate::yaml::{Node, ParseError};
 
 /// Words in a container's name or image that mark it as a sidecar rather than the application.

@@ -6,7 +6,7 @@
 
 use std::ops::RangeInclusive;
 
-use crate::origin::Sourced;
+use crate::value_origin::Sourced;
 use crate::yaml::{Node, ParseError};
 
 pub(super) const KUBERNETES: &str = "Kubernetes";

@@ -7,8 +7,8 @@ use super::workload::{MissingTarget, target};
 use super::{Object, expose};
 use crate::Reading;
 use crate::calls::Known;
-use crate::origin::Origins;
 use crate::system::{Port, Service, Strategy, Threshold, Workload};
+use crate::value_origin::Origins;
 use crate::yaml::{Node, ParseError};
 
 const FLAGGER: &str = "Flagger";

@@ -7,11 +7,11 @@ use super::Object;
 use super::field_values::{KUBERNETES, OrDefault, choice, count, from, seconds};
 use super::workload::{MissingTarget, REPLICAS_MAX, target};
 use crate::Reading;
-use crate::origin::{Origin, Origins, Sourced};
 use crate::system::{
     Autoscaler, Behavior, ContainerRole, Measure, Metric, Pace, Rules, ScalerDetails, System, Target, Workload,
 };
 use crate::units::quantity;
+use crate::value_origin::{Origin, Origins, Sourced};
 use crate::yaml::{Node, ParseError};
 
 pub(super) fn autoscaler(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(), ParseError> {

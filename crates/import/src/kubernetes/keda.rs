@@ -8,9 +8,9 @@ use super::field_values::{OrDefault, choice, count, from, number, only, seconds,
 use super::hpa::{add, average, behavior, percent, target_name, utilization};
 use super::workload::REPLICAS_MAX;
 use crate::Reading;
-use crate::origin::Sourced;
 use crate::system::{Autoscaler, Controller, Keda, Measure, Metric, ScalerDetails};
 use crate::units::quantity;
+use crate::value_origin::Sourced;
 use crate::yaml::{Node, ParseError};
 
 const KEDA: &str = "KEDA";

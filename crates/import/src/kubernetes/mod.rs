@@ -20,16 +20,16 @@ mod knative;
 mod mesh;
 mod mistakes;
 mod nodes;
-mod objects;
+mod object_identification;
 mod placement;
 mod probes;
 mod resources;
 mod selectors;
 mod service;
 mod service_access;
-mod stateful;
-mod strategy;
+mod stateful_set;
 mod unmodelled;
+mod update_strategy;
 mod workload;
 
 use std::collections::BTreeMap;
@@ -37,7 +37,7 @@ use std::collections::BTreeMap;
 pub(crate) use mistakes::check_traffic;
 
 use self::knative::KNATIVE_SERVICE;
-use self::objects::Object;
+use self::object_identification::Object;
 use self::selectors::{LabelIndex, labels};
 use crate::Reading;
 use crate::system::System;
@@ -49,8 +49,8 @@ pub(crate) struct State {
     labels: LabelIndex,
     routing: mesh::State,
     sources: command_and_environment::Sources,
-    storage_classes: Vec<stateful::StorageClass>,
-    claims: stateful::Claims,
+    storage_classes: Vec<stateful_set::StorageClass>,
+    claims: stateful_set::Claims,
     priority_classes: placement::PriorityClasses,
     limit_ranges: resources::LimitRanges,
     templates: argo_analysis::Templates,
@@ -70,8 +70,8 @@ const CORE: &[&str] = &[""];
 
 /// The object kinds that only supply settings to workloads. They produce nothing in the scenario themselves.
 const SETTINGS: &[Kinds] = &[
-    (&["storage.k8s.io"], &["StorageClass"], stateful::storage_class),
-    (CORE, &["PersistentVolumeClaim"], stateful::claim),
+    (&["storage.k8s.io"], &["StorageClass"], stateful_set::storage_class),
+    (CORE, &["PersistentVolumeClaim"], stateful_set::claim),
     (&["scheduling.k8s.io"], &["PriorityClass"], placement::priority_class),
     (CORE, &["LimitRange"], resources::limit_range),
     (CORE, &["ConfigMap"], knative::defaults),
@@ -107,7 +107,7 @@ const OPERATION: &[Kinds] = &[
     (&["policy"], &["PodDisruptionBudget"], disruption_budget::budget),
     (&["chaos-mesh.org"], &["PodChaos", "NetworkChaos", "StressChaos", "Schedule", "Workflow"], chaos_mesh::experiment),
     (&["monitoring.coreos.com"], &["PrometheusRule"], |object, reading| {
-        crate::rules::groups(object.node.at("spec.groups"), &mut reading.system)
+        crate::prometheus_rules::groups(object.node.at("spec.groups"), &mut reading.system)
     }),
 ];
 
@@ -118,16 +118,16 @@ pub(crate) fn is_object(document: &Node) -> bool {
 
 /// Reads all objects of all files.
 pub(crate) fn read(documents: &[(&str, &Node)], reading: &mut Reading<'_>) {
-    let mut objects = objects::flatten(documents, reading);
-    let replaced = objects::drop_replaced(&mut objects);
-    objects::drop_generated(&mut objects);
+    let mut objects = object_identification::flatten(documents, reading);
+    let replaced = object_identification::drop_replaced(&mut objects);
+    object_identification::drop_generated(&mut objects);
     let nodes: Vec<&Node> = objects.iter().map(|object| object.node).collect();
     let created = crate::applications::operator_objects(&nodes);
     let written = objects.len();
     for (resource, node) in &created {
         objects.push(Object { file: objects[*resource].file, node });
     }
-    reading.namespaces = objects::namespaces(&objects);
+    reading.namespaces = object_identification::namespaces(&objects);
     let shared = reading.namespaces.iter().flat_map(|(name, all)| all.iter().map(move |namespace| (name, namespace)));
     reading.system.object_names =
         shared.map(|(name, namespace)| (reading.qualified_name(name, namespace), name.clone())).collect();

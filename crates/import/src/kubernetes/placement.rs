@@ -11,8 +11,8 @@ use super::field_values::{choice, count, from, only, unmodelled};
 use super::selectors::{expressions, selector};
 use super::{Object, labels};
 use crate::Reading;
-use crate::origin::Sourced;
 use crate::system::{Neighbours, Placement, Requirement, Scope, Spread, Toleration};
+use crate::value_origin::Sourced;
 use crate::yaml::{Node, ParseError};
 
 pub(super) const ZONE: &str = "topology.kubernetes.io/zone";

@@ -7,8 +7,8 @@
 use std::collections::BTreeMap;
 
 use super::field_values::{KUBERNETES, OrDefault, from, seconds, unmodelled};
-use crate::origin::{Origins, Sourced};
 use crate::system::{Probe, ProbeDetails, is_side_port};
+use crate::value_origin::{Origins, Sourced};
 use crate::yaml::{Node, ParseError};
 
 const KINDS: [(&str, &str); 3] =

@@ -7,9 +7,9 @@ use std::collections::BTreeMap;
 
 use super::Object;
 use crate::Reading;
-use crate::origin::{Origins, Sourced};
 use crate::system::{Resources, System};
 use crate::units::quantity;
+use crate::value_origin::{Origins, Sourced};
 use crate::yaml::{Node, ParseError};
 
 /// Each resource name, with its expected format for error messages.

@@ -1,8 +1,8 @@
 //! Reads how a Service is reached: the protocols of its ports, its topology, and its cloud load balancer.
 
 use super::{Object, ingress};
-use crate::origin::Sourced;
 use crate::system::{Access, Port, Protocol, Service, System};
+use crate::value_origin::Sourced;
 use crate::yaml::{Node, ParseError};
 
 /// The ports of MySQL, PostgreSQL, RabbitMQ, Redis, Kafka, Memcached, MongoDB and HTTPS, which are not plain HTTP.

@@ -5,11 +5,11 @@
 
 use super::containers::members;
 use super::field_values::{KUBERNETES, OrDefault, count, only, unmodelled};
-use super::{Object, labels, placement, strategy};
+use super::{Object, labels, placement, update_strategy};
 use crate::Reading;
-use crate::ledger::Omission;
-use crate::origin::Sourced;
+use crate::field_accounting::Omission;
 use crate::system::{ContainerRole, PodPorts, Workload, namespaces_match};
+use crate::value_origin::Sourced;
 use crate::yaml::{Node, ParseError};
 
 /// The maximum number of replicas of a service in a scenario.
@@ -38,8 +38,8 @@ pub(super) fn workload(object: &Object<'_>, reading: &mut Reading<'_>) -> Result
     only(spec.key("test"), "false", "it has no pods except during a release; the scenario keeps them running");
     workload.replicas = workload.origins.keep("replicas", replicas);
     only(spec.key("paused"), "false", "a release is not paused");
-    strategy::read(spec, &mut workload, reading)?;
-    workload.stateful = super::stateful::read(&workload, spec, reading)?;
+    update_strategy::read(spec, &mut workload, reading)?;
+    workload.stateful = super::stateful_set::read(&workload, spec, reading)?;
     if workload.kind == "DaemonSet" {
         object.node.key("kind").omit("unlike in Kubernetes, a drain evicts its pods, and a new node gets none");
     }
@@ -118,7 +118,7 @@ pub(super) fn with_pods(
     if workload.main().is_some_and(|main| !main.has_request("cpu")) {
         reading.system.note(&workload.name, "no CPU request is set");
     }
-    workload.placement.claim = super::stateful::mounted(pod, &workload.namespace, reading)?;
+    workload.placement.claim = super::stateful_set::mounted(pod, &workload.namespace, reading)?;
     report(pod)?;
     Ok(workload)
 }

@@ -9,7 +9,7 @@ use sim_core::text::decode;
 
 use super::paths::{file_name, join, parent, real, shown};
 use crate::FileSystem;
-use crate::builds::is_auxiliary;
+use crate::image_sources::is_auxiliary;
 
 /// The largest configuration file, in bytes.
 const FILE_BYTES_MAX: usize = 256 << 20;

@@ -17,7 +17,7 @@ use super::paths::{environment_name, file_name, is_within, join, parent, quoted,
 use super::project::{Kind, Part, Project, Role};
 use super::source_map::Rendered;
 use super::temporary_folder::PrivateFolder;
-use super::{Disk, Request, values_schema};
+use super::{Disk, Request, helm_values_schema};
 use crate::format::{CHART, Format};
 use crate::yaml;
 use crate::yaml_outline::{Outline, outline};
@@ -323,7 +323,7 @@ fn schema_option(
     request: &Request,
 ) -> Result<Option<&'static str>, HelmError> {
     const OPTION: &str = "--skip-schema-validation";
-    let Some(file) = values_schema::may_download(files, &request.disk) else { return Ok(None) };
+    let Some(file) = helm_values_schema::may_download(files, &request.disk) else { return Ok(None) };
     match helm.run(&["template".into(), OPTION.into(), "--help".into()], request.timeout, &Vocabulary::new) {
         Ok(_) => Ok(Some(OPTION)),
         Err(_) => Err(HelmError::RemoteSchema { file: file_name(file).to_owned(), command: import_command.to_owned() }),

@@ -20,22 +20,22 @@
 
 mod application_names;
 mod compose;
+mod configuration_snapshot;
 mod disk;
 mod error_redaction;
 mod explicit_files;
 mod external_tools;
 mod file_discovery;
 mod helm;
+mod helm_values_schema;
 mod kustomize;
 mod manifests;
 mod paths;
 mod project;
+mod project_ranking;
 mod project_selection;
-mod repository;
-mod snapshot;
 mod source_map;
 mod temporary_folder;
-mod values_schema;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -44,9 +44,9 @@ use std::time::Duration;
 use serde::Serialize;
 use sim_core::order::Order;
 
+pub use self::configuration_snapshot::Snapshot;
 pub use self::disk::{Disk, read_to_end};
 use self::paths::{join, shown};
-pub use self::snapshot::Snapshot;
 use self::source_map::{Rendered, SourceMap};
 pub use self::temporary_folder::remove_temporary_folders;
 pub use crate::format::is_configuration;
@@ -382,5 +382,6 @@ fn empty_import_reasons(system: &System) -> Vec<String> {
 
 /// Whether `folder` holds anything that can be imported.
 pub fn has_project(folder: &Path) -> bool {
-    repository::Repository::scan(&join(folder, "."), &Disk::default()).is_ok_and(|found| !found.projects.is_empty())
+    project_ranking::Repository::scan(&join(folder, "."), &Disk::default())
+        .is_ok_and(|found| !found.projects.is_empty())
 }

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use super::file_discovery::Found;
 use super::paths::{is_within, quoted, real, shown};
 use super::project::{Kind, Part, Project, Role};
-use super::repository::Repository;
+use super::project_ranking::Repository;
 use super::{Deployment, Inputs, Request, SkipKind, Skipped, failure, helm, kustomize};
 use crate::yaml_outline::{Outline, missing_config_maps};
 use crate::{File, ImportError};

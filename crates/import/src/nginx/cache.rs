@@ -6,9 +6,9 @@
 
 use super::inheritance::{Scope, TIME, default};
 use super::proxy_pass::Context;
-use crate::origin::Sourced;
 use crate::proxy::directive::{Directive, Format, Usage};
 use crate::system::ProxyCache;
+use crate::value_origin::Sourced;
 
 /// The bytes that one cache key takes in nginx's shared memory zone (`keys_zone`).
 const KEY_BYTES: u64 = 128;

@@ -13,11 +13,11 @@ use regex_lite::Regex;
 
 use super::syntax::{self, DEPTH_MAX};
 use crate::ImportError;
-use crate::files::{FileSystem, file_name, folder, join};
-use crate::origin::{Location, Origin};
+use crate::proxy::container_lookup::Environment;
 use crate::proxy::directive::{Directive, Usage};
-use crate::proxy::image::Environment;
+use crate::referenced_files::{FileSystem, file_name, folder, join};
 use crate::system::Program;
+use crate::value_origin::{Location, Origin};
 
 /// The maximum total size of included files, in bytes. A file counts each time it is included.
 const BYTES_MAX: usize = 16 << 20;

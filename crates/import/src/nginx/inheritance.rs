@@ -1,8 +1,8 @@
 //! Looks up nginx directives, including those inherited from enclosing blocks, and parses their values.
 
-use crate::origin::Sourced;
 use crate::proxy::directive::{Directive, Format, Usage};
 use crate::units::seconds;
+use crate::value_origin::Sourced;
 
 const NGINX: &str = "nginx";
 /// Imported durations are capped at 30 days, since longer ones make no difference to a simulation.

@@ -10,9 +10,9 @@ use std::collections::BTreeSet;
 
 use super::include::{Loader, Source, is_template};
 use super::{is_nginx_image, syntax};
-use crate::files::{file_name, folder, join};
+use crate::proxy::container_lookup;
 use crate::proxy::directive::Directive;
-use crate::proxy::image;
+use crate::referenced_files::{file_name, folder, join};
 use crate::system::{MountedFile, Program, System, Workload};
 use crate::{File, Reading};
 
@@ -100,7 +100,7 @@ fn from_container(
     used: &mut BTreeSet<(String, u32)>,
 ) -> Option<Instance> {
     let program = program(&reading.system, Some(host))
-        .filter(|program| !program.is_init && !image::Environment::new(Some(program)).is_store())?;
+        .filter(|program| !program.is_init && !container_lookup::Environment::new(Some(program)).is_store())?;
     let is_named = |text: &str| text.contains("nginx") || text.contains("openresty");
     if !is_named(&program.image) && !program.files.iter().any(|file| is_named(&file.path)) {
         return None;
@@ -161,7 +161,7 @@ fn is_configuration(path: &str) -> bool {
 
 /// Converts a mounted file to a `Source`. A template gets the path to which the official image renders it.
 fn mounted(file: &MountedFile) -> Option<Source> {
-    let start = image::start(file)?;
+    let start = container_lookup::start(file)?;
     let name = file.path.strip_prefix("/etc/nginx/templates/");
     let rendered = RENDERED.iter().find_map(|(suffix, folder)| Some(join(folder, name?.strip_suffix(suffix)?)));
     let is_template = is_template(&file.path);

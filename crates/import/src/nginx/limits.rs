@@ -5,9 +5,9 @@
 use super::inheritance::{Scope, default};
 use super::proxy_pass::Context;
 use super::variables::variable_at;
-use crate::origin::{Origin, Sourced};
 use crate::proxy::directive::{COUNT, Directive, Format, Usage};
 use crate::system::{Allowance, ProxyLimit, RequestRate};
+use crate::value_origin::{Origin, Sourced};
 
 /// The nginx variables that have the same value for all requests. Those in `PER_SERVER` have the same value within one
 /// `server` block.

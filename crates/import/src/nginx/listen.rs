@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use crate::files::file_name;
-use crate::origin::{Origin, Sourced};
 use crate::proxy::directive::Directive;
+use crate::referenced_files::file_name;
 use crate::system::Program;
+use crate::value_origin::{Origin, Sourced};
 
 /// The ports of the `default.conf` in the official images.
 const DEFAULT_SITE: [u16; 2] = [80, 8080];

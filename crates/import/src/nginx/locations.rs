@@ -9,9 +9,9 @@ use regex_lite::Regex;
 use super::directive_usage::is_pass;
 use super::inheritance::Scope;
 use super::proxy_pass::{Context, pass};
-use crate::origin::{Origin, Sourced};
 use crate::proxy::directive::{Directive, Usage};
 use crate::system::ProxyEndpoint;
+use crate::value_origin::{Origin, Sourced};
 
 /// nginx's limit on the internal redirects of one request.
 const REDIRECTS_MAX: usize = 10;

@@ -28,11 +28,11 @@ use self::inheritance::{Scope, default};
 use self::instances::Instance;
 use self::locations::{Site, port};
 use self::proxy_pass::Context;
-use crate::origin::Sourced;
+use crate::proxy::container_lookup::Environment;
 use crate::proxy::directive::{COUNT, Directive, Recorder};
-use crate::proxy::image::Environment;
-use crate::proxy::servers::{self, Resolver};
+use crate::proxy::upstream_resolution::{self, Resolver};
 use crate::system::{Program, Proxy, System, name_and_tag};
+use crate::value_origin::Sourced;
 use crate::{File, Reading};
 
 /// Directives that only the commercial version has.
@@ -98,8 +98,9 @@ fn rejection(instance: &Instance, proxy: &Proxy, ports: &BTreeSet<u32>, system: 
     };
     let is_stock = |program: &Program| is_nginx_image(&program.image) && program.dockerfile.is_none();
     let is_alone = matches!(&system.workloads[workload].process.containers[..], [only] if is_stock(only));
-    let is_local = || proxy.forwards().any(|forward| servers::is_in_same_pod(&proxy.pools[forward.pool], ports));
-    (container > 0 || (!is_alone && is_local())).then_some(servers::SAME_POD)
+    let is_local =
+        || proxy.forwards().any(|forward| upstream_resolution::is_in_same_pod(&proxy.pools[forward.pool], ports));
+    (container > 0 || (!is_alone && is_local())).then_some(upstream_resolution::SAME_POD)
 }
 
 fn add(instance: &Instance, (mut proxy, ports): (Proxy, BTreeSet<u32>), resolver: &mut Resolver, system: &mut System) {

@@ -9,10 +9,10 @@ use std::collections::BTreeMap;
 use super::inheritance::{Scope, TIME, default};
 use super::variables::Variables;
 use super::{Version, upstream};
-use crate::origin::{Origin, Sourced};
 use crate::proxy::directive::{COUNT, Directive, Usage};
-use crate::proxy::servers::host;
+use crate::proxy::upstream_resolution::host;
 use crate::system::{Failure, Forward, ServerPool};
+use crate::value_origin::{Origin, Sourced};
 
 /// The prefixes of the nginx modules that proxy requests. Each has its own directives, such as `grpc_read_timeout`.
 pub(super) const FAMILIES: [&str; 5] = ["proxy", "grpc", "fastcgi", "uwsgi", "scgi"];

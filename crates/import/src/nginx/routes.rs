@@ -6,7 +6,7 @@ use super::inheritance::{Scope, TIME};
 use super::locations::{Site, pattern, port};
 use super::proxy_pass::{authority, pass};
 use crate::proxy::directive::Directive;
-use crate::proxy::servers::host;
+use crate::proxy::upstream_resolution::host;
 use crate::system::{Probe, Retries, Route, Share};
 
 /// Lists the routes of an nginx `server` block. `is_stream` is true if the block is inside `stream` instead of `http`.

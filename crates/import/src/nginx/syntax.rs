@@ -5,8 +5,8 @@
 use std::iter::Peekable;
 use std::str::Chars;
 
-use crate::origin::Location;
 use crate::proxy::directive::{Directive, Word};
+use crate::value_origin::Location;
 use crate::yaml::ParseError;
 
 /// The deepest nesting of blocks and includes. Real configurations stay below ten levels.

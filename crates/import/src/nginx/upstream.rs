@@ -3,9 +3,9 @@
 //! Sources: nginx 1.31, `ngx_http_upstream.c` and the `ngx_http_upstream_*_module.c` files.
 
 use super::inheritance::{TIME, default};
-use crate::origin::{Origin, Sourced};
 use crate::proxy::directive::{COUNT, Directive, Usage};
 use crate::system::{Keepalive, Method, PoolServer, Server, ServerPool, Upstream};
+use crate::value_origin::{Origin, Sourced};
 
 /// The size of the connection cache since nginx 1.29.7, if the block does not set one.
 const KEEPALIVE_DEFAULT: u32 = 32;

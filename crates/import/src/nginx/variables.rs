@@ -7,8 +7,8 @@ use std::collections::BTreeMap;
 
 use super::include::name_length;
 use super::inheritance::Scope;
-use crate::origin::Origin;
 use crate::proxy::directive::Directive;
+use crate::value_origin::Origin;
 
 /// The maximum number of possible values in one expansion. `STEPS_MAX` limits the number of substitutions. Both guard
 /// against variables that refer to each other in a cycle.

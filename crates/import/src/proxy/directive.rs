@@ -4,9 +4,9 @@ use std::cell::{Cell, OnceCell};
 use std::collections::BTreeMap;
 
 use crate::ImportError;
-use crate::ledger::Omission;
-use crate::origin::{Location, Origin, Sourced};
+use crate::field_accounting::Omission;
 use crate::system::System;
+use crate::value_origin::{Location, Origin, Sourced};
 
 /// The maximum length of a directive name that reports may show. A longer word could be a secret.
 const NAME_LENGTH_MAX: usize = 48;

@@ -1,13 +1,13 @@
 //! Code shared by the nginx and HAProxy importers: tracking which directives were read, and linking a proxy to the
 //! imported workloads.
 
+pub(crate) mod container_lookup;
 pub(crate) mod directive;
-pub(crate) mod image;
-pub(crate) mod servers;
+pub(crate) mod upstream_resolution;
 
-use self::servers::free_name;
-use crate::origin::{Location, Origin, Sourced};
+use self::upstream_resolution::free_name;
 use crate::system::{Proxy, System, Workload};
+use crate::value_origin::{Location, Origin, Sourced};
 
 /// Adds a workload for a proxy configuration that no imported workload runs, and returns its name.
 pub(crate) fn add_workload(file: &str, proxy: &Proxy, system: &mut System) -> String {

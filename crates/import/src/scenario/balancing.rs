@@ -7,9 +7,9 @@ use std::collections::BTreeSet;
 
 use super::routing::citations_only;
 use super::span;
-use crate::origin::{Origin, Sourced};
-use crate::ron::{Entry, Ron, cite, entry, field, fields, left_out, list, map, plain, setting, text};
+use crate::ron_output::{Entry, Ron, cite, entry, field, fields, left_out, list, map, plain, setting, text};
 use crate::system::{Algorithm, Balancing, Cluster, Leg, OutlierDetection, Router, System, Warmup, Workload};
+use crate::value_origin::{Origin, Sourced};
 
 /// The assumed number of zones, which manifests do not give.
 const ZONES: u32 = 3;

@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 
 use super::quantities::{bytes, cores, given};
 use super::span;
-use crate::origin::Sourced;
-use crate::ron::{Entry, Ron, element, entry, field, fields, list, map, plain, setting, text};
+use crate::ron_output::{Entry, Ron, element, entry, field, fields, list, map, plain, setting, text};
 use crate::system::{
     Neighbours, Pool, REGION, Requirement, Spread, Strategy, System, Taint, Toleration, Workload, is_zero,
 };
+use crate::value_origin::Sourced;
 
 impl System {
     /// The fields `regions`, `nodes` and `cluster`, where needed. `needs_zones` is true if any routing is zone-aware.

@@ -2,7 +2,7 @@
 
 use super::quantities::{bytes, cores};
 use super::{probes, span};
-use crate::ron::{Entry, Ron, cite, element, field, fields, list, plain, text};
+use crate::ron_output::{Entry, Ron, cite, element, field, fields, list, plain, text};
 use crate::system::{ContainerRole, Member, Workload};
 
 /// The assumed CPU time per request of a proxy sidecar.

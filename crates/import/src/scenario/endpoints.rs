@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use super::baseline::{Baseline, WORK_SECONDS};
+use super::data_stores::Stores;
+use super::healthy_load_guesses::{Baseline, WORK_SECONDS};
 use super::span;
-use super::stores::Stores;
 use super::traffic::Stream;
-use crate::ron::{Entry, element, entry, field, fields, list, map, plain, text};
+use crate::ron_output::{Entry, element, entry, field, fields, list, map, plain, text};
 use crate::system::{Edge, Outgoing, System, Workload};
 
 /// System-wide decisions made before any service is written: the data stores, the traffic streams and the guessed load.
@@ -98,7 +98,7 @@ impl System {
     }
 
     fn edge_steps(&self, caller: &Workload, edge: &Edge, upstreams: &mut BTreeMap<String, Entry>) -> Vec<Entry> {
-        let policies = super::clients::service_policies(caller, edge);
+        let policies = super::client_retries_and_timeouts::service_policies(caller, edge);
         if edge.is_external {
             let settings = vec![field("to", text(&edge.host)), field("policies", list(policies)).optional()];
             return vec![element(fields("Call", settings)).origins(&edge.origins)];
@@ -116,7 +116,7 @@ impl System {
             let time = element(fields("Sleep", vec![element(span(plan.baseline.external_seconds))]));
             let endpoints = vec![entry("request", list(vec![time.guessed("its response time is not in the files")]))];
             let all = vec![
-                super::aliases::for_host(name, self.graph.external_hosts.get(name).map(String::as_str)),
+                super::service_name_aliases::for_host(name, self.graph.external_hosts.get(name).map(String::as_str)),
                 field("workers", plain("None")).guessed("its capacity is not in the files"),
                 field("endpoints", map(endpoints)),
             ];

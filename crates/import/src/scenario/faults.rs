@@ -2,7 +2,7 @@
 
 use super::quantities::{bytes, percent};
 use super::span;
-use crate::ron::{Entry, Ron, element, field, fields, list, plain, text};
+use crate::ron_output::{Entry, Ron, element, field, fields, list, plain, text};
 use crate::system::{Disruption, Experiment, Injection, System, Workload};
 
 /// The pause before the first experiment, and after each experiment.

@@ -5,41 +5,41 @@
 //! as placeholders marked `// guess`, with values low enough not to overload the system. Notes from the readers become
 //! comments above the affected service.
 
-mod aliases;
-mod application;
 mod balancing;
-mod baseline;
-mod clients;
+mod client_retries_and_timeouts;
 mod cluster;
+mod concurrency_settings;
 mod containers;
+mod data_stores;
 mod endpoints;
 mod faults;
-mod header;
+mod healthy_load_guesses;
+mod import_notes;
 mod monitoring;
 mod pod;
 mod probes;
+mod prometheus_rules;
 mod proxy;
 mod quantities;
 mod release;
 mod routing;
-mod rules;
 mod scaling;
 mod service;
-mod startup;
-mod stateful;
-mod stores;
+mod service_name_aliases;
+mod startup_time_guess;
+mod stateful_set;
 mod traffic;
 
 use std::collections::BTreeMap;
 
 use sim_core::SimDuration;
 
-pub(crate) use self::application::limit_consumers;
+pub(crate) use self::concurrency_settings::limit_consumers;
 use self::endpoints::Plan;
-pub(crate) use self::startup::check_startups;
-use crate::draft::Draft;
-use crate::ledger::Citations;
-use crate::ron::{Entry, Ron, element, field, fields, list, map, plain, text};
+pub(crate) use self::startup_time_guess::check_startups;
+use crate::draft_scenario::Draft;
+use crate::field_accounting::Citations;
+use crate::ron_output::{Entry, Ron, element, field, fields, list, map, plain, text};
 use crate::system::{Note, System};
 
 impl System {
@@ -57,7 +57,7 @@ impl System {
         let mut citations = Citations::default();
         entries.iter().for_each(|entry| entry.citations(&mut citations));
         let omissions = self.ledger.close(&citations);
-        entries.push(header::not_modelled(&[&self.errors[..], &self.unread].concat(), &omissions));
+        entries.push(import_notes::not_modelled(&[&self.errors[..], &self.unread].concat(), &omissions));
         Draft { header: self.header(files, &omissions), root: element(fields("Scenario", entries)), omissions }
     }
 

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::ron::{Entry, entry, field, fields, map, plain, text};
+use crate::ron_output::{Entry, entry, field, fields, map, plain, text};
 use crate::system::{System, Workload};
 
 /// The workload kinds that kube-state-metrics identifies, either through series of their own or as the owner of other
@@ -86,7 +86,7 @@ impl<'a> Metadata<'a> {
             entries.push(field("labels", map(labels)));
         }
         let services = self.exclusive.get(&*workload.name).into_iter().flatten().map(|name| self.own_name(name));
-        entries.push(super::aliases::for_workload(workload, &services.collect::<Vec<_>>()));
+        entries.push(super::service_name_aliases::for_workload(workload, &services.collect::<Vec<_>>()));
         entries.retain(Entry::is_written);
         field("metadata", fields("", entries)).optional()
     }

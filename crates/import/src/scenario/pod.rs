@@ -1,16 +1,16 @@
 //! Writes the pod template of a service: its resources, start-up, termination and placement.
 
 use super::quantities::{bytes, cores};
-use super::{cluster, containers, span, startup};
-use crate::origin::Origin;
-use crate::ron::{Entry, cite, element, field, fields, list, plain, text};
+use super::{cluster, containers, span, startup_time_guess};
+use crate::ron_output::{Entry, cite, element, field, fields, list, plain, text};
 use crate::system::{Resources, System, Workload};
+use crate::value_origin::Origin;
 
 impl System {
     /// Builds the `pod` field of a workload's service, and appends any explanatory notes to `comments`.
     pub(super) fn pod(&self, workload: &Workload, comments: &mut Vec<String>) -> Entry {
         let mut all = self.resources(workload);
-        all.push(startup::startup(workload));
+        all.push(startup_time_guess::startup(workload));
         all.extend(self.dependencies(workload, comments));
         if workload.kind == "Container" {
             let stays_down = workload.restart == "no";

@@ -2,9 +2,9 @@
 
 use super::quantities::given;
 use super::span;
-use crate::origin::Origins;
-use crate::ron::{Entry, Ron, cite, element, entry, field, fields, left_out, list, plain, text};
+use crate::ron_output::{Entry, Ron, cite, element, entry, field, fields, left_out, list, plain, text};
 use crate::system::{Member, Probe, ProbeDetails, Role, System, Workload};
+use crate::value_origin::Origins;
 
 const HEALTH: &str = "health";
 

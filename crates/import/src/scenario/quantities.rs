@@ -2,8 +2,8 @@
 
 use sim_core::{Bytes, Cores};
 
-use crate::origin::Sourced;
-use crate::ron::{Entry, Ron, plain, setting, text};
+use crate::ron_output::{Entry, Ron, plain, setting, text};
+use crate::value_origin::Sourced;
 
 /// The comment written above a `Retry` imported from nginx when `non_idempotent` is not set. Calibration searches the
 /// scenario for this exact text.

@@ -2,9 +2,9 @@
 
 use super::quantities::{amount, given, percent};
 use super::span;
-use crate::origin::{Origin, Origins};
-use crate::ron::{Entry, Ron, cite, element, field, fields, left_out, list, plain, setting, text};
+use crate::ron_output::{Entry, Ron, cite, element, field, fields, left_out, list, plain, setting, text};
 use crate::system::{Analysis, BY_REPLICA_COUNT, Check, MATCH_TRAFFIC, Release, Step, Strategy, Threshold, Workload};
+use crate::value_origin::{Origin, Origins};
 
 /// The assumed time until an operator approves a release.
 const APPROVAL: &str = "5min";

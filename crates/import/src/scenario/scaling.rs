@@ -1,14 +1,14 @@
 //! Writes a service's `autoscaler` and its PodDisruptionBudget (`budget`).
 
 use super::containers::name;
+use super::data_stores::{MeasuredQueue, Stores};
 use super::quantities::{amount, bytes, cores, given, percent};
 use super::span;
-use super::stores::{MeasuredQueue, Stores};
-use crate::origin::{Origin, Origins};
-use crate::ron::{Entry, Ron, cite, element, field, fields, left_out, list, plain, text};
+use crate::ron_output::{Entry, Ron, cite, element, field, fields, left_out, list, plain, text};
 use crate::system::{
     Autoscaler, Behavior, Controller, Keda, Kpa, Measure, Metric, Rules, ScalerDetails, System, Workload,
 };
+use crate::value_origin::{Origin, Origins};
 
 const NO_QUEUE: &str = "its queue is not modelled, so its own requests count";
 

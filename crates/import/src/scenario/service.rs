@@ -1,8 +1,8 @@
 //! Writes a workload as a service.
 
 use super::quantities::bytes;
-use super::{Plan, application, probes, release, span, stateful};
-use crate::ron::{Entry, entry, field, fields, plain, setting, text};
+use super::{Plan, concurrency_settings, probes, release, span, stateful_set};
+use crate::ron_output::{Entry, entry, field, fields, plain, setting, text};
 use crate::system::{Controller, Knative, System, Workload};
 
 impl System {
@@ -15,11 +15,11 @@ impl System {
     ) -> Entry {
         let name = &workload.name;
         let mut all = self.proxy_replicas(name).unwrap_or_else(|| vec![self.replicas_entry(workload, &mut comments)]);
-        all.extend(self.proxy_capacity(name).unwrap_or_else(|| application::capacity(workload)));
+        all.extend(self.proxy_capacity(name).unwrap_or_else(|| concurrency_settings::capacity(workload)));
         all.extend(memory(workload));
         all.push(self.pod(workload, &mut comments));
         all.extend(probes::for_service(workload, self.has_health_endpoint(workload)));
-        all.extend(stateful::stateful(workload));
+        all.extend(stateful_set::stateful(workload));
         all.extend(self.scaling(workload, &plan.stores));
         all.extend(self.budget(workload));
         all.extend(self.balancing(workload, is_zonal, &mut comments));

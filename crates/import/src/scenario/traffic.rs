@@ -3,12 +3,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::baseline::{CLIENTS, LoadLimits, Path, RATE_PER_SECOND, StreamGuess};
+use super::data_stores::{Stores, UnusedStore};
 use super::endpoints::Plan;
+use super::healthy_load_guesses::{CLIENTS, LoadLimits, Path, RATE_PER_SECOND, StreamGuess};
 use super::routing::Inbound;
 use super::span;
-use super::stores::{Stores, UnusedStore};
-use crate::ron::{Entry, cite, element, entry, field, fields, map, plain, text};
+use crate::ron_output::{Entry, cite, element, entry, field, fields, map, plain, text};
 use crate::system::{Arrival, EntryPoint, StoreUse, System, Workload};
 
 /// The maximum number of separate traffic streams. The rest are merged into one, because a scenario allows only 10,000

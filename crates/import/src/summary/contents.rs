@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 
-use crate::ron::{Entry, Ron};
+use crate::ron_output::{Entry, Ron};
 use crate::system::{Application, Engine, Role};
 use crate::{Draft, System, Workload};
 

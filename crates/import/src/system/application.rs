@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::Workload;
-use crate::origin::{Origin, Sourced};
+use crate::value_origin::{Origin, Sourced};
 
 /// The part that a workload plays in a system.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::Serialize;
 
 use super::System;
-use crate::origin::Origin;
+use crate::value_origin::Origin;
 
 /// A call that is inferred because a workload has the address of a service.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::origin::{Origin, Sourced};
 use crate::system::Volume;
+use crate::value_origin::{Origin, Sourced};
 
 /// The name of the only region.
 pub(crate) const REGION: &str = "main";

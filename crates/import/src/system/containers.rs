@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::{Container, Workload};
-use crate::origin::{Origins, Sourced};
+use crate::value_origin::{Origins, Sourced};
 
 /// Proxies that receive the pod's requests, by the name of their container or image.
 const PROXIES: &[&str] = &[

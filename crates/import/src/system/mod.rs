@@ -5,18 +5,18 @@
 
 mod application;
 mod calls;
-mod clients;
+mod chaos_experiments;
+mod client_settings;
 mod cluster;
+mod command_and_environment;
 mod containers;
-mod experiments;
 mod ports;
-mod process;
+mod prometheus_rules;
 mod proxy;
 mod release;
 mod routing;
-mod rules;
 mod scaling;
-mod stateful;
+mod stateful_set;
 mod workload;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -25,22 +25,22 @@ use serde::Serialize;
 
 pub(crate) use self::application::*;
 pub use self::calls::*;
-pub(crate) use self::clients::*;
+pub(crate) use self::chaos_experiments::*;
+pub(crate) use self::client_settings::*;
 pub(crate) use self::cluster::*;
+pub(crate) use self::command_and_environment::*;
 pub(crate) use self::containers::*;
-pub(crate) use self::experiments::*;
 pub(crate) use self::ports::*;
-pub(crate) use self::process::*;
+pub use self::prometheus_rules::*;
 pub use self::proxy::*;
 pub(crate) use self::release::*;
 pub use self::routing::*;
-pub use self::rules::*;
 pub use self::scaling::*;
-pub(crate) use self::stateful::*;
+pub(crate) use self::stateful_set::*;
 pub use self::workload::*;
 use crate::ImportError;
-use crate::ledger::Ledger;
-use crate::origin::Origins;
+use crate::field_accounting::Ledger;
+use crate::value_origin::Origins;
 
 /// A description of the system that the imported files define.
 #[derive(Clone, Debug, Default, Serialize)]

@@ -1,7 +1,7 @@
 //! The ports of pods and Services, and the addresses that refer to them.
 
 use super::{Service, Workload};
-use crate::origin::Origin;
+use crate::value_origin::Origin;
 
 /// The default port of each URL scheme.
 const SCHEMES: [(&str, u16); 10] = [

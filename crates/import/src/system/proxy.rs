@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 
 use super::System;
-use crate::origin::{Location, Origin, Sourced};
+use crate::value_origin::{Location, Origin, Sourced};
 
 /// An `upstream` block of nginx.
 #[derive(Clone, Debug, Default, Serialize)]

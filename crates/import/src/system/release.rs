@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::origin::{Origin, Sourced};
+use crate::value_origin::{Origin, Sourced};
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Release {

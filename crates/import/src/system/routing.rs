@@ -1,10 +1,10 @@
 //! Services, and the routes that lead to them.
 
 mod entry_points;
-mod match_index;
-mod network;
+mod gateways_and_mesh;
 mod policy;
 mod resolve;
+mod shadowed_rules;
 mod table;
 
 use std::collections::BTreeMap;
@@ -12,12 +12,12 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 
 use self::entry_points::Entrances;
-pub(crate) use self::network::*;
+pub(crate) use self::gateways_and_mesh::*;
 pub(crate) use self::policy::*;
 pub(crate) use self::resolve::*;
 pub(crate) use self::table::*;
 use super::Probe;
-use crate::origin::Origins;
+use crate::value_origin::Origins;
 
 /// A name under which workloads are called: a Kubernetes Service, or a service of Compose.
 #[derive(Clone, Debug, Default, Serialize)]

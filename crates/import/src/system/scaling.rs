@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 
 use super::{System, Workload};
-use crate::origin::{Origins, Sourced};
 use crate::units::quantity;
+use crate::value_origin::{Origins, Sourced};
 
 /// A HorizontalPodAutoscaler, a KEDA ScaledObject or the autoscaler of a Knative Service.
 #[derive(Clone, Debug, Serialize)]

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 
 use super::Process;
-use crate::origin::Origins;
+use crate::value_origin::Origins;
 
 /// The replicas of one application.
 #[derive(Clone, Debug, Default, Serialize)]

@@ -12,12 +12,12 @@ fn imported(files: &[(&str, &str)]) -> String {
 }
 
 #[test]
-fn a_mesh_with_releases() {
+fn import_of_istio_flagger_and_argo_rollouts_manifests_matches_the_snapshot() {
     insta::assert_snapshot!(imported(&[("mesh.yaml", include_str!("mesh.yaml"))]));
 }
 
 #[test]
-fn containers_behind_nginx() {
+fn import_of_a_compose_project_behind_nginx_matches_the_snapshot() {
     let compose = ("compose.yaml", include_str!("compose.yaml"));
     let nginx = ("nginx.conf", include_str!("nginx.conf"));
     insta::assert_snapshot!(imported(&[compose, nginx, (".env", "CACHE=cache")]));

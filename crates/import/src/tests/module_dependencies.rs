@@ -8,11 +8,11 @@ use regex_lite::Regex;
 /// The layers of modules, lowest first. A module may import only modules that are listed before it. In addition, the
 /// `WRITER` layer may import only from itself and [`BASE`].
 const ORDER: [&str; 5] = [BASE, INFERENCE, READERS, WRITER, DRIVERS];
-const BASE: &str = "origin units files typo_detection yaml ledger system port_protocols build_variables mounts";
-const INFERENCE: &str = "applications builds calls listeners";
-const READERS: &str = "reader_state rules proxy kubernetes compose nginx haproxy yaml_outline format";
-const WRITER: &str = "ron draft scenario";
-const DRIVERS: &str = "pipeline layout summary changes tests lib";
+const BASE: &str = "value_origin units referenced_files typo_detection yaml field_accounting system port_protocols dockerfile_variables container_config_files";
+const INFERENCE: &str = "applications image_sources calls listen_address_mismatches";
+const READERS: &str = "reader_state prometheus_rules proxy kubernetes compose nginx haproxy yaml_outline format";
+const WRITER: &str = "ron_output draft_scenario scenario";
+const DRIVERS: &str = "stages layout summary changes tests lib";
 
 fn position(module: &str) -> Option<usize> {
     ORDER.iter().flat_map(|layer| layer.split(' ')).position(|name| name == module)
@@ -31,8 +31,8 @@ fn module_of(name: &str) -> &str {
     match name {
         "System" => "system",
         "Reading" => "reader_state",
-        "Draft" => "draft",
-        "read" | "read_with" => "pipeline",
+        "Draft" => "draft_scenario",
+        "read" | "read_with" => "stages",
         _ => name,
     }
 }

@@ -1,6 +1,6 @@
 //! An untyped YAML tree that records which of its values were read.
 //!
-//! Readers look values up by path. The [ledger](crate::ledger) then reports each value that no reader has accounted
+//! Readers look values up by path. The [ledger](crate::field_accounting) then reports each value that no reader has accounted
 //! for. A reader can account for a value in four ways:
 //!
 //! | Method | For | The ledger |
@@ -19,8 +19,8 @@ use std::sync::{LazyLock, OnceLock};
 
 pub(crate) use parse::documents;
 
-use crate::origin::{Location, Origin, Sourced};
 use crate::units::SECONDS_MAX;
+use crate::value_origin::{Location, Origin, Sourced};
 
 /// An error in a file, with its line.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use dyn_deserialize::yaml::{self, Event, Events, Marker, ScalarStyle, ScanError, Span};
 
 use super::{Node, ParseError, Tag, Value};
-use crate::origin::Location;
+use crate::value_origin::Location;
 
 /// The maximum nesting depth after aliases are expanded. It prevents stack overflows, because trees are walked
 /// recursively.

@@ -103,7 +103,7 @@ fn compose_mistakes_are_reported_even_if_the_project_has_swarm_settings() {
 }
 
 #[test]
-fn missing_health_check_is_not_a_certain_mistake_for_an_unknown_image() {
+fn missing_health_check_is_reported_as_minor_if_an_unknown_image_might_define_one() {
     for (b, is_certain) in [
         ("image: 'postgres:16'", true),
         ("image: docker.io/library/redis", true),

@@ -256,7 +256,7 @@ fn nginx_limit_req_burst_and_delay_are_imported() {
 
 #[test]
 fn retry_conditions_are_imported() {
-    let manifests = std::fs::read_to_string(support::incidents::path("istio-eject.yaml")).unwrap();
+    let manifests = std::fs::read_to_string(support::incident_scenarios::path("istio-eject.yaml")).unwrap();
     let text = manifests
         + "---
 apiVersion: networking.istio.io/v1

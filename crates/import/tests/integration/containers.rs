@@ -5,7 +5,7 @@ use models::pod::container::ContainerKind;
 use sim_core::results::Verdict;
 
 use crate::support::fixtures::containers::{assert_cause, assert_near, load, metric, run};
-use crate::support::incidents::path;
+use crate::support::incident_scenarios::path;
 
 fn try_import(text: &str) -> Result<String, import::ImportError> {
     let file = import::File { name: "pods.yaml".to_owned(), text: text.to_owned() };
@@ -47,7 +47,7 @@ fn sidecar_without_a_resource_request_prevents_hpa_scaling() {
 }
 
 #[test]
-fn limits_apply_to_each_container_and_an_idle_sidecar_halves_the_utilisation() {
+fn cpu_limits_apply_per_container_and_an_idle_sidecar_halves_the_utilisation_seen_by_the_hpa() {
     let text = loaded(&manifest("sidecar-limits"), "20ms", "200/s");
     let results = run(&text);
     assert_eq!(metric(&results, "service", "gateway", "replicas.desired.max"), 5.0);

@@ -61,7 +61,7 @@ fn outcome(imported: &Imported) -> (Vec<String>, Vec<String>) {
 }
 
 #[test]
-fn changing_or_adding_one_field_changes_the_scenario_or_the_omissions() {
+fn every_field_change_alters_the_imported_scenario_or_the_list_of_unmodelled_settings() {
     let mut silent = Vec::new();
     for template in Template::all() {
         let mut rng = Seed::new(33).stream(template.name);

@@ -6,8 +6,8 @@ use language::Loaded;
 use language::text::Source;
 use models::stateful::{PodManagement, StatefulUpdate, VolumeScope};
 
-use crate::support::incidents::causes;
-use crate::support::incidents::path;
+use crate::support::incident_scenarios::causes;
+use crate::support::incident_scenarios::path;
 use crate::support::simulate;
 
 fn manifest() -> String {

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-pub(crate) use gameday_test_support::{fixtures, incidents, simulate};
+pub(crate) use gameday_test_support::{fixtures, incident_scenarios, simulate};
 use import::{Draft, File, Omission};
 use language::Loaded;
 use language::text::Source;

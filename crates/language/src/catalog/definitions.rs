@@ -335,7 +335,7 @@ mod tests {
     /// If the schema omits an enum field's default, `Types::default` assumes the first variant. When a new field makes
     /// this test fail, check that assumption before adding the field here.
     #[test]
-    fn only_known_fields_have_an_inferred_enum_default() {
+    fn only_allowlisted_enum_fields_are_assumed_to_default_to_their_first_variant() {
         let schema = all_types();
         let types = Types::new(&schema);
         let mut inferred = Vec::new();
@@ -351,7 +351,7 @@ mod tests {
     }
 
     #[test]
-    fn description_separates_the_upstream_sentence_from_its_text() {
+    fn a_description_is_split_into_its_text_and_its_reference_to_the_upstream_setting() {
         let Description { text, upstream } = Description::new("The wait. Upstream: Kubernetes `spec.minReadySeconds`.");
         assert_eq!((text.as_str(), upstream.as_str()), ("The wait.", "Kubernetes `spec.minReadySeconds`"));
     }

@@ -28,7 +28,7 @@
 //! The enums of strategies cannot gain a variant either. A new built-in strategy is an entry in `strategies`, and
 //! becomes the `Custom` variant of its family, as a plug-in does.
 
-mod occurrences;
+mod find_in_text;
 #[cfg(test)]
 mod tests;
 
@@ -43,7 +43,7 @@ use models::plugin::Registration;
 use schemars::JsonSchema;
 use serde::de::DeserializeOwned;
 
-use self::occurrences::{Occurrence, occurrences};
+use self::find_in_text::{Occurrence, occurrences};
 use crate::text::{self, Diagnostic, Source};
 
 /// Every setting that is declared here instead of in a type of the schema.

@@ -67,7 +67,7 @@ fn a_setting_of_one_variant_is_rejected_in_another() {
 }
 
 #[test]
-fn settings_are_removed_and_copied_with_their_owners() {
+fn extension_settings_are_removed_and_copied_with_the_fault_or_workload_that_has_them() {
     let original = load(SHOP, &[]).unwrap();
     let mut extensions = original.uneventful().inputs.extensions;
     extensions.copy("workloads.users", "workloads.bots");
@@ -122,7 +122,7 @@ fn json_schema_includes_extension_settings() {
 }
 
 #[test]
-fn no_setting_is_declared_on_a_check() {
+fn no_extension_setting_is_declared_under_the_expect_section() {
     let paths = super::SETTINGS.iter().map(|setting| setting.field().path);
     let of_checks: Vec<&str> = paths.filter(|path| path.starts_with("expect.")).collect();
     assert!(of_checks.is_empty(), "{of_checks:?}: see the header of the module `extensions`");

@@ -7,9 +7,9 @@ use models::script::Script;
 use scripting::Text;
 
 use super::Inputs;
+use crate::csv_recordings;
 use crate::data_files::DataFiles;
 use crate::schema::{Scenario, Step, walk};
-use crate::trace;
 
 impl Inputs {
     /// Compiles each script in `scenario`, and attaches the result. Validation reports any error.
@@ -17,10 +17,12 @@ impl Inputs {
         for script in scripts(scenario) {
             let text = match (script.code, script.file) {
                 (Some(code), None) if !self.is_listing => Ok(Text::inline(code, script.role)),
-                (None, Some(file)) if !self.lists(file) => trace::read_text(folder, file).map(|(code, may_quote)| {
-                    self.scripts.insert(file.to_owned(), code.clone());
-                    Text::of_file(code, file, may_quote)
-                }),
+                (None, Some(file)) if !self.lists(file) => {
+                    csv_recordings::read_text(folder, file).map(|(code, may_quote)| {
+                        self.scripts.insert(file.to_owned(), code.clone());
+                        Text::of_file(code, file, may_quote)
+                    })
+                }
                 _ => continue,
             };
             script.attach(|| scripting::compile(&script, text.map_err(String::from)?));

@@ -5,14 +5,14 @@
 
 mod connections;
 mod limits;
-mod quorum;
+mod quorum_protection;
 
 use models::rollout::Rollout;
 use models::traffic::Clients;
 use sim_core::strategy::CandidateChange;
 use sim_core::{SimDuration, Time};
 
-use super::stateful::stateful_rollouts;
+use super::stateful_set::stateful_rollouts;
 use super::steps::{added_policy_changes, policy_changes};
 use super::{LIMIT_DEFAULT, Monitoring, Scenario, Service, split_reference, walk};
 use crate::text::key;
@@ -256,7 +256,7 @@ mod tests {
     }
 
     #[test]
-    fn candidate_changes_cover_limits_stores_and_the_api_server() {
+    fn candidate_changes_include_rate_limit_raft_store_and_api_server_settings() {
         let text = r#"Scenario(
             name: "limits", duration: "1min",
             cluster: (api: (dns: ())),

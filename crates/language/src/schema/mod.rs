@@ -12,16 +12,16 @@ mod connections;
 mod containers;
 mod derived_values;
 mod expect;
-mod metadata;
+mod fault_search;
 mod monitoring;
+mod outage_exercise;
+mod override_sections;
 mod pipeline;
+mod prometheus_names;
 mod release;
 mod routing;
-mod search;
-mod sections;
-mod stateful;
+mod stateful_set;
 mod steps;
-mod task;
 
 pub use actions::Action;
 pub use calibration::{Calibration, CalibrationUnknown, CalibrationVerdict};
@@ -31,8 +31,8 @@ pub use connections::ConnectionUse;
 pub use containers::PodContainer;
 pub use derived_values::{by_name, split_reference};
 pub use expect::{Bound, During, Expect, LIMIT_DEFAULT};
+pub use fault_search::Search;
 use indexmap::IndexMap;
-pub use metadata::{ControllerKind, SeriesMapping, ServiceMetadata};
 use models::balance::{Balancer, Outliers, PassiveHealth, Proxy};
 use models::component::Component;
 use models::connection::{ClientConnections, ServerConnections};
@@ -52,17 +52,17 @@ pub use monitoring::{
     Anomaly, BOUNDS_MILLIS, BurnRates, HttpMetrics, METRICS, Monitoring, Propagation, Silence, Slo, all_metrics,
 };
 pub(crate) use monitoring::{INTERVAL_MAX, SLO_PERIODS};
+pub use outage_exercise::Task;
+pub(crate) use override_sections::Sections;
 pub use pipeline::{Pipeline, Rework, Team};
+pub use prometheus_names::{ControllerKind, SeriesMapping, ServiceMetadata};
 pub use release::{Leak, Release, UnderLoad, Version, When};
 pub use routing::Routing;
 use schema_derive::JsonSchema;
-pub use search::Search;
-pub(crate) use sections::Sections;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use sim_core::strategy::CandidateChange;
 use sim_core::{Keys, Ratio, SimDuration};
 pub use steps::{BalancedCalls, Call, Key, Short, Step, Usage, Way, walk};
-pub use task::Task;
 
 /// A scenario: the system to simulate, its traffic, the faults to inject and the checks to apply.
 #[derive(Debug, PartialEq, Serialize, Deserialize, JsonSchema)]

@@ -10,21 +10,21 @@
 //! which label each field becomes.
 
 mod catalogue;
-mod coverage;
-mod labeller;
 mod labels;
 mod names;
 mod queried_series;
+mod sample_labelling;
+mod selector_matchability;
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
 pub use self::catalogue::Source;
 use self::catalogue::{Family, GROUPS, Group};
-pub use self::labeller::Labeller;
 use self::labels::Label;
 pub use self::names::{ServiceNames, label_name, node_name};
 pub use self::queried_series::{Demand, Output};
+pub use self::sample_labelling::Labeller;
 use crate::layout::Layout;
 use crate::schema::{Scenario, SeriesMapping};
 
@@ -33,7 +33,7 @@ use crate::schema::{Scenario, SeriesMapping};
 pub struct Exports {
     services: Vec<ServiceNames>,
     services_by_name: BTreeMap<String, Vec<usize>>,
-    cluster: coverage::ClusterNames,
+    cluster: selector_matchability::ClusterNames,
     mappings: Vec<SeriesMapping>,
     metrics: Vec<Metric>,
 }
@@ -69,8 +69,8 @@ impl Exports {
     pub fn of(scenario: &Scenario) -> Exports {
         let mappings = scenario.monitoring.as_ref().map(|monitoring| monitoring.mappings.clone()).unwrap_or_default();
         let services = ServiceNames::all(&Layout::of(scenario));
-        let services_by_name = coverage::services_by_name(&services);
-        let cluster = coverage::ClusterNames::new(scenario);
+        let services_by_name = selector_matchability::services_by_name(&services);
+        let cluster = selector_matchability::ClusterNames::new(scenario);
         Exports { services, services_by_name, cluster, metrics: metrics(&mappings), mappings }
     }
 

@@ -4,10 +4,10 @@
 //! locates each value, so that a [`Diagnostic`] can show the line, a caret and a suggested fix. Parsing is generic over
 //! the target type.
 
-mod explain;
 mod format_version;
 mod parse;
-mod quantity;
+mod parse_diagnostics;
+mod quantity_errors;
 mod shorthand_expansion;
 mod write;
 

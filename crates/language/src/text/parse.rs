@@ -14,8 +14,8 @@ use ron::extensions::Extensions;
 use ron::{Deserializer, Error, Options};
 use serde::de::DeserializeOwned;
 
-use super::explain::explain;
 use super::format_version;
+use super::parse_diagnostics::explain;
 use super::shorthand_expansion::{CONSTANT, Repairs, expects_identifier};
 
 /// The deserializer's recursion limit. It is a multiple of the limit on nested brackets, because one level of brackets

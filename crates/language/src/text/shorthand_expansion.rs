@@ -17,7 +17,7 @@ use gameday_syntax::source::Source;
 use ron::Error;
 
 use super::parse::Failure;
-use super::quantity::is_quantity;
+use super::quantity_errors::is_quantity;
 
 /// The variant that a bare value stands for.
 pub(crate) const CONSTANT: &str = "Constant";

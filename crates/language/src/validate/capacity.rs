@@ -17,9 +17,9 @@ use models::traffic::Arrivals;
 use sim_core::{Distribution, SimDuration, Time};
 
 use super::dependency_cycles::{Endpoint, calls};
-use super::poll_loops;
+use super::fault_targets::replicas_max;
 use super::rollout_analyses::rounded;
-use super::targets::replicas_max;
+use super::stream_consumer_parallelism;
 use crate::inputs::Inputs;
 use crate::schema::{Call, Scenario, Service, Step, Way, Workload};
 use crate::text::{Code, Problem, key};
@@ -64,7 +64,7 @@ pub fn overloads(scenario: &Scenario, inputs: &Inputs) -> Vec<Problem> {
     let overloaded = scenario.services.iter().zip(worst).filter(|(_, (_, load))| load.utilisation > UTILISATION_MAX);
     let saturated = overloaded.map(|((name, service), (begin, load))| warning(name, service, begin, load));
     saturated
-        .chain(poll_loops::warnings(scenario, &polling))
+        .chain(stream_consumer_parallelism::warnings(scenario, &polling))
         .chain(super::containers::warnings(scenario, inputs, &peaks))
         .chain(super::millicores::warnings(scenario))
         .collect()
@@ -177,7 +177,7 @@ impl<'a> Traffic<'a> {
         }
         let mut needed = vec![(0.0, Visit::default()); self.share.len()];
         let mut polling = vec![0.0; self.share.len()];
-        let consumers = poll_loops::consumers(self.scenario);
+        let consumers = stream_consumer_parallelism::consumers(self.scenario);
         for at in self.order.iter().rev() {
             let Some(&rate) = offered.get(at) else { continue };
             let visit = &visits[at];

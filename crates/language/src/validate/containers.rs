@@ -8,8 +8,8 @@ use models::scale::hpa::measure::Resource;
 use sim_core::{Bytes, Cores, Ratio};
 
 use super::Check;
+use super::fault_targets::replicas_max;
 use super::rollout_analyses::rounded;
-use super::targets::replicas_max;
 use crate::inputs::Inputs;
 use crate::schema::{PodContainer, Scenario, Service, Target};
 use crate::text::{Code, Problem, key};

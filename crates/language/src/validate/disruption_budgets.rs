@@ -2,7 +2,7 @@
 
 use models::pod::budget::Guarded;
 
-use super::targets::replicas_max;
+use super::fault_targets::replicas_max;
 use crate::schema::{Scenario, Service};
 use crate::text::{Code, Problem, key};
 

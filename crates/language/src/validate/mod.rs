@@ -9,7 +9,6 @@ mod actions;
 mod alerts;
 mod calibration;
 mod capacity;
-mod caveats;
 mod cluster;
 mod components;
 mod connections;
@@ -17,31 +16,32 @@ mod containers;
 mod dependency_cycles;
 mod disruption_budgets;
 mod expect;
+mod fault_search;
+mod fault_targets;
 mod faults;
 mod gitops;
 mod ineffective_faults;
-mod memory_limits;
 mod millicores;
 mod monitoring;
 mod nested_pool_use;
 mod nodes;
 mod pipelines;
-mod poll_loops;
-mod recorded_work;
+mod prometheus_names;
+mod recorded_cpu_time;
 mod releases;
+mod result_caveats;
 mod rollout_analyses;
 mod routing;
 mod run_settings;
 mod scaling;
-mod search;
-mod series;
 mod services;
 mod shard_sizes;
-mod stateful;
-mod statuses;
+mod simulator_memory_limits;
+mod stateful_sets;
 mod steps;
-mod targets;
-mod triggers;
+mod stream_consumer_parallelism;
+mod trigger_dependencies;
+mod unused_error_statuses;
 mod workloads;
 
 #[cfg(test)]
@@ -53,7 +53,6 @@ use std::collections::BTreeSet;
 pub use alerts::unmeasured;
 pub use calibration::{calibration_caveats, failed_calibration, load_factor};
 pub use capacity::overloads;
-pub use caveats::{RECORDED_INJECTIONS_MAX, assumed_holds, caveats, ignored_weights, not_modelled};
 pub use connections::connection_hazards;
 pub use containers::undeclared_egress;
 pub use dependency_cycles::deadlocks;
@@ -62,12 +61,13 @@ pub use gitops::unapplied_releases;
 use indexmap::IndexMap;
 pub use ineffective_faults::ineffective_faults;
 pub use nested_pool_use::{NestedUse, nested_use};
+pub use result_caveats::{RECORDED_INJECTIONS_MAX, assumed_holds, caveats, ignored_weights, not_modelled};
 pub use routing::blocked_ejections;
 pub use shard_sizes::unreliable_sizes;
 use sim_core::dist::Distribution;
 use sim_core::{Ratio, SettingsError};
-pub use stateful::{held_releases, ignored_min_ready};
-pub use statuses::unused_statuses;
+pub use stateful_sets::{held_releases, ignored_min_ready};
+pub use unused_error_statuses::unused_statuses;
 
 use crate::inputs::Inputs;
 use crate::layout::Layout;
@@ -108,7 +108,7 @@ pub fn validate(scenario: &Scenario, inputs: &Inputs) -> Vec<Problem> {
     }
     check.expectations();
     check.task();
-    memory_limits::truncated(check.problems)
+    simulator_memory_limits::truncated(check.problems)
 }
 
 /// Whether each of the `faults` of `scenario` is valid. Nothing else is checked.

@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 
 use models::component::Component;
 
-use super::targets::replicas_max;
+use super::fault_targets::replicas_max;
 use crate::schema::{Scenario, Step, walk};
 use crate::text::{Code, Problem, key};
 

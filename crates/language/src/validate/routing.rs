@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use models::balance::Locality;
 
 use super::Check;
-use super::targets::replicas_max;
+use super::fault_targets::replicas_max;
 use crate::schema::{Scenario, Service, split_reference, walk};
 use crate::text::{Code, Problem, key};
 

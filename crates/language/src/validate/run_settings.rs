@@ -3,7 +3,7 @@
 use models::network::City;
 use sim_core::SimDuration;
 
-use super::targets::replicas_max;
+use super::fault_targets::replicas_max;
 use super::{Check, REPLICAS_MAX};
 use crate::layout::each_call;
 use crate::text::{Code, key};

@@ -6,8 +6,8 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BinaryHeap};
 
-use crate::normalise::{resolution, seconds};
-use crate::samples::median;
+use crate::duration_statistics::median;
+use crate::span_grouping::{resolution, seconds};
 
 /// A concurrency limit is inferred only if, without the limit, random arrivals would be expected to exceed it at least
 /// this many times. The probability that they never exceed it by chance is then only 0.03%.
@@ -215,7 +215,7 @@ mod tests {
     }
 
     #[test]
-    fn waiting_inside_spans_is_detected_as_a_lock() {
+    fn queueing_time_within_spans_is_inferred_to_be_lock_contention() {
         for servers in [1, 2, 4] {
             assert_eq!(lock(&queue(4.0 * servers as f64, servers, true)), Some((servers, 1.0)));
         }

@@ -4,10 +4,10 @@ use models::component::Component;
 
 use super::Subject;
 use super::concurrency_limits::Overlap;
-use crate::base::{Base, component_path, service_path};
+use crate::base_scenario::{Base, component_path, service_path};
 use crate::formatting::count;
-use crate::model::{Mark, Model};
-use crate::normalise::{Cause, Request};
+use crate::inferred_model::{Mark, Model};
+use crate::span_grouping::{Cause, Request};
 
 pub(super) fn infer(subject: &Subject<'_>, base: &Base<'_>, model: &mut Model) {
     let is_message = |request: &Request| matches!(request.source, Cause::Message(_));

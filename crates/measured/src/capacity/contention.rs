@@ -8,11 +8,11 @@ use telemetry::traces::{Protocol, StoreKind};
 use super::Subject;
 use super::concurrency_limits::{Group, Overlap};
 use super::lock_detection::{Serialisation, overlap_freely};
-use crate::base::Base;
+use crate::base_scenario::Base;
 use crate::distribution_fit::Shape;
+use crate::duration_statistics::{mean, sorted};
 use crate::formatting::{count, significant};
-use crate::model::{Cpu, Lock, Model};
-use crate::samples::{mean, sorted};
+use crate::inferred_model::{Cpu, Lock, Model};
 
 /// A service counts as CPU-bound if its CPU time exceeds this fraction of its busy time. The busy time is the sum of
 /// each request's longest interval without a call.

@@ -7,8 +7,8 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BinaryHeap};
 
 use super::concurrency_limits::{Group, Period};
-use crate::normalise::seconds;
-use crate::samples::{mean, median};
+use crate::duration_statistics::{mean, median};
+use crate::span_grouping::seconds;
 
 /// Lock detection examines about this many spans in total, over all processes.
 const SEARCHED_MAX: usize = 4_000;

@@ -9,18 +9,18 @@ mod consumers;
 mod contention;
 mod lock_detection;
 mod pools;
-mod processes;
+mod process_count;
 mod workers;
 
 use telemetry::ServiceName;
 use telemetry::metrics::CpuUsage;
 
 use self::concurrency_limits::{Group, Period};
-use crate::base::Base;
+use crate::base_scenario::Base;
 use crate::distribution_fit::Shape;
 use crate::formatting::{count, listed};
-use crate::model::{Body, Cpu, Model, OwnTime};
-use crate::normalise::Request;
+use crate::inferred_model::{Body, Cpu, Model, OwnTime};
+use crate::span_grouping::Request;
 use crate::structure::{Timeline, Traced};
 
 /// Missing server spans are reported only if a service lacks at least this many.
@@ -53,7 +53,7 @@ impl Subject<'_> {
     fn groups(&self, times_of: &dyn Fn(usize, &Request) -> Vec<Times>) -> Vec<Group> {
         let periods = self.requests.iter().flat_map(|index| {
             let request = &self.traced.requests[*index];
-            let process = if self.is_dependency { "" } else { processes::instance(self.traced, request) };
+            let process = if self.is_dependency { "" } else { process_count::instance(self.traced, request) };
             let trace = request.trace;
             let class = request.endpoint;
             let period = move |(start, end): (u64, u64)| Period {
@@ -104,7 +104,7 @@ pub(crate) fn infer(traced: &Traced<'_>, timelines: &[Timeline], cpu: &[CpuUsage
         };
         let reported =
             cpu.iter().find(|usage| name(usage) == model.services[service].name).and_then(|usage| usage.replicas);
-        processes::infer(&mut subject, reported, base, model);
+        process_count::infer(&mut subject, reported, base, model);
         model.services[service].is_dependency = is_dependency && !subject.requests.is_empty();
         let is_open = endpoints.iter().any(|endpoint| model.endpoints[*endpoint].body != Body::Fixed);
         if is_open && !subject.requests.is_empty() {

@@ -6,9 +6,9 @@ use models::component::Component;
 
 use super::Subject;
 use super::concurrency_limits::Overlap;
-use crate::base::{Base, component_path};
+use crate::base_scenario::{Base, component_path};
 use crate::formatting::{count, percent};
-use crate::model::{Mark, Model, Pool};
+use crate::inferred_model::{Mark, Model, Pool};
 
 /// The threshold for a warning that requests may hold a database connection during other calls. It is the fraction of
 /// requests that make another call between two database queries.

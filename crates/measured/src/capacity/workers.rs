@@ -2,13 +2,13 @@
 
 use super::Subject;
 use super::concurrency_limits::Overlap;
-use crate::base::{Base, service_path};
+use crate::base_scenario::{Base, service_path};
 use crate::formatting::count;
-use crate::model::{Cpu, Mark, Model};
-use crate::normalise::Cause;
+use crate::inferred_model::{Cpu, Mark, Model};
+use crate::span_grouping::Cause;
 
 pub(super) fn infer(subject: &Subject<'_>, base: &Base<'_>, model: &mut Model) {
-    let is_served = |request: &crate::normalise::Request| !matches!(request.source, Cause::Message(_));
+    let is_served = |request: &crate::span_grouping::Request| !matches!(request.source, Cause::Message(_));
     let groups =
         subject.groups(&|_, request| is_served(request).then_some((request.start, request.end)).into_iter().collect());
     if groups.is_empty() || subject.is_dependency {

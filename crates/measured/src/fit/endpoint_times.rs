@@ -3,7 +3,7 @@
 
 use super::{CHANGE_BASE_MIN_S, Simulated};
 use crate::distribution_fit::SHORTEST;
-use crate::model::{Body, Cpu, Model, OwnTime, Transit, Workload};
+use crate::inferred_model::{Body, Cpu, Model, OwnTime, Transit, Workload};
 
 /// Fitting never reduces an endpoint's own time (the time outside its calls) below this fraction of the measured value.
 const KEPT_MIN: f64 = 0.05;

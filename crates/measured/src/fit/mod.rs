@@ -4,7 +4,7 @@
 //! measured time, so it is subtracted from that time. This repeats until the times converge. Without a known rate,
 //! queueing cannot be removed.
 
-mod cpu;
+mod cpu_time_fraction;
 mod endpoint_times;
 mod simulate;
 
@@ -13,9 +13,9 @@ use std::path::Path;
 use language::text::{Diagnostics, Source};
 
 pub(crate) use self::simulate::{Simulated, Simulation, simulate};
-use crate::base::Base;
-use crate::model::{Body, Model};
-use crate::write;
+use crate::base_scenario::Base;
+use crate::inferred_model::{Body, Model};
+use crate::scenario_writer;
 
 const RUNS_MAX: usize = 14;
 /// Fitting stops when no value changes by more than this fraction in one iteration.
@@ -46,9 +46,9 @@ pub(crate) fn fit(
     let is_loaded = model.workloads.iter().any(|workload| workload.profile.is_some());
     let mut steps = vec![endpoint_times::Step::default(); model.endpoints.len()];
     let rates: Vec<f64> = model.endpoints.iter().map(|endpoint| endpoint.observed.rate.unwrap_or(0.0)).collect();
-    cpu::allocate(model, &rates, is_loaded);
+    cpu_time_fraction::allocate(model, &rates, is_loaded);
     for run in 1.. {
-        let source = Source::new(base.source.name(), write::scenario(base, model, None));
+        let source = Source::new(base.source.name(), scenario_writer::scenario(base, model, None));
         let loaded = gameday_analysis::parse(&source, folder)?;
         let simulation = simulate(&loaded, model);
         on_run();
@@ -79,7 +79,7 @@ fn adjust(model: &mut Model, simulation: &Simulation, steps: &mut [endpoint_time
     if is_loaded {
         change = change.max(adjust_calls(model, &rates));
     }
-    change.max(cpu::allocate(model, &rates, is_loaded))
+    change.max(cpu_time_fraction::allocate(model, &rates, is_loaded))
 }
 
 /// Scales down the service times that still include queueing, after a simulation was too saturated to finish. Returns

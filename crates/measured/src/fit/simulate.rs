@@ -20,7 +20,7 @@ use sim_core::sim::Observer;
 use sim_core::stats::Histogram;
 use sim_core::{Rate, SimDuration, Time};
 
-use crate::model::{Body, Model};
+use crate::inferred_model::{Body, Model};
 
 /// The target number of client requests in a calibration run. If the scenario has an autoscaler, the recording's
 /// timeline should not be compressed, so the run may have up to `REQUESTS_MAX` requests.

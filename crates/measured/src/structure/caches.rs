@@ -7,9 +7,9 @@ use sim_core::Keys;
 use telemetry::traces::{DatabaseAction, Protocol, StoreKind};
 
 use super::Traced;
-use crate::base::{Base, workload_path};
+use crate::base_scenario::{Base, workload_path};
 use crate::formatting::{listed, percent};
-use crate::model::{Body, Cache, Model, Node, Workload};
+use crate::inferred_model::{Body, Cache, Model, Node, Workload};
 
 /// The number of distinct keys to assume for a workload without `keys`. It affects only how long a flushed cache takes
 /// to refill.

@@ -8,11 +8,11 @@ use std::collections::BTreeMap;
 
 use sim_core::order::Order;
 
-use super::timeline::{Item, Token};
+use super::request_stages::{Item, Token};
 use crate::distribution_fit::Shape;
-use crate::model::Node;
-use crate::normalise::{resolution, seconds};
-use crate::samples::{median, sorted};
+use crate::duration_statistics::{median, sorted};
+use crate::inferred_model::Node;
+use crate::span_grouping::{resolution, seconds};
 
 /// The maximum number of alternatives in one branch.
 const WAYS_MAX: usize = 8;
@@ -272,7 +272,7 @@ mod tests {
     }
 
     #[test]
-    fn calls_that_happen_together_share_a_branch() {
+    fn calls_that_always_occur_in_the_same_traces_are_grouped_in_one_branch() {
         let miss = Node::Branch(vec![(0.3, vec![Node::Call(1), Node::Call(2)]), (0.7, vec![])]);
         assert_eq!(flow(&[(&[0, 3], 70), (&[0, 1, 2, 3], 30)]), [Node::Call(0), miss, Node::Call(3)]);
     }

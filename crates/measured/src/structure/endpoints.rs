@@ -9,10 +9,10 @@ use sim_core::order::Order;
 use telemetry::traces::{DatabaseAction, Kind, Protocol, StoreKind};
 
 use super::{Traced, routes};
-use crate::base::{Base, Role};
+use crate::base_scenario::{Base, Role};
 use crate::formatting::listed;
-use crate::model::{Body, Endpoint, Flow, Model, Route};
-use crate::normalise::Cause;
+use crate::inferred_model::{Body, Endpoint, Flow, Model, Route};
+use crate::span_grouping::Cause;
 
 /// A dependency's endpoint with fewer requests than this is merged with the others for the same command.
 const DEPENDENCY_REQUESTS_MIN: usize = 15;
@@ -200,7 +200,7 @@ fn endpoint(key: &Key, (service, is_only): (usize, bool), base: &Base<'_>, model
 /// Breaks call cycles by removing the requests that would make an endpoint call itself, directly or indirectly. Each
 /// removed request's time and calls move to its caller. Returns whether any were removed.
 fn break_cycles(traced: &mut Traced<'_>, model: &mut Model) -> bool {
-    let parent = |request: &crate::normalise::Request| match request.source {
+    let parent = |request: &crate::span_grouping::Request| match request.source {
         Cause::Call(parent) | Cause::Message(Some(parent)) if request.endpoint != NONE => Some(parent as usize),
         _ => None,
     };
@@ -220,7 +220,7 @@ fn break_cycles(traced: &mut Traced<'_>, model: &mut Model) -> bool {
             false => graph[from as usize].push(to),
         }
     }
-    let is_removed = |request: &&crate::normalise::Request| {
+    let is_removed = |request: &&crate::span_grouping::Request| {
         parent(request).is_some_and(|parent| removed.contains(&(traced.requests[parent].endpoint, request.endpoint)))
     };
     let left_out: Vec<bool> = traced.requests.iter().map(|request| is_removed(&request)).collect();

@@ -4,16 +4,16 @@
 
 mod caches;
 mod call_sequences;
+mod endpoint_timing;
 mod endpoints;
 mod logs_and_metrics;
 mod proxies;
 mod queues;
 mod recording_period;
+mod request_stages;
 mod retries_and_timeouts;
 mod routes;
-mod sampling;
-mod timeline;
-mod timing;
+mod trace_sampling_ratio;
 mod traffic;
 
 use std::ops::Range;
@@ -22,11 +22,11 @@ use sim_core::order::Order;
 use telemetry::{Interval, Telemetry};
 
 pub(crate) use self::caches::guessed_keys;
-pub(crate) use self::timeline::Timeline;
-use crate::base::{Base, Names};
-use crate::model::{Endpoint, Model};
-use crate::normalise::{self, Request};
-use crate::samples::median;
+pub(crate) use self::request_stages::Timeline;
+use crate::base_scenario::{Base, Names};
+use crate::duration_statistics::median;
+use crate::inferred_model::{Endpoint, Model};
+use crate::span_grouping::{self, Request};
 use crate::{Options, capacity, load_profile};
 
 /// The fraction of each recording that is held out for validation. It is taken from the end, so that drift over time
@@ -126,7 +126,7 @@ pub(crate) fn infer(base: &Base<'_>, evidence: Evidence<'_>, part: Part) -> Mode
     let mut names = Names::new(base.scenario);
     let mut model = Model::default();
     for (service, endpoints) in base.endpoints.iter().enumerate() {
-        let endpoint = |(index, original): (usize, &crate::base::BaseEndpoint<'_>)| Endpoint {
+        let endpoint = |(index, original): (usize, &crate::base_scenario::BaseEndpoint<'_>)| Endpoint {
             service,
             name: original.name.to_owned(),
             base: Some(index),
@@ -139,7 +139,7 @@ pub(crate) fn infer(base: &Base<'_>, evidence: Evidence<'_>, part: Part) -> Mode
     let nanoseconds = |seconds: f64| (seconds * 1e9) as u64;
     let first = if part == Part::HeldOut { nanoseconds(period.start) } else { 0 };
     let last = if part == Part::Training { nanoseconds(period.end) } else { u64::MAX };
-    let requests = normalise::requests(traces, &(first..last), (base, &mut names), &mut model);
+    let requests = span_grouping::requests(traces, &(first..last), (base, &mut names), &mut model);
     model.add_services(names.all());
     let mut traced = Traced {
         traces,
@@ -154,11 +154,11 @@ pub(crate) fn infer(base: &Base<'_>, evidence: Evidence<'_>, part: Part) -> Mode
     let mut proxies = proxies::Proxies::new(base, &model);
     let targets = proxies.targets(&traced, &mut model);
     retries_and_timeouts::infer(&mut traced, &targets, &mut model);
-    let timelines = timing::measure(&traced, &targets, &mut model);
+    let timelines = endpoint_timing::measure(&traced, &targets, &mut model);
     caches::infer(&traced, base, &mut model);
     let publishers = queues::infer(&traced, (base, &mut names), &mut model);
     let mut counted = logs_and_metrics::place(evidence.telemetry, part, &traced, (&proxies, &mut names), &mut model);
-    sampling::infer(evidence, &traced, &mut counted, &mut model);
+    trace_sampling_ratio::infer(evidence, &traced, &mut counted, &mut model);
     logs_and_metrics::apply(&counted, &traced, base, &mut model);
     let factor = traffic::infer((&traced, &counted), &publishers, evidence.has_one_entry, &mut proxies, &mut model);
     logs_and_metrics::mark_callees(&counted, factor, base, &mut model);
@@ -192,10 +192,10 @@ fn trace_period(traces: &telemetry::traces::Traces, part: Part) -> Range<f64> {
     starts.order_by_key(|start| *start);
     let first = starts.first().copied().unwrap_or(0);
     let last = starts.last().copied().unwrap_or(0);
-    let intervals = || starts.windows(2).map(|pair| normalise::seconds(pair[0], pair[1]));
+    let intervals = || starts.windows(2).map(|pair| span_grouping::seconds(pair[0], pair[1]));
     // Exclude gaps in the recording when computing the mean interval between traces.
     let longest = load_profile::GAP_MIN.max(GAP_INTERVALS * median(intervals().collect()));
-    let seconds = normalise::seconds(first, last);
+    let seconds = span_grouping::seconds(first, last);
     let idle = intervals().filter(|interval| *interval > longest).sum::<f64>();
     let usual = (seconds - idle).max(0.0) / intervals().filter(|interval| *interval <= longest).count().max(1) as f64;
     let start = first as f64 / 1e9;

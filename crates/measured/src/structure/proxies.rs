@@ -6,8 +6,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Traced, routes};
-use crate::base::{Base, Role};
-use crate::model::{Body, Endpoint, Model, Route};
+use crate::base_scenario::{Base, Role};
+use crate::inferred_model::{Body, Endpoint, Model, Route};
 
 /// When choosing a route's path through proxies, an endpoint whose name matches the route scores this many points. An
 /// endpoint with a generic name scores 1.
@@ -78,7 +78,7 @@ impl<'a, 'b> Proxies<'a, 'b> {
                 fronts.push(current);
             } else if seen.insert((current.service, current.endpoint)) {
                 let proxies = [&current.proxies[..], &[(current.service, current.endpoint)]].concat();
-                let behind = |site: &crate::base::Site<'_>| Front {
+                let behind = |site: &crate::base_scenario::Site<'_>| Front {
                     proxies: proxies.clone(),
                     ..front((site.service, site.endpoint))
                 };

@@ -9,11 +9,11 @@ use sim_core::order::Order;
 use telemetry::traces::Protocol;
 
 use super::{Traced, routes};
-use crate::base::{Base, Names};
+use crate::base_scenario::{Base, Names};
+use crate::duration_statistics::median;
 use crate::formatting::time;
-use crate::model::{Body, Endpoint, Model, Queue, Route};
-use crate::normalise::{Cause, Request, seconds};
-use crate::samples::median;
+use crate::inferred_model::{Body, Endpoint, Model, Queue, Route};
+use crate::span_grouping::{Cause, Request, seconds};
 
 /// If a request publishes about one message on average, the number is rounded to exactly 1. This is the tolerance for
 /// that rounding, to which the sampling error is added.
@@ -169,7 +169,7 @@ fn add_publisher(
     queue: usize,
     (system, destination): (&str, &str),
 ) -> usize {
-    let publishes = |endpoint: &crate::base::BaseEndpoint<'_>| {
+    let publishes = |endpoint: &crate::base_scenario::BaseEndpoint<'_>| {
         let component = model.queues[queue].base.as_deref().unwrap_or_default();
         endpoint.name == "publish" && base.scenario.uses(endpoint.steps, component).next().is_some()
     };

@@ -9,9 +9,9 @@ use telemetry::Interval;
 
 use super::Traced;
 use super::logs_and_metrics::Counted;
+use crate::inferred_model::Model;
 use crate::load_profile::gaps;
-use crate::model::Model;
-use crate::normalise::Request;
+use crate::span_grouping::Request;
 
 /// The minimum number of traces, over all workloads, needed to estimate the length of the recording.
 pub(super) const TRACES_MIN: usize = 5;

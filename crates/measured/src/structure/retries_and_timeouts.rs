@@ -9,10 +9,10 @@ use telemetry::traces::Status;
 
 use super::Traced;
 use super::proxies::Targets;
+use crate::duration_statistics::{mean, median, quantile, sorted, variance};
 use crate::formatting::{count, significant};
-use crate::model::{Link, Mark, Model, Retry};
-use crate::normalise::{Call, Request, resolution, seconds};
-use crate::samples::{mean, median, quantile, sorted, variance};
+use crate::inferred_model::{Link, Mark, Model, Retry};
+use crate::span_grouping::{Call, Request, resolution, seconds};
 
 const ATTEMPTS_MAX: u32 = 10;
 /// The real duration of a dependency's request is unknown if its caller timed out. It is assumed to be this multiple of
@@ -280,7 +280,7 @@ fn loops(traced: &Traced<'_>, targets: &Targets) -> BTreeSet<(usize, usize)> {
 fn extend_timed_out(traced: &mut Traced<'_>, model: &Model) {
     for index in 0..traced.requests.len() {
         let request = &traced.requests[index];
-        let crate::normalise::Cause::Call(caller) = request.source else { continue };
+        let crate::span_grouping::Cause::Call(caller) = request.source else { continue };
         let link = (traced.requests[caller as usize].service as usize, request.service as usize);
         let timeout = model.links.get(&link).and_then(|link| link.timeout.as_ref());
         let has_no_response = request.is_dependency && matches!(request.status, Status::Timeout | Status::Error);

@@ -2,8 +2,8 @@
 
 use telemetry::traces::{Kind, Operation, Protocol};
 
-use crate::base::{Base, BaseEndpoint, Role, words};
-use crate::model::{Endpoint, Model, Route};
+use crate::base_scenario::{Base, BaseEndpoint, Role, words};
+use crate::inferred_model::{Endpoint, Model, Route};
 
 const METHODS: [&str; 7] = ["GET", "POST", "PUT", "DELETE", "PATCH", "HEAD", "OPTIONS"];
 const NAME_LENGTH_MAX: usize = 48;

@@ -13,12 +13,12 @@ use super::logs_and_metrics::{Counted, combined};
 use super::proxies::Proxies;
 use super::recording_period::{Coverage, arrival};
 use super::{SAMPLED_SHARE, Traced};
-use crate::base::workload_path;
+use crate::base_scenario::workload_path;
+use crate::duration_statistics::merged;
 use crate::formatting::{count, counted};
+use crate::inferred_model::{Body, Model, Observed, Workload};
 use crate::load_profile::LoadProfile;
-use crate::model::{Body, Model, Observed, Workload};
-use crate::normalise::Request;
-use crate::samples::merged;
+use crate::span_grouping::Request;
 
 /// Thresholds on the variance-to-mean ratio of the request counts per interval. Arrivals count as evenly spaced below
 /// `EVEN`, and as bursty above `BURSTY`.
@@ -131,7 +131,7 @@ fn enter(
     let is_traced = |caller: usize| {
         model.endpoints.iter().any(|candidate| candidate.service == caller && matches!(candidate.body, Body::Traced(_)))
     };
-    let calls = |endpoints: &Vec<crate::base::BaseEndpoint<'_>>| {
+    let calls = |endpoints: &Vec<crate::base_scenario::BaseEndpoint<'_>>| {
         endpoints.iter().flat_map(|candidate| &candidate.sites).any(|site| site.service == service)
     };
     let has_caller =

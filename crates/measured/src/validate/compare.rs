@@ -6,11 +6,11 @@
 use super::comparison_rows::{self, range};
 use super::{Comparison, ERRORS, LATENCY_FLOOR, Miss, PERCENTILES, mismatch_causes};
 use crate::Row;
+use crate::duration_statistics::quantile;
 use crate::fit::{Simulated, Simulation};
 use crate::formatting::{percent, time};
+use crate::inferred_model::{Body, Endpoint, Model, Observed};
 use crate::load_profile::rate_text;
-use crate::model::{Body, Endpoint, Model, Observed};
-use crate::samples::quantile;
 
 const ERROR_RATE_TOLERANCE: f64 = 0.01;
 const RATE_TOLERANCE: f64 = 0.2;

@@ -5,9 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use telemetry::Latency;
 
 use super::{ERRORS, LATENCY_FLOOR, PERCENTILES};
+use crate::duration_statistics::quantile;
 use crate::fit::{Simulated, Simulation};
-use crate::model::{Endpoint, Model, Observed};
-use crate::samples::quantile;
+use crate::inferred_model::{Endpoint, Model, Observed};
 use crate::{EndpointMetrics, Row};
 
 /// A percentile is compared only if at least this many requests lie above it.

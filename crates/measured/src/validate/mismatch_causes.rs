@@ -7,8 +7,8 @@ use super::{ERRORS, LATENCY_FLOOR};
 use crate::Row;
 use crate::fit::Simulation;
 use crate::formatting::time;
+use crate::inferred_model::{Body, Endpoint, Model};
 use crate::load_profile::rate_text;
-use crate::model::{Body, Endpoint, Model};
 
 /// A mismatch is blamed on excess load only if the simulated rate exceeds the measured rate by more than this fraction.
 const EXCESS_LOAD_MIN: f64 = 0.1;

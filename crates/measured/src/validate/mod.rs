@@ -6,7 +6,7 @@ mod comparison_rows;
 mod mismatch_causes;
 
 use crate::formatting::{count, listed};
-use crate::model::Objection;
+use crate::inferred_model::Objection;
 use crate::{Row, Verdict};
 
 /// The latency percentiles to compare, as (name, quantile, relative tolerance).

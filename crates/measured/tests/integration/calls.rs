@@ -176,7 +176,7 @@ fn follows_from_spans_become_calls_that_the_request_does_not_wait_for() {
 }
 
 #[test]
-fn a_cache_loses_its_hit_ratio_when_its_server_crashes() {
+fn crashing_the_server_of_a_calibrated_cache_sends_more_reads_to_the_database() {
     let compose = r#"services:
   front:
     image: node:22

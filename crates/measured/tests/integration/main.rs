@@ -13,6 +13,6 @@ mod round_trip;
 mod spans;
 mod support;
 mod traffic;
-mod unmodelled;
+mod unmodelled_behaviour;
 mod unreliable_recordings;
 mod verdict;

@@ -24,7 +24,7 @@ fn logged_failures_get_a_duration_separate_from_successes() {
 }
 
 #[test]
-fn rare_backend_and_proxy_generated_responses_do_not_prevent_validation() {
+fn a_rarely_used_backend_and_responses_generated_by_the_proxy_do_not_prevent_validation() {
     let line = |number, time: &str| match number % 4 {
         _ if number == 799 => haproxy(time, "rare/r1", 200, "GET /r HTTP/1.1"),
         0 => haproxy(time, "in/<NOSRV>", 401, "GET /admin HTTP/1.1"),

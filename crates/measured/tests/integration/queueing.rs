@@ -10,7 +10,7 @@ fn front(settings: &str) -> String {
 }
 
 #[test]
-fn calibration_reproduces_latency_and_capacity_of_a_thread_that_queues_inside_spans() {
+fn calibration_reproduces_a_single_threaded_server_whose_spans_include_queueing_time() {
     let mut thread = Servers(vec![0.0]);
     let mut latencies = Vec::new();
     let recording = traces(40, 120, |trace, start| {

@@ -26,7 +26,7 @@ fn database_span_matches_a_service_by_host_or_adds_a_new_service() {
 }
 
 #[test]
-fn each_host_and_each_named_peer_is_one_service() {
+fn client_spans_create_one_service_per_distinct_host_or_peer_name() {
     let recording = traces(10, 30, |trace, start| {
         let first = trace.query("orders-db", start, 5.0);
         let at = trace.query("users-db", first, 5.0);
@@ -126,7 +126,7 @@ fn jaeger_v3_zipkin_and_overlapping_exports_give_the_same_system() {
 }
 
 #[test]
-fn different_service_names_are_different_services() {
+fn service_names_that_share_a_prefix_or_contain_punctuation_stay_separate_services() {
     let names = ["Shop.Web", "Shop.Orders", "Cart Service", "team/stock", "team/mail"];
     let recording = traces(10, 10, |trace, start| {
         names.iter().zip(0..).fold(0, |parent, (name, depth)| {

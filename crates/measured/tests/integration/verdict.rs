@@ -134,7 +134,7 @@ fn a_scenario_of_200_services_is_calibrated() {
 }
 
 #[test]
-fn releases_are_off_during_validation() {
+fn scheduled_releases_are_disabled_while_the_scenario_is_validated_against_the_recording() {
     let releases = r#"    releases: [(service: "shop", version: (name: "new", error_rate: "100%"))],
     pipelines: { "shop": (
         teams: { "shop": (pushes: At("1s"), changes: { "shop new": 1 }) },

@@ -341,7 +341,7 @@ mod tests {
     }
 
     #[test]
-    fn old_alert_skips_group_wait_but_not_group_interval() {
+    fn alert_that_started_over_group_wait_ago_is_sent_at_once_but_group_interval_still_applies() {
         let mut pager = with_channels("pagerduty_configs: [{}]");
         pager.post(at(10), alert("Down", 5, None));
         assert_eq!(lines(pager.advance(at(10))), ["10min pagerduty: Down | "]);

@@ -6,24 +6,24 @@
 //!
 //! [`Score`] evaluates a detector on series with labelled anomalies.
 
+mod benchmark_score;
 mod change_point;
 mod ewma;
 mod holt_winters;
 mod median_mad;
-mod score;
-mod series;
+mod per_series_detection;
 mod sliding_window;
 mod z_score;
 
 use std::fmt::Debug;
 
+pub use benchmark_score::Score;
 pub use change_point::ChangePoint;
 use dyn_clone::DynClone;
 pub use ewma::Ewma;
 pub use holt_winters::HoltWinters;
 pub use median_mad::MedianMad;
-pub use score::Score;
-pub use series::Anomalies;
+pub use per_series_detection::Anomalies;
 use sim_core::{SettingsError, SimDuration, Time, strategies};
 pub use z_score::ZScore;
 

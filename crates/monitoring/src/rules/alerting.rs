@@ -6,11 +6,11 @@ use sim_core::order::Order;
 use sim_core::{SimDuration, Time};
 
 use super::{Alert, Annotations};
+use crate::alert_template::Template;
 use crate::limits::Usage;
 use crate::memo::{Memo, Positions};
 use crate::promql::{EvaluationError, Item};
 use crate::series::{Identity, Store, Symbol};
-use crate::template::Template;
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Alerting {

@@ -9,9 +9,9 @@
 //! interval. All groups start at time zero.
 
 mod alerting;
-mod discovery;
 pub(crate) mod evaluability;
 mod firing_index;
+mod group_extraction;
 mod read;
 mod recording;
 pub(crate) mod required_history;
@@ -25,16 +25,16 @@ use serde::Deserialize;
 use sim_core::{SimDuration, Time};
 
 use self::alerting::{Alerting, Tick};
-pub use self::discovery::{are_in, extract, has_other_objects};
 pub use self::evaluability::{Evaluability, Exported, Status};
 pub use self::firing_index::Firings;
+pub use self::group_extraction::{are_in, extract, has_other_objects};
 use self::recording::{Recording, Writer};
 pub use self::required_history::History;
+use crate::alert_template::Template;
 use crate::limits;
 use crate::promql::data_availability::{Coverage, Data};
 use crate::promql::{EvaluationError, Query, QueryState, Selector, Settings, lex};
 use crate::series::{Retention, Store, millis};
-use crate::template::Template;
 
 /// How far apart two firings may be to [coincide](Alert::coincides_with).
 pub const COINCIDENCE: SimDuration = SimDuration::from_secs(60);
@@ -458,7 +458,7 @@ groups:
     }
 
     #[test]
-    fn rules_parsed_from_a_file_and_its_stripped_copy_have_equal_debug_output() {
+    fn stripping_comments_and_other_documents_from_a_rule_file_does_not_change_the_parsed_rules() {
         // Include an unsupported function. The parsed query stores that function's byte offset, which could differ in
         // the stripped copy.
         let unsupported =

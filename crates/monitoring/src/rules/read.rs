@@ -7,9 +7,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use sim_core::{SimDuration, Time};
 
 use super::yaml::Node;
-use super::{Alerting, Duration, Group, Kind, Line, Problem, Rule, discovery};
+use super::{Alerting, Duration, Group, Kind, Line, Problem, Rule, group_extraction};
+use crate::alert_template::Template;
 use crate::promql::{Query, Settings};
-use crate::template::Template;
 
 /// The allowed fields of a rule group. `partial_response_strategy` is valid in a PrometheusRule, but only Thanos uses
 /// it.
@@ -18,7 +18,7 @@ const RULE_FIELDS: &str = "record, alert, expr, for, keep_firing_for, labels, an
 
 /// Parses the groups of all rule files in `text`. On failure, returns every error found.
 pub(super) fn groups(text: &str, settings: &Settings) -> Result<Vec<Group>, Vec<Problem>> {
-    let found = discovery::find(text);
+    let found = group_extraction::find(text);
     let mut reader = Reader { text, settings, problems: found.problems };
     if found.files.is_empty() && found.has_other_objects && reader.problems.is_empty() {
         let message = "no rules found: expected `groups`, a PrometheusRule or a ConfigMap with a rule file".to_owned();

@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 
 use sim_core::Time;
 
+use crate::alert_template::Template;
 use crate::memo::{Memo, Positions};
 use crate::promql::{EvaluationError, Item};
 use crate::series::{Identity, SeriesId, Store, Symbol};
-use crate::template::Template;
 
 /// Turns the results of a recording rule into its series.
 #[derive(Clone, Debug, Default)]

@@ -99,7 +99,7 @@ fn store_drops_samples_older_than_the_rules_need() {
 }
 
 #[test]
-fn samples_read_by_rate_depend_on_counter_resets_and_not_on_window_length() {
+fn the_number_of_samples_that_rate_reads_grows_with_counter_resets_and_not_with_window_length() {
     let mut store = Store::default();
     let series = store.series("total", &[]);
     (0..10_000).for_each(|seconds| store.append(series, at(seconds), (seconds % 4_000) as f64));

@@ -1,7 +1,7 @@
 //! Tests of the store, queries and rules together.
 
 mod caches;
-mod limits;
+mod rule_evaluation_limits;
 
 use sim_core::{SimDuration, Time};
 

@@ -10,8 +10,8 @@ use super::drill::{Drill, Kind};
 use super::harm_metrics::{Judgement, Measure, judge};
 use super::results::{Effect, Finding};
 use super::shared_conditions::Candidate;
-use crate::runner::{Halt, TrialRunner};
-use crate::trial::Trial;
+use crate::variant_results::Trial;
+use crate::variant_runner::{Halt, TrialRunner};
 
 /// The number of seeds in the round that confirms a first result. Each further round triples the number.
 const CONFIRMING: u32 = 10;

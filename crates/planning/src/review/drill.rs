@@ -10,7 +10,7 @@ use sim_core::{SimDuration, Time};
 
 use super::results::DrillName;
 use super::scope::{Part, Scope};
-use super::surge::Surge;
+use super::traffic_surge_size::Surge;
 use crate::ron_tree::Item;
 
 /// The time at which a fault drill injects its fault. If the service starts above its autoscaler's minimum, the later

@@ -6,7 +6,7 @@ use sim_core::stats::{Interval, mean};
 
 use super::drill::{Drill, FAULT, Kind};
 use super::results::Effect;
-use crate::trial::Trial;
+use crate::variant_results::Trial;
 
 /// The kinds of harm that a review compares, in addition to failed or slow requests.
 const HARMS: [Harm; 7] = [

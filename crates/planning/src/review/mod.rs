@@ -2,40 +2,41 @@
 //! that cause any regression.
 //!
 //! ```text
-//! versions ──▶ conditions ──▶ scope ──▶ drill, surge ──▶ comparison (harm_metrics) ──▶ blame ──▶ sensitivity ──▶ results
+//! scenario_versions ──▶ shared_conditions ──▶ scope ──▶ drill, traffic_surge_size ──▶ comparison (harm_metrics)
+//!     ──▶ regression_attribution ──▶ sensitivity ──▶ results
 //! ```
 
-mod blame;
 mod blind_spots;
 mod comparison;
 mod drill;
 mod harm_metrics;
+mod regression_attribution;
 mod renames;
 mod results;
+mod scenario_versions;
 mod scope;
 mod sensitivity;
 mod shared_conditions;
 mod stages;
-mod surge;
+mod traffic_surge_size;
 mod untested_limits;
-mod versions;
 
 use std::collections::BTreeSet;
 
 use language::text::Diagnostics;
 
-use self::blame::IntermediateVersions;
+use self::regression_attribution::IntermediateVersions;
 use self::renames::Rename;
 pub use self::results::{
     Confirmation, DecisiveGuess, DrillName, Effect, Finding, GuessReport, Mistake, Resources, Review, ReviewedChange,
     Verdict,
 };
+pub use self::scenario_versions::Side;
+use self::scenario_versions::{Flaw, UNREADABLE, Versions, new_flaws};
 use self::shared_conditions::{Candidate, Conditions};
 use self::stages::ReviewStages;
-pub use self::versions::Side;
-use self::versions::{Flaw, UNREADABLE, Versions, new_flaws};
 use crate::assumptions::Assumptions;
-use crate::runner::{Error, Halt, Runner, TrialRunner};
+use crate::variant_runner::{Error, Halt, Runner, TrialRunner};
 
 /// The default for the maximum number of seeds with which each fault drill is run.
 const DEFAULT_CAP: u32 = 90;

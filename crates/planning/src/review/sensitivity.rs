@@ -10,7 +10,7 @@ use super::drill::{Drill, Kind};
 use super::results::{DecisiveGuess, Effect, GuessReport};
 use super::shared_conditions::Candidate;
 use crate::guess_sensitivity::{has_word, scaled};
-use crate::runner::Halt;
+use crate::variant_runner::Halt;
 
 /// The initial number of seeds used to check whether a regression persists when a guessed input is halved or doubled.
 const SEEDS_IF_WORSE: u32 = 3;

@@ -13,7 +13,7 @@ use language::text::{self, Diagnostics, Source};
 use sim_core::Bytes;
 
 use super::Proposal;
-use super::versions::{Flaw, Version};
+use super::scenario_versions::{Flaw, Version};
 use crate::assumptions::{TRAFFIC, match_workloads, rename_workloads};
 use crate::ron_tree::Item;
 

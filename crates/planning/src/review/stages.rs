@@ -6,19 +6,19 @@ use language::schema::Scenario;
 use sim_core::order::Order;
 
 use super::Proposal;
-use super::blame::IntermediateVersions;
 use super::comparison::{Difference, DrillComparison};
 use super::drill::{Drill, Kind};
 use super::harm_metrics::Measure;
+use super::regression_attribution::IntermediateVersions;
 use super::results::{Confirmation, Effect, GuessReport, Resources, Review};
 use super::scope::Scope;
 use super::sensitivity::{self, BROKEN, ProvisionalVerdict};
 use super::shared_conditions::Candidate;
-use super::surge::Surge;
+use super::traffic_surge_size::Surge;
 use crate::load_scaling::rounded;
 use crate::ron_tree::Item;
-use crate::runner::{Halt, TrialRunner};
-use crate::trial::Trial;
+use crate::variant_results::Trial;
+use crate::variant_runner::{Halt, TrialRunner};
 
 /// The number of seeds in the first round of a fault drill. The first value applies if the drill targets a changed
 /// service, and the second if it targets a caller of a changed service.

@@ -4,7 +4,7 @@ use language::schema::Scenario;
 
 use super::size_settings::{Kind, Knob, Knobs};
 use crate::capacity_settings::Question;
-use crate::trial::Trial;
+use crate::variant_results::Trial;
 
 /// The cost assigned to a pool connection, a stream partition or an unused replica in an autoscaler's range. For scale,
 /// a running replica with one core costs 1.

@@ -9,8 +9,8 @@ use sim_core::Cores;
 
 use super::size_settings::{Knobs, TARGET_MAX};
 use crate::results::Change;
-use crate::runner::Halt;
 use crate::system_under_test::{INITIAL_REPLICATIONS, Point, System};
+use crate::variant_runner::Halt;
 
 /// The target peak CPU usage of a pod, as a fraction of its request.
 const USED: f64 = 0.7;

@@ -13,9 +13,9 @@ use self::optimise::{Optimiser, REPLICATIONS_MAX, Tried};
 use self::size_settings::Knobs;
 use crate::load_scaling::rounded;
 use crate::results::{Change, Cost, Sizing};
-use crate::runner::Halt;
 use crate::system_under_test::{INITIAL_REPLICATIONS, Point, PointOutcome, System};
-use crate::trial::Trial;
+use crate::variant_results::Trial;
+use crate::variant_runner::Halt;
 
 /// The multipliers tried in turn to find an overprovisioned starting point. They apply after the capacity settings have
 /// been scaled up in proportion to the target load.

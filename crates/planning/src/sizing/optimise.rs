@@ -6,8 +6,8 @@
 //! while raising another.
 
 use super::size_settings::Knobs;
-use crate::runner::Halt;
 use crate::system_under_test::{INITIAL_REPLICATIONS, Point, PointOutcome, System};
+use crate::variant_runner::Halt;
 
 /// The maximum number of replications used to decide whether a configuration passes the checks.
 pub(super) const REPLICATIONS_MAX: u32 = 32;

@@ -7,7 +7,7 @@ use models::scale::{Autoscaler, hpa};
 
 use crate::bottleneck::RELIEF;
 use crate::results::Change;
-use crate::trial::Trial;
+use crate::variant_results::Trial;
 
 /// The highest and lowest HPA CPU targets to propose, in percent. A current target above the maximum is still allowed.
 pub(super) const TARGET_MAX: u32 = 80;

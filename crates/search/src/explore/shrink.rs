@@ -9,11 +9,11 @@ use sim_core::harm::Harm;
 use sim_core::search::shrink;
 
 use super::FaultSearch;
-use super::confirm::Proof;
+use super::confirm_violation::Proof;
 use crate::goal::Measured;
 use crate::outcome::Finding;
+use crate::run_record::CompletedRun;
 use crate::searched_scenario::Case;
-use crate::trial::CompletedRun;
 
 /// Two results are alike if they differ by at most this factor.
 const ALIKE: f64 = 1.25;

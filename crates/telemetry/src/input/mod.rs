@@ -3,9 +3,9 @@
 //! A line or record that cannot be parsed is counted and skipped. A syntax error makes the whole file fail only if no
 //! complete line or value was read, as when the file is a single JSON document.
 
-mod document;
 mod json;
-mod records;
+mod json_recognition;
+mod record_dispatch;
 mod stream;
 #[cfg(test)]
 mod tests;
@@ -14,7 +14,7 @@ use std::io::Read;
 
 use flate2::read::MultiGzDecoder;
 pub(crate) use json::{Node, Problem};
-use records::Records;
+use record_dispatch::Records;
 use stream::MAX_SKIPPED;
 pub(crate) use stream::{Fault, Stream};
 
@@ -40,7 +40,7 @@ pub(crate) fn is_telemetry(file: &str, start: &[u8]) -> bool {
     [".log", ".jsonl", ".ndjson"].iter().any(|ending| file.ends_with(ending))
         || text.lines().next().is_some_and(|line| metrics::is_csv_header(line.trim()))
         || text.lines().filter(|line| !line.starts_with('#')).take(20).any(is_line)
-        || text.lines().skip(1).take(1).any(|line| document::has_trace_key(line.as_bytes()))
+        || text.lines().skip(1).take(1).any(|line| json_recognition::has_trace_key(line.as_bytes()))
 }
 
 /// Whether JSON is a Kubernetes object, a list of them or a Compose file. Only the outermost keys count, because

@@ -2,26 +2,26 @@
 
 mod backend_names;
 mod duplicates;
-mod durations;
+mod duration_field_detection;
 mod fields;
+mod import_notices;
 mod log_format;
 mod period;
 mod reader;
 mod record;
-mod routes;
+mod route_collapsing;
 mod store;
 mod summary;
 #[cfg(test)]
 mod tests;
 mod text_formats;
 mod tokeniser;
-mod user_notes;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::{Arc, OnceLock};
 
-use durations::Decision;
+use duration_field_detection::Decision;
 pub(crate) use reader::is_line;
 use record::{Format, Origin};
 use store::{Entry, Store};

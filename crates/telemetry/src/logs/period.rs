@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use super::durations::quantile;
+use super::duration_field_detection::quantile;
 use super::store::{Entry, mix};
 
 /// The years 1980 to 2199, in seconds since 1970.

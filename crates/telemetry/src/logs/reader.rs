@@ -6,7 +6,7 @@ use std::sync::Arc;
 use serde_json::Value;
 
 use super::backend_names::{self, Candidate};
-use super::durations::Decision;
+use super::duration_field_detection::Decision;
 use super::log_format::Layout;
 use super::record::{Format, Parsed, Record, Timing};
 use super::store::{self, Entry, METHODS, Recent};

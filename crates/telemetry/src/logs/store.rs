@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 
-use super::routes;
+use super::route_collapsing;
 
 /// The maximum number of requests that are kept. Tests use fewer, to reach the limit quickly.
 pub(super) const CAPACITY: usize = if cfg!(test) { 20_000 } else { 300_000 };
@@ -124,7 +124,7 @@ impl Store {
     /// index.
     pub(super) fn limit_routes(&mut self) {
         if self.routes.0.len() >= MAX_ROUTES {
-            let collapsed = routes::collapse(&self.routes.texts(), &self.entries, MAX_ROUTES / 4);
+            let collapsed = route_collapsing::collapse(&self.routes.texts(), &self.entries, MAX_ROUTES / 4);
             for entry in &mut self.entries {
                 entry.route = collapsed.numbers[usize::from(entry.route)];
             }

@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use super::duplicates::{self, Hops, Marks};
-use super::durations::{quantile, unit_name};
+use super::duration_field_detection::{quantile, unit_name};
 use super::period::{Period, ascending};
-use super::routes::{self, Collapsed};
+use super::route_collapsing::{self, Collapsed};
 use super::store::{Entry, METHODS};
 use super::{Logs, backend_names};
 use crate::{Interval, Latency, RequestStats, Resolver, ServiceName, Vantage};
@@ -33,7 +33,7 @@ impl Logs {
             let entries = &self.store.entries;
             Analysis {
                 period: Period::new(entries, &|entry| self.is_coarse(entry)),
-                routes: routes::collapse(&self.store.routes.texts(), entries, MAX_ROUTES),
+                routes: route_collapsing::collapse(&self.store.routes.texts(), entries, MAX_ROUTES),
                 weights: self.store.weights(),
                 copies: duplicates::copies(entries, self.streams.len()),
             }

@@ -1,8 +1,8 @@
 //! Decides what a series measures, from its name or, for the result of an expression, from the name of its file.
 
+use super::interval_amounts::Form;
 use super::known_families::{self, COVERED_PREFIXES, Origin, Role};
 use super::labels::{Labels, is_in};
-use super::series::Form;
 
 const UNITS: [(&str, f64); 4] = [
     ("seconds second secs sec s", 1.0),

@@ -6,11 +6,11 @@ use std::ops::Range;
 use sim_core::order::Order;
 
 use super::group_by_service::{Group, Member};
+use super::interval_amounts::Series;
 use super::known_families::{Origin, Role};
 use super::labels::{Labels, is_in};
-use super::series::Series;
 use super::store::{Family, Store};
-use super::{CpuUsage, service_names, user_notes};
+use super::{CpuUsage, import_notices, service_names};
 use crate::{Resolver, ServiceName};
 
 const POD: &str = "pod pod_name k8s_pod_name container_label_io_kubernetes_pod_name";
@@ -41,7 +41,7 @@ pub(super) fn choices<'a>(
             }
             let sidecars = remove_sidecars(&service, &mut members, resolve);
             if !sidecars.is_empty() && role == Role::Cpu {
-                notes.insert(format!("CPU usage does not include the sidecar {}", user_notes::list(&sidecars, 4)));
+                notes.insert(format!("CPU usage does not include the sidecar {}", import_notices::list(&sidecars, 4)));
             }
             let group = Group::new(family, members, notes);
             if !group.members.is_empty() && group.rate().is_some() {

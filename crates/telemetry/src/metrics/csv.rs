@@ -5,9 +5,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::classify::{self, Class, Unused};
+use super::interval_amounts::Series;
 use super::known_families::Role;
 use super::labels::{HINT, Labels, is_in};
-use super::series::Series;
 use super::store::Name;
 use super::{File, exposition};
 

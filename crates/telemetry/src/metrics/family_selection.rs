@@ -6,8 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::classify::Part;
 use super::group_by_service::{self, Group};
+use super::interval_amounts::{Form, Series};
 use super::known_families::{Origin, Role};
-use super::series::{Form, Series};
 use super::store::Store;
 use crate::{Resolver, ServiceName};
 

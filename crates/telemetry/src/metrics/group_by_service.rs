@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::classify::Part;
+use super::interval_amounts::{Form, Series, Timeline};
 use super::known_families::{Origin, Role};
 use super::labels::{Labels, Outcome};
-use super::series::{Form, Series, Timeline};
 use super::service_names;
 use super::store::{Family, Parts};
 use crate::{Resolver, ServiceName};

@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use super::classify::Part;
-use super::distribution::{self, Bucket, QUANTILES};
 use super::family_selection::{self, Detail};
 use super::group_by_service::{Group, Member};
-use super::series::{Form, Timeline};
+use super::interval_amounts::{Form, Timeline};
+use super::latency_distribution::{self, Bucket, QUANTILES};
 use crate::Latency;
 
 /// The unit of a latency metric, in seconds. If the metric's name has no unit, a bucket bound of 1,000 or more implies
@@ -30,11 +30,11 @@ pub(super) fn of_members(group: &Group<'_>, members: &[&Member<'_>], window: Opt
     let sum: Option<f64> = active.map(|(member, _)| reader.amount(member, Part::Sum)).sum();
     let mean = sum.map(|sum| sum * reader.unit / count).filter(|mean| *mean > 0.0 && mean.is_finite());
     let mut latency = match family_selection::detail(group)? {
-        Detail::Buckets => distribution::from_buckets(&reader.buckets(members, &counts), mean),
+        Detail::Buckets => latency_distribution::from_buckets(&reader.buckets(members, &counts), mean),
         Detail::Quantiles => reader.quantiles(members, &counts, window, mean),
         Detail::Mean => None,
     }
-    .or_else(|| mean.map(distribution::from_mean))?;
+    .or_else(|| mean.map(latency_distribution::from_mean))?;
     let is_counted = group.family.kind.form == Form::Counter || !reader.timeline.is_snapshot;
     latency.count = if is_counted { count.max(latency.count) } else { 0.0 };
     latency.source = group.family.source(unit_name(reader.unit));
@@ -107,7 +107,7 @@ impl Reader<'_> {
                 summaries.push((known, weight));
             }
         }
-        let mut latency = distribution::from_quantiles(&summaries, mean)?;
+        let mut latency = latency_distribution::from_quantiles(&summaries, mean)?;
         latency.quantile_bounds = QUANTILES.map(|wanted| {
             let bounds = summaries.iter().map(|(known, _)| {
                 let lower = known.iter().rfind(|(quantile, _)| *quantile <= wanted + 1e-9)?;

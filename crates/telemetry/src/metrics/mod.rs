@@ -9,21 +9,21 @@
 mod classify;
 mod cpu;
 mod csv;
-mod distribution;
 mod exposition;
 mod family_selection;
 mod group_by_service;
+mod import_notices;
+mod interval_amounts;
 mod known_families;
 mod labels;
 mod latency;
+mod latency_distribution;
 mod prometheus_api;
-mod series;
 mod service_names;
 mod stats;
 mod store;
 #[cfg(test)]
 mod tests;
-mod user_notes;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -32,8 +32,8 @@ use classify::Unused;
 pub(crate) use csv::is_csv_header;
 pub(crate) use exposition::is_line;
 use family_selection::Choice;
+use interval_amounts::Series;
 use known_families::{Origin, Role};
-use series::Series;
 use store::{Name, Store};
 
 use crate::{RequestStats, Resolver, ServiceName};
@@ -122,7 +122,7 @@ impl Metrics {
     /// Returns notes for the user on what was assumed and which metrics were ignored. Each is a sentence without its
     /// full stop.
     pub fn notes(&self, resolve: Resolver<'_>) -> Vec<String> {
-        user_notes::all(self, resolve)
+        import_notices::all(self, resolve)
     }
 
     /// Whether a service is known to have had no errors, because a query for errors covers it but returned no series

@@ -6,9 +6,9 @@ use serde_json::Value;
 
 use super::Metrics;
 use super::classify::{self, Part, Unused};
+use super::interval_amounts::Series;
 use super::known_families::Role;
 use super::labels::Labels;
-use super::series::Series;
 use super::store::Name;
 use crate::error::ReplyError;
 

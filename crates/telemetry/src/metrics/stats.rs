@@ -5,9 +5,9 @@ use std::ops::Range;
 
 use super::family_selection::Choice;
 use super::group_by_service::{Group, Member};
+use super::interval_amounts::Timeline;
 use super::known_families::Origin;
 use super::latency;
-use super::series::Timeline;
 use crate::{Interval, RequestStats, Vantage};
 
 /// The statistics of a service in `window`. `has_no_errors` says that a query for its errors returned nothing.

@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::classify::{self, Class, Kind, Part, Unused};
+use super::interval_amounts::Series;
 use super::known_families::{Origin, Role};
 use super::labels::{HINT, Labels};
-use super::series::Series;
 
 /// Samples with a value or timestamp this large are dropped as corrupt, because their sums could overflow.
 const LARGEST: f64 = 1e30;
@@ -49,7 +49,7 @@ impl Family {
 
     /// Describes where the data came from, as "name (unit) in files". An empty name or unit is left out.
     pub(super) fn source(&self, unit: &str) -> String {
-        let files = super::user_notes::list(&self.files, 3);
+        let files = super::import_notices::list(&self.files, 3);
         let unit = if unit.is_empty() { String::new() } else { format!(" ({unit})") };
         if self.name.is_empty() { format!("{files}{unit}") } else { format!("{}{unit} in {files}", self.name) }
     }

@@ -8,10 +8,12 @@ use std::borrow::Cow;
 use sim_core::rng::{hash_name, hash_words};
 
 use super::attributes::Attributes;
-use super::cleaned_spans::YEAR;
+use super::span_cleanup::YEAR;
 use super::span_names::{self, shorten};
 use super::store::PENDING;
-use super::{Kind, Link, Operation, Protocol, Relation, Span, Traces, database, ids, messaging, peer, status};
+use super::{
+    Kind, Link, Operation, Protocol, Relation, Span, Traces, callee_address, database, ids, messaging, status,
+};
 use crate::input::Node;
 use crate::route;
 
@@ -158,7 +160,7 @@ fn operation(raw: &RawSpan<'_>) -> Operation {
     // caller.
     if raw.kind != Kind::Server {
         operation.peer_service = shorten(&attributes.text(&["service.peer.name", "peer.service"]));
-        (operation.peer_host, operation.peer_port) = peer::address(attributes);
+        (operation.peer_host, operation.peer_port) = callee_address::address(attributes);
     }
     let agent = attributes.text(&["user_agent.original", "http.user_agent", "user_agent"]);
     operation.is_monitoring = match &operation.protocol {
@@ -187,8 +189,9 @@ fn http(raw: &RawSpan<'_>) -> Option<Protocol> {
     }
     // A catch-all route pattern does not identify the endpoint, so use the request's actual path instead.
     let is_catch_all = matches!(&*pattern, "*" | "/*" | "/**") && !(target.is_empty() && url.is_empty());
-    let path =
-        [if is_catch_all { "" } else { &pattern }, &target, peer::path(&url)].into_iter().find(|path| !path.is_empty());
+    let path = [if is_catch_all { "" } else { &pattern }, &target, callee_address::path(&url)]
+        .into_iter()
+        .find(|path| !path.is_empty());
     let route = match path.or_else(|| path_in(&raw.name)) {
         Some(path) if path.starts_with(['/', '^']) || path.contains("://") => route::template(path),
         Some(path) => route::template(&format!("/{path}")),

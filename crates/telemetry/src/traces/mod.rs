@@ -4,18 +4,18 @@
 //! interpreted in the same way for all. `docs/import/traces.md` lists the attributes and limits.
 
 mod attributes;
+mod callee_address;
 pub(crate) mod chrome;
-mod cleaned_spans;
 mod convert;
 mod database;
+mod head_sampling_ratio;
 mod ids;
 mod interning;
 pub(crate) mod jaeger;
 mod messaging;
 pub(crate) mod otlp;
-mod peer;
-mod sampling;
 mod span;
+mod span_cleanup;
 mod span_names;
 mod status;
 mod store;
@@ -25,11 +25,11 @@ pub(crate) mod zipkin;
 
 use std::sync::OnceLock;
 
-use cleaned_spans::View;
 use sim_core::digits::grouped;
 pub use span::{
     DatabaseAction, Kind, Link, MessageAction, Operation, Process, Protocol, Relation, Span, Status, StoreKind,
 };
+use span_cleanup::View;
 
 /// The spans of all files. Above a fixed number of spans, whole traces are dropped by a hash of their ID.
 #[derive(Debug, Default)]
@@ -39,7 +39,7 @@ pub struct Traces {
     operations: interning::Operations,
     /// The operations of spans whose instrumentation scope comes later in the file.
     unscoped: interning::Operations,
-    sampling: sampling::Evidence,
+    sampling: head_sampling_ratio::Evidence,
     /// The spans that lack a start or an end.
     unfinished: Dropped,
     /// The number of OTLP export requests that contain metrics or logs instead of spans.

@@ -1,6 +1,6 @@
-//! Tests of trace file parsing and span storage. Span attributes are tested in the `conventions` module.
+//! Tests of trace file parsing and span storage. Span attributes are tested in `semantic_conventions`.
 
-mod conventions;
+mod semantic_conventions;
 
 use serde_json::{Value, json};
 use sim_core::rng::hash_words;

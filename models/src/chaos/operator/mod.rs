@@ -6,28 +6,28 @@
 //!
 //! Not modelled: operator mistakes, such as partial or misdirected actions. Write these as separate actions.
 
-mod end;
-mod load;
-mod remediate;
-mod replace;
+mod change_settings;
+mod end_fault;
+mod free_stuck_pods;
+mod rate_limit_traffic;
+mod replace_raft_member;
 mod reshard;
 mod restore;
 mod scale;
-mod set;
-mod stop;
-mod throttle;
+mod scale_traffic;
+mod stop_raft_member;
 
-pub use end::End;
-pub use load::Load;
-pub use remediate::{DeleteNodes, ForceDeletePods, OutOfService};
-pub use replace::Replace;
+pub use change_settings::{Change, Changes, Set};
+pub use end_fault::End;
+pub use free_stuck_pods::{DeleteNodes, ForceDeletePods, OutOfService};
+pub use rate_limit_traffic::Throttle;
+pub use replace_raft_member::Replace;
 pub use reshard::Reshard;
 pub use restore::Restore;
 pub use scale::Scale;
-pub use set::{Change, Changes, Set};
+pub use scale_traffic::Load;
 use sim_core::strategies;
-pub use stop::Stop;
-pub use throttle::Throttle;
+pub use stop_raft_member::Stop;
 
 use super::{DeletePods, Deploy, Drain, Settings};
 

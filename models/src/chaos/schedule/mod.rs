@@ -4,24 +4,24 @@
 //! event-based schedule is notified of every [`Occurrence`]. Each fault has its own random stream, so adding or
 //! removing a fault does not shift the times of the others.
 
-mod at;
 mod business_hours;
-mod every;
+mod fixed_interval;
+mod fixed_time;
+mod listed_times;
 mod monkey;
 mod on_trigger;
 mod random;
-mod times;
 
-pub use at::At;
 pub use business_hours::{BusinessHours, Day};
 use dyn_clone::DynClone;
-pub use every::Every;
+pub use fixed_interval::Every;
+pub use fixed_time::At;
 use gameday_algorithms::support::validation::refuse;
+pub use listed_times::Times;
 pub use monkey::Monkey;
 pub use on_trigger::On;
 pub use random::Random;
 use sim_core::{Draw, Rng, SettingsError, SimDuration, Time, strategies};
-pub use times::Times;
 
 use super::{Build, BuildContext, Occurrence, Trigger};
 

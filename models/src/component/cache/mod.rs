@@ -12,7 +12,7 @@
 
 mod entries;
 mod evict;
-mod store;
+mod state_machine;
 #[cfg(test)]
 mod tests;
 
@@ -35,7 +35,7 @@ use sim_core::{
     Bytes, Distribution, Draw, EventHandle, Recordings, RequestRng, Sampler, SettingsError, SimDuration, Time,
     forward_check, metric,
 };
-pub use store::{Coalesce, Found, Store, WokenWaiter};
+pub use state_machine::{Coalesce, Found, Store, WokenWaiter};
 
 use super::{
     AccessContext, Admission, BuildContext, ComponentModel, Env, HarmSignal, Kind, Location, ProcessEvent, Reading,

@@ -17,9 +17,9 @@ use sim_core::metric_value::Better;
 use sim_core::strategy::CandidateChange;
 use sim_core::{Ratio, SettingsError, SimDuration, Time, forward_check};
 
+use super::gpu_step_time::{Speed, check_table, look_up};
 use super::gpus::{OWN_GPUS, check_guest};
-use super::hardware::{Speed, check_table, look_up};
-use super::servers::{InferenceServer, ServerOutput, Servers};
+use super::runtime::{InferenceServer, ServerOutput, Servers};
 use crate::component::{AccessContext, BuildContext, ComponentModel, Footprint, Kind, Reading, Settings, Use};
 
 /// A model that serves requests in batches, modelled on Triton's dynamic batcher.
@@ -294,7 +294,7 @@ mod tests {
     }
 
     #[test]
-    fn preferred_size_starts_at_once_and_overdue_requests_share_a_batch() {
+    fn a_batch_of_a_preferred_size_starts_at_once_and_overdue_requests_are_batched_together() {
         let settings = "(time: [(1, \"20ms\"), (8, \"20ms\")], preferred_batch_size: [2, 4], max_queue_delay: \"5ms\")";
         assert_eq!(batches(settings, &[0, 1, 18, 19, 20]), [(1, 2), (21, 2), (41, 1)]);
         assert_eq!(batches(settings, &[0, 1, 2, 3, 4]), [(1, 2), (21, 3)]);

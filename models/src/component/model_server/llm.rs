@@ -7,11 +7,11 @@ use sim_core::metric_value::Better;
 use sim_core::strategy::CandidateChange;
 use sim_core::{Ratio, SettingsError, SimDuration, Time, forward_check};
 
-use super::engine::{Engine, EngineEvent};
+use super::gpu_step_time::{Gpu, Hardware, ModelConfig, Speed, StepTime};
 use super::gpus::{check_guest, load_time};
-use super::hardware::{Gpu, Hardware, ModelConfig, Speed, StepTime};
+use super::llm_engine_loop::{Engine, EngineEvent};
+use super::runtime::{InferenceServer, ServerOutput, Servers};
 use super::scheduler::{Limits, Policy, Request, Step};
-use super::servers::{InferenceServer, ServerOutput, Servers};
 use crate::component::{AccessContext, BuildContext, ComponentModel, Footprint, Kind, Reading, Settings, Use};
 
 /// A large language model (LLM) served on the GPUs of each replica, modelled on vLLM.

@@ -12,20 +12,20 @@
 //! metric.
 
 mod batcher;
-mod engine;
+mod gpu_step_time;
 mod gpus;
-mod hardware;
 mod kv_cache;
 mod llm;
+mod llm_engine_loop;
 mod model_loading;
+mod runtime;
 mod scheduler;
-mod servers;
 
 pub use batcher::{Batcher, Batches};
-pub use engine::{Engine, EngineEvent};
+pub use gpu_step_time::{Gpu, Hardware, ModelConfig, Speed, StepTime};
 pub use gpus::Gpus;
-pub use hardware::{Gpu, Hardware, ModelConfig, Speed, StepTime};
 pub use llm::{Llm, OUTPUT_TOKENS};
+pub use llm_engine_loop::{Engine, EngineEvent};
 pub use scheduler::{Limits, Policy, Request, Scheduler, Sequence, Step};
 
 #[doc(hidden)]

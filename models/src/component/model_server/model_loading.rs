@@ -298,7 +298,7 @@ mod tests {
     }
 
     #[test]
-    fn busy_model_blocks_the_queue_until_it_is_idle() {
+    fn models_waiting_for_memory_load_only_after_the_loaded_model_becomes_idle() {
         let script =
             [(0, "+middle"), (25, "+large"), (26, "+small"), (27, "+middle"), (30, "-middle"), (90, "-middle")];
         insta::assert_snapshot!(transcript(&script), @"

@@ -404,7 +404,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn batched_decode_steps_match_single_steps() {
+    fn simulating_many_decode_steps_at_once_matches_simulating_them_one_by_one() {
         let mut rng = Seed::new(1).stream("requests");
         let mut at_once = 0;
         for _ in 0..200 {

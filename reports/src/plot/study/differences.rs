@@ -7,7 +7,7 @@ use super::{Chooser, TICKS, blank, setting};
 use crate::plot::axis::Axis;
 use crate::plot::chart::{Chart, Dot, DotChart, DotGroup};
 use crate::plot::style::{AXIS, BLUE, GREEN, VERMILION};
-use crate::{format, study};
+use crate::{format, study_text};
 
 /// The maximum number of rows in a chart.
 const ROWS_MAX: usize = 40;
@@ -38,7 +38,7 @@ impl Chooser<'_> {
             return None;
         }
         let mut measured = all.clone();
-        measured.retain(|comparison| study::placeholder_text(results, comparison).is_none());
+        measured.retain(|comparison| study_text::placeholder_text(results, comparison).is_none());
         // Plot relative differences if every comparison has one and no metric falls to nearly zero, relative to its
         // baseline. Otherwise, plot absolute differences in the metric's unit.
         let relative =
@@ -53,7 +53,7 @@ impl Chooser<'_> {
         for comparison in &all {
             let name = self.heading(comparison);
             let label = self.own(comparison.other, comparison.baseline);
-            let dot = match study::placeholder_text(results, comparison) {
+            let dot = match study_text::placeholder_text(results, comparison) {
                 Some(text) => Dot::missing(label, format!("{text} · {}", comparison.verdict.as_str())),
                 None => scale.dot(comparison, label, unit),
             };
@@ -144,7 +144,7 @@ impl Scale {
 
     fn dot(&self, comparison: &Comparison, label: String, unit: &str) -> Dot {
         let (value, interval, shown) = match comparison.relative.filter(|_| self.relative) {
-            Some((share, low, high)) => (1.0 + share, Some((1.0 + low, 1.0 + high)), study::percent(share)),
+            Some((share, low, high)) => (1.0 + share, Some((1.0 + low, 1.0 + high)), study_text::percent(share)),
             None => (comparison.difference, comparison.interval, format::quantity(comparison.difference, unit)),
         };
         let interval = interval.map(|(low, high)| (low.max(self.axis.from), high.min(self.axis.to)));

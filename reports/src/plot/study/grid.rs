@@ -13,7 +13,7 @@ use super::{Chooser, TICKS, fitting, is_numeric, misses_constraint, parameter_ax
 use crate::plot::axis::{Axis, Tick};
 use crate::plot::chart::{Band, Cell, Chart, HeatChart, HeatColumns, Line, LineChart, LineStyle, Panel, XAxis};
 use crate::plot::style::LINES;
-use crate::study;
+use crate::study_text;
 
 /// The maximum number of parameter values that are labelled individually on an axis.
 const SETTINGS_MAX: usize = 12;
@@ -171,7 +171,7 @@ impl Chooser<'_> {
             // Each cell is one configuration, and the study is ranked by this metric. Outline the same winners that the
             // headline names.
             let leaders: Vec<usize> =
-                results.winners.iter().flat_map(|winner| study::leaders(results, winner)).collect();
+                results.winners.iter().flat_map(|winner| study_text::leaders(results, winner)).collect();
             framed.retain(|cell| points(*cell).iter().any(|point| leaders.contains(point)));
             if results.winners.len() > 1 {
                 "outlined: best or tied for best in its group"

@@ -11,7 +11,7 @@ use sim_core::results::possible;
 use super::{Chooser, TICKS, blank, fitting, is_numeric, parameter_axis, setting, titled, with_unit};
 use crate::plot::chart::{Chart, Dot, DotChart, DotGroup, Mark, Measure, ScatterChart};
 use crate::plot::style::BLUE;
-use crate::{format, study};
+use crate::{format, study_text};
 
 /// The maximum number of rows in a main effects chart, which has one row per value of each parameter.
 const ROWS_MAX: usize = 40;
@@ -38,7 +38,7 @@ impl Chooser<'_> {
                 if let Some(text) = self.placeholder(metric, &points) {
                     return Some(Dot::missing(label, text.to_owned()));
                 }
-                let (mean, half) = study::mean_over(results, metric, &points)?;
+                let (mean, half) = study_text::mean_over(results, metric, &points)?;
                 let interval = half.map(|half| possible(&definition.unit, mean, half));
                 let note = format::with_margin(mean, interval, &definition.unit);
                 Some(Dot { label, value: mean, interval, color: BLUE, note })
@@ -56,7 +56,7 @@ impl Chooser<'_> {
         groups.order_by(|a, b| b.0.total_cmp(&a.0));
         let groups: Vec<DotGroup> = groups.into_iter().map(|(_, group)| group).collect();
         let all: Vec<usize> = (0..results.points.len()).collect();
-        let (mean, _) = study::mean_over(results, metric, &all)?;
+        let (mean, _) = study_text::mean_over(results, metric, &all)?;
         let reference = if self.placeholder(metric, &all).is_some() { f64::NAN } else { mean };
         let dots = groups.iter().flat_map(|group| &group.rows);
         let ends = dots.flat_map(|dot| dot.interval.map_or([dot.value; 2], |(low, high)| [low, high]));
@@ -119,7 +119,7 @@ impl Chooser<'_> {
         let results = self.results;
         let definition = &self.results.metrics[metric];
         let by = &self.results.factors[factor];
-        let best = results.winners.first().map_or_else(Vec::new, |winner| study::leaders(results, winner));
+        let best = results.winners.first().map_or_else(Vec::new, |winner| study_text::leaders(results, winner));
         let mark = |(at, point): (usize, &sim_core::study::Point)| {
             let estimate = &point.estimates[metric];
             Mark {

@@ -4,7 +4,7 @@ use sim_core::results::possible;
 
 use super::{Chooser, TICKS, fitting, titled, with_unit};
 use crate::plot::chart::{Chart, Mark, Measure, ScatterChart};
-use crate::{format, study};
+use crate::{format, study_text};
 
 impl Chooser<'_> {
     /// Builds scatter plots of the metrics that define the Pareto frontier. Each plots one metric against the first,
@@ -27,7 +27,7 @@ impl Chooser<'_> {
                 (estimate.mean, estimate.half_width.unwrap_or(0.0))
             };
             Mark {
-                label: study::point_label(results, at),
+                label: study_text::point_label(results, at),
                 x: coordinate(x),
                 y: coordinate(y),
                 is_highlighted: results.frontier.contains(&at),

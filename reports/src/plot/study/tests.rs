@@ -6,7 +6,7 @@ use sim_core::metric;
 use super::*;
 use crate::plot::chart::{Cell, HeatChart};
 use crate::plot::style::{Font, INK};
-use crate::test_studies::{balancers, grown};
+use crate::study_fixtures::{balancers, grown};
 
 const HOUR_MS: f64 = 3_600_000.0;
 

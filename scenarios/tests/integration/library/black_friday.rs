@@ -2,7 +2,7 @@
 
 use sim_core::results::Results;
 
-use super::metrics::{OPTIMISED, assert_between, at, mean_between, peak, points, share_ok, value};
+use super::result_helpers::{OPTIMISED, assert_between, at, mean_between, peak, points, share_ok, value};
 use crate::support;
 
 /// The factor by which the scenario's replicas and traffic are scaled. Unoptimised builds simulate a tenth.
@@ -134,7 +134,7 @@ fn opening(results: &Results) -> f64 {
 }
 
 #[test]
-fn only_short_queues_keep_goodput_under_100x_traffic() {
+fn goodput_stays_near_capacity_under_100x_traffic_only_with_short_queues() {
     let results = hundredfold(&[]);
     let [offered, ok] = ["offered", "ok"].map(|column| points(&results, "traffic", "crowd", column));
     assert_between(mean_between(&offered, 300.0, 480.0), 2_450.0, 2_550.0);

@@ -3,7 +3,7 @@
 
 use sim_core::results::Results;
 
-use super::metrics::{assert_between, at, peak, points, rows, value};
+use super::result_helpers::{assert_between, at, peak, points, rows, value};
 use crate::support;
 
 /// The row of faults.csv for the run's only injection.

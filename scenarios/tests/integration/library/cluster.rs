@@ -190,7 +190,7 @@ fn offered_load_counts_calls_when_they_start() {
 }
 
 #[test]
-fn a_dead_node_counts_towards_neither_capacity_nor_requests() {
+fn a_dead_node_is_excluded_from_cluster_cpu_capacity_and_cpu_requests() {
     let results = run(&format!(
         r#"regions: {{ "eu": (city: "frankfurt", zones: 2) }},
         nodes: {{ "pool": (count: 4, cpu: "4", memory: "8GiB") }},

@@ -8,7 +8,7 @@ use models::service::ServiceId;
 use models::world::World;
 use sim_core::{Seed, Sim, Time};
 
-use super::metrics::{assert_between, value};
+use super::result_helpers::{assert_between, value};
 use crate::support;
 
 #[test]
@@ -82,7 +82,7 @@ fn a_new_server_gets_no_requests_until_pooled_connections_expire() {
 /// Pools, servers and balancers agree on the open connections throughout all faults and releases, and traffic recovers
 /// afterwards.
 #[test]
-fn pools_and_servers_agree_on_their_connections() {
+fn pools_servers_and_balancers_track_the_same_open_connections_during_faults_and_releases() {
     let disruptions = r#"faults: [
         (what: Crash, target: (service: "database", count: 1), when: At("1min")),
         (what: Crash, target: (service: "shop", count: 1), when: At("2min")),

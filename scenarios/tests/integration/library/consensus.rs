@@ -2,7 +2,7 @@
 
 use sim_core::results::Results;
 
-use super::metrics::{assert_between, rows, share_ok, value};
+use super::result_helpers::{assert_between, rows, share_ok, value};
 use crate::support;
 
 /// A member's role and term at `t` seconds.
@@ -24,8 +24,8 @@ fn a_store_tolerates_the_loss_of_its_leader_and_slow_disks() {
     assert_eq!((all_failed(&results), value(&results, "carts", "violations")), (0.0, 0.0));
     assert_eq!(value(&results, "carts", "leader_changes"), 1.0);
     assert_between(value(&results, "carts", "leaderless"), 1.0, 2.1);
-    let writes = super::metrics::points(&results, "put", "carts", "put");
-    let mean = |from, to| super::metrics::mean_between(&writes, from, to);
+    let writes = super::result_helpers::points(&results, "put", "carts", "put");
+    let mean = |from, to| super::result_helpers::mean_between(&writes, from, to);
     assert_between(mean(0.0, 180.0), 2.8, 3.2);
     assert_between(mean(362.0, 420.0), 28.0, 36.0);
     // Each successful write must be committed exactly once, even if it was forwarded to a leader more than once.
@@ -69,7 +69,7 @@ fn a_minority_partition_serves_stale_reads_but_no_linearizable_ones() {
 }
 
 #[test]
-fn an_election_takes_as_long_as_the_shortest_timeout() {
+fn a_leader_election_takes_about_as_long_as_the_shortest_election_timeout_of_any_follower() {
     let run = |experiment: &[&str]| {
         let results = support::run("raft-elections", experiment);
         assert_eq!(value(&results, "config", "leader_changes"), 119.0);

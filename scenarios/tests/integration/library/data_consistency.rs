@@ -1,6 +1,6 @@
 //! Tests the scenarios about stale, lost or misplaced data, and the cost of each mitigation.
 
-use super::metrics::{assert_between, value};
+use super::result_helpers::{assert_between, value};
 use crate::support;
 
 #[test]

@@ -9,7 +9,7 @@ use sim_core::results::Results;
 use sim_core::sim::{self, Observer, Sim};
 use sim_core::{Seed, Time};
 
-use super::metrics::{assert_between, value};
+use super::result_helpers::{assert_between, value};
 use crate::support::{self, SHORT_SCENARIOS};
 
 /// The comment that opens a scenario.
@@ -29,7 +29,7 @@ fn overrides(line: &str) -> Vec<String> {
 }
 
 #[test]
-fn every_library_scenario_is_listed_in_short_scenarios() {
+fn every_library_scenario_has_a_shortened_version_for_tests() {
     let files =
         std::fs::read_dir(support::folder()).expect("the library's folder").map(|entry| entry.expect("an entry"));
     let mut names: Vec<String> =
@@ -159,7 +159,7 @@ fn no_request_is_lost_or_counted_twice() {
 }
 
 #[test]
-fn counts_add_up_and_confidence_intervals_stay_in_range() {
+fn outcome_counts_sum_to_the_request_total_and_confidence_intervals_have_valid_bounds() {
     for &(name, overrides) in support::sampled_library() {
         let results = support::run(name, &[overrides, &["warm_up=2s"]].concat());
         for all in results.figures.iter().filter(|result| result.metric.name == "requests") {

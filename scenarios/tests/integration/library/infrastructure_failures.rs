@@ -2,7 +2,7 @@
 
 use sim_core::results::Results;
 
-use super::metrics::{OPTIMISED, assert_between, at, mean_between, peak, points, rows, share_ok, value};
+use super::result_helpers::{OPTIMISED, assert_between, at, mean_between, peak, points, rows, share_ok, value};
 use crate::support;
 
 /// Each self-healing event as "cause action", with its duration in seconds.
@@ -250,7 +250,7 @@ fn losing_the_control_plane_quorum_stops_the_autoscaler() {
 }
 
 #[test]
-fn stale_dns_hides_an_api_server_overload_for_twenty_minutes() {
+fn stale_dns_records_keep_requests_succeeding_for_twenty_minutes_of_an_api_server_overload() {
     if support::skip_long() {
         return;
     }
@@ -265,7 +265,7 @@ fn stale_dns_hides_an_api_server_overload_for_twenty_minutes() {
     // The fix is delayed. The telemetry agents overload the API server, and the request to remove them must pass
     // through that same server.
     assert_between(value(&results, "", "decisions.wait.max"), 85.0, 95.0);
-    assert_between(super::metrics::rows(&results, "faults")[0][3].parse().unwrap(), 3_085.0, 3_095.0);
+    assert_between(super::result_helpers::rows(&results, "faults")[0][3].parse().unwrap(), 3_085.0, 3_095.0);
     let cause = results.troubles[0].trigger.as_deref().unwrap_or_default();
     assert!(cause.starts_with("expiry of service DNS records") && cause.contains("telemetry"), "{cause}");
     assert!(healings(&results).is_empty(), "controllers that hear nothing give up no node");

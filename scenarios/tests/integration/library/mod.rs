@@ -5,11 +5,11 @@
 //! in snapshots/ record the shortened runs that tests/support defines. After an intended change, update them with
 //! `INSTA_UPDATE=always cargo test --release -p scenarios library`.
 
+mod advised_fixes;
 mod alerts;
 mod black_friday;
-mod candidate_changes;
+mod call_policies;
 mod chaos;
-mod clients;
 mod cluster;
 mod connection_pools;
 mod consensus;
@@ -17,14 +17,14 @@ mod data_consistency;
 mod every_file;
 mod incidents;
 mod infrastructure_failures;
-mod mechanisms;
-mod metrics;
+mod llm_serving;
 mod model_comparisons;
 mod operator_actions;
+mod persistent_clients;
 mod public_outages;
-mod queues;
+mod queueing_and_balancing;
 mod releases;
-mod requests;
-mod resilience;
+mod result_helpers;
 mod scaling;
-mod serving;
+mod stream_consumers;
+mod with_and_without_mechanism;

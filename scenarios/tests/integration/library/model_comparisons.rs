@@ -1,7 +1,7 @@
 //! Tests the scenarios that compare several models or versions on the same requests: how accurate each is, and what it
 //! costs to measure that.
 
-use super::metrics::{assert_between, value};
+use super::result_helpers::{assert_between, value};
 use crate::support;
 
 #[test]
@@ -25,7 +25,7 @@ fn peeking_at_an_ab_test_raises_false_positives() {
 
 #[test]
 #[cfg_attr(debug_assertions, ignore = "eighty runs take minutes without optimisation")]
-fn an_ab_test_allows_for_correlation_between_queued_requests() {
+fn an_ab_test_keeps_a_low_false_positive_rate_when_queueing_correlates_latencies() {
     // Run an A/A test: both versions are identical and 70% utilised, so any winner is a false positive. For comparison,
     // a significance test that wrongly treats requests as independent finds a winner in 17 of 40 runs.
     let found = support::run(

@@ -2,7 +2,7 @@
 
 use sim_core::results::Results;
 
-use super::metrics::{assert_between, at, mean_between, points, rows, value};
+use super::result_helpers::{assert_between, at, mean_between, points, rows, value};
 use crate::support;
 
 /// Runs the manually scaled Black Friday scenario with overrides.
@@ -52,7 +52,7 @@ fn requests_admitted_by_a_throttle_have_low_latency() {
 }
 
 #[test]
-fn a_running_system_applies_new_settings() {
+fn settings_changed_by_an_operator_take_effect_during_the_run() {
     // Once an operator has enabled an autoscaler, it overrides any later manual scaling.
     let set = r#"Set(values: ["services.shop.autoscaler=Hpa(min: 20, max: 150, cpu: \"70%\")"])"#;
     assert_between(failed(&run_with_action(set, "")), 7.0, 12.0);

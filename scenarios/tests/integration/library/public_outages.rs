@@ -5,7 +5,7 @@ use gameday_experiments::task::{Attempt, SEEDS};
 use language::{Loaded, outages};
 use sim_core::results::{Results, Verdict};
 
-use super::metrics::{assert_between, at, points, share_ok, value};
+use super::result_helpers::{assert_between, at, points, share_ok, value};
 use crate::support;
 
 fn load(name: &str, overrides: &[&str]) -> Loaded {
@@ -29,7 +29,7 @@ fn every_outage_file_is_built_in_and_defines_a_task_with_its_name() {
 }
 
 #[test]
-fn each_outage_follows_its_published_timeline_and_fails_its_task() {
+fn each_outage_follows_its_published_timeline_and_counts_as_unsolved_without_a_fix() {
     if support::skip_long() {
         return;
     }
@@ -114,7 +114,7 @@ fn slacks_autoscaler_scales_in_during_the_outage() {
 }
 
 #[test]
-fn shrinking_the_kinesis_fleet_early_spares_some_servers() {
+fn shrinking_the_kinesis_fleet_early_limits_the_outage_to_about_half_of_the_requests() {
     // A scale-out at 5:11 made the fleet too large. Shrink it 30 minutes later. News of the scale-out takes an hour to
     // reach all servers, so by then only half of them are affected.
     let results = run("kinesis-2020", &[r#"actions[2].when=At("5h41min")"#]);
@@ -122,7 +122,7 @@ fn shrinking_the_kinesis_fleet_early_spares_some_servers() {
 }
 
 #[test]
-fn a_fix_that_changes_the_task_conditions_is_rejected() {
+fn an_outage_fix_that_changes_the_faults_traffic_or_other_fixed_conditions_is_rejected() {
     for (set, message) in [
         ("faults=[]", "of faults does"),
         ("faults[2].what=DeletePods", "of faults[2].what does"),
@@ -146,7 +146,7 @@ fn a_fix_that_changes_the_task_conditions_is_rejected() {
 }
 
 #[test]
-fn neither_more_servers_nor_a_laxer_objective_solves_an_outage_task() {
+fn an_outage_exercise_cannot_be_solved_by_exceeding_the_server_budget_or_removing_the_checks() {
     let score = |name, set| {
         let attempt = Attempt::new(load(name, &[set]), name).unwrap();
         let score = attempt.score(&simulate(&attempt.on(1)));

@@ -2,7 +2,7 @@
 
 use sim_core::results::Results;
 
-use super::metrics::{assert_between, peak, points, rows, value};
+use super::result_helpers::{assert_between, peak, points, rows, value};
 use crate::support;
 
 /// The phases of a release in order, each with its share of the traffic.

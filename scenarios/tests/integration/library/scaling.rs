@@ -2,7 +2,7 @@
 
 use sim_core::results::Results;
 
-use super::metrics::{assert_between, at, mean_between, peak, points, rows, value};
+use super::result_helpers::{assert_between, at, mean_between, peak, points, rows, value};
 use crate::support;
 
 #[test]

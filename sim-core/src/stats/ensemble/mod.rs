@@ -5,11 +5,11 @@
 //! questions.
 
 mod accuracy_by_difficulty;
-mod routing;
+mod model_routing;
 mod votes;
 
 pub use accuracy_by_difficulty::Skill;
-pub use routing::{Group, escalate};
+pub use model_routing::{Group, escalate};
 pub use votes::{log_odds, majority, weighted_vote};
 
 use super::student::binomial_below;

@@ -7,12 +7,12 @@
 //! All tests are two-sided, and differences are the variant minus the control.
 
 mod difference;
-mod ranks;
+mod mann_whitney;
 mod sample_size;
 pub mod sequential;
 
 pub use difference::{Difference, newcombe, pooled_z, slope, welch};
-pub use ranks::{mann_whitney, mann_whitney_exact};
+pub use mann_whitney::{mann_whitney, mann_whitney_exact};
 pub use sample_size::{Aim, rejects};
 
 use super::student::chi_square_p_value;

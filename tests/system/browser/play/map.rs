@@ -5,7 +5,7 @@ use serde_json::json;
 use super::{PlayServer, click, settle};
 use crate::support::browser::Pointer::{Finger, Mouse};
 use crate::support::browser::{Browser, DESKTOP, PHONE, key};
-use crate::support::large::Shape;
+use crate::support::large_systems::Shape;
 use crate::support::scratch::Scratch;
 
 const FORTY: &str = include_str!("../../../incidents/forty.ron");

@@ -54,7 +54,7 @@ fn an_injected_traffic_surge_exposes_a_tight_rate_limit() {
 }
 
 #[test]
-fn a_surge_finding_keeps_the_scenarios_actions_and_is_retried_by_the_next_search() {
+fn a_saved_traffic_surge_failure_keeps_existing_actions_and_is_replayed_by_the_next_search() {
     let own = r#"actions=[(do: Scale(service: "smtp", to: 3), when: At("5s"))]"#;
     let arguments = ["--set", own, "--set", r#"search.faults=["Load"]"#];
     let search = Search::new("own-actions", "search/surge", &arguments);

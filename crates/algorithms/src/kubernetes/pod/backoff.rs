@@ -188,7 +188,7 @@ mod tests {
     }
 
     #[test]
-    fn an_idle_backoff_expires() {
+    fn a_backoff_resets_after_a_period_without_updates() {
         let at = |secs| Time::ZERO + SimDuration::from_secs(secs);
         let mut backoff = Backoff::new(SimDuration::from_secs(1), SimDuration::from_secs(5));
         assert_eq!(backoff.get(), SimDuration::ZERO);

@@ -167,7 +167,7 @@ mod tests {
     }
 
     #[test]
-    fn a_cyclic_ordering_does_not_panic() {
+    fn sorting_pods_does_not_panic_if_the_ranking_rules_are_not_transitive() {
         // Pod 1 precedes pod 2 by ID, 2 precedes 3 by restarts, and 3 precedes 1 by ID.
         let three = Deletable { id: 0, ..ready(0, 28_800) };
         let pods = [ready(1, 18_000), Deletable { restarts: 1, ..ready(2, 28_800) }, three];

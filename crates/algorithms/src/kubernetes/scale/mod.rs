@@ -6,6 +6,7 @@
 
 mod bounds;
 mod decision;
+mod fixed_replicas;
 pub mod hpa;
 mod input;
 mod kpa;
@@ -13,11 +14,11 @@ mod predictive;
 mod queue_length;
 mod scheduled;
 mod threshold;
-mod unscaled;
 
 pub use bounds::Bounds;
 pub use decision::{Decision, Forecast, Reason};
 use dyn_clone::DynClone;
+pub use fixed_replicas::Unscaled;
 pub use hpa::Hpa;
 pub use input::{ContainerReading, PodReading, PodSample, Reading, Signal};
 pub use kpa::Kpa;
@@ -27,7 +28,6 @@ pub use scheduled::{Scheduled, Window};
 use sim_core::strategy::CandidateChange;
 use sim_core::{RequestRng, SettingsError, SimDuration, Time};
 pub use threshold::{MemoryThresholds, Step, Threshold};
-pub use unscaled::Unscaled;
 
 use crate::script::ScriptedAutoscaler;
 use crate::traffic::Traces;

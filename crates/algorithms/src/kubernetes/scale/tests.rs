@@ -114,7 +114,7 @@ fn a_daily_schedule_repeats() {
 }
 
 #[test]
-fn queue_length_scales_from_and_to_zero() {
+fn queue_length_autoscaler_scales_up_from_zero_and_back_to_zero() {
     let steps = [(0, 0.0, 0), (100, 40.0, 0), (200, 4.0, 0), (700, 0.0, 0), (710, 1.0, 0), (740, 0.0, 0)];
     insta::assert_snapshot!(script("QueueLength(max: 20, average: 5)", 2, 1_200, &steps), @r"
     30s: 2 -> 0 Deactivated

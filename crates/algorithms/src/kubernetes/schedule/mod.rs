@@ -10,6 +10,7 @@
 
 mod balanced_allocation;
 mod cluster;
+mod cordoned_nodes;
 pub mod defaults;
 mod disruption_budgets;
 mod filter_chain;
@@ -37,12 +38,12 @@ mod taints;
 mod tests;
 mod topology_domain_counts;
 mod topology_spread;
-mod unschedulable;
 mod unschedulable_reasons;
 mod volumes;
 
 pub use balanced_allocation::NodeResourcesBalancedAllocation;
 pub use cluster::Cluster;
+pub use cordoned_nodes::NodeUnschedulable;
 pub use disruption_budgets::BudgetId;
 pub(crate) use disruption_budgets::BudgetsLeft;
 pub use filter_chain::FilterChain;
@@ -65,7 +66,6 @@ pub use settings::{DefaultConstraint, DefaultSpread, SchedulerSettings, Ties, We
 pub use taint_toleration::TaintToleration;
 pub use taints::{Effect, Taint, Toleration};
 pub use topology_spread::PodTopologySpread;
-pub use unschedulable::NodeUnschedulable;
 pub use unschedulable_reasons::{InsufficientResources, Reason, Rejection, Unfit};
 
 #[doc(hidden)]

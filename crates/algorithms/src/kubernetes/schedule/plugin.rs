@@ -8,6 +8,7 @@ use sim_core::strategies;
 
 use super::balanced_allocation::NodeResourcesBalancedAllocation;
 use super::cluster::Cluster;
+use super::cordoned_nodes::NodeUnschedulable;
 use super::image_locality::ImageLocality;
 use super::inter_pod_affinity::InterPodAffinity;
 use super::node_affinity::NodeAffinityMatch;
@@ -16,7 +17,6 @@ use super::pod_class::ClassId;
 use super::resources_fit::NodeResourcesFit;
 use super::taint_toleration::TaintToleration;
 use super::topology_spread::PodTopologySpread;
-use super::unschedulable::NodeUnschedulable;
 use super::unschedulable_reasons::Rejection;
 use crate::place::NodeId;
 

@@ -304,7 +304,7 @@ fn recount(cluster: &Cluster) {
 
 proptest! {
     #[test]
-    fn nodes_are_never_overcommitted_and_counts_match_a_recount(steps in steps()) {
+    fn nodes_are_never_overcommitted_and_cached_totals_match_recomputed_ones(steps in steps()) {
         let mut scheduler = scheduler(4);
         let classes = all_kinds(&mut scheduler);
         let mut count = 1_000;

@@ -67,7 +67,7 @@ fn the_same_seed_gives_the_same_transcript() {
 #[test]
 #[ignore = "for people to read"]
 #[expect(clippy::print_stdout, reason = "the test prints a transcript")]
-fn show_a_trial() {
+fn show_a_trial_transcript_for_debugging() {
     let mutant = std::env::var("MUTANT").ok().and_then(|_| selected().next());
     let (mut transcript, result) = random_trial::run(&random_plan(number("SEED", 0)), mutant, Transcript::default());
     println!("{}{result:?}", transcript.take());
@@ -102,7 +102,7 @@ fn search_finds_the_local_read_bug_and_shrinks_it_to_at_most_five_faults() {
 #[test]
 #[ignore = "takes minutes"]
 #[expect(clippy::print_stdout, reason = "the test prints a table")]
-fn every_mutant_is_found() {
+fn random_or_guided_search_finds_every_deliberate_raft_bug() {
     let first = number("SEED", 0);
     let searches = number("HUNTS", 5);
     let max_trials = number("TRIALS", 5_000);

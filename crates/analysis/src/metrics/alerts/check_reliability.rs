@@ -11,7 +11,7 @@ use monitoring::rules::{Alert, Evaluability, Status};
 use sim_core::metric_value::Metric;
 use sim_core::results::{DegradedPeriod, Verdict};
 
-use super::{ALERT, DELAY, FIRED, FIRING_TIME, MESSAGES, PAGER, firing_time, paging, uncertainty};
+use super::{ALERT, DELAY, FIRED, FIRING_TIME, MESSAGES, PAGER, firing_time, paging, production_differences};
 use crate::metrics::{Replication, detect_incidents};
 
 /// The alerts and incidents of one replication.
@@ -57,7 +57,7 @@ fn blind_spot(metric: &Metric, (alerts, incidents): &AlertRun<'_>) -> Option<Str
     let is_firing = |status| alerts.of_rule(status).any(|alert| alert.firing_since.is_some() && alert.ended.is_none());
     let mut blind = rules(metric, alerts).filter_map(|status| {
         let doubt = match status.evaluability {
-            Evaluability::Full => uncertainty::silence_caveat(alerts, status, incidents),
+            Evaluability::Full => production_differences::silence_caveat(alerts, status, incidents),
             Evaluability::NotApplicable if of_pager => return None,
             other => return Some(format!("{} is {}: {}", status.name, other.label(), status.reasons.join("; "))),
         };
@@ -90,7 +90,7 @@ fn too_few(metric: &Metric, runs: &[AlertRun<'_>], least: f64) -> Option<(Verdic
             for alert in fired.filter(|alert| !alerts.fires_without_fault(alert, incidents)) {
                 all.push(alert);
                 let muted = status.may_be_muted.clone().filter(|_| metric.kind == PAGER);
-                match uncertainty::confirmed(alerts, status, alert).err().or(muted) {
+                match production_differences::confirmed(alerts, status, alert).err().or(muted) {
                     Some(doubt) => _ = first_doubt.get_or_insert(format!("{}: {doubt}", status.name)),
                     None => confirmed.push(alert),
                 }

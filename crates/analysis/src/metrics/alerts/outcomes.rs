@@ -5,7 +5,7 @@ use monitoring::rules::{Alert, Evaluability, Status};
 use sim_core::alert::{AlertOutcome, AlertRule};
 use sim_core::results::{DegradedPeriod, Table};
 
-use super::uncertainty;
+use super::production_differences;
 
 pub(super) fn table(alerts: &Alerting, incidents: &[DegradedPeriod]) -> Table {
     AlertRule::table(alerts.seen.statuses.iter().map(|status| rule(alerts, status, incidents)).collect())
@@ -23,11 +23,11 @@ fn rule(alerts: &Alerting, status: &Status, incidents: &[DegradedPeriod]) -> Ale
         }
         (Some(alert), _) => {
             let from_start = from_start(alert).filter(|_| alerts.control.is_none());
-            (AlertOutcome::Fired, from_start.or_else(|| uncertainty::incomplete(status, alert)))
+            (AlertOutcome::Fired, from_start.or_else(|| production_differences::incomplete(status, alert)))
         }
         (None, Evaluability::Full | Evaluability::Partial) => (
             AlertOutcome::Silent,
-            uncertainty::silence_caveat(alerts, status, incidents).or_else(|| closest(&own, status)),
+            production_differences::silence_caveat(alerts, status, incidents).or_else(|| closest(&own, status)),
         ),
         (None, Evaluability::NotApplicable) => (AlertOutcome::NotApplicable, None),
         (None, _) => (AlertOutcome::NotEvaluable, None),

@@ -12,7 +12,7 @@ use sim_core::results::{DegradedPeriod, Verdict};
 
 use super::check_reliability::AlertRun;
 use super::detections::{Detections, Firing};
-use super::uncertainty;
+use super::production_differences;
 use crate::metrics::incidents::call_paths::{Graph, Node};
 
 /// The Prometheus labels whose value can identify a service, by its job name or its Kubernetes workload name.
@@ -145,9 +145,9 @@ impl PagingCheck<'_> {
             if let Some((name, _)) = unrelated.and_then(|index| self.layout.scenario.services.get_index(*index)) {
                 return Some(format!("it is about {name}, which {} does not call", incident.subject));
             }
-            let timing = match uncertainty::confirmed(alerts, status, alert) {
+            let timing = match production_differences::confirmed(alerts, status, alert) {
                 Ok(at) if paged + at.as_secs_f64() - alerts.span(alert).0 < deadline => None,
-                Ok(_) => uncertainty::incomplete(status, alert),
+                Ok(_) => production_differences::incomplete(status, alert),
                 Err(doubt) => Some(doubt),
             };
             timing.or(status.may_be_muted.clone())

@@ -15,7 +15,7 @@ use sim_core::harm::Harm;
 use sim_core::results::DegradedPeriod;
 
 use super::call_paths::{Graph, Node};
-use super::counted_harm::Counts;
+use super::harmful_event_counts::Counts;
 use super::queues::History;
 use super::requests::overlap;
 use super::requests::pooled_workloads::Pool;

@@ -15,7 +15,7 @@ use sim_core::harm::Harm;
 use sim_core::trigger::Event;
 use sim_core::{SimDuration, Time};
 
-use super::mechanism::{self, Fit, Mechanism};
+use super::harm_mechanism::{self, Fit, Mechanism};
 use super::search_scope::{Involvement, Scope};
 use super::{injection_event, pushes_event, release_event, surges};
 use crate::metrics::gitops;
@@ -168,7 +168,7 @@ impl Ranking<'_> {
             tracing::debug!("trigger rejected: {} affects no involved part", scope.layout.faults[index]);
             return;
         }
-        let mechanisms = mechanism::of_injection(scope.layout.scenario, index);
+        let mechanisms = harm_mechanism::of_injection(scope.layout.scenario, index);
         let mut fit =
             mechanisms.iter().map(|mechanism| mechanism.fit(scope, place, &services, begun)).max().unwrap_or_default();
         let component = spec.target.component.as_deref().map(|name| scope.layout.component(name));
@@ -215,7 +215,7 @@ impl Ranking<'_> {
         let fit = |mechanism: &Mechanism| mechanism.fit(scope, place, &services, began.as_secs_f64());
         let is_same_version = |other: &&Release| other.is_of(release);
         let version = &layout.scenario.releases.iter().find(is_same_version).unwrap_or(release).version;
-        let mut defects = mechanism::of_version(version).iter().map(fit).max().unwrap_or_default();
+        let mut defects = harm_mechanism::of_version(version).iter().map(fit).max().unwrap_or_default();
         defects.explains |= is_blocked;
         let event = self.release_event(index, began);
         let precedence = Precedence::Fault;

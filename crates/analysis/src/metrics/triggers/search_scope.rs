@@ -11,8 +11,8 @@ use models::service::ServiceId;
 use sim_core::harm::Harm;
 use sim_core::results::DegradedPeriod;
 
+use super::harm_mechanism::OVERLOAD;
 use super::measurement_index::Context;
-use super::mechanism::OVERLOAD;
 use crate::metrics::Replication;
 use crate::metrics::incidents::requests::{BAD, PAUSE};
 use crate::metrics::root_cause::lease_store;

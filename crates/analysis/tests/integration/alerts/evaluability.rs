@@ -6,7 +6,7 @@ use sim_core::results::Verdict;
 use super::{ERRORS, file, load, outcomes, run};
 
 #[test]
-fn each_alert_is_fired_silent_or_not_evaluable_with_a_reason() {
+fn each_alert_is_reported_as_fired_as_silent_or_as_not_evaluable_with_a_reason() {
     let rules = [
         ERRORS,
         "{ alert: Down, expr: up == 0 }",

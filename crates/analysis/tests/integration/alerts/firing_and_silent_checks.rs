@@ -56,7 +56,7 @@ fn missing_history_in_a_referenced_rule_makes_alert_and_pager_checks_inconclusiv
 }
 
 #[test]
-fn silence_checks_require_warm_up_for_varying_traffic_and_history_for_anomaly_detectors() {
+fn a_never_fires_check_is_inconclusive_if_an_offset_or_anomaly_detector_lacks_history() {
     let rule = alert("up < up offset 1m");
     let drop = r#"workloads.users.rate=Steps([("0s", "3/s"), ("30s", "1/s")])"#;
     assert!(check(&[&rule], &[drop], SILENT).ends_with("`warm_up` must be at least 1min15s"));
@@ -107,7 +107,7 @@ fn alert_checks_are_inconclusive_if_the_run_ends_too_early() {
 }
 
 #[test]
-fn a_silence_check_reports_subexpressions_that_can_never_return_a_result() {
+fn a_never_fires_check_is_inconclusive_if_a_subexpression_can_never_return_a_result() {
     let expressions = [
         "sum by (job) (http_requests_total) / sum by (job, pod) (up) > 1",
         "up * on (instance) group_left sum by (instance) (kube_pod_info) == 1",

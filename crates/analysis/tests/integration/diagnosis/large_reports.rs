@@ -10,7 +10,7 @@ use sim_core::harm::Harm;
 use sim_core::results::Results;
 use sim_core::root_cause::Cause;
 
-use crate::support::large::{SERVICES, Shape};
+use crate::support::large_systems::{SERVICES, Shape};
 
 fn large(shape: Shape) -> Results {
     let loaded = gameday_analysis::parse(&Source::new("large.ron", shape.scenario()), Path::new(""));

@@ -3,11 +3,11 @@
 #![expect(clippy::print_stdout, clippy::print_stderr, reason = "the measurements are read with --nocapture")]
 
 mod causes;
+mod confidence_intervals;
 mod generated_systems;
 mod hanging_requests;
-mod harm;
-mod intervals;
 mod large_reports;
-mod pairwise_combinations;
+mod non_request_harm;
+mod policy_and_component_pairs;
 
-use crate::support::incidents::{load, path, run};
+use crate::support::incident_scenarios::{load, path, run};

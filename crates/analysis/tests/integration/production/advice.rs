@@ -47,7 +47,7 @@ fn assert_fixes(overrides: &[&str], fix: &str) {
 }
 
 #[test]
-fn advice_never_lets_a_drain_break_the_majority_of_a_stateful_set() {
+fn advice_never_suggests_a_change_that_lets_a_drain_break_the_quorum_of_a_stateful_set() {
     let nodes = r#"nodes={"pool": (count: 6, cpu: "32", memory: "8GiB")}"#;
     let stateful = [nodes, "services.api.stateful=()", "services.api.budget=MinAvailable(2)"];
     let budgets = |replicas: u32| {

@@ -2,7 +2,7 @@
 
 use sim_core::results::{DegradedPeriod, Results};
 
-use crate::support::incidents::run;
+use crate::support::incident_scenarios::run;
 
 fn worst(results: &Results) -> &DegradedPeriod {
     results.troubles.first().expect("there is an incident")
@@ -45,7 +45,7 @@ fn failures_from_stale_addresses_and_warm_up_are_attributed_to_the_release() {
 }
 
 #[test]
-fn the_summary_does_not_report_zero_harm_for_a_release_that_only_slows_requests() {
+fn the_summary_omits_the_zero_failure_count_of_a_release_that_only_slows_requests() {
     let results = run("warm-up-release", &["workloads.users.policies=[]", "workloads.users.rate=100/s"]);
     assert_eq!(worst(&results).failed, 0);
     assert!(!summary(&results).contains("incident 0 ") && !summary(&results).contains("incidents 0 "));

@@ -3,7 +3,7 @@
 use sim_core::results::{Results, Verdict};
 
 use crate::support;
-use crate::support::incidents::run;
+use crate::support::incident_scenarios::run;
 
 fn metric(results: &Results, kind: &str, subject: &str, name: &str) -> f64 {
     results.metric(kind, subject, name).unwrap_or_else(|| panic!("{subject}.{name} is missing")).value
@@ -131,7 +131,7 @@ fn a_container_that_failed_its_liveness_probe_restarts_even_if_its_start_up_then
 }
 
 #[test]
-fn a_pause_during_a_start_up_leaves_no_cpu_usage_behind() {
+fn a_pod_paused_during_start_up_does_not_keep_using_start_up_cpu_afterwards() {
     let pod = r#"services.proxy.pod=(startup: "10s", startup_busy: true)"#;
     let faults = r#"faults=[
         (what: Crash, target: (service: "proxy"), when: At("10s")),

@@ -2,7 +2,7 @@
 
 use sim_core::results::Results;
 
-use crate::support::incidents::{path, run};
+use crate::support::incident_scenarios::{path, run};
 
 fn value(results: &Results, subject: &str, metric: &str) -> f64 {
     let found = results.figures.iter().find(|result| result.metric.subject == subject && result.metric.name == metric);
@@ -48,7 +48,7 @@ fn patroni_promotes_the_most_advanced_replica() {
 }
 
 #[test]
-fn patroni_does_not_wait_for_an_advanced_replica_that_is_down_or_cut_off_from_the_store() {
+fn patroni_promotes_a_lagging_replica_if_the_most_up_to_date_one_is_down_or_cannot_reach_etcd() {
     let faults = |third: &str| {
         format!(
             r#"faults=[

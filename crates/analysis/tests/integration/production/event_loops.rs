@@ -2,7 +2,7 @@
 
 use sim_core::results::Results;
 
-use crate::support::incidents::run;
+use crate::support::incident_scenarios::run;
 
 /// Runs a service of event loops with Poisson arrivals. Its work takes 5 ms unless `overrides` change it.
 fn run_loops(rate: u32, overrides: &[&str]) -> Results {

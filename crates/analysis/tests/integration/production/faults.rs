@@ -4,7 +4,7 @@ mod every_target;
 
 use sim_core::results::Results;
 
-use crate::support::incidents::{path, run};
+use crate::support::incident_scenarios::{path, run};
 
 /// The override for one fault from 20 s to 40 s.
 fn fault(what: &str, target: &str) -> String {
@@ -51,7 +51,7 @@ fn during_a_partition_only_clients_that_can_reach_the_lock_acquire_it() {
 }
 
 #[test]
-fn a_lock_whose_holder_is_cut_off_is_free_when_its_session_expires() {
+fn a_lock_held_by_a_partitioned_client_is_released_when_its_session_expires() {
     let wait = |session: &str| {
         let overrides = [
             "duration=40s",
@@ -68,7 +68,7 @@ fn a_lock_whose_holder_is_cut_off_is_free_when_its_session_expires() {
 }
 
 #[test]
-fn an_unreachable_cache_is_a_miss_after_its_timeout() {
+fn a_lookup_in_an_unreachable_cache_times_out_and_counts_as_a_cache_miss() {
     for what in ["Partition", "Pause", "LoseNodes", r#"Latency(delay: "5s")"#] {
         let results = run("shared-cache", &[&fault(what, PAGES)]);
         assert_near(hit_ratio(&results), 66.0, 5.0);
@@ -116,7 +116,7 @@ fn a_cache_in_another_region_adds_a_round_trip_to_each_request() {
 }
 
 #[test]
-fn losing_all_nodes_of_two_zones_stops_a_store() {
+fn a_raft_store_is_unavailable_after_losing_all_nodes_in_two_zones() {
     let results = run("store-zones", &[]);
     assert_near(errors(&results, "users"), 50.0, 3.0);
 }

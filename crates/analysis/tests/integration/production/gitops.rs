@@ -51,7 +51,7 @@ fn without_self_healing_the_next_commit_reverts_a_change() {
 }
 
 #[test]
-fn a_manual_rollback_is_undone_and_a_committed_one_is_not() {
+fn gitops_reverts_a_manual_rollback_but_keeps_one_committed_to_git() {
     let with = |via: &str| {
         let rollback = format!(r#"actions=[(do: Release("shop v1"), when: At("4min"), via: {via})]"#);
         run(&[r#"services.shop.gitops.self_heal=Every("5min")"#, V2, &rollback])
@@ -146,7 +146,7 @@ fn an_unfinished_deployment_has_no_change_failure_rate() {
 }
 
 #[test]
-fn a_revert_is_the_trigger_of_the_overload_that_it_causes() {
+fn a_gitops_revert_of_a_manual_scale_out_is_reported_as_the_trigger_of_the_overload() {
     let results = run(&[
         r#"services.shop.gitops.self_heal=Every("10min")"#,
         r#"actions=[(do: Scale(service: "shop", to: 8), when: At("10s"))]"#,
@@ -156,7 +156,7 @@ fn a_revert_is_the_trigger_of_the_overload_that_it_causes() {
 }
 
 #[test]
-fn a_manual_release_is_reverted_after_its_migration() {
+fn gitops_reverts_a_manual_release_once_its_database_migration_has_finished() {
     let releases = r#"releases=[
         (service: "shop", version: (name: "v2", migration: (of: "db", takes: "20s", expands: true, locks: false))),
         (service: "shop", version: (name: "v1")),
@@ -202,7 +202,7 @@ fn waiting_for_the_gitops_poll_adds_lead_time_but_is_not_a_failed_deployment() {
 }
 
 #[test]
-fn a_release_after_the_last_poll_has_a_warning() {
+fn validation_warns_that_a_release_after_the_last_gitops_poll_is_never_deployed() {
     let loaded = support::load("gitops-reverts-fix", &["duration=2min", "actions=[]", V2]);
     let caveats = language::validate::caveats(&loaded.scenario, &loaded.inputs);
     assert!(caveats.iter().any(|caveat| caveat.message.contains("shop v2 is never deployed")), "{caveats:?}");

@@ -1,6 +1,6 @@
 //! Tests caches that are full when the run starts.
 
-use crate::support::incidents::run;
+use crate::support::incident_scenarios::run;
 
 /// Returns the hit ratio in percent over about 5,000 requests. The cache holds 30,000 of 100,000 equally popular keys.
 fn hit_ratio(settings: &str, overrides: &[&str]) -> f64 {

@@ -21,7 +21,7 @@ fn an_action_waits_only_for_the_control_planes_of_the_regions_that_it_changes() 
 }
 
 #[test]
-fn replicas_must_belong_to_one_cluster() {
+fn a_replica_group_that_is_not_assigned_to_a_cluster_is_rejected() {
     let path = support::folder().join("cluster-per-region.ron");
     let error = gameday_analysis::load(path.to_str().unwrap(), &["services.shop.groups=[(replicas: 6)]".to_owned()])
         .unwrap_err();

@@ -73,7 +73,7 @@ fn valid_files() -> Vec<Tokens> {
 }
 
 #[test]
-fn mutants_run_or_are_rejected_with_a_location() {
+fn mutated_scenario_files_either_run_or_are_rejected_with_an_error_location() {
     support::assert_rate(&seeds(MUTANTS), 0..MUTANTS, check_mutants);
 }
 

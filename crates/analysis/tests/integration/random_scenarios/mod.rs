@@ -8,13 +8,13 @@ mod chaos;
 mod cluster;
 mod connections;
 mod containers;
+mod database_pool_and_cache;
+mod error_statuses;
 mod extra_settings;
 mod fuzz;
 mod generator;
 mod mutation;
-mod pools;
-mod stateful;
-mod statuses;
+mod stateful_sets;
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
@@ -207,7 +207,7 @@ fn random_scenarios_keep_invariants_with_mirrored_calls() {
 
 #[test]
 fn random_scenarios_keep_invariants_with_error_statuses() {
-    check_seeds(SEEDS / 6, |seed| (statuses::extend(seed, &Generator::new(seed).scenario()), Guarantee::None));
+    check_seeds(SEEDS / 6, |seed| (error_statuses::extend(seed, &Generator::new(seed).scenario()), Guarantee::None));
 }
 
 #[test]
@@ -220,15 +220,17 @@ fn random_scenarios_keep_invariants_with_cpu_routing_and_remote_components() {
 
 #[test]
 fn random_clusters_keep_invariants_with_stateful_sets() {
-    check_seeds(SEEDS / 6, |seed| (stateful::extend(seed, &Cluster::new(seed).scenario()), Guarantee::None));
+    check_seeds(SEEDS / 6, |seed| (stateful_sets::extend(seed, &Cluster::new(seed).scenario()), Guarantee::None));
 }
 
 #[test]
 fn random_clusters_keep_invariants_with_pools_and_caches_in_front_of_a_database() {
     check_seeds(SEEDS / 5, |seed| {
-        let text = (0..100).find_map(|attempt| pools::extend(seed, &Cluster::new(seed + 10_000 * attempt).scenario()));
+        let text = (0..100).find_map(|attempt| {
+            database_pool_and_cache::extend(seed, &Cluster::new(seed + 10_000 * attempt).scenario())
+        });
         let text = text.expect("some cluster has a database");
-        (if seed % 3 == 0 { stateful::extend(seed, &text) } else { text }, Guarantee::None)
+        (if seed % 3 == 0 { stateful_sets::extend(seed, &text) } else { text }, Guarantee::None)
     });
 }
 
@@ -250,7 +252,7 @@ fn random_clusters_keep_invariants_with_sidecars_and_init_containers() {
 fn random_clusters_keep_invariants_with_sidecars_stateful_sets_and_connections_at_once() {
     check_seeds(SEEDS / 15, |seed| {
         let text = containers::extend(seed, &Cluster::new(seed).scenario());
-        let text = if seed % 4 == 0 { text } else { stateful::extend(seed, &text) };
+        let text = if seed % 4 == 0 { text } else { stateful_sets::extend(seed, &text) };
         let text = if seed % 3 == 0 { extra_settings::extend(seed, &text) } else { text };
         (connections::extend(seed, &text), Guarantee::None)
     });

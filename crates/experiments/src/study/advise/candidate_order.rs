@@ -17,7 +17,7 @@ use sim_core::results::Results;
 
 use super::candidates::{Offer, overrides};
 use super::configurations::ConfigurationSet;
-use super::suspects;
+use super::suspect_services;
 use crate::study::Level;
 
 /// The number of incidents whose causal chains are followed.
@@ -50,7 +50,7 @@ enum Priority {
 pub(super) fn by_cause(offers: &[Offer], configs: &ConfigurationSet, baseline: &Results) -> Ordered {
     let scenario = configs.base();
     let at_limit = at_limit(scenario, baseline);
-    let suspects = suspects::ranks(&configs.plan, scenario, baseline);
+    let suspects = suspect_services::ranks(&configs.plan, scenario, baseline);
     let parts = parts_by_path(scenario);
     let chain = involved(scenario, baseline);
     let limits: BTreeSet<Vec<String>> = scenario.raised_limits().iter().map(|changes| overrides(changes)).collect();

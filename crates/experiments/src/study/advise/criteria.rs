@@ -12,7 +12,7 @@ use sim_core::stats::Welford;
 use super::checks::{CheckRule, severity};
 use super::report::{CheckResult, Reason, Shift};
 use super::runner::{Runner, mean};
-use super::{INDIFFERENCE, evaded_faults, healthy_releases};
+use super::{INDIFFERENCE, evaded_faults, release_promotion_check};
 use crate::study::{Limit, Plan};
 
 /// A metric that rises by this fraction of its baseline counts as worse, even if there are too few replications for
@@ -106,7 +106,7 @@ impl Criteria {
         let invariants =
             known.iter().filter(|metric| is_invariant(metric)).map(|metric| record(plan, metric.clone())).collect();
         let is_needed = |metric: &&Metric| {
-            healthy_releases::is_outcome(metric) || evaded_faults::is_needed(metric) || is_unprocessed(metric)
+            release_promotion_check::is_outcome(metric) || evaded_faults::is_needed(metric) || is_unprocessed(metric)
         };
         for metric in known.iter().filter(is_needed) {
             record(plan, metric.clone());

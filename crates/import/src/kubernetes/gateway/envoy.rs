@@ -6,10 +6,10 @@ use super::rules::statuses;
 use crate::Reading;
 use crate::kubernetes::Object;
 use crate::kubernetes::mesh::{positive_count, positive_seconds};
-use crate::origin::Sourced;
 use crate::system::{
     Algorithm, Balancing, ConnectionPool, OutlierDetection, RetryOn, RetryPolicy, RouteRule, TrafficPolicy, Warmup,
 };
+use crate::value_origin::Sourced;
 use crate::yaml::{Node, ParseError};
 
 const PRODUCT: &str = "Envoy Gateway";

@@ -11,8 +11,8 @@ use std::collections::{BTreeMap, BTreeSet};
 pub(super) use self::envoy::traffic_policy;
 use super::{Object, mesh};
 use crate::Reading;
-use crate::origin::Sourced;
 use crate::system::{RouteRule, RouteTable, Router, namespaces_match};
+use crate::value_origin::Sourced;
 use crate::yaml::{Node, ParseError};
 
 #[derive(Debug, Default)]

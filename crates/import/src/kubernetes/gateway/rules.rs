@@ -3,8 +3,8 @@
 use crate::Reading;
 use crate::kubernetes::Object;
 use crate::kubernetes::mesh::{self, percentage, positive_seconds};
-use crate::origin::Sourced;
 use crate::system::{Backend, PathMatch, RequestMatch, RetryOn, RetryPolicy, RouteRule, Router, namespaces_match};
+use crate::value_origin::Sourced;
 use crate::yaml::{Node, ParseError};
 
 const PRODUCT: &str = "Gateway API";

@@ -5,8 +5,8 @@
 
 use crate::Reading;
 use crate::kubernetes::Object;
-use crate::origin::Sourced;
 use crate::system::{Algorithm, Backend, Balancing, ConnectionPool, RouteRule, TrafficPolicy, Warmup};
+use crate::value_origin::Sourced;
 use crate::yaml::{self, Node, ParseError};
 
 pub(super) const PREFIX: &str = "alb.ingress.kubernetes.io/";

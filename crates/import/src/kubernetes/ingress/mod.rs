@@ -14,8 +14,8 @@ pub(super) use self::alb::service_policy;
 pub(super) use self::other_controllers::{contour, default_timeout, openshift, traefik};
 use super::{Object, expose, mesh};
 use crate::Reading;
-use crate::origin::Sourced;
 use crate::system::{Backend, PathMatch, RequestMatch, Route, RouteRule, RouteTable, Router};
+use crate::value_origin::Sourced;
 use crate::yaml::{Node, ParseError};
 
 /// The namespace, host and path of a rule.

@@ -3,8 +3,8 @@
 //! Every request is assumed to be idempotent, so it can be retried on the next upstream. Like the controller, the
 //! importer replaces an invalid annotation with its default, but it also reports the annotation.
 
-use crate::origin::Sourced;
 use crate::system::{Algorithm, Backend, Balancing, ConnectionPool, RateLimit, RetryOn, RetryPolicy, RouteRule};
+use crate::value_origin::Sourced;
 use crate::yaml::Node;
 
 pub(super) const PREFIX: &str = "nginx.ingress.kubernetes.io/";

@@ -2,10 +2,10 @@
 //! policies are reported as not modelled.
 
 use crate::Reading;
+use crate::field_accounting::Omission;
 use crate::kubernetes::{Object, mesh};
-use crate::ledger::Omission;
-use crate::origin::Sourced;
 use crate::system::{Backend, PathMatch, RequestMatch, RouteRule, RouteTable, Router};
+use crate::value_origin::Sourced;
 use crate::yaml::{Node, ParseError};
 
 /// The default response timeout in seconds of the controller with this class or name, if it is known to have one.

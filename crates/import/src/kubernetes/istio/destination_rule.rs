@@ -4,11 +4,11 @@ use super::{destination_of, exported_to};
 use crate::Reading;
 use crate::kubernetes::mesh::{percentage, positive_count, positive_seconds};
 use crate::kubernetes::{Object, labels};
-use crate::origin::Sourced;
 use crate::system::{
     Algorithm, Balancing, ConnectionPool, DestinationRule, OutlierDetection, PortPolicies, Subset, TrafficPolicy,
     Warmup,
 };
+use crate::value_origin::Sourced;
 use crate::yaml::{Node, ParseError};
 
 /// The largest hash ring that Envoy and a scenario accept.

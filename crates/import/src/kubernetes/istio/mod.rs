@@ -10,8 +10,8 @@ pub(super) use self::routes::{State, delegate, virtual_service};
 use super::Object;
 use super::mesh::positive_seconds;
 use crate::Reading;
-use crate::origin::Sourced;
 use crate::system::{Access, MeshConfig, Port, Protocol, Service, namespaces_match};
+use crate::value_origin::Sourced;
 use crate::yaml::{self, Node, ParseError};
 
 /// Resolves `host` to the imported name of a Service or external host. An unknown host is returned unchanged.

@@ -6,8 +6,8 @@ use super::{destination_of, exported_to};
 use crate::Reading;
 use crate::kubernetes::mesh::{self, percentage, positive_seconds};
 use crate::kubernetes::{Object, labels};
-use crate::origin::Sourced;
 use crate::system::{Backend, PathMatch, RequestMatch, RetryOn, RetryPolicy, RouteRule, RouteTable, Router};
+use crate::value_origin::Sourced;
 use crate::yaml::{Node, ParseError};
 
 /// The rules of each delegate VirtualService, keyed by its imported name.

@@ -8,8 +8,8 @@ use crate::kubernetes::Object;
 use crate::kubernetes::field_values::{Given, OrDefault, choice, count, from, number, only, seconds, unmodelled};
 use crate::kubernetes::hpa::{average, utilization};
 use crate::kubernetes::workload::REPLICAS_MAX;
-use crate::origin::Sourced;
 use crate::system::{Autoscaler, Behavior, Controller, Kpa, Metric, ScalerDetails};
+use crate::value_origin::Sourced;
 use crate::yaml::{Node, ParseError};
 
 const PREFIX: &str = "autoscaling.knative.dev/";

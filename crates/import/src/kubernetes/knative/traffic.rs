@@ -5,8 +5,8 @@ use super::KNATIVE;
 use crate::Reading;
 use crate::calls::Known;
 use crate::kubernetes::{Object, expose};
-use crate::origin::Sourced;
 use crate::system::{Backend, Port, RouteRule, RouteTable, Router, Service, Subset};
+use crate::value_origin::Sourced;
 use crate::yaml::ParseError;
 
 /// The workload of a revision, and its percentage of the traffic.

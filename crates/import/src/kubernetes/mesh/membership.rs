@@ -5,8 +5,8 @@
 use std::collections::BTreeMap;
 
 use crate::kubernetes::Object;
-use crate::origin::Sourced;
 use crate::system::{Membership, System};
+use crate::value_origin::Sourced;
 use crate::yaml::Node;
 
 /// Each mesh with the name of its proxy container, and the labels or annotations that turn it on.

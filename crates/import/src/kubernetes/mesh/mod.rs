@@ -7,8 +7,8 @@ use std::collections::BTreeSet;
 pub(super) use super::mistakes::check_backends;
 use super::{CORE, Kinds, Object, expose, gateway, ingress, istio, read_kinds};
 use crate::Reading;
-use crate::origin::Sourced;
 use crate::system::{Abort, Delay, PathMatch, RequestMatch, Retries, Route, RouteRule, RouteTable, Share, System};
+use crate::value_origin::Sourced;
 use crate::yaml::{Node, ParseError};
 
 const ISTIO: &[&str] = &["networking.istio.io"];

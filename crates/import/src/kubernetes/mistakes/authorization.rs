@@ -6,12 +6,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::connections::{Client, Connection};
 use super::mutual_tls::{is_outside_mesh, is_plaintext, scope};
 use super::policies::{ByWorkload, Match, Obstacle, Scope, report};
+use super::required_connections::{Client, Connection};
 use super::{Object, items};
 use crate::Reading;
-use crate::ledger::Omission;
+use crate::field_accounting::Omission;
 use crate::system::{System, Workload};
 use crate::yaml::Node;
 

@@ -4,19 +4,19 @@
 //! that nothing is known to use, is reported as minor. Objects are checked while they are read. Checks that need the
 //! calls or the roles of workloads are kept in [`Pending`] until those are inferred.
 
-mod addresses;
 mod authorization;
-mod connections;
 mod missing_references;
 mod mutual_tls;
 mod network_policy;
 mod pod_selector_index;
 mod policies;
 mod ports;
+mod required_connections;
 mod routes;
 mod services;
 mod storage;
 mod udp;
+mod unexposed_service_ports;
 mod validation;
 mod volume_claims;
 
@@ -25,9 +25,9 @@ use std::collections::BTreeMap;
 pub(super) use self::routes::check_backends;
 use super::{Object, State, WORKLOADS, is_among};
 use crate::Reading;
-use crate::ledger::Omission;
-use crate::origin::Location;
+use crate::field_accounting::Omission;
 use crate::system::System;
+use crate::value_origin::Location;
 use crate::yaml::{Node, Use, Value};
 
 /// The checks that are deferred until the calls are inferred.
@@ -113,11 +113,11 @@ pub(crate) fn check_traffic(system: &mut System, state: State) {
         found.extend(evidence.review(&report, port, &[workload], system));
     }
     found.extend(services::without_replicas(system));
-    found.extend(addresses::check(system, &mut evidence));
+    found.extend(unexposed_service_ports::check(system, &mut evidence));
     found.extend(udp::check(system, udp_services));
     found.extend(storage::check(system, local_volumes));
     if !network.is_empty() || !authorization.is_empty() || !mutual_tls.is_empty() {
-        let connections = connections::all(system);
+        let connections = required_connections::all(system);
         found.extend(network.check(system, &connections));
         found.extend(authorization.check(system, &connections));
         found.extend(mutual_tls.check(system, &connections));

@@ -7,10 +7,10 @@ use std::collections::BTreeMap;
 
 use super::super::selectors::selector;
 use super::Object;
-use super::connections::{Client, Connection, has_controller};
 use super::policies::{ByWorkload, Obstacle, Scope, report};
+use super::required_connections::{Client, Connection, has_controller};
 use crate::Reading;
-use crate::ledger::Omission;
+use crate::field_accounting::Omission;
 use crate::system::{Membership, System, Workload};
 use crate::yaml::Node;
 

@@ -9,12 +9,12 @@ use std::collections::BTreeMap;
 
 use super::super::selectors::{labels, selector};
 use super::Object;
-use super::connections::{Client, Connection, has_controller};
 use super::pod_selector_index::PeerIndex;
 use super::policies::{ByWorkload, Match, Obstacle, Scope, report};
 use super::ports::{number, protocol};
+use super::required_connections::{Client, Connection, has_controller};
 use crate::Reading;
-use crate::ledger::Omission;
+use crate::field_accounting::Omission;
 use crate::system::{Membership, Operator, Requirement, System, Workload, namespaces_match};
 use crate::yaml::{Node, ParseError};
 

@@ -3,9 +3,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::connections::{Client, Connection};
+use super::required_connections::{Client, Connection};
 use crate::Reading;
-use crate::ledger::Omission;
+use crate::field_accounting::Omission;
 use crate::system::Requirement;
 
 /// A report names at most this many connections.

@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Findings, containers, is_placeholder, items};
-use crate::ledger::Omission;
+use crate::field_accounting::Omission;
 use crate::system::{DeclaredPort, PodPorts, Program, System, Variable, Workload};
 use crate::yaml::Node;
 

@@ -6,7 +6,7 @@ use super::super::selectors::{POD_INDEX, POD_NAME, labels};
 use super::ports::{Evidence, protocol};
 use super::{Object, is_placeholder, items};
 use crate::Reading;
-use crate::ledger::Omission;
+use crate::field_accounting::Omission;
 use crate::system::{Arrival, Controller, Service, Strategy, System, Workload, serving_ports};
 use crate::yaml::Node;
 

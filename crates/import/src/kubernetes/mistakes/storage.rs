@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::{Object, items};
 use crate::Reading;
-use crate::ledger::Omission;
+use crate::field_accounting::Omission;
 use crate::system::{Role, System, Topology};
 use crate::yaml::Node;
 

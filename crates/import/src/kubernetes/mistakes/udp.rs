@@ -3,7 +3,7 @@
 use super::ports::protocol;
 use super::{Object, items};
 use crate::Reading;
-use crate::ledger::Omission;
+use crate::field_accounting::Omission;
 use crate::system::{System, UsedAddress};
 
 /// Prepares a report if all of a Service's ports are UDP. The report's `name` is the Service's name.

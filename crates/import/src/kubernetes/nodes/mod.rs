@@ -15,8 +15,8 @@ use std::collections::{BTreeMap, BTreeSet};
 pub(super) use self::objects::{Blueprint, Machine, node, node_pool};
 use super::placement::{EVICTION_SECONDS, REGION, ZONE};
 use crate::Reading;
-use crate::origin::{Origin, Sourced};
 use crate::system::{self, Operator, Pool, Reach, Requirement, Scope, System, Workload};
+use crate::value_origin::{Origin, Sourced};
 
 /// The number of zones to assume if the files do not list them.
 const ZONES: usize = 3;

@@ -11,10 +11,10 @@ use super::super::placement::{EFFECTS, HOST, label_key};
 use super::super::selectors::{equal, expressions};
 use super::super::{Object, labels};
 use crate::Reading;
-use crate::ledger::Omission;
-use crate::origin::{Origin, Sourced};
+use crate::field_accounting::Omission;
 use crate::system::{Requirement, Taint};
 use crate::units::quantity;
+use crate::value_origin::{Origin, Sourced};
 use crate::yaml::{Node, ParseError};
 
 /// The node labels in which cloud providers store the name of a node's pool.

@@ -5,9 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::super::placement::{HOST, REGION, ZONE};
 use super::sizing::{self, Demand};
 use super::{Blueprint, Machine, eligible, meets, usual_value, zone_label};
-use crate::ledger::Omission;
-use crate::origin::{Origin, Sourced};
+use crate::field_accounting::Omission;
 use crate::system::{Operator, Pool, Requirement, System, Workload};
+use crate::value_origin::{Origin, Sourced};
 
 type Labels = BTreeMap<String, String>;
 

@@ -4,8 +4,8 @@
 //! autoscaler's maximum and in a rollout. If one of three zones is lost, its pods therefore fit into the other two.
 
 use super::Blueprint;
-use crate::origin::Sourced;
 use crate::system::{ContainerRole, Pool, Scope, Strategy, System, Workload};
+use crate::value_origin::Sourced;
 
 /// The CPU of the smallest guessed node: 8 cores. Guessed nodes have 4 GiB of memory per core.
 pub(super) const CPU_MILLIS: f64 = 8_000.0;

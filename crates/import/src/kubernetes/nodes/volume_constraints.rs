@@ -3,8 +3,8 @@
 
 use super::super::placement::{HOST, ZONE};
 use super::zone_label;
-use crate::origin::Sourced;
 use crate::system::{Neighbours, Reach, Requirement, Scope, Sharing, Strategy, System, Workload, is_zero};
+use crate::value_origin::Sourced;
 
 /// Whether a second pod of `workload` may be unable to mount its volume.
 fn is_exclusive(workload: &Workload) -> bool {

@@ -4,10 +4,10 @@
 use std::collections::BTreeSet;
 
 use super::calls::{TIMEOUT_SECONDS_MIN, Writer, connection_limit, is_balanced};
-use crate::origin::Sourced;
-use crate::ron::{Entry, cite, element, field, fields, left_out, list, plain, setting};
+use crate::ron_output::{Entry, cite, element, field, fields, left_out, list, plain, setting};
 use crate::scenario::span;
 use crate::system::{ActiveCheck, Method, PoolServer, PoolTarget, Product, ServerPool, System};
+use crate::value_origin::Sourced;
 
 /// The largest weight that a `Balance` step accepts.
 const WEIGHT_MAX: f64 = 1_000.0;

@@ -1,10 +1,10 @@
 //! Writes the caches of proxies. Each endpoint has its own, because the keys of different endpoints are different URIs.
 
 use super::calls::TIMEOUT_SECONDS_MIN;
-use crate::origin::Sourced;
-use crate::ron::{Entry, element, entry, field, fields, list, plain, setting, text};
+use crate::ron_output::{Entry, element, entry, field, fields, list, plain, setting, text};
 use crate::scenario::span;
 use crate::system::{ProxyCache, ProxyEndpoint, System};
+use crate::value_origin::Sourced;
 
 fn name(proxy: &str, endpoint: &ProxyEndpoint) -> String {
     // Replace `/` with `+`, and `.` with `:`. The cache names stay unique, because endpoint names contain neither `+`
@@ -34,9 +34,10 @@ fn component(cache: &ProxyCache) -> Vec<Entry> {
         cache.lock_seconds.iter().map(|seconds| field("coalesce", fields("Lock", vec![time("timeout", seconds)]))),
     );
     if cache.inactive_seconds.value < cache.ttl_seconds.value {
-        settings.push(crate::ron::left_out(&cache.inactive_seconds.origin, "unused entries stay until they expire"));
+        settings
+            .push(crate::ron_output::left_out(&cache.inactive_seconds.origin, "unused entries stay until they expire"));
     }
-    settings.push(crate::ron::cite(&cache.inactive_seconds.origin));
+    settings.push(crate::ron_output::cite(&cache.inactive_seconds.origin));
     settings
 }
 

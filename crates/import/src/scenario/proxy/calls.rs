@@ -6,13 +6,13 @@
 use super::backends::{balancer, health, whole_weights};
 use super::limits::Zones;
 use super::retries::{Retries, classes};
-use crate::origin::Origin;
-use crate::ron::{Entry, Ron, cite, element, field, fields, left_out, list, plain, text};
-use crate::scenario::stores::Stores;
+use crate::ron_output::{Entry, Ron, cite, element, field, fields, left_out, list, plain, text};
+use crate::scenario::data_stores::Stores;
 use crate::scenario::{number, span};
 use crate::system::{
     Failure, Forward, PoolTarget, Proxy, ProxyEndpoint, ProxyLimit, Reconnect, Recovery, ServerPool, System, Workload,
 };
+use crate::value_origin::Origin;
 
 /// The smallest timeout that is written, because a timeout of zero would expire immediately.
 pub(super) const TIMEOUT_SECONDS_MIN: f64 = 0.001;

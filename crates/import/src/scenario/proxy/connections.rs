@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 
 use super::calls::{TIMEOUT_SECONDS_MIN, is_balanced};
-use crate::origin::Origin;
-use crate::ron::{Entry, cite, entry, field, fields, left_out, plain, setting};
+use crate::ron_output::{Entry, cite, entry, field, fields, left_out, plain, setting};
 use crate::scenario::span;
 use crate::system::{Forward, Keepalive, PoolTarget, Product, Proxy, ServerPool};
+use crate::value_origin::Origin;
 
 /// The time after which Linux abandons a connection attempt, regardless of the client's timeout.
 const CONNECT_SECONDS_MAX: f64 = 127.0;

@@ -5,9 +5,9 @@
 
 use std::collections::BTreeMap;
 
-use crate::origin::{Location, Origin};
-use crate::ron::{Entry, element, field, fields, left_out, plain, text};
+use crate::ron_output::{Entry, element, field, fields, left_out, plain, text};
 use crate::system::{Allowance, Proxy, ProxyLimit, RequestRate};
+use crate::value_origin::{Location, Origin};
 
 /// A call that gets more than this fraction of a shared limit is treated as having the whole limit.
 const WHOLE_SHARE: f64 = 0.999;

@@ -8,10 +8,10 @@ mod limits;
 mod retries;
 
 use self::calls::Writer;
-use super::stores::Stores;
-use crate::origin::{Origin, Sourced};
-use crate::ron::{Entry, element, entry, field, fields, list, map, plain, text};
+use super::data_stores::Stores;
+use crate::ron_output::{Entry, element, entry, field, fields, list, map, plain, text};
 use crate::system::{Failure, Method, Product, Proxy, ProxyEndpoint, System, Workload};
+use crate::value_origin::{Origin, Sourced};
 
 /// The proxy's guessed CPU time per request. It is written to the scenario only if a limit or an autoscaler depends on
 /// it.

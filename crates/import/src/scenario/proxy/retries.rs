@@ -1,11 +1,11 @@
 //! Writes a proxy's retry policy.
 
 use super::calls::TIMEOUT_SECONDS_MIN;
-use crate::origin::Origin;
-use crate::ron::{Entry, Ron, cite, element, field, fields, list, plain, text};
+use crate::ron_output::{Entry, Ron, cite, element, field, fields, list, plain, text};
 use crate::scenario::quantities::IDEMPOTENT_ONLY;
 use crate::scenario::span;
 use crate::system::{Failure, Forward, Reconnect};
+use crate::value_origin::Origin;
 
 /// The most attempts that a `Retry` accepts.
 const ATTEMPTS_MAX: u32 = 1_000;

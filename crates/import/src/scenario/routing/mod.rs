@@ -3,7 +3,7 @@
 //! The imported files do not say how often each path is requested, so traffic is split equally among the distinct
 //! routes and marked as a guess.
 
-mod client;
+mod connection_settings;
 mod policies;
 mod steps;
 
@@ -11,11 +11,11 @@ use std::collections::BTreeSet;
 
 use self::steps::Plan;
 pub(super) use self::steps::citations_only;
-use super::baseline::LoadLimits;
+use super::healthy_load_guesses::LoadLimits;
 use super::span;
-use crate::origin::Origin;
-use crate::ron::{Entry, element, entry, field, fields, list, map, plain, text};
+use crate::ron_output::{Entry, element, entry, field, fields, list, map, plain, text};
 use crate::system::{Caller, Leg, ResolvedRoute, Router, System, Workload};
+use crate::value_origin::Origin;
 
 /// The assumed response time of a host outside the cluster, in seconds.
 const EXTERNAL_SECONDS: f64 = 0.05;
@@ -176,8 +176,10 @@ impl System {
             let service = self.destination(name)?;
             let sleep = element(fields("Sleep", vec![element(span(EXTERNAL_SECONDS))]));
             let sleep = sleep.guessed("the files do not give the response time of an external host");
-            let mut all =
-                vec![super::aliases::for_host(name, Some(&service.access.host)), field("workers", plain("None"))];
+            let mut all = vec![
+                super::service_name_aliases::for_host(name, Some(&service.access.host)),
+                field("workers", plain("None")),
+            ];
             all.extend(self.balancing_fields(name, false, false));
             all.push(field("endpoints", map(vec![entry("request", list(vec![sleep]))])));
             let comment = format!("{} is outside the cluster.", service.access.host);

@@ -1,13 +1,13 @@
 //! Writes the policies of a routed call, outermost first, in the order in which a proxy applies them.
 
-use crate::origin::Sourced;
-use crate::ron::{Entry, cite, element, field, fields, left_out, list, plain, setting, text};
-use crate::scenario::baseline::LoadLimits;
+use crate::ron_output::{Entry, cite, element, field, fields, left_out, list, plain, setting, text};
+use crate::scenario::healthy_load_guesses::LoadLimits;
 use crate::scenario::quantities::IDEMPOTENT_ONLY;
 use crate::scenario::span;
 use crate::system::{
     Cluster, ConnectionPool, Leg, Protocol, RateLimit, ResolvedRoute, RetryOn, RetryPolicy, RouteRule, Workload,
 };
+use crate::value_origin::Sourced;
 
 /// Istio's value for a limit that is not set.
 const UNLIMITED: u32 = u32::MAX;

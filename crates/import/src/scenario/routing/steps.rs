@@ -5,13 +5,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::client::connection;
+use super::connection_settings::connection;
 use super::policies::policies;
-use crate::ledger::Citations;
-use crate::origin::{Origin, Sourced};
-use crate::ron::{Entry, Ron, cite, element, entry, field, fields, left_out, list, plain, text};
+use crate::field_accounting::Citations;
+use crate::ron_output::{Entry, Ron, cite, element, entry, field, fields, left_out, list, plain, text};
 use crate::scenario::span;
 use crate::system::{Cluster, Leg, LegTarget, PathMatch, ResolvedRoute, Router, System};
+use crate::value_origin::{Origin, Sourced};
 
 pub(super) const PATH_SHARES: &str = "the files do not say how often each path is requested";
 

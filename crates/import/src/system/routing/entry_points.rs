@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use super::resolve::reachable;
 use super::{Caller, Cluster, Leg, ResolvedRoute, Service};
-use crate::origin::Sourced;
 use crate::system::System;
+use crate::value_origin::Sourced;
 
 /// The routes of gateways, grouped into entry points. Rules that lead to the same workload belong to the same entry
 /// point.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::origin::{Origin, Sourced};
+use crate::value_origin::{Origin, Sourced};
 
 /// A proxy's traffic settings for one group of pods. A more specific policy replaces each field as a whole, without
 /// merging nested settings.

@@ -2,12 +2,12 @@
 //!
 //! Follows Istio 1.32's pilot (`networking/core/route/route.go`) for the order of rules and for their callers.
 
-use super::match_index::MatchIndex;
+use super::shadowed_rules::MatchIndex;
 use super::{
     Backend, Membership, Protocol, RequestMatch, RetryPolicy, RouteRule, RouteTable, Router, Service, TrafficPolicy,
 };
-use crate::origin::{Origin, Sourced};
 use crate::system::{System, Workload, namespaces_match};
+use crate::value_origin::{Origin, Sourced};
 
 /// The sender of requests to a Service.
 #[derive(Clone, Copy, Debug)]

@@ -1,7 +1,7 @@
 //! Routing rules in one form for Istio, the Gateway API and Ingress controllers.
 
 use super::TrafficPolicy;
-use crate::origin::{Location, Origin, Sourced};
+use crate::value_origin::{Location, Origin, Sourced};
 
 /// The kind of proxy that routes a request, which determines the default settings. If several kinds of proxy serve one
 /// workload, the kind that comes last in this enum determines the scenario's load balancer.

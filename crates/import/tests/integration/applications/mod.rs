@@ -1,10 +1,10 @@
 //! Tests how the importer infers each workload's role, concurrency, start-up time and data stores.
 
 mod capacity;
-mod clients;
-mod consumers;
-mod outages;
-mod stores;
+mod client_settings;
+mod consumer_lag_check;
+mod data_store_outages;
+mod data_stores;
 mod unmodelled_settings;
 
 use import::DraftValue;

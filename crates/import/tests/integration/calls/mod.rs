@@ -1,7 +1,7 @@
 //! Tests that the importer infers calls and entry points, and that the imported scenario is healthy without faults.
 
 mod addresses;
-mod builds;
+mod dockerfiles_and_source_code;
 mod entry_points;
 mod guessed_load;
 mod weak_evidence;

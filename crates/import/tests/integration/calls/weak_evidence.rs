@@ -69,7 +69,7 @@ fn calls_are_inferred_from_mounted_config_and_init_container_wait_loops() {
 }
 
 #[test]
-fn depends_on_lets_a_fault_propagate_and_reaches_each_service_once() {
+fn depends_on_becomes_guessed_calls_that_propagate_faults_and_reach_each_service_once() {
     let service =
         |at: usize| format!("  {}: {{image: a{at}, depends_on: [{}]}}\n", NAMES[at], NAMES[at + 1..].join(", "));
     let imported = compose(&(0..NAMES.len()).map(service).collect::<String>());

@@ -87,7 +87,7 @@ listen stats\n bind :8404\n stats auth admin:hunter\n";
 }
 
 #[test]
-fn a_store_and_the_proxy_in_front_of_it_keep_their_roles() {
+fn haproxy_in_front_of_redis_is_imported_as_the_proxy_despite_misleading_names_and_mounts() {
     let compose = "services:
   web: { image: example/web, ports: ['80:80'], environment: { REDIS_HOST: redis } }
   redis: { image: example/lb, volumes: ['./haproxy.cfg:/etc/haproxy/haproxy.cfg'] }

@@ -128,7 +128,7 @@ fn a_gateway_applies_its_routes_to_a_public_host() {
 }
 
 #[test]
-fn a_delegate_inherits_the_timeout_of_its_root() {
+fn a_delegate_virtual_service_inherits_the_timeout_of_the_root_virtual_service() {
     let root = "hosts: [shop.example.com], gateways: [public],
         http: [{ match: [{ uri: { prefix: /api } }], delegate: { name: api }, timeout: 100ms }]";
     let root = object("networking.istio.io/v1", "VirtualService", "root", root);
@@ -159,7 +159,7 @@ fn only_the_listed_conditions_are_retried() {
 }
 
 #[test]
-fn injected_faults_are_neither_retried_nor_timed_out() {
+fn route_retries_and_timeouts_do_not_apply_to_aborts_and_delays_injected_by_istio() {
     let with = |fields: &str| run(&manifests(&[&web(), &app("api", 3), &route(fields)]), &[]);
     let abort = "fault: { abort: { httpStatus: 503, percentage: { value: 30 } } }";
     let retried = with(&format!("{abort}, retries: {{ attempts: 3, retryOn: 5xx }}"));

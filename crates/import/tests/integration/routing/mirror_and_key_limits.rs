@@ -77,7 +77,7 @@ fn attempts(steps: &str) -> [f64; 3] {
 }
 
 #[test]
-fn steps_make_the_same_calls_before_and_after_a_mirror_or_a_balance() {
+fn a_mirror_or_balance_step_does_not_change_the_calls_made_by_adjacent_steps() {
     let steps = [
         r#"Mirror(to: "a")"#,
         r#"Mirror(to: "broken", times: 2, policies: [Retry(attempts: 2), Timeout("1s")])"#,
@@ -121,7 +121,7 @@ fn a_mirrored_call_to_each_shard_reaches_all_of_them() {
 }
 
 #[test]
-fn a_limit_per_key_follows_erlangs_loss_formula_for_each_key() {
+fn a_per_key_concurrency_limit_rejects_the_percentage_predicted_by_erlangs_loss_formula() {
     let text = r#"Scenario(
         name: "limit",
         duration: "20s",

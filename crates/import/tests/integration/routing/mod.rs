@@ -1,6 +1,6 @@
 //! Tests the import of Istio, Gateway API and Ingress routing, by running the imported scenarios.
 
-mod destinations;
+mod destination_rules;
 mod gateway;
 mod ingress;
 mod istio;

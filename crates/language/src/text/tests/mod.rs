@@ -1,11 +1,11 @@
 //! Tests of parsing and diagnostics, against a small schema that resembles a scenario.
 
+mod diagnostic_locations;
 mod fuzz;
-mod locations;
-mod names;
 mod overrides;
 mod shorthands;
 mod syntax;
+mod unknown_and_missing_names;
 mod unreadable_files;
 mod values;
 

@@ -35,7 +35,7 @@ fn shorthands_equal_their_long_forms() {
 
 /// `autoscaler: None` differs from omitting the field, which inherits the service's autoscaler.
 #[test]
-fn group_can_disable_the_service_autoscaler() {
+fn a_replica_group_can_disable_the_autoscaler_inherited_from_its_service() {
     let with = |text: &str| {
         read(
             &GOOD

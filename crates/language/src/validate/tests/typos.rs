@@ -5,7 +5,7 @@ use insta::assert_snapshot;
 use super::*;
 
 #[test]
-fn almost_valid_values_get_specific_errors() {
+fn negative_values_missing_units_and_wrong_variants_get_specific_help() {
     let output = errors_after(&[
         ("MinAvailable(\"80%\")", "MaxUnavailable(-2)"),
         ("pod: (cpu: \"1\"", "pod: (cpu: \"-4\""),

@@ -6,10 +6,10 @@ use std::ops::Range;
 use sim_core::order::Order;
 use telemetry::{RequestStats, ServiceName, Telemetry};
 
-use super::{Counted, frontends};
-use crate::base::Names;
+use super::{Counted, proxy_count_check};
+use crate::base_scenario::Names;
 use crate::formatting::{count, listed};
-use crate::model::{Body, Endpoint, Model, Route};
+use crate::inferred_model::{Body, Endpoint, Model, Route};
 use crate::structure::proxies::Proxies;
 use crate::structure::{Part, Traced, routes};
 
@@ -41,7 +41,7 @@ pub(in crate::structure) fn place(
         _ => telemetry.metrics.requests(scraped.as_ref(), &resolve),
     };
     let first_new = model.endpoints.len();
-    let has_unexplained = logs.is_empty() && frontends::report(&metrics, model);
+    let has_unexplained = logs.is_empty() && proxy_count_check::report(&metrics, model);
     let mut placer = Placer { traced, proxies, names, model, ignored: Vec::new(), keeps_frontends: has_unexplained };
     let mut counted = placer.place(logs, logged.unwrap_or_default(), true);
     let from_metrics = placer.place(metrics, scraped.unwrap_or_default(), false);

@@ -1,22 +1,22 @@
 //! Derives the rate, error rate and latency of endpoints from access logs and metrics.
 
-mod callees;
+mod call_rate_correction;
 mod endpoint_matching;
-mod frontends;
+mod proxy_count_check;
 
 use std::collections::BTreeMap;
 use std::ops::Range;
 
 use telemetry::{Latency, RequestStats, Vantage};
 
-pub(super) use self::callees::mark_callees;
+pub(super) use self::call_rate_correction::mark_callees;
 pub(super) use self::endpoint_matching::place;
 use super::{FAST_FAILURE, SAMPLED_SHARE, SLOW_FAILURE, Traced};
-use crate::base::{Base, Role};
+use crate::base_scenario::{Base, Role};
 use crate::distribution_fit::{SHORTEST, Shape};
+use crate::duration_statistics::merged;
 use crate::formatting::count;
-use crate::model::{Body, Endpoint, Failure, Model, Observed, OwnTime};
-use crate::samples::merged;
+use crate::inferred_model::{Body, Endpoint, Failure, Model, Observed, OwnTime};
 
 /// Logs or metrics can show a higher mean latency than sampled traces do. Up to this many standard errors, the
 /// difference is treated as sampling noise, and is modelled as time in the service itself.
@@ -94,7 +94,7 @@ fn add_to_traced(endpoint: &mut Endpoint, counted: Observed, traced: &Traced<'_>
         endpoint.transit.measured = Some((latency.mean - spans.mean).max(0.0));
         if is_sampled {
             endpoint.transit.own_max =
-                SAMPLING_SIGMAS * (crate::samples::variance(&spans.samples) / spans.count).sqrt();
+                SAMPLING_SIGMAS * (crate::duration_statistics::variance(&spans.samples) / spans.count).sqrt();
         }
     }
     (own.count, own.latency, own.includes_queue) = (counted.count, Some(latency), counted.includes_queue);

@@ -23,7 +23,7 @@ fn whole_second_timestamps_give_an_accurate_request_rate() {
 }
 
 #[test]
-fn windows_split_the_requests_by_arrival() {
+fn requests_are_assigned_to_time_windows_by_their_arrival_time() {
     let line = |n| format!(r#"{{"msec":EPOCH,"path":"/","status":200,"request_time":{}}}"#, if n < 30 { 5 } else { 6 });
     let late = |n: usize| n as f64 + if n < 30 { 5.0 } else { 6.0 };
     let logs = read(&[&(0..40).map(|n| fill(&line(n), n, late(n))).collect::<Vec<_>>()]);
@@ -67,7 +67,7 @@ fn upgraded_connections_and_health_checks_are_not_counted() {
 }
 
 #[test]
-fn overlapping_files_count_once_and_replicas_add_up() {
+fn requests_in_overlapping_logs_count_once_and_logs_of_different_replicas_are_summed() {
     let first = series(600, 10.0, 0.0, &|n| varied(n, 1));
     let second = series(600, 10.0, 0.0, &|n| varied(n, 2));
     assert_eq!(total(&read(&[&first, &first, &first])), 600.0);

@@ -182,7 +182,7 @@ fn durations_rounded_down_to_zero_seconds_give_no_latency() {
 }
 
 #[test]
-fn unknown_backends_keep_a_bare_name_and_public_hosts_give_none() {
+fn an_unknown_backend_is_named_without_its_namespace_and_a_public_host_names_no_service() {
     let service = |pattern: &str| requests(&read(&[&lines(pattern)]))[0].service.clone();
     let unknown = Some(ServiceName::Unknown("pay".to_owned()));
     assert_eq!(service(&ISTIO.replace("shop", "pay")), unknown);

@@ -38,7 +38,7 @@ fn settle(shards: &mut Shards, keys: u64) -> u64 {
 }
 
 #[test]
-fn new_shard_gets_equal_share_and_draining_shard_is_emptied() {
+fn rebalancing_gives_a_new_shard_an_equal_number_of_records_and_empties_a_draining_shard() {
     const KEYS: u64 = 1_200;
     let strategies: [(&dyn Settings, std::ops::Range<u64>); 5] = [
         (&Slots { shards: 4, empty: 1 }, 299..302),

@@ -59,7 +59,7 @@ fn the_liveness_failure_count_resets_after_a_container_restart() {
 }
 
 #[test]
-fn ticks_are_skipped_during_a_probe_and_changes_are_reported_once() {
+fn no_probe_starts_while_one_is_running_and_each_result_change_is_reported_once() {
     let mut readiness = Prober::new(ProbeKind::Readiness, ProbeSettings::default());
     let pod = running(1, true);
     let now = Time::ZERO;

@@ -70,13 +70,13 @@ fn kubernetriks(target: Metric) -> Vec<u32> {
 }
 
 #[test]
-fn an_average_value_target_reproduces_the_kubernetriks_trace() {
+fn an_average_cpu_target_gives_the_same_replica_counts_as_the_kubernetriks_simulator() {
     let average = Metric::Cpu { utilization: None, average: Some(Cores::milli(60_000)) };
     assert_eq!(kubernetriks(average), [5, 9, 14, 4, 7, 12, 14]);
 }
 
 #[test]
-fn percentage_rounding_stops_the_kubernetriks_trace_at_twelve_replicas() {
+fn truncating_utilisation_to_a_whole_percent_stops_scaling_earlier_than_the_kubernetriks_simulator() {
     // On 12 replicas, the high load gives a utilisation of 8/12, which is truncated to 66%. That is just within the
     // tolerance of the 60% target, so scaling stops. Kubernetriks uses 66.7% and scales further.
     let utilization = Metric::Cpu { utilization: Some(Ratio::new(0.6)), average: None };

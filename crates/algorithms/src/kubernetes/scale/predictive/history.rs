@@ -4,7 +4,7 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Ratio, SettingsError, SimDuration, forward_check};
 
-use crate::traffic::{CountTrace, Traces, counts};
+use crate::traffic::{CountTrace, Traces, recorded_counts};
 
 /// A recording of the load before the run, used to train the forecast.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -13,11 +13,11 @@ pub struct History {
     /// The path of a CSV file with request counts per interval, in the same format as recorded traffic.
     pub file: String,
     /// The name of the column that holds the counts. Default: `"requests"`.
-    #[serde(default = "counts::column_default")]
+    #[serde(default = "recorded_counts::column_default")]
     pub column: String,
     /// The factor applied to the recorded counts. If the workload replays a recording too, use the same scale.
     /// Default: 100%.
-    #[serde(default = "counts::scale_default")]
+    #[serde(default = "recorded_counts::scale_default")]
     pub scale: Ratio,
     /// The time in the recording at which the run begins. Later data is ignored. Default: the end of the recording.
     #[serde(default)]

@@ -3,7 +3,7 @@
 use super::{assert_incident, fault, periods, run, shop, unhealthy};
 
 #[test]
-fn a_healthy_help_desk_has_no_incidents() {
+fn a_healthy_multi_service_system_has_no_incidents_or_degraded_periods() {
     for seed in 1..=4 {
         let results = run("healthy-desk", &[&format!("seed={seed}")]);
         assert_eq!((periods(&results), unhealthy(&results)), (vec![], vec![]), "seed {seed}");

@@ -1,7 +1,7 @@
 //! Tests the rollout analysis of a service that only consumes messages.
 
 use super::{assert_between, value};
-use crate::support::incidents::run;
+use crate::support::incident_scenarios::run;
 
 const STREAM: &str = r#"components.jobs=Stream(to: "worker/job", partitions: 10)"#;
 

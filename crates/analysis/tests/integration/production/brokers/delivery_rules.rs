@@ -5,7 +5,7 @@ use models::component::queue::Broker;
 use sim_core::{SimDuration, Time};
 
 use super::{assert_between, value};
-use crate::support::incidents::{load, path, run};
+use crate::support::incident_scenarios::{load, path, run};
 
 fn broker(settings: &str) -> Broker {
     Broker::new(&serde_json::from_str::<Queue>(&format!(r#"{{"to": "", {settings}}}"#)).unwrap())

@@ -4,7 +4,7 @@ use sim_core::harm::Harm;
 use sim_core::results::Results;
 
 use super::{assert_between, value};
-use crate::support::{self, incidents};
+use crate::support::{self, incident_scenarios};
 
 const STREAM: &str = r#"components.orders=Stream(to: "worker/do", partitions: 6)"#;
 const RABBIT: &str = r#"components.orders=Queue(to: "worker/do", prefetch: 5)"#;
@@ -14,7 +14,7 @@ const ALL: [&str; 3] = [STREAM, RABBIT, SQS];
 /// Runs 5 messages per second through a broker, with a fault from minute 1 to minute 4.
 fn run(broker: &str, fault: &str, more: &[&str]) -> Results {
     let fault = format!(r#"faults=[({fault}, when: At("1min"), lasts: "3min")]"#);
-    incidents::run("broker-partition", &[&[broker, &fault, "workloads.users.rate=5/s"], more].concat())
+    incident_scenarios::run("broker-partition", &[&[broker, &fault, "workloads.users.rate=5/s"], more].concat())
 }
 
 fn delay_s(results: &Results, statistic: &str) -> f64 {
@@ -44,7 +44,7 @@ fn dead_consumers_cause_an_incident_although_no_request_fails() {
 
 #[test]
 fn messages_do_not_cross_a_partition_between_regions() {
-    assert_between(value(&incidents::run("queue-partition", &[]), "jobs", "delay.p99"), 110_000.0, 135_000.0);
+    assert_between(value(&incident_scenarios::run("queue-partition", &[]), "jobs", "delay.p99"), 110_000.0, 135_000.0);
 }
 
 #[test]
@@ -89,7 +89,7 @@ fn a_partitioned_stream_consumer_cannot_commit() {
         r#"workloads.users.arrivals=Herd(at: "55s", count: 150, within: "1ms")"#,
     ];
     let fault = r#"faults=[(what: Partition, target: (service: "worker"), when: At("1min"), lasts: "3min")]"#;
-    let results = incidents::run("broker-partition", &[&overrides[..], &[fault]].concat());
+    let results = incident_scenarios::run("broker-partition", &[&overrides[..], &[fault]].concat());
     assert_between(value(&results, "orders", "handled_again"), 90.0, 105.0);
 }
 

@@ -83,7 +83,7 @@ fn busy(server: &str, client: &str, sleep: &str) -> ConnectionRun {
 }
 
 #[test]
-fn requests_are_reset_when_the_grace_period_ends() {
+fn requests_in_flight_are_reset_when_the_grace_period_after_the_maximum_connection_age_ends() {
     assert_eq!(busy(r#"max_age: "1s""#, "protocol: Grpc", "5s").failed(), 0);
     assert_eq!(busy(r#"max_age: "1s", max_age_grace: "4200ms""#, "protocol: Grpc", "5s").failed(), 0);
     // Expect resets after 2.9 to 3.1 s: the maximum connection age of 1 s has 10% jitter, and the 2 s grace period has
@@ -144,7 +144,7 @@ fn a_rolling_update_with_a_pre_stop_delay_loses_no_request() {
 }
 
 #[test]
-fn requests_on_a_sticky_connection_are_mirrored() {
+fn blue_green_mirroring_also_copies_requests_sent_over_long_lived_grpc_connections() {
     let api = r#"replicas: 2, rollout: BlueGreen(mirror: true,
         before: (checks: [ErrorRate(max: "5%")], interval: "1min", count: 4))"#;
     let release = r#"releases: [(service: "api", when: At("5s"), version: (name: "v2"))],"#;

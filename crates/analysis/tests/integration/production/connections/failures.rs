@@ -135,7 +135,7 @@ fn pings_detect_a_paused_server() {
 }
 
 #[test]
-fn a_connection_that_the_server_closed_behind_a_partition_is_reset_afterwards() {
+fn a_connection_closed_by_the_server_during_a_partition_is_reset_on_its_next_use() {
     let run = run(r#"duration: "100s", network: (),
         services: { "api": (server: (idle_timeout: "10s"), endpoints: { "get": [Sleep("1ms")] }) },
         workloads: { "users": (to: "api/get", users: (count: 1, think: "30s"), connection: ()) },
@@ -145,7 +145,7 @@ fn a_connection_that_the_server_closed_behind_a_partition_is_reset_afterwards() 
 }
 
 #[test]
-fn an_abandoned_request_frees_its_slot_in_a_proxy() {
+fn a_timed_out_or_cancelled_attempt_stops_counting_towards_the_proxy_maxconn() {
     // Hedges and timeouts abandon attempts while they connect, while they wait for a connection, and after sending.
     let run = run(r#"duration: "60s", network: (same_region: "20ms"),
         services: { "api": (replicas: 2, workers: None, proxy: (maxconn: 10),

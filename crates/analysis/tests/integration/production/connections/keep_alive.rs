@@ -92,7 +92,7 @@ fn bursts(client: &str, burst: &str) -> ConnectionRun {
 }
 
 #[test]
-fn keepalive_limits_the_idle_connections_to_all_replicas_together() {
+fn the_keepalive_limit_caps_the_total_of_idle_connections_across_all_replicas() {
     let kept = bursts("balancing: L7", "3s");
     let limited = bursts("balancing: L7, keepalive: 3", "3s");
     assert!((8..=9).contains(&kept.stats.open) && kept.stats.opened == kept.stats.open, "{:?}", kept.stats);

@@ -64,7 +64,7 @@ fn check_warns_of_a_balancer_that_a_caller_bypasses() {
 }
 
 #[test]
-fn connection_hazards_that_the_run_cannot_reproduce_are_reported_as_caveats() {
+fn validation_warns_if_the_run_cannot_reproduce_a_keep_alive_race_or_stale_canary_addresses() {
     let paths = |more: &str, api: &str, client: &str| {
         let loaded = load(&format!("{more} {}", fields(api, &format!(r#""api": ({client})"#), "")));
         caveats(&loaded.scenario, &loaded.inputs).into_iter().map(|problem| problem.path).collect::<Vec<_>>()

@@ -54,7 +54,7 @@ fn a_native_sidecar_holds_up_later_containers_only_with_a_startup_probe() {
 }
 
 #[test]
-fn a_sidecar_restarts_alone_and_its_backoff_makes_the_pod_unready() {
+fn a_crashed_sidecar_restarts_without_the_main_container_and_the_pod_is_unready_during_its_backoff() {
     let crashes = faults("Crash", r#"service: "api", container: "logs""#, &[10, 20, 40]);
     let results = run(&with(r#"(name: "logs")"#, &crashes));
     assert_eq!((restarts(&results, "logs"), restarts(&results, "api")), (3.0, 0.0));

@@ -129,7 +129,7 @@ fn calls_through_an_egress_sidecar_fail_while_it_does_not_listen() {
 }
 
 #[test]
-fn an_ordinary_proxy_stops_too_early_and_a_native_one_does_not() {
+fn a_regular_sidecar_proxy_stops_before_the_main_container_but_a_native_sidecar_does_not() {
     let run = |text: &str| run(&text.replace("10/s", "100/s"));
     let results = run(&meshed("", "", RELEASE));
     assert!(failed(&results) >= 50.0);
@@ -140,7 +140,7 @@ fn an_ordinary_proxy_stops_too_early_and_a_native_one_does_not() {
 }
 
 #[test]
-fn a_pod_gets_requests_before_its_proxy_listens_unless_a_probe_holds_it_back() {
+fn a_pod_gets_requests_before_its_proxy_listens_unless_the_proxy_has_a_startup_probe() {
     for kind in ["Sidecar", "NativeSidecar"] {
         let proxy = format!(r#"kind: {kind}, startup: "8s", pre_stop: "6s","#);
         let results = run(&meshed("", &proxy, RELEASE));
@@ -151,7 +151,7 @@ fn a_pod_gets_requests_before_its_proxy_listens_unless_a_probe_holds_it_back() {
 }
 
 #[test]
-fn an_application_that_connects_at_startup_crashes_beside_an_ordinary_proxy() {
+fn an_application_that_connects_at_startup_crashes_unless_its_proxy_is_a_native_sidecar() {
     let crashes = |kind: &str| {
         let proxy = format!(r#"kind: {kind}, startup: "8s", {STARTUP_PROBE}"#);
         restarts(&run(&meshed(r#"needs: ["db"], startup: "1s","#, &proxy, RELEASE)), "api")

@@ -4,7 +4,7 @@
 use language::Loaded;
 use sim_core::results::Results;
 
-use crate::support::incidents::path;
+use crate::support::incident_scenarios::path;
 use crate::support::simulate;
 
 /// Every fault that takes a target, and whether it has a duration.
@@ -99,7 +99,7 @@ fn cell(healthy: &Results, fault: &str) -> Result<Cell, String> {
 
 /// Checks all faults against these selectors, and returns how many combinations had an effect.
 fn check_all(selectors: &[String]) -> usize {
-    let healthy = crate::support::incidents::run("fault-matrix", &[]);
+    let healthy = crate::support::incident_scenarios::run("fault-matrix", &[]);
     let mut affected = 0;
     let mut wrong = Vec::new();
     for (what, lasts) in FAULTS {
@@ -136,7 +136,7 @@ fn no_fault_on_a_component_is_silently_ignored() {
 }
 
 #[test]
-fn the_matrix_has_every_fault() {
+fn the_fault_list_of_these_tests_includes_every_declared_fault_kind() {
     let source = include_str!("../../../../../../models/src/chaos/mod.rs");
     let list = source.split("pub enum Disruption: Settings {").nth(1).unwrap().split('}').next().unwrap();
     let declared = list.lines().map(str::trim).filter(|line| !line.starts_with("///") && !line.is_empty());

@@ -148,7 +148,7 @@ fn assert_correct(text: &str) {
 }
 
 #[test]
-fn a_mistake_is_listed_in_the_scenario_with_its_field() {
+fn a_manifest_mistake_is_recorded_in_the_imported_scenario_with_its_line_and_field_path() {
     assert_complete(&manifests(&[SHOP]));
     let scenario = manifests(&[&shop(&[("key: mode", "key: speed")], &[])]).load(&[]).scenario;
     let expected = "all.yaml:45: Deployment api: spec.template.spec.containers[api].env[MODE].valueFrom.configMapKeyRef\

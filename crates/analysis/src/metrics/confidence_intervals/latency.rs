@@ -1,0 +1,271 @@
+//! The mean and the percentiles of latency, pooled over all replications, with intervals for correlated requests.
+//!
+//! A percentile's interval is Woodruff's: an interval for the share of requests above it, mapped back through the
+//! pooled distribution. The variance of that share comes from batches and replications. Its ratio to the variance of
+//! independent requests is the design effect, which is roughly the number of requests in one busy period.
+//!
+//! A run that happens to lack a long busy period has both a low latency and a low variance, so it looks precise when it
+//! is wrong. Two rules guard against that: there is no interval with too few independent observations, and near that
+//! limit the upper end is extended. Their constants are empirical. They were chosen on M/M/c and M/G/c queues, and
+//! crates/analysis/tests/integration/diagnosis/confidence_intervals.rs measures the coverage.
+
+use gameday_engine::measure::Tally;
+use gameday_engine::measure::subject::Subject;
+use language::layout::Layout;
+use language::schema::During;
+use sim_core::metric;
+use sim_core::metric_value::Metric;
+use sim_core::stats::Histogram;
+
+use super::{Estimate, SamplingError, Support};
+use crate::metrics::checks::tallies;
+use crate::metrics::{PERCENTILES, PERCENTILES_OF_ALL, Replication};
+
+/// A confidence interval needs at least this many independent observations, or twice as many if requests are strongly
+/// correlated.
+const OBSERVATIONS_MIN: f64 = 100.0;
+/// A percentile gets a confidence interval only if at least this many independent observations lie above it.
+const TAIL_MIN: f64 = 4.0;
+/// How far the upper end of the mean's confidence interval is raised, in half-widths of the interval. The full amount
+/// applies if there are only just enough observations and they are strongly correlated.
+const MEAN_EXTENSION: f64 = 7.0;
+/// Controls how far the upper end of a percentile's confidence interval is raised when there are few observations. The
+/// factor is multiplied by `-ln(tail)`, where `tail` is the fraction of requests above the percentile.
+const TAIL_EXTENSION: f64 = 1.5;
+/// If the range lies within this fraction of the estimated value, it is reported as a confidence interval even with few
+/// observations, because the observations all agree.
+const NARROW: f64 = 0.05;
+/// The upper end of an interval is capped at this multiple of the slowest request's latency.
+const BEYOND_MAX: f64 = 3.0;
+/// The fractions of the slowest requests among which correlation is also measured. The few requests above a high
+/// percentile come from too few busy periods to show how long such periods last.
+const BODY: [f64; 3] = [0.5, 0.2, 0.05];
+/// Requests count as clustered if the design effect (their variance relative to that of independent requests) exceeds
+/// this value.
+const CLUSTERED: f64 = 5.0;
+/// The relative error of a histogram's percentile: half a bucket.
+const ROUNDING: f64 = 1.0 / 256.0;
+const NANOS_PER_MS: f64 = 1e6;
+
+/// Estimates `metric` from pooled histograms. `None` unless it is the mean or a percentile of a duration with a
+/// histogram.
+pub(super) fn estimate(
+    layout: &Layout<'_>,
+    replications: &[Replication],
+    during: During,
+    metric: &Metric,
+) -> Option<Estimate> {
+    let Metric { kind, subject, name, .. } = metric;
+    let of_requests = |with_failures| {
+        let subject = Subject::find(layout.scenario, kind, subject)?;
+        Sample::new(
+            replications.iter().map(|replication| batches(replication, subject, during, with_failures)).collect(),
+        )
+    };
+    let find = |known: &[(&str, f64)]| known.iter().find(|(known, _)| known == name).map(|(_, q)| *q);
+    if name == metric::LATENCY_MEAN {
+        of_requests(false).map(|sample| sample.mean())
+    } else if let Some(q) = find(&PERCENTILES) {
+        of_requests(false).map(|sample| sample.percentile(q))
+    } else if let Some(q) = find(&PERCENTILES_OF_ALL) {
+        of_requests(true).map(|sample| sample.percentile(q))
+    } else {
+        let base_name = name.strip_suffix(".p99")?;
+        let row =
+            |replication| Some(vec![Batch { latency: whole_run(layout, replication, metric, base_name)?, failed: 0 }]);
+        Sample::new(replications.iter().map(row).collect::<Option<_>>()?).map(|sample| sample.percentile(0.99))
+    }
+}
+
+/// Whether a workload's latency SLO could be missed although this run meets it, because the run has too few busy
+/// periods to tell. The SLO is that the fraction `good` of responses take at most `limit_ms`.
+pub(in crate::metrics) fn may_exceed(
+    replications: &[Replication],
+    workload: usize,
+    during: During,
+    good: f64,
+    limit_ms: f64,
+) -> bool {
+    let rows = replications.iter().map(|replication| batches(replication, Subject::Workload(workload), during, false));
+    let sample = Sample::new(rows.collect()).filter(|_| good > 0.0 && good < 1.0);
+    let estimate = sample.map(|sample| sample.percentile(good));
+    estimate.is_some_and(|estimate| estimate.support == Support::FewBusyPeriods && estimate.range.1 > limit_ms)
+}
+
+/// Returns the whole-run histogram of a duration that is not recorded per batch: a service's queueing time or a
+/// component's metric.
+fn whole_run<'a>(
+    layout: &Layout<'_>,
+    replication: &'a Replication,
+    metric: &Metric,
+    name: &str,
+) -> Option<&'a Histogram> {
+    let scenario = layout.scenario;
+    let measure = &replication.measure;
+    let subject = metric.subject.as_str();
+    let readings = match metric.kind.as_str() {
+        "service" if name == "wait" => return Some(&measure.services[scenario.services.get_index_of(subject)?].waits),
+        "component" => &measure.components[scenario.components.get_index_of(subject)?],
+        "workload" => &measure.clients[scenario.workloads.get_index_of(subject)?],
+        _ => return None,
+    };
+    readings.iter().find(|meter| meter.reading.name == name).map(|meter| &meter.spans)
+}
+
+fn batches<'a>(replication: &'a Replication, subject: Subject, during: During, with_failures: bool) -> Vec<Batch<'a>> {
+    let batch = |tally: &'a Tally| Batch {
+        latency: &tally.latency,
+        failed: if with_failures { tally.failed() + tally.overdue } else { 0 },
+    };
+    tallies(&replication.measure, subject, during).iter().map(batch).collect()
+}
+
+/// The requests of one part of a replication.
+struct Batch<'a> {
+    latency: &'a Histogram,
+    /// The number of failed requests, which rank as slower than every successful one.
+    failed: u64,
+}
+
+/// The requests of all replications.
+struct Sample<'a> {
+    /// The batches of each replication, in time order.
+    rows: Vec<Vec<Batch<'a>>>,
+    latency: Histogram,
+    /// All requests, including the failed ones.
+    count: f64,
+}
+
+/// How much independent evidence a sample has.
+struct Evidence {
+    /// How correlated the latencies are, from 0 for independent requests to 1 for long busy periods.
+    correlation: f64,
+    /// The number of independent observations that a confidence interval needs, divided by the number in the sample.
+    shortage: f64,
+    design_effect: f64,
+}
+
+impl<'a> Sample<'a> {
+    /// Pools the batches. `None` if they have no requests.
+    fn new(rows: Vec<Vec<Batch<'a>>>) -> Option<Sample<'a>> {
+        let mut latency = Histogram::default();
+        rows.iter().flatten().for_each(|batch| latency.merge(batch.latency));
+        let count = latency.count() + rows.iter().flatten().map(|batch| batch.failed).sum::<u64>();
+        (count > 0).then_some(Sample { rows, latency, count: count as f64 })
+    }
+
+    /// The latency in milliseconds that the fraction `q` of all requests does not exceed.
+    fn quantile(&self, q: f64) -> f64 {
+        let successes = self.latency.count() as f64;
+        match if successes == self.count { q } else { q * self.count / successes } {
+            q if q <= 1.0 => self.latency.quantile(q) as f64 / NANOS_PER_MS,
+            _ => metric::FAILURE_MS.max(self.slowest()),
+        }
+    }
+
+    fn slowest(&self) -> f64 {
+        self.latency.max() as f64 / NANOS_PER_MS
+    }
+
+    /// Estimates the sampling error of the sum of `amount` over all batches, allowing for their different request
+    /// counts. Returns `None` for a single batch.
+    fn error(&self, amount: &dyn Fn(&Batch<'_>) -> f64) -> Option<SamplingError> {
+        let length = self.rows.iter().map(Vec::len).max().filter(|length| length * self.rows.len() > 1)?;
+        let mut rows: Vec<Vec<f64>> = self.rows.iter().map(|row| row.iter().map(amount).collect()).collect();
+        let per_request = rows.iter().flatten().sum::<f64>() / self.count;
+        for (residuals, batches) in rows.iter_mut().zip(&self.rows) {
+            for (residual, batch) in residuals.iter_mut().zip(batches) {
+                *residual -= per_request * (batch.latency.count() + batch.failed) as f64;
+            }
+            residuals.resize(length, 0.0);
+        }
+        Some(SamplingError::from_residuals(rows))
+    }
+
+    /// Measures how correlated the slowest requests are. `tail` is their fraction of all requests. Returns (design
+    /// effect, t quantile). The design effect is the factor by which correlation inflates the variance, and the t
+    /// quantile converts a standard error to the half-width of a confidence interval.
+    fn clustering(&self, tail: f64) -> Option<(f64, f64)> {
+        let threshold = (self.quantile(1.0 - tail) * NANOS_PER_MS).round() as u64;
+        let above = |batch: &Batch<'_>| {
+            batch.latency.fraction_above(threshold) * batch.latency.count() as f64 + batch.failed as f64
+        };
+        let error = self.error(&above)?;
+        Some(((error.variance / (self.count * tail * (1.0 - tail))).max(1.0), error.t))
+    }
+
+    /// Measures how many independent observations support an estimate that depends on the slowest fraction `tail` of
+    /// requests. `own` is the design effect of that tail.
+    fn evidence(&self, tail: f64, own: f64) -> Evidence {
+        let body = BODY.iter().filter_map(|share| self.clustering(*share));
+        let design_effect = body.fold(own, |most, (effect, _)| most.max(effect));
+        let correlation = 1.0 - 1.0 / design_effect;
+        let needed = (OBSERVATIONS_MIN * (1.0 + correlation)).max(TAIL_MIN / tail);
+        Evidence { correlation, shortage: needed * design_effect / self.count, design_effect }
+    }
+
+    fn mean(&self) -> Estimate {
+        let value = self.latency.mean() / NANOS_PER_MS;
+        let Some(error) = self.error(&|batch| batch.latency.sum() as f64 / NANOS_PER_MS) else {
+            return Estimate::alone(value);
+        };
+        let evidence = self.evidence(1.0, 1.0);
+        let half_width = error.t * error.variance.sqrt() / self.count;
+        let extension = MEAN_EXTENSION * evidence.correlation * evidence.shortage.min(1.0);
+        let high = (value + half_width * (1.0 + extension)).min(BEYOND_MAX * self.slowest());
+        self.conclude(value, (value - half_width, high), 1.0, &evidence)
+    }
+
+    fn percentile(&self, q: f64) -> Estimate {
+        let value = self.quantile(q);
+        let tail = 1.0 - q;
+        let Some((own, t)) = self.clustering(tail) else { return Estimate::alone(value) };
+        let evidence = self.evidence(tail, own);
+        // Compute a score (Wilson) confidence interval for the odds that a request exceeds the percentile. The closure
+        // returns a factor `f`, and the interval runs from `odds / f` to `odds * f`.
+        let odds_factor = |design_effect: f64| {
+            let half = t / 2.0 / (self.count * q * tail / design_effect).sqrt();
+            let root = half + (1.0 + half * half).sqrt();
+            root * root
+        };
+        let low = self.quantile(q / (q + tail * odds_factor(own)));
+        let high_tail = tail / (tail + q * odds_factor(evidence.design_effect));
+        let observed = self.quantile(1.0 - high_tail);
+        // Extrapolate the tail exponentially from the slope just below the percentile, because the sample has no data
+        // beyond its slowest request.
+        let inner = (4.0 * tail).min(0.5 + tail / 2.0);
+        let step = (value - self.quantile(1.0 - inner)) * libm::log(tail / high_tail) / libm::log(inner / tail);
+        let shortage = evidence.shortage.min(1.0);
+        let extension = TAIL_EXTENSION * -libm::log(tail) * evidence.correlation * shortage * shortage.sqrt();
+        let extended = observed.max(value + shortage * step) + extension * step;
+        let high = (extended * (1.0 + ROUNDING)).min(self.ceiling(tail)).max(observed);
+        let low = if low > self.slowest() { low } else { low * (1.0 - ROUNDING) };
+        self.conclude(value, (low, high), tail, &evidence)
+    }
+
+    /// Returns the cap on the upper end of a percentile's confidence interval. If many requests have the maximum
+    /// latency, as with a constant service time, that maximum is a hard limit and becomes the cap.
+    fn ceiling(&self, tail: f64) -> f64 {
+        let near_max = (self.latency.max() as f64 * (1.0 - 2.0 * ROUNDING)) as u64;
+        let at_max = self.latency.fraction_above(near_max) * self.latency.count() as f64;
+        let is_limited = self.latency.min() == self.latency.max() || at_max >= (self.count * tail).max(10.0);
+        self.slowest() * if is_limited { 1.0 } else { BEYOND_MAX }
+    }
+
+    fn conclude(&self, value: f64, (low, high): (f64, f64), tail: f64, evidence: &Evidence) -> Estimate {
+        let fastest = self.latency.min() as f64 / NANOS_PER_MS;
+        let below = (value - low.max(fastest)).max(0.0);
+        let above = (high - value).max(0.0);
+        let margin = below.max(above);
+        let is_narrow = margin <= NARROW * value && self.count >= OBSERVATIONS_MIN.max(TAIL_MIN / tail);
+        let support = match evidence.design_effect > CLUSTERED {
+            _ if evidence.shortage <= 1.0 || is_narrow => Support::Interval,
+            true => Support::FewBusyPeriods,
+            false => Support::FewRequests,
+        };
+        // If the interval is nearly symmetric, use its wider side for both sides, so that it can be shown with ±.
+        let is_even = support == Support::Interval && margin <= (2.0 * below.min(above)).min(value);
+        let range = if is_even { (value - margin, value + margin) } else { (value - below, value + above) };
+        Estimate { value, range, support }
+    }
+}

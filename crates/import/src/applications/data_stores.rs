@@ -1,0 +1,140 @@
+//! Reads the settings of data stores. Also recognises, from their addresses, stores that the imported files do not
+//! define.
+//!
+//! The defaults in `products.txt` are those of PostgreSQL, MySQL, Redis, Memcached and Kafka. Replicas count as a
+//! cluster only if the files configure replication, because Kubernetes and Compose copy a container, not its data.
+
+use super::product_detection::product_for_name;
+use super::product_table::{Product, products};
+use super::settings::Settings;
+use crate::system::{Engine, ExternalStore, Store, System, Topology};
+use crate::value_origin::{Origin, Sourced};
+
+/// Substrings that identify the host name of a managed cloud service, each with the URL scheme of its product.
+const MANAGED: [(&str, &str); 7] = [
+    (".postgres.database.", "postgres"),
+    (".mysql.database.", "mysql"),
+    (".mongodb.net", "mongodb"),
+    (".docdb.", "mongodb"),
+    (".redis.cache.", "redis"),
+    (".confluent.cloud", "kafka"),
+    (".kafka.", "kafka"),
+];
+/// The maximum number of characters of a host that go into the name of an external store.
+const LABEL_LENGTH_MAX: usize = 40;
+
+/// Reads a data store's settings. `has_sentinel` says whether Redis Sentinel runs in the same pod.
+pub(super) fn store(engine: Engine, settings: &mut Settings, has_sentinel: bool) -> Store {
+    let memory = settings.text("memory", &|value| memory_bytes(engine, value).is_some());
+    let mut synchronous = settings.number("synchronous");
+    if engine == Engine::Kafka {
+        // `min.insync.replicas` includes the leader, so subtract one to get the synchronous followers.
+        synchronous = synchronous.map(|replicas| replicas.map(|count| count.saturating_sub(1)));
+    }
+    Store {
+        engine,
+        topology: topology(engine, settings, has_sentinel),
+        synchronous,
+        memory_bytes: memory.map(|memory| memory.map(|text| memory_bytes(engine, &text).unwrap_or(0.0))),
+        eviction: settings.word("eviction"),
+        partitions: settings.count("partitions"),
+        replication: settings.count("replication"),
+    }
+}
+
+fn topology(engine: Engine, settings: &mut Settings, has_sentinel: bool) -> Sourced<Topology> {
+    let clustered = settings.word("clustered").filter(|flag| !matches!(flag.value.as_str(), "no" | "false"));
+    let quorum = settings.word("queue_type").filter(|queue_type| queue_type.value == "quorum");
+    let follows = settings.word("replica_of").filter(|mode| !matches!(mode.value.as_str(), "master" | "primary"));
+    match (clustered.or(quorum), engine) {
+        (Some(cluster), Engine::Redis) => cluster.with(Topology::RedisCluster),
+        (Some(cluster), Engine::MongoDb | Engine::RabbitMq) => cluster.with(Topology::Majority),
+        (Some(cluster), _) => cluster.with(Topology::Failover),
+        (None, Engine::Redis) if has_sentinel => Sourced::default_of("Redis Sentinel", Topology::Failover),
+        (None, Engine::ObjectStore) => {
+            Sourced::guess(Topology::ErasureCoded, "its replicas are one erasure set, with one drive each")
+        }
+        (None, _) => follows.map_or_else(
+            || Sourced::guess(Topology::Independent, "the files configure no replication between its replicas"),
+            |mode| mode.with(Topology::ReadReplicas),
+        ),
+    }
+}
+
+/// Parses a cache's memory limit into bytes. Memcached counts in mebibytes. For Redis, `1k` is 1,000 bytes and `1kb` is
+/// 1,024.
+fn memory_bytes(engine: Engine, text: &str) -> Option<f64> {
+    let text = text.to_ascii_lowercase();
+    let digits = text.trim_end_matches(|c: char| c.is_ascii_alphabetic());
+    let factor = match (engine, &text[digits.len()..]) {
+        (Engine::Memcached, _) | (_, "mb") => 1_048_576.0,
+        (_, "" | "b") => 1.0,
+        (_, "k") => 1e3,
+        (_, "kb") => 1_024.0,
+        (_, "m") => 1e6,
+        (_, "g") => 1e9,
+        (_, "gb") => 1_073_741_824.0,
+        _ => return None,
+    };
+    digits.parse::<u64>().ok().map(|number| number as f64 * factor)
+}
+
+/// Registers a data store that runs outside the imported files, once per host, and returns its name in the scenario.
+///
+/// Returns `None` unless the scheme, the port, the host or the variable's name identifies a store. The host must not
+/// come from a Secret, because the store's name is derived from the host.
+pub(crate) fn external_store(
+    system: &mut System,
+    variable: &str,
+    scheme: &str,
+    host: &str,
+    port: Option<u16>,
+    origin: &Origin,
+) -> Option<String> {
+    let product = product_at(variable, scheme, host, port)?;
+    let key = (host.to_owned(), product.name);
+    if let Some(known) = system.external_stores.get(&key) {
+        return Some(known.name.clone());
+    }
+    let label = host.split('.').next().filter(|label| label.starts_with(|c: char| c.is_ascii_alphabetic()));
+    let label = label.unwrap_or(product.list("names")[0]);
+    let label: String =
+        label.chars().filter(|c| c.is_ascii_alphanumeric() || *c == '-').take(LABEL_LENGTH_MAX).collect();
+    let is_free = |name: &String| {
+        let is_taken = system.workload(name).is_some() || system.service(name).is_some();
+        !is_taken
+            && !system.graph.externals.contains_key(name)
+            && system.external_stores.values().all(|store| store.name != *name)
+    };
+    let numbered = (2..).map(|number| format!("{label}-external-{number}"));
+    let name = [label.clone(), format!("{label}-external")].into_iter().chain(numbered).find(is_free)?;
+    let role = Sourced::new(product.role()?, origin.clone());
+    let application = super::describe(role, &mut Settings::absent(product), false);
+    system.external_stores.insert(key, ExternalStore { name: name.clone(), application });
+    Some(name)
+}
+
+fn product_at(variable: &str, scheme: &str, host: &str, port: Option<u16>) -> Option<&'static Product> {
+    let stores = || products().iter().filter(|product| product.engine().is_some());
+    let with_scheme = |scheme: &str| stores().find(|product| product.matches("schemes", scheme));
+    // Try each part of a compound scheme, such as `jdbc:postgresql`, `postgresql+asyncpg` or `mongodb+srv`.
+    let scheme = scheme.to_ascii_lowercase();
+    if let Some(product) = scheme.split([':', '+']).find_map(with_scheme) {
+        return Some(product);
+    }
+    // Ignore HTTP addresses: an API such as RabbitMQ's management interface is not the data store itself.
+    if scheme.starts_with("http") {
+        return None;
+    }
+    let port = port.map(|port| port.to_string()).unwrap_or_default();
+    let by_port = stores().find(|product| product.matches("ports", &port));
+    let by_host = || MANAGED.iter().find(|(part, _)| host.contains(part)).and_then(|(_, scheme)| with_scheme(scheme));
+    let words = variable.strip_suffix("HOST").unwrap_or(variable).split(['_', '.', '-']);
+    let named: Vec<&Product> =
+        words.filter_map(product_for_name).filter(|product| product.engine().is_some()).collect();
+    let by_variable = named.iter().min_by_key(|product| product.engine() == Some(Engine::OtherDatabase)).copied();
+    let is_broker =
+        variable.to_ascii_uppercase().contains("BROKER") || variable.to_ascii_uppercase().contains("BOOTSTRAP");
+    let by_weak_port = || stores().find(|product| is_broker && product.matches("remote_ports", &port));
+    by_port.or_else(by_host).or(by_variable).or_else(by_weak_port)
+}

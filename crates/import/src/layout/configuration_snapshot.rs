@@ -1,0 +1,97 @@
+//! Imports a configuration and keeps the contents of its files, so that two versions can be [compared](crate::changes).
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::io;
+use std::path::{Component, Path, PathBuf};
+
+use super::paths::{file_name, join, parent, real, shown};
+use super::{Disk, Imported, Request, SkipKind, gather, interpret};
+use crate::referenced_files::read_bounded;
+use crate::{File, FileSystem, ImportError, Options};
+
+/// The names of the files in which a Helm chart or a Kustomize overlay sets values.
+const SETTINGS: [&str; 4] = ["values.yaml", "Chart.yaml", "kustomization.yaml", "kustomization.yml"];
+
+/// One version of a system's configuration.
+#[derive(Debug)]
+pub struct Snapshot {
+    /// The result of the import.
+    pub imported: Imported,
+    /// The files passed to the format readers, with Helm charts and Kustomize overlays already rendered.
+    pub(crate) files: Vec<File>,
+    /// The contents of the files that the format readers opened, keyed by file name.
+    pub(crate) opened: BTreeMap<String, String>,
+    /// The configuration files that were not imported.
+    pub(crate) skipped: BTreeMap<String, String>,
+    /// The templates, values and patches of charts and overlays.
+    pub(crate) sources: BTreeMap<String, String>,
+    pub(crate) options: Options,
+    pub(crate) disk: Disk,
+    root: PathBuf,
+}
+
+impl Snapshot {
+    /// Imports `request` and records its files. When two snapshots are compared, their files are matched by their paths
+    /// relative to `root`.
+    ///
+    /// # Errors
+    ///
+    /// The same errors as [`import`](super::import).
+    pub fn take(mut request: Request, root: &Path) -> Result<Snapshot, ImportError> {
+        let (inputs, files) = gather(&mut request)?;
+        let options = inputs.options(&request);
+        let recorder = Recorder { disk: &request.disk, opened: RefCell::default() };
+        let imported = interpret(inputs, &files, &recorder, &options)?;
+        let mut opened = recorder.opened.into_inner();
+        files.iter().for_each(|file| drop(opened.remove(&file.name)));
+        let inputs = &imported.inputs;
+        let read = |name: String| read_bounded(&request.disk, &name, &mut Vec::new()).map(|text| (name, text));
+        let skipped =
+            inputs.skipped.iter().filter(|entry| entry.kind != SkipKind::Ignored).map(|entry| entry.file.clone());
+        let is_other = |name: &String| !opened.contains_key(name) && files.iter().all(|file| file.name != *name);
+        let skipped = skipped.filter(is_other).filter_map(read).collect();
+        let paths = inputs.deployments.iter().flat_map(|deployment| &deployment.paths).map(Path::new);
+        let settings = paths.chain(request.values.iter().map(PathBuf::as_path)).flat_map(|path| match path.is_dir() {
+            true => SETTINGS.map(|name| shown(&join(path, name))).to_vec(),
+            false => vec![shown(path)],
+        });
+        let templates = inputs.renderings.iter().flat_map(|rendering| rendering.map.files().iter().cloned());
+        let sources = settings.filter(|_| !inputs.renderings.is_empty()).chain(templates).filter_map(read).collect();
+        let root = real(&join(root, "."));
+        Ok(Snapshot { imported, files, opened, skipped, sources, options, disk: request.disk, root })
+    }
+
+    /// Returns a file's path relative to the snapshot's root, which identifies the same file across snapshots.
+    pub(crate) fn key(&self, name: &str) -> PathBuf {
+        // Canonicalise only the parent folder, because the file itself may not exist.
+        let path = real(&join(parent(Path::new(name)), ".")).join(file_name(Path::new(name)));
+        let common = self.root.components().zip(path.components()).take_while(|(left, right)| left == right).count();
+        let up = self.root.components().skip(common).map(|_| Component::ParentDir);
+        up.chain(path.components().skip(common)).collect()
+    }
+}
+
+/// Keeps the text of each file that is read.
+struct Recorder<'a> {
+    disk: &'a Disk,
+    opened: RefCell<BTreeMap<String, String>>,
+}
+
+impl FileSystem for Recorder<'_> {
+    fn read(&self, path: &str) -> io::Result<String> {
+        self.disk.read(path).inspect(|text| drop(self.opened.borrow_mut().insert(path.to_owned(), text.clone())))
+    }
+
+    fn list(&self, folder: &str) -> Vec<String> {
+        self.disk.list(folder)
+    }
+
+    fn is_link(&self, path: &str) -> bool {
+        self.disk.is_link(path)
+    }
+
+    fn size(&self, path: &str) -> Option<u64> {
+        self.disk.size(path)
+    }
+}

@@ -1,0 +1,296 @@
+//! Describes a sweep or comparison in text: the best configuration, ties, differences and what was run.
+//!
+//! The terminal, the HTML report and the charts all use these functions, so they agree. Each configuration (a point) is
+//! labelled with its parameter names, and the placeholder latency of failed requests is never
+//! shown as a measurement.
+
+mod ranking;
+
+pub(crate) use ranking::{headline, infeasible, leaders, sentence};
+use sim_core::metric;
+use sim_core::order::Order;
+use sim_core::results::possible;
+use sim_core::stats::Interval;
+use sim_core::study::{Comparison, Estimate, StudyResults, Winner};
+
+use crate::{failed_request_latency, format};
+
+/// The confidence level of all intervals.
+const LEVEL: f64 = 0.95;
+/// The variance reduction from running configurations on identical traffic is reported only if it reaches this factor.
+const GAIN_MIN: f64 = 1.5;
+/// A difference below this fraction of the value is a rounding error.
+const ROUNDING: f64 = 1e-9;
+
+/// A constraint of a sweep (`--subject-to`). Callers pass constraints alongside the results, because [`StudyResults`]
+/// records only which configurations violate a constraint.
+#[derive(Clone, Debug, PartialEq)]
+#[non_exhaustive]
+pub struct Constraint {
+    /// The constraint as written: `good_share > 99%`.
+    pub text: String,
+    /// The index of the constrained metric in [`StudyResults::metrics`].
+    pub metric: usize,
+    /// The limit, in the metric's unit.
+    pub limit: f64,
+}
+
+impl Constraint {
+    /// A constraint written as `text`, which limits the metric with the index `metric`.
+    pub fn new(text: &str, metric: usize, limit: f64) -> Constraint {
+        Constraint { text: text.to_owned(), metric, limit }
+    }
+}
+
+/// Describes a comparison whose verdict is "worse": "latency.p99 of pr is worse by 12.3% (from 100 ms to 112 ms)",
+/// where `pr` is a configuration's label.
+///
+/// The `latency_all` metrics count a failed request as taking one hour. If either side includes that placeholder value,
+/// the text gives the change in error rate instead: "latency_all.p99 of pr is n/a (over 1% failed); error rate from 0%
+/// to 1.70%".
+pub fn describe_regression(results: &StudyResults, comparison: &Comparison) -> String {
+    let metric = &results.metrics[comparison.metric];
+    let subject = format!("{} of {}", metric.label(), point_label(results, comparison.other));
+    if let Some(text) = placeholder_text(results, comparison) {
+        let instead = failure_change(results, comparison).map_or_else(String::new, |change| format!("; {change}"));
+        return format!("{subject} is {text}{instead}");
+    }
+    let by = comparison.relative.map(|(share, ..)| format!(" by {}%", format::grouped(100.0 * share.abs(), 1)));
+    let [from, to] = [comparison.baseline, comparison.other]
+        .map(|point| format::quantity(results.points[point].estimates[comparison.metric].mean, &metric.unit));
+    format!("{subject} is worse{} (from {from} to {to})", by.unwrap_or_default())
+}
+
+/// Describes how the error rate differs between the two sides of a comparison, falling back to the good request rate.
+/// Returns `None` if neither was recorded.
+pub(crate) fn failure_change(results: &StudyResults, comparison: &Comparison) -> Option<String> {
+    let compared = &results.metrics[comparison.metric];
+    let means = |name: &str| {
+        let at = results.metrics.iter().position(|known| {
+            (&known.kind, &known.subject, known.name.as_str()) == (&compared.kind, &compared.subject, name)
+        })?;
+        Some([comparison.baseline, comparison.other].map(|point| results.points[point].estimates[at].mean))
+    };
+    let errors = means(metric::OK_SHARE).map(|means| ("error rate", means.map(|ok| 100.0 - ok)));
+    let (name, [from, to]) = errors.or_else(|| Some(("good request rate", means(metric::GOOD_SHARE)?)))?;
+    let [from, to] = [from, to].map(format::percent);
+    Some(if from == to { format!("{name} {from} in both") } else { format!("{name} from {from} to {to}") })
+}
+
+/// Returns the total number of replications across all configurations.
+pub(crate) fn runs(results: &StudyResults) -> u64 {
+    results.points.iter().map(|point| u64::from(point.replications)).sum()
+}
+
+/// Formats the parameter values that a group of configurations share: "rate=100/s". Empty if there are none.
+pub(crate) fn group_label(results: &StudyResults, shared: &[Option<usize>]) -> String {
+    let shared = results.factors.iter().zip(shared);
+    let shared =
+        shared.filter_map(|(factor, level)| Some(format!("{}={}", factor.name, factor.levels[(*level)?].label)));
+    shared.collect::<Vec<_>>().join(" ")
+}
+
+/// Labels a configuration with its parameter values: "web.replicas=4 orders.replicas=7". When scenario files are
+/// compared, uses the file's label.
+pub(crate) fn point_label(results: &StudyResults, point: usize) -> String {
+    label_without(results, point, &[])
+}
+
+/// Labels a configuration like [`point_label`], but omits the parameters that are the same throughout `winner`'s group.
+pub(crate) fn label_within_group(results: &StudyResults, winner: &Winner, point: usize) -> String {
+    label_without(results, point, &winner.shared)
+}
+
+fn label_without(results: &StudyResults, point: usize, shared: &[Option<usize>]) -> String {
+    let levels = results.points[point].levels.iter().enumerate();
+    let own = levels.map(|(factor, level)| shared.get(factor).is_none_or(Option::is_none).then_some(*level));
+    match group_label(results, &own.collect::<Vec<_>>()) {
+        label if label.is_empty() => results.points[point].label.clone(),
+        label => label,
+    }
+}
+
+/// Formats an estimate with its margin of error, omitting a zero margin. Use [`value`] instead if the estimate may
+/// include the one-hour placeholder latency of failed requests.
+pub(crate) fn estimate(estimate: &Estimate, unit: &str) -> String {
+    let half = estimate.half_width.filter(|half| *half > ROUNDING * estimate.mean.abs());
+    let interval = half.map(|half| possible(unit, estimate.mean, half));
+    if estimate.mean.is_nan() { format::MISSING.to_owned() } else { format::with_margin(estimate.mean, interval, unit) }
+}
+
+/// Formats a metric's estimate for one configuration, or returns "n/a (over 1% failed)" if too many requests failed for
+/// that latency to be measured.
+pub(crate) fn value(results: &StudyResults, point: usize, metric: usize) -> String {
+    let definition = &results.metrics[metric];
+    match failed_request_latency::text(&definition.name)
+        .filter(|_| failed_request_latency::is_in_estimate(results, point, metric))
+    {
+        Some(text) => text.to_owned(),
+        None => estimate(&results.points[point].estimates[metric], &definition.unit),
+    }
+}
+
+/// Returns the "n/a" text to show instead of a difference, if either side includes the one-hour placeholder latency of
+/// failed requests.
+pub(crate) fn placeholder_text(results: &StudyResults, comparison: &Comparison) -> Option<&'static str> {
+    failed_request_latency::text(&results.metrics[comparison.metric].name)
+        .filter(|_| failed_request_latency::is_in_comparison(results, comparison))
+}
+
+/// Formats a comparison's difference with its margin of error, or returns "n/a (over 1% failed)" if either side's
+/// latency is unmeasurable because of failures.
+pub(crate) fn difference(results: &StudyResults, comparison: &Comparison) -> String {
+    let unit = difference_unit(&results.metrics[comparison.metric].unit);
+    placeholder_text(results, comparison)
+        .map_or_else(|| format::with_margin(comparison.difference, comparison.interval, unit), str::to_owned)
+}
+
+/// Returns the relative difference and its confidence bounds as fractions, or `None` if either side's latency is
+/// unmeasurable because of failures.
+pub(crate) fn relative(results: &StudyResults, comparison: &Comparison) -> Option<(f64, f64, f64)> {
+    comparison.relative.filter(|_| !failed_request_latency::is_in_comparison(results, comparison))
+}
+
+/// Formats the absolute size of a difference with its margin of error. The caller must first check that neither side
+/// has the one-hour placeholder latency of failed requests.
+pub(crate) fn behind(comparison: &Comparison, unit: &str) -> String {
+    let size = comparison.difference.abs();
+    let half = comparison.interval.map(|(low, high)| (high - low) / 2.0).filter(|half| *half > ROUNDING * size);
+    let text = format::with_margin(size, half.map(|half| (size - half, size + half)), difference_unit(unit));
+    match text.as_str() {
+        "1 replicas" | "1 nodes" | "1 pods" | "1 requests" => text.trim_end_matches('s').to_owned(),
+        _ => text,
+    }
+}
+
+/// Returns the unit of a difference: percentage points ("pp") for percentages, and otherwise `unit` itself.
+fn difference_unit(unit: &str) -> &str {
+    if unit == "%" { "pp" } else { unit }
+}
+
+/// A p-value with four decimals.
+pub(crate) fn p_value(p: f64) -> String {
+    if p < 1e-4 { "< 0.0001".to_owned() } else { format!("{p:.4}") }
+}
+
+/// A fraction as a signed percentage: "+12.3%".
+pub(crate) fn percent(share: f64) -> String {
+    format!("{}{}%", if share > 0.0 { "+" } else { "" }, format::grouped(100.0 * share, 1))
+}
+
+/// The mean of a metric over `points`, with the half-width of its 95% interval. `None` if the metric has no value.
+///
+/// All configurations see identical traffic, so their values are correlated and are first averaged within each
+/// replication.
+pub(crate) fn mean_over(results: &StudyResults, metric: usize, points: &[usize]) -> Option<(f64, Option<f64>)> {
+    let estimates: Vec<&Estimate> = points.iter().map(|point| &results.points[*point].estimates[metric]).collect();
+    if let [only] = estimates[..] {
+        return only.mean.is_finite().then_some((only.mean, only.half_width));
+    }
+    let replications = estimates.iter().map(|estimate| estimate.samples.len()).min()?;
+    let mean = |at: usize| estimates.iter().map(|estimate| estimate.samples[at]).sum::<f64>() / estimates.len() as f64;
+    let means: Vec<f64> = (0..replications).map(mean).filter(|mean| mean.is_finite()).collect();
+    let half = Interval::of(&means, LEVEL).map(|interval| interval.half_width());
+    (!means.is_empty()).then(|| (means.iter().sum::<f64>() / means.len() as f64, half))
+}
+
+/// Returns a study's footer, without a final full stop: what was run, and the median variance reduction gained by using
+/// identical traffic.
+pub(crate) fn footer(results: &StudyResults) -> String {
+    let mut text = format!(
+        "Seed {}, {}, {} in total",
+        results.seed,
+        format::plural(results.points.len() as f64, "configuration"),
+        format::plural(runs(results) as f64, "replication")
+    );
+    if results.warm_up_seconds > 0.0 {
+        let detected = if results.warm_up_found { " (detected)" } else { "" };
+        text.push_str(&format!(", warm-up {}{detected}", format::duration(results.warm_up_seconds)));
+    }
+    let pairs = results.comparisons.iter().chain(results.winners.iter().flat_map(|winner| &winner.comparisons));
+    let mut gains: Vec<f64> = pairs.filter_map(|comparison| comparison.gain).collect();
+    gains.order_by(f64::total_cmp);
+    if let Some(median) = gains.get(gains.len() / 2) {
+        text.push_str(". Paired runs on identical traffic");
+        if *median >= GAIN_MIN {
+            text.push_str(&format!(
+                " ({}x variance reduction)",
+                format::trimmed(*median, usize::from(*median < 100.0))
+            ));
+        }
+    }
+    text + ". ± is the half-width of the 95% confidence interval"
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::study_fixtures::{balancers, failing, tied};
+
+    #[test]
+    fn headline_names_winners_and_their_significance() {
+        let mut results = balancers();
+        insta::assert_snapshot!(headline(&results), @"Best by p99 latency across 2 settings of rate: a tie at 1 and balancer=LeastConnections at 1. The lead is clear at 1 of 2.");
+        results.winners.remove(0);
+        insta::assert_snapshot!(headline(&results), @"At rate=180/s, the best is balancer=LeastConnections with p99 latency 90.0 ± 1.8 ms; next is balancer=Random, 60.0 ± 1.0 ms behind.");
+        results.winners.clear();
+        insta::assert_snapshot!(headline(&results), @"2 comparisons: 1 better, 1 inconclusive.");
+        results.comparisons.clear();
+        insta::assert_snapshot!(headline(&results), @"8 replications of 4 configurations.");
+        (results.frontier, results.frontier_metrics) = (vec![1, 3], vec![0]);
+        insta::assert_snapshot!(headline(&results), @"The Pareto frontier of latency.p99 has 2 of 4 configurations.");
+        results.unmet = vec!["p99 < 20ms".to_owned(), "cost < 5".to_owned()];
+        insta::assert_snapshot!(headline(&results), @"No configuration meets p99 < 20ms and cost < 5. The Pareto frontier of latency.p99 has 2 of 4 configurations.");
+    }
+
+    #[test]
+    fn the_mean_over_configurations_is_computed_per_replication_before_its_confidence_interval() {
+        let results = balancers();
+        // The two configurations have the values (50, 52) and (49, 51), one per replication. The means per replication
+        // are therefore 49.5 and 51.5.
+        let (mean, half) = mean_over(&results, 0, &[0, 1]).unwrap();
+        assert_eq!(mean, 50.5);
+        assert!((half.unwrap() - 12.706).abs() < 0.01, "Student's quantile for one degree of freedom: {half:?}");
+        assert_eq!(mean_over(&results, 0, &[3]), Some((90.0, Some(1.8))));
+    }
+
+    #[test]
+    fn configuration_labels_include_parameter_names() {
+        let results = balancers();
+        assert_eq!(point_label(&results, 1), "rate=100/s balancer=LeastConnections");
+        assert_eq!(label_within_group(&results, &results.winners[0], 1), "balancer=LeastConnections");
+        assert_eq!(point_label(&failing(), 1), "pr");
+    }
+
+    #[test]
+    fn headline_reports_ties_and_counts_infeasible_configurations() {
+        assert_eq!(
+            headline(&tied()),
+            "The best are web=3 orders=8 and web=4 orders=7, tied at node-hours 0.367 h; 1 of 4 configurations misses \
+             a constraint."
+        );
+        let mut results = failing();
+        results.points[1].estimates = results.points[0].estimates.clone();
+        assert_eq!(
+            headline(&results),
+            "No significant difference between base and pr (tied at p99 latency including failures 5.22 ± 0.14 ms)."
+        );
+    }
+
+    #[test]
+    fn study_text_shows_placeholder_latency_of_failed_requests_as_not_available() {
+        let results = failing();
+        let worse = &results.comparisons[0];
+        assert_eq!(value(&results, 1, 0), "n/a (over 1% failed)");
+        assert_eq!((difference(&results, worse).as_str(), relative(&results, worse)), ("n/a (over 1% failed)", None));
+        assert!(headline(&results).ends_with("next is pr, n/a (over 1% failed), error rate from 0% to 1.70%."));
+        assert_eq!(
+            describe_regression(&results, worse),
+            "latency_all.p99 of pr is n/a (over 1% failed); error rate from 0% to 1.70%"
+        );
+        assert_eq!(
+            describe_regression(&results, &results.comparisons[1]),
+            "ok_share of pr is worse by 1.7% (from 100% to 98.30%)"
+        );
+    }
+}
