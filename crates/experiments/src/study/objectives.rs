@@ -71,7 +71,12 @@ impl Limit {
     }
 
     /// How far `value` is beyond the limit, as a fraction of the limit. Zero or negative if the limit is met.
+    ///
+    /// A value of exactly 1 meets `<= 1`, but misses `< 1` by the smallest possible amount.
     pub(super) fn excess(&self, value: f64) -> f64 {
+        if value == self.value && !["<=", ">="].iter().any(|operator| self.text.contains(operator)) {
+            return f64::MIN_POSITIVE;
+        }
         let beyond = if self.below { value - self.value } else { self.value - value };
         beyond / self.value.abs().max(f64::MIN_POSITIVE)
     }
@@ -87,6 +92,16 @@ mod tests {
         let specs = [("run", "latency.p99", "ms"), ("run", "ok_share", "%"), ("cluster", "cost", "$")];
         let metrics = specs.map(|(kind, name, unit)| MetricValue::new(kind, "", name, unit, 0.0).lower().metric);
         Catalogue::new(metrics.into(), true)
+    }
+
+    #[test]
+    fn a_value_at_the_limit_meets_it_only_if_the_operator_includes_equality() {
+        for (operator, is_met) in [("<", false), ("<=", true), (">", false), (">=", true)] {
+            for value in [0.0, 99.0] {
+                let limit = Limit::parse(&format!("ok_share {operator} {value}%"), &known()).unwrap();
+                assert_eq!(limit.excess(value) <= 0.0, is_met, "{}", limit.text);
+            }
+        }
     }
 
     #[test]
