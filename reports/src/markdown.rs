@@ -117,11 +117,19 @@ fn table(kind: &str, rows: &[Row<'_>]) -> String {
     text + "\n"
 }
 
-/// `text` on one line, with Markdown and HTML syntax escaped.
+/// `text` on one line, with Markdown and HTML syntax escaped. `@team` becomes a code span, so that GitHub does not
+/// notify that team.
 fn plain(text: &str) -> String {
     let mut plain = String::with_capacity(text.len());
-    for letter in format::printable(text).chars() {
+    let text = format::printable(text);
+    let mut letters = text.chars().peekable();
+    while let Some(letter) = letters.next() {
         match letter {
+            '@' => {
+                plain.push_str("`@");
+                plain.extend(std::iter::from_fn(|| letters.next_if(|c| c.is_alphanumeric() || "@-_/".contains(*c))));
+                plain.push('`');
+            }
             '&' => plain.push_str("&amp;"),
             '<' => plain.push_str("&lt;"),
             '|' | '*' | '_' | '`' | '[' | ']' | '\\' | '#' => plain.extend(['\\', letter]),
@@ -135,6 +143,11 @@ fn plain(text: &str) -> String {
 mod tests {
     use super::*;
     use crate::run_fixtures;
+
+    #[test]
+    fn a_mention_becomes_a_code_span() {
+        assert_eq!(plain("ask @org/on_call, or @a@b|c"), "ask `@org/on_call`, or `@a@b`\\|c");
+    }
 
     #[test]
     fn checks_come_first_and_metrics_are_collapsed() {

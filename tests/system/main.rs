@@ -30,4 +30,5 @@ mod review;
 mod run_files;
 mod studies;
 mod support;
+mod unusual_names;
 mod warnings;

@@ -35,6 +35,18 @@ pub fn quoted(text: &str) -> String {
     format!("\"{}\"", text.replace('\\', "\\\\").replace('"', "\\\""))
 }
 
+/// The characters of `text` that are not part of a [`quoted`] string, with their byte offsets.
+pub fn outside_quotes(text: &str) -> impl Iterator<Item = (usize, char)> {
+    let mut is_quoted = false;
+    let mut is_escaped = false;
+    text.char_indices().filter(move |&(_, c)| {
+        let is_outside = !is_quoted && c != '"';
+        is_quoted ^= c == '"' && !is_escaped;
+        is_escaped = is_quoted && c == '\\' && !is_escaped;
+        is_outside
+    })
+}
+
 impl fmt::Display for Path {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut dot = "";
@@ -131,6 +143,12 @@ mod tests {
     }
 
     proptest! {
+        #[test]
+        fn no_character_of_a_quoted_name_is_outside_quotes(name in "[a=,(\"\\\\]{0,6}") {
+            let text = format!("a.{}=1", quoted(&name));
+            prop_assert_eq!(outside_quotes(&text).map(|(_, c)| c).collect::<String>(), "a.=1");
+        }
+
         #[test]
         fn paths_round_trip_through_text(keys in proptest::collection::vec(("[a-z.\\[\"\\\\ é=-]{0,6}", 0_usize..9), 1..5)) {
             let steps = keys.into_iter().flat_map(|(name, index)| [Segment::Key(name), Segment::Index(index)]);

@@ -9,7 +9,7 @@ use crate::codes::Code;
 use crate::diagnostic::{Diagnostic, Location};
 use crate::document::Document;
 use crate::outline::{Body, Group, Kind, Node, Outline, is_identifier, is_number};
-use crate::path::{Path, Segment, quoted};
+use crate::path::{outside_quotes, Path, Segment, quoted};
 use crate::scan;
 use crate::source::{Origin, Source};
 use crate::suggest::did_you_mean;
@@ -97,13 +97,8 @@ impl<'a> Argument<'a> {
             Diagnostic::at(Code::Override, Location { file: "--set", text, span: at..end }, message)
                 .help("write an override as path=value, such as services.shop.replicas=20")
         };
-        let mut quoted = false;
-        let equals = text
-            .char_indices()
-            .find(|&(_, c)| {
-                quoted ^= c == '"';
-                c == '=' && !quoted
-            })
+        let equals = outside_quotes(text)
+            .find(|&(_, c)| c == '=')
             .map(|(at, _)| at)
             .ok_or_else(|| fail(text.len(), "expected `=` and a value here"))?;
         let path = Path::parse_spanned(text[..equals].trim_end());

@@ -192,13 +192,11 @@ pub fn split_outside(text: &str, separator: char) -> Vec<&str> {
     let mut pieces = Vec::new();
     let mut begin = 0;
     let mut depth = 0_i32;
-    let mut quoted = false;
-    for (at, c) in text.char_indices() {
+    for (at, c) in language::text::outside_quotes(text) {
         match c {
-            '"' => quoted = !quoted,
-            '(' | '[' | '{' if !quoted => depth += 1,
-            ')' | ']' | '}' if !quoted => depth -= 1,
-            c if c == separator && !quoted && depth <= 0 => {
+            '(' | '[' | '{' => depth += 1,
+            ')' | ']' | '}' => depth -= 1,
+            c if c == separator && depth <= 0 => {
                 pieces.push(&text[begin..at]);
                 begin = at + c.len_utf8();
             }

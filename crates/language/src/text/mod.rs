@@ -20,6 +20,8 @@ pub(crate) use gameday_syntax::document::Document;
 pub use gameday_syntax::guess::{GUESS, Guess};
 pub use gameday_syntax::outline::{Member, Outline};
 pub use gameday_syntax::path::key;
+#[doc(hidden)]
+pub use gameday_syntax::path::outside_quotes;
 pub(crate) use gameday_syntax::path::{Path, Segment};
 pub(crate) use gameday_syntax::set::overridden_path;
 pub use gameday_syntax::source::{SIZE_MAX, Source};

@@ -1,0 +1,22 @@
+//! Tests that a name with special characters works in every command that builds paths from it.
+
+use crate::support::scratch::Scratch;
+
+const SCENARIO: &str = r#"Scenario(
+    name: "Names",
+    duration: "20s",
+    services: { "a\"b": (replicas: 2, workers: 1, queue: 10, endpoints: { "get": [Work("20ms")] }) },
+    workloads: { "u\"=,v": (to: "a\"b", rate: "20/s") },
+    expect: [(metric: "error_rate", below: "1%")],
+)"#;
+
+#[test]
+fn a_quote_in_a_name_works_in_overrides_sweeps_capacity_plans_and_reviews() {
+    let scratch = Scratch::new("quote-in-name", "old.ron", SCENARIO);
+    scratch.expect(99, r#"run old.ron --no-report --set workloads."u\"=,v".rate=500/s"#);
+    scratch.expect(0, r#"sweep old.ron --reps 2 --param services."a\"b".replicas=2,3"#);
+    scratch.expect(0, "capacity old.ron --reps 2");
+    scratch.write("new.ron", &SCENARIO.replace("replicas: 2", "replicas: 1"));
+    let review = scratch.expect(4, "review old.ron new.ron");
+    assert!(!review.contains("could not be run"), "{review}");
+}
