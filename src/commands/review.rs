@@ -29,6 +29,7 @@ const RESERVED: Duration = Duration::from_millis(500);
 const DATA: &str = "review.json";
 
 pub(crate) fn review(args: &ReviewArgs, console: &Console) -> anyhow::Result<Exit> {
+    ci::invalidate_junit(args.junit.as_deref())?;
     interrupt::listen()?;
     let place = args.out.clone().unwrap_or_else(|| Path::new("results").join("review"));
     ci::check_files(args.junit.as_deref(), args.github_summary.as_deref(), &place)?;

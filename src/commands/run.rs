@@ -31,6 +31,7 @@ use crate::stored_results::data_files;
 use crate::{browser, export, interrupt, shell_command, study};
 
 pub(crate) fn run(args: &RunArgs, console: &Console) -> anyhow::Result<Exit> {
+    ci::invalidate_junit(args.junit.as_deref())?;
     anyhow::ensure!(
         args.otlp_start.is_none() || args.export.contains(&crate::args::Export::Otlp),
         "--otlp-start needs --export otlp"

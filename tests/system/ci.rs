@@ -100,6 +100,20 @@ fn an_outage_that_misses_the_slo_fails_the_gate() {
 }
 
 #[test]
+fn a_command_that_ends_without_a_result_replaces_an_earlier_junit_report() {
+    let scratch = Scratch::new("stale-junit", "");
+    assert_eq!(scratch.code(&["run", "shop.ron", "--no-report", "--junit", "shop.xml"]), 0);
+    let passed = scratch.read("shop.xml");
+    for command in [&["run", "missing.ron"][..], &["review", "shop.ron", "missing.ron"]] {
+        fs::write(scratch.0.join("shop.xml"), &passed).unwrap();
+        assert_eq!(scratch.code(&[command, &["--junit", "shop.xml"]].concat()), 3);
+        let xml = scratch.read("shop.xml");
+        let document = roxmltree::Document::parse(&xml).expect("well-formed");
+        assert!(document.descendants().any(|node| node.has_tag_name("error")), "{xml}");
+    }
+}
+
+#[test]
 fn junit_and_markdown_report_the_same_checks() {
     let scratch = Scratch::new("junit", FAILS);
     let arguments = ["run", "shop.ron", "--junit", "shop.xml", "--github-summary", "summary.md"];

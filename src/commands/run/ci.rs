@@ -10,6 +10,25 @@ use gameday_analysis::run::Run;
 use super::command;
 use crate::args::RunArgs;
 
+/// The JUnit report of a command that has not finished.
+const UNFINISHED: &str = r#"<?xml version="1.0" encoding="UTF-8"?>
+<testsuites name="gameday" tests="1" failures="0" errors="1" skipped="0">
+  <testsuite name="gameday" tests="1" failures="0" errors="1" skipped="0">
+    <testcase classname="gameday" name="the run comes to its end">
+      <error type="unfinished" message="the command ended without a result; see its output"/>
+    </testcase>
+  </testsuite>
+</testsuites>
+"#;
+
+/// Replaces an earlier JUnit report with one that reports an error. If this command then fails or is killed, CI does not
+/// show the earlier results as current.
+pub(crate) fn invalidate_junit(junit: Option<&Path>) -> anyhow::Result<()> {
+    let Some(path) = junit.filter(|path| path.is_file()) else { return Ok(()) };
+    check_replaceable(path)?;
+    write_files(Some((path, UNFINISHED.to_owned())), None)
+}
+
 /// Checks before the run that the JUnit and Markdown files will be writable. `place` is the path of the results folder.
 pub(super) fn check(args: &RunArgs, place: &Path) -> anyhow::Result<()> {
     check_files(args.junit.as_deref(), args.github_summary.as_deref(), place)
