@@ -43,6 +43,7 @@ fn all_csv_dialects_give_the_same_result() {
         "\"Time\",\"requests\"\n2026-01-05 10:00:00,40.0\n2026-01-05 10:00:30,21.5\n",
         "Time,\"sum(rate(http_requests_total{job=\"\"shop\"\"}[1m]))\"\n1767607200000,40\n1767607230000,21.5\n",
         "sep=,\nTime,shop\n2026-01-05T23:59:45+01:00,0.04K req/s\n2026-01-05T23:00:15Z,21.5 req/s\n",
+        "Time,shop,\n1767607200000,40 req/s,\n1767607230000,21.5 req/s,\n",
         "Time;requests count\n31.01.2026 23:59:45;1200\n01.02.2026 00:00:15;645\n",
         "Time,rpm\n1/31/2026 11:59:45 PM,2400\n2/1/2026 12:00:15 AM,1290\n",
     ] {

@@ -29,6 +29,8 @@ pub(super) struct Rows {
     reader: Reader<Cursor<Arc<[u8]>>>,
     pub(super) header: StringRecord,
     header_line: u64,
+    /// The number of cells in the header row, including empty ones at its end.
+    columns_max: usize,
     row: StringRecord,
 }
 
@@ -62,6 +64,7 @@ impl Rows {
             reader,
             header,
             header_line: 0,
+            columns_max: 0,
             row,
         };
         // Use the delimiter that gives the most columns, or a comma if the file has a single column.
@@ -72,6 +75,9 @@ impl Rows {
         let best = found.into_iter().max_by_key(|(_, header)| header.len());
         (rows.delimiter, rows.header) = best.ok_or_else(|| rows.error_at(None, "the file is empty"))?;
         rows.header_line = rows.line_of(&rows.header);
+        rows.columns_max = rows.header.len();
+        // Some exports end every line with a delimiter.
+        rows.header.truncate(filled(&rows.header));
         if rows.delimiter != b',' {
             rows.decimal = rows.find_decimal();
         }
@@ -112,10 +118,9 @@ impl Rows {
             if is_blank(&self.row) {
                 continue;
             }
-            let filled = |row: &StringRecord| row.len() - row.iter().rev().take_while(|cell| cell.is_empty()).count();
             let found = self.row.len();
-            let expected = filled(&self.header);
-            if found < expected || filled(&self.row) > self.header.len() {
+            let expected = self.header.len();
+            if found < expected || filled(&self.row) > self.columns_max {
                 return Err(self.row_error(format!("found {found} columns, but the header has {expected}")));
             }
             return Ok(true);
@@ -223,6 +228,11 @@ fn reader(text: &Arc<[u8]>, delimiter: u8) -> Reader<Cursor<Arc<[u8]>>> {
     let mut builder = csv::ReaderBuilder::new();
     builder.trim(csv::Trim::All).has_headers(false).flexible(true).delimiter(delimiter);
     builder.from_reader(Cursor::new(Arc::clone(text)))
+}
+
+/// The number of cells in `row`, without the empty ones at its end.
+fn filled(row: &StringRecord) -> usize {
+    row.len() - row.iter().rev().take_while(|cell| cell.is_empty()).count()
 }
 
 /// Whether a row has no values: it is empty, a comment, or Excel's `sep=` line.

@@ -54,6 +54,8 @@ impl Table {
     pub(super) fn new(header: &str) -> Option<Self> {
         SEPARATORS.into_iter().find_map(|separator| {
             let mut fields = fields(header, separator);
+            // Some exports end every line with a separator.
+            while fields.pop_if(|field| field.is_empty()).is_some() {}
             let lower: Vec<String> = fields.iter().map(|field| field.to_lowercase()).collect();
             let time = lower.iter().position(|heading| heading == "time")?;
             fields.remove(time);
@@ -70,6 +72,8 @@ impl Table {
             return false;
         }
         let time = fields.remove(self.time);
+        let columns = self.headings.as_ref().map_or(2, Vec::len);
+        while fields.len() > columns && fields.pop_if(|field| field.is_empty()).is_some() {}
         let (headings, cells) = match (&self.headings, &fields[..]) {
             (Some(headings), cells) if cells.len() <= headings.len() => (&headings[..], cells),
             (None, [heading, cell]) => (std::slice::from_ref(heading), std::slice::from_ref(cell)),
