@@ -19,7 +19,10 @@ pub(super) fn warnings(scenario: &Scenario) -> Vec<Problem> {
             .iter()
             .enumerate()
             .map(|(index, container)| (Some(index), container.cpu, container.cpu_limit));
-        for (index, request, limit) in [(None, pod.cpu, pod.cpu_limit)].into_iter().chain(others) {
+        // Without a written request, the pod has one that is derived from its workers or its limit.
+        let workers = service.cores().map(|cores| Cores::milli((cores * 1e3) as u64));
+        let request = pod.cpu.filter(|request| ![workers, pod.cpu_limit].contains(&Some(*request)));
+        for (index, request, limit) in [(None, request, pod.cpu_limit)].into_iter().chain(others) {
             for (field, what, cores) in [("cpu", "request", request), ("cpu_limit", "limit", limit)] {
                 let Some(cores) = cores.filter(is_suspicious) else { continue };
                 let container = index.map_or(String::new(), |index| format!("containers[{index}]."));

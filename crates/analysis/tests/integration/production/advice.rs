@@ -149,5 +149,9 @@ fn a_cpu_limit_of_hundreds_of_cores_gets_a_warning_that_suggests_millicores() {
     let limit = "services.api.pod.cpu_limit=500";
     assert_eq!(help(&[limit]), [r#"a number without a unit means cores; for millicores, write "500m""#]);
     assert_eq!(help(&["services.api.pod.cpu_limit=500m"]), [""; 0]);
+    let workers = r#"Scenario(name: "x", duration: "1min", workloads: { "users": (to: "api", rate: "10/s") },
+        services: { "api": (workers: 128, endpoints: { "get": [Sleep("50ms")] }) })"#;
+    let loaded = language::parse(&language::text::Source::new("", workers), "".as_ref()).unwrap();
+    assert!(language::validate::overloads(&loaded.scenario, &loaded.inputs).is_empty(), "the request is derived");
     assert_eq!(help(&[limit, r#"nodes={"large": (count: 3, cpu: "512", memory: "64GiB")}"#]), [""; 0]);
 }
