@@ -11,7 +11,7 @@ use scripting::Failure;
 use crate::args::{Cli, CliCommand};
 use crate::console::Console;
 use crate::exit::Exit;
-use crate::{Registry, commands, interrupt, logging};
+use crate::{Registry, commands, interrupt, logging, threads};
 
 /// Runs `gameday` with the arguments of this process, and with the strategies of `registry` beside the built-in ones.
 ///
@@ -27,7 +27,7 @@ pub fn main(registry: Registry) -> ExitCode {
     if let Err(error) = logging::start() {
         console.warning(&format!("{error:#}"));
     }
-    let work = || registry.install().map_err(anyhow::Error::from).and_then(|()| dispatch(&cli.subcommand, &console));
+    let work = || registry.install().map_err(anyhow::Error::from).and_then(|()| threads::with_large_stack(|| dispatch(&cli.subcommand, &console)));
     let (error, exit) = match Failure::catch(work) {
         Ok(Ok(exit)) => return exit.into(),
         Ok(Err(error)) => (error, Exit::Failure),

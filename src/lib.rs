@@ -49,6 +49,7 @@ mod results_folder;
 mod shell_command;
 mod stored_results;
 mod study;
+mod threads;
 
 pub use gameday_api::{Error, Registry, Run, Scenario, Sweep, contract};
 pub use models;

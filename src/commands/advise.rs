@@ -21,7 +21,8 @@ use crate::interrupt::{self, Budget};
 use crate::progress::StudyReporter;
 use crate::results_folder::{self, Kind};
 use crate::shell_command;
-use crate::study::{StudyFolder, save_and_print, stopped, threads};
+use crate::study::{StudyFolder, save_and_print, stopped};
+use crate::threads;
 
 /// Runs are planned to fill only this fraction of the remaining time, because some candidate changes make a run slower.
 const PLANNED: f64 = 0.8;
@@ -31,7 +32,7 @@ const RESERVED: f64 = 0.03;
 pub(crate) fn advise(args: &AdviseArgs, console: &Console) -> anyhow::Result<Exit> {
     args.out.iter().try_for_each(|path| results_folder::check(path, Kind::Study))?;
     interrupt::listen()?;
-    let threads = threads(args.threads)?;
+    let threads = threads::pool(args.threads)?;
     let budget = Budget::new(args.shard.is_none().then_some(args.budget));
     budget.reserve(Duration::from_secs_f64(RESERVED * args.budget.as_secs_f64()));
     budget.watch(|over| advise_until(args, console, &threads, &budget, over))

@@ -19,7 +19,8 @@ use crate::progress::StudyReporter;
 use crate::results_folder::{self, Folder, Kind};
 use crate::shell_command;
 use crate::stored_results::{Simulator, marked};
-use crate::study::{Cells, threads};
+use crate::study::{Cells};
+use crate::threads;
 
 /// The part of the wall-clock budget that is reserved for writing the results.
 const RESERVED: Duration = Duration::from_millis(500);
@@ -36,7 +37,7 @@ pub(crate) fn capacity(args: &CapacityArgs, console: &Console) -> anyhow::Result
         }
     };
     let cells = begin(args)?;
-    let threads = threads(args.threads)?;
+    let threads = threads::pool(args.threads)?;
     let limit = args.shard.is_none().then_some(args.budget);
     let budget = Budget::new(limit);
     let reporter = StudyReporter::new(args.progress, console.is_quiet()).within(limit);

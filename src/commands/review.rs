@@ -22,7 +22,8 @@ use crate::progress::StudyReporter;
 use crate::results_folder::{self, Folder, Kind};
 use crate::shell_command::quoted_path;
 use crate::stored_results::{Simulator, data_files, marked};
-use crate::study::{Cells, threads};
+use crate::study::{Cells};
+use crate::threads;
 
 /// The part of the wall-clock budget that is reserved for writing the results.
 const RESERVED: Duration = Duration::from_millis(500);
@@ -42,7 +43,7 @@ pub(crate) fn review(args: &ReviewArgs, console: &Console) -> anyhow::Result<Exi
         }
     };
     let cells = begin(&place)?;
-    let threads = threads(args.threads)?;
+    let threads = threads::pool(args.threads)?;
     let limit = args.shard.is_none().then_some(args.budget);
     let budget = Budget::new(limit);
     let reporter = StudyReporter::new(args.progress, console.is_quiet()).within(limit);

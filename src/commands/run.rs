@@ -12,7 +12,6 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
 use std::{io, slice};
 
-use anyhow::Context;
 use gameday_analysis::built_in;
 use gameday_analysis::run::Run;
 use gameday_api::{qualifications, summary};
@@ -28,7 +27,7 @@ use crate::exit::Exit;
 use crate::progress::{Reporter, StudyReporter};
 use crate::results_folder::{Folder, Kind};
 use crate::stored_results::data_files;
-use crate::{browser, export, interrupt, shell_command, study};
+use crate::{browser, export, interrupt, shell_command, threads};
 
 pub(crate) fn run(args: &RunArgs, console: &Console) -> anyhow::Result<Exit> {
     ci::invalidate_junit(args.junit.as_deref())?;
@@ -176,7 +175,7 @@ fn confirm(
     let reporter = StudyReporter::new(args.progress, console.is_quiet());
     let confirm =
         || gameday_experiments::confirm::confirm(&loaded.scenario, &loaded.inputs, &mut run.results, &reporter, stop);
-    let is_complete = study::threads(args.threads)?.install(confirm);
+    let is_complete = threads::pool(args.threads)?.install(confirm);
     reporter.finish();
     Ok(is_complete)
 }
@@ -216,8 +215,7 @@ pub(super) fn simulate(
     console: &Console,
     stop: &AtomicBool,
 ) -> anyhow::Result<Run> {
-    let threads = rayon::ThreadPoolBuilder::new().num_threads(threads.map_or(0, usize::from)).build();
-    let threads = threads.context("cannot start threads")?;
+    let threads = threads::pool(threads)?;
     let reporter = Reporter::new(progress, console.is_quiet(), loaded.scenario.replications);
     let run = threads.install(|| gameday_analysis::run::run(&loaded.scenario, &loaded.inputs, &reporter, stop));
     reporter.finish();
@@ -233,7 +231,7 @@ fn score(
     stop: &AtomicBool,
 ) -> anyhow::Result<Vec<Score>> {
     let reporter = StudyReporter::new(args.progress, console.is_quiet());
-    let threads = study::threads(args.threads)?;
+    let threads = threads::pool(args.threads)?;
     let scores = threads.install(|| gameday_experiments::scorecard::score(loaded, &run.results, &reporter, stop));
     reporter.finish();
     if scores.is_none() {

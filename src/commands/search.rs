@@ -26,7 +26,8 @@ use crate::progress::StudyReporter;
 use crate::results_folder::{self, Folder, Kind};
 use crate::shell_command;
 use crate::stored_results::{Simulator, data_files, marked};
-use crate::study::{Cells, threads};
+use crate::study::{Cells};
+use crate::threads;
 
 /// The default limits on runs and wall-clock time, used if neither `--runs` nor `--budget` is given. The search ends at
 /// whichever comes first.
@@ -38,7 +39,7 @@ const KNOWN_MAX: usize = 20;
 
 pub(crate) fn search(args: &SearchArgs, console: &Console) -> anyhow::Result<Exit> {
     let interrupted = interrupt::listen()?;
-    let threads = threads(args.threads)?;
+    let threads = threads::pool(args.threads)?;
     let overrides: Vec<String> =
         args.overrides.set.iter().cloned().chain(args.seed.map(|seed| format!("seed={seed}"))).collect();
     let mut subject = match Subject::read(&args.file, &overrides, &args.expect) {

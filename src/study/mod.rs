@@ -4,7 +4,6 @@ mod dry_run_estimate;
 mod run_store;
 mod study_folder;
 
-use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicBool;
 
@@ -46,7 +45,7 @@ pub(crate) enum Ended {
 
 impl<'a> Session<'a> {
     pub(crate) fn begin(args: &'a StudyArgs, console: &'a Console) -> anyhow::Result<Session<'a>> {
-        Ok(Session { args, console, stop: interrupt::listen()?, threads: threads(args.threads)? })
+        Ok(Session { args, console, stop: interrupt::listen()?, threads: crate::threads::pool(args.threads)? })
     }
 
     /// Applies the command-line options to `request` and prepares the study of `files`. Returns `None` if interrupted.
@@ -146,12 +145,6 @@ impl<'a> Session<'a> {
     pub(crate) fn stopped(&self, place: Option<&StudyFolder>) -> Exit {
         stopped(place, self.console)
     }
-}
-
-/// Creates a thread pool of the given size, or with one thread per CPU.
-pub(crate) fn threads(wanted: Option<NonZeroUsize>) -> anyhow::Result<ThreadPool> {
-    let threads = rayon::ThreadPoolBuilder::new().num_threads(wanted.map_or(0, usize::from)).build();
-    threads.context("cannot start threads")
 }
 
 /// Reports where an interrupted study has stored its completed runs, and returns the exit code.

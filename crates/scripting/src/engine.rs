@@ -15,6 +15,8 @@ use sim_core::{Draw, RequestRng};
 pub(crate) const OPERATIONS_MAX: u64 = 100_000;
 /// The maximum number of elements in an array or a map, including nested ones.
 pub(crate) const ELEMENTS_MAX: usize = 10_000;
+/// The deepest nesting of arrays and maps in a script's `state`.
+pub(crate) const DEPTH_MAX: usize = 100;
 /// The maximum total size of the strings in a value, in bytes.
 const STRING_MAX: usize = 10_000;
 /// The deepest nesting of function calls.

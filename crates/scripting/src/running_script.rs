@@ -5,18 +5,18 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use models::script::Parameter;
-use rhai::{AST, Dynamic, EvalAltResult, Map, Position, Scope};
+use rhai::{AST, Array, Dynamic, EvalAltResult, Map, Position, Scope};
 use sim_core::{Rate, Ratio, RequestRng, SimDuration, Time};
 
 use crate::compilation::{Checked, lower_first};
-use crate::engine::{CALLS_MAX, DRAWS, ELEMENTS_MAX, ENGINE, OPERATIONS_MAX, STRICT_ENGINE};
+use crate::engine::{CALLS_MAX, DEPTH_MAX, DRAWS, ELEMENTS_MAX, ENGINE, OPERATIONS_MAX, STRICT_ENGINE};
 use crate::runtime_error::Failure;
 
 /// The names of the variables that are available in every kind of script.
 pub(crate) const COMMON: [&str; 2] = [STATE, FIRST];
 pub(crate) const STATE: &str = "state";
 pub(crate) const FIRST: &str = "first";
-/// The total size of the script's `state` is checked after each of the first `MEASURED_EVERY` evaluations, and from
+/// The size and depth of the script's `state` are checked after each of the first `MEASURED_EVERY` evaluations, and from
 /// then on once per `MEASURED_EVERY` evaluations. Rhai itself limits only the size of single values.
 const MEASURED_EVERY: u64 = 32;
 
@@ -79,6 +79,9 @@ impl Instance {
             self.scope.rewind(variables);
             let is_due = self.evaluations < MEASURED_EVERY || self.evaluations.is_multiple_of(MEASURED_EVERY);
             match is_due.then(|| self.scope.get(STATE)).flatten() {
+                Some(state) if is_deeper(state, DEPTH_MAX) => {
+                    result.and(Err(format!("`{STATE}` is nested more than {DEPTH_MAX} deep").into()))
+                }
                 Some(state) => result.and_then(|value| engine.ensure_data_size_within_limits(state).map(|()| value)),
                 None => result,
             }
@@ -124,6 +127,13 @@ impl Instance {
         let when = when.map(|time| format!(" ({time} into the run)")).unwrap_or_default();
         Failure(self.script.text.describe(position, message) + &when).raise()
     }
+}
+
+/// Whether `value` has more than `levels` levels of arrays and maps.
+fn is_deeper(value: &Dynamic, levels: usize) -> bool {
+    let is_too_deep = |inner: &Dynamic| levels == 0 || is_deeper(inner, levels - 1);
+    value.read_lock::<Array>().is_some_and(|array| array.iter().any(is_too_deep))
+        || value.read_lock::<Map>().is_some_and(|map| map.values().any(is_too_deep))
 }
 
 /// Converts a parameter to a script value. Every number becomes a float, so that a whole value in a parameter sweep

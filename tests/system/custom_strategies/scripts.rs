@@ -80,6 +80,22 @@ fn a_results_folder_includes_the_script_and_runs_without_the_original_file() {
 }
 
 #[test]
+fn a_script_that_nests_values_deeply_exits_with_code_3() {
+    let scratch = scratch();
+    let set = r#"services.web.balancer=Script(file: "rule.rhai")"#;
+    for (code, message) in [
+        ("state.before = state; sample()", "`state` is nested more than 100 deep"),
+        ("state.all = if first { [] } else { [state.all] }; sample()", "`state` is nested more than 100 deep"),
+        // One evaluation builds a value that is 5,000 levels deep, and then copies, compares and prints it.
+        ("let x = 0; for i in 0..500 { x = [[[[[[[[[[x]]]]]]]]]]; } if x == x { throw `${x}` } 0", "more than 10000"),
+    ] {
+        scratch.write("rule.rhai", code);
+        let (exit, output) = scratch.code_and_output(&["run", "web.ron", "--reps", "1", "--set", set]);
+        assert!(exit == 3 && output.contains(message), "{code}: {exit} {output}");
+    }
+}
+
+#[test]
 fn a_script_error_reports_its_line_and_exits_with_code_3() {
     let scratch = scratch();
     let set = r#"services.web.autoscaler=Script(file: "rule.rhai", max: 9)"#;
