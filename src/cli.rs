@@ -27,7 +27,12 @@ pub fn main(registry: Registry) -> ExitCode {
     if let Err(error) = logging::start() {
         console.warning(&format!("{error:#}"));
     }
-    let work = || registry.install().map_err(anyhow::Error::from).and_then(|()| threads::with_large_stack(|| dispatch(&cli.subcommand, &console)));
+    let work = || {
+        registry
+            .install()
+            .map_err(anyhow::Error::from)
+            .and_then(|()| threads::with_large_stack(|| dispatch(&cli.subcommand, &console)))
+    };
     let (error, exit) = match Failure::catch(work) {
         Ok(Ok(exit)) => return exit.into(),
         Ok(Err(error)) => (error, Exit::Failure),

@@ -19,7 +19,7 @@ use crate::progress::StudyReporter;
 use crate::results_folder::{self, Folder, Kind};
 use crate::shell_command;
 use crate::stored_results::{Simulator, marked};
-use crate::study::{Cells};
+use crate::study::Cells;
 use crate::threads;
 
 /// The part of the wall-clock budget that is reserved for writing the results.

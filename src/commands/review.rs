@@ -22,7 +22,7 @@ use crate::progress::StudyReporter;
 use crate::results_folder::{self, Folder, Kind};
 use crate::shell_command::quoted_path;
 use crate::stored_results::{Simulator, data_files, marked};
-use crate::study::{Cells};
+use crate::study::Cells;
 use crate::threads;
 
 /// The part of the wall-clock budget that is reserved for writing the results.
@@ -34,6 +34,8 @@ pub(crate) fn review(args: &ReviewArgs, console: &Console) -> anyhow::Result<Exi
     interrupt::listen()?;
     let place = args.out.clone().unwrap_or_else(|| Path::new("results").join("review"));
     ci::check_files(args.junit.as_deref(), args.github_summary.as_deref(), &place)?;
+    versions::check_links(args.files.iter().chain(&args.values).chain(&args.env_file))?;
+    versions::check_links(&args.assume)?;
     let checkout = args.base.as_deref().map(|base| git::Checkout::new(base, &args.files)).transpose()?;
     let proposal = match versions::proposal(args, checkout.as_ref())? {
         Ok(proposal) => proposal,

@@ -26,7 +26,7 @@ use crate::progress::StudyReporter;
 use crate::results_folder::{self, Folder, Kind};
 use crate::shell_command;
 use crate::stored_results::{Simulator, data_files, marked};
-use crate::study::{Cells};
+use crate::study::Cells;
 use crate::threads;
 
 /// The default limits on runs and wall-clock time, used if neither `--runs` nor `--budget` is given. The search ends at

@@ -9,7 +9,7 @@ use crate::codes::Code;
 use crate::diagnostic::{Diagnostic, Location};
 use crate::document::Document;
 use crate::outline::{Body, Group, Kind, Node, Outline, is_identifier, is_number};
-use crate::path::{outside_quotes, Path, Segment, quoted};
+use crate::path::{Path, Segment, outside_quotes, quoted};
 use crate::scan;
 use crate::source::{Origin, Source};
 use crate::suggest::did_you_mean;

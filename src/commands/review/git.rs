@@ -10,6 +10,7 @@ use anyhow::{Context, bail, ensure};
 use planning::review::Review;
 use tempfile::TempDir;
 
+use super::versions::check_links;
 use crate::commands::import::BOUNDARY_VARIABLE;
 
 /// Files larger than this many bytes are copied only if they are under a path that is being reviewed. Elsewhere, the
@@ -48,7 +49,11 @@ impl Checkout {
         // Fall back to the reference's own commit, because a shallow clone can lack the merge base.
         let commit = git(&root, &["merge-base", &tip, "HEAD"]).unwrap_or(tip);
         let place = env::var_os(BOUNDARY_VARIABLE).map_or_else(env::temp_dir, PathBuf::from);
-        let folder = tempfile::Builder::new().prefix(".gameday-base-").tempdir_in(real(&place)?)?;
+        let mut builder = tempfile::Builder::new();
+        // Keep the copy private. It has the `.env` files, and remains if the process is killed.
+        #[cfg(unix)]
+        builder.permissions(std::os::unix::fs::PermissionsExt::from_mode(0o700));
+        let folder = builder.prefix(".gameday-base-").tempdir_in(real(&place)?)?;
         let prefix = real(&".".into())?.strip_prefix(&root).unwrap_or(Path::new("")).to_owned();
         let checkout = Checkout { folder, root, commit, prefix };
         checkout.copy(&paths).context("cannot copy the old version from Git")?;
@@ -122,7 +127,13 @@ impl Checkout {
             let path = self.folder.path().join(name);
             if !path.exists() {
                 path.parent().map_or(Ok(()), fs::create_dir_all)?;
-                fs::copy(self.root.join(name), path)?;
+                let source = self.root.join(name);
+                if check_links([&source]).is_ok() {
+                    fs::copy(source, path)?;
+                } else {
+                    // A link makes the old version refuse this file too, instead of lacking it.
+                    link(&path, &source.to_string_lossy())?;
+                }
             }
         }
         Ok(())

@@ -6,6 +6,8 @@ use std::{env, fs};
 
 use anyhow::{Context, ensure};
 use import::layout::{Disk, Input, Request, Snapshot, is_configuration};
+use language::inputs::Inputs;
+use language::schema::Scenario;
 use language::text::Diagnostics;
 use measured::Recordings;
 use planning::Assumptions;
@@ -52,12 +54,16 @@ fn side(
     checkout: Option<&Checkout>,
 ) -> anyhow::Result<Result<Side, Diagnostics>> {
     let parent = |path: &Path| path.parent().unwrap_or(Path::new("")).to_owned();
+    check_links(paths)?;
     if let [path] = paths
         && !path.is_dir()
         && (path.extension().is_some_and(|extension| extension == "ron")
             || path.extension().is_none() && !path.exists())
     {
         let source = gameday_analysis::built_in::read(&path.to_string_lossy()).map_err(Diagnostics::from);
+        if let Some(scenario) = source.as_ref().ok().and_then(|source| Scenario::without_extensions(source).ok()) {
+            check_links(Inputs::files(&scenario).iter().map(|file| parent(path).join(file)))?;
+        }
         return Ok(source.map(|source| Side::Scenario(source, parent(path))));
     }
     paths.iter().try_for_each(|path| ensure_configuration(path))?;
@@ -70,9 +76,8 @@ fn side(
     for path in &args.env_file {
         request.options.env_files.push(own(path)?.to_string_lossy().into_owned());
     }
-    if let Some(folder) = env::var_os(BOUNDARY_VARIABLE) {
-        request.disk = Disk::confined_to(Path::new(&folder));
-    }
+    let confined = env::var_os(BOUNDARY_VARIABLE).map(|folder| Disk::confined_to(Path::new(&folder)));
+    request.disk = confined.unwrap_or_default().staying_in_repositories();
     let root = match (checkout, &args.base) {
         (Some(checkout), _) => checkout.path(Path::new(".")),
         (None, Some(_)) => PathBuf::new(),
@@ -80,6 +85,15 @@ fn side(
         (None, None) => parent(&paths[0]),
     };
     Ok(Ok(Side::Configuration(Box::new(Snapshot::take(request, &root)?))))
+}
+
+/// Fails if one of `paths` leaves its repository through a symbolic link.
+pub(super) fn check_links(paths: impl IntoIterator<Item = impl AsRef<Path>>) -> anyhow::Result<()> {
+    let disk = Disk::default().staying_in_repositories();
+    for path in paths {
+        disk.check(path.as_ref()).with_context(|| format!("cannot read {}", path.as_ref().display()))?;
+    }
+    Ok(())
 }
 
 fn ensure_configuration(path: &Path) -> anyhow::Result<()> {

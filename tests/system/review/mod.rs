@@ -2,6 +2,8 @@
 
 mod changes;
 mod chaos_mesh;
+#[cfg(unix)]
+mod symbolic_links;
 
 use std::process::Command;
 

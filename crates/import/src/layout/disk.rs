@@ -19,6 +19,8 @@ const FILE_BYTES_MAX: usize = 256 << 20;
 pub(super) enum DiskError {
     #[error("it is outside the working folder {}", shown(.boundary))]
     Outside { boundary: PathBuf },
+    #[error("it is a symbolic link that leads out of the repository, or lies behind one")]
+    LeavesRepository,
     #[error("it is not a regular file")]
     NotRegular,
     #[error("it is larger than {max_mib} MiB; name it to import it")]
@@ -56,20 +58,41 @@ impl DiskError {
 pub struct Disk {
     /// The canonical path of the folder that no read may leave.
     boundary: Option<PathBuf>,
+    /// Whether to refuse a symbolic link that leads out of the Git repository that contains it.
+    stays_in_repositories: bool,
 }
 
 impl Disk {
     /// A file system that refuses every path that leads out of `folder`, by `..` or by a symbolic link.
     pub fn confined_to(folder: &Path) -> Disk {
-        Disk { boundary: Some(real(folder)) }
+        Disk { boundary: Some(real(folder)), ..Disk::default() }
+    }
+
+    /// Also refuses every symbolic link that leads out of the Git repository that contains it. Use this for files from a
+    /// pull request, whose author could otherwise make any file of this machine part of the output.
+    #[must_use]
+    pub fn staying_in_repositories(self) -> Disk {
+        Disk { stays_in_repositories: true, ..self }
+    }
+
+    /// Checks that `path` may be read, without reading it.
+    ///
+    /// # Errors
+    ///
+    /// If this file system refuses the path. The error kind is `PermissionDenied`.
+    pub fn check(&self, path: &Path) -> io::Result<()> {
+        self.allow(path).map_err(|reason| io::Error::new(io::ErrorKind::PermissionDenied, reason))
     }
 
     pub(super) fn boundary(&self) -> Option<&Path> {
         self.boundary.as_deref()
     }
 
-    /// Fails if `path` leads outside the folder to which reads are confined.
+    /// Fails if `path` leads outside the folder or the repository to which reads are confined.
     pub(super) fn allow(&self, path: &Path) -> Result<(), DiskError> {
+        if self.stays_in_repositories && path.ancestors().any(is_link_out_of_repository) {
+            return Err(DiskError::LeavesRepository);
+        }
         let Some(boundary) = &self.boundary else { return Ok(()) };
         // For a missing file, check its nearest existing ancestor, so that errors do not reveal which files exist
         // outside the allowed folder.
@@ -142,10 +165,25 @@ impl Disk {
     }
 }
 
+/// Whether `path` is a symbolic link in a Git repository, and its target is not a file or folder of that repository.
+///
+/// A dangling link counts too, so that errors do not reveal which files exist elsewhere. So does a link into `.git`,
+/// where CI systems keep their tokens.
+fn is_link_out_of_repository(path: &Path) -> bool {
+    // Collecting the components drops a trailing slash, with which the link would be followed.
+    let path: PathBuf = path.components().collect();
+    if !path.is_symlink() {
+        return false;
+    }
+    let folder = real(&join(parent(&path), "."));
+    let Some(root) = folder.ancestors().find(|folder| folder.join(".git").exists()) else { return false };
+    !path.canonicalize().is_ok_and(|target| target.starts_with(root) && !target.starts_with(root.join(".git")))
+}
+
 impl FileSystem for Disk {
     fn read(&self, path: &str) -> io::Result<String> {
         let path = Path::new(path);
-        self.allow(path).map_err(|reason| io::Error::new(io::ErrorKind::PermissionDenied, reason))?;
+        self.check(path)?;
         // Keep the `NotFound` error kind, which readers use to detect a missing file.
         fs::metadata(path)?;
         self.text(path).map_err(io::Error::other)
