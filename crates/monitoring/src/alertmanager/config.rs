@@ -16,6 +16,7 @@ use serde::{Deserialize, Serialize};
 use serde_saphyr::Spanned;
 use sim_core::SimDuration;
 
+use super::redact::without_value;
 use super::{Labels, Matchers};
 use crate::matcher::{Comparison, InvalidPattern, Matcher};
 use crate::rules::{Duration, Problem};
@@ -210,7 +211,7 @@ pub(super) struct File {
 impl File {
     pub(super) fn parse(text: &str) -> Result<File, Problem> {
         let Dynamic::<File> { value: file, .. } =
-            serde_saphyr::from_str(text).map_err(|error| Problem::from(&error))?;
+            serde_saphyr::from_str(text).map_err(|error| without_value(Problem::from(&error)))?;
         Ok(file)
     }
 }

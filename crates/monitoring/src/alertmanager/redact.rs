@@ -20,6 +20,14 @@ pub fn extract(text: &str) -> Result<String, Problem> {
     Ok(format!("# Only the routing is stored. Credentials, addresses and templates are left out.\n{file:#}\n"))
 }
 
+/// Removes the value that a type error quotes. A wrongly indented `slack_api_url` would otherwise reach the CI log.
+pub(super) fn without_value(problem: Problem) -> Problem {
+    match problem.message.strip_prefix("invalid type: ").and_then(|rest| rest.rsplit_once(", expected ")) {
+        Some((_, expected)) => Problem { message: format!("invalid type, expected {expected}"), ..problem },
+        None => problem,
+    }
+}
+
 fn remove_empty_fields(value: &mut Value) {
     match value {
         Value::Array(items) => items.iter_mut().for_each(remove_empty_fields),
@@ -83,6 +91,15 @@ receivers:
   future_configs: [{ http_config: { basic_auth: { password: SECRET } } }]
 time_intervals: [{ name: nights, time_intervals: [{ location: SECRET }] }]
 "#;
+
+    #[test]
+    fn the_error_for_a_misplaced_credential_gives_its_line_but_not_its_value() {
+        for misplaced in ["slack_api_url: SECRET", "email_configs: [SECRET]", "api_key: 'SECRET, expected SECRET'"] {
+            let text = format!("route: {{ receiver: a }}\nreceivers:\n- name: a\n  {misplaced}\n");
+            let error = text.parse::<Config>().unwrap_err();
+            assert!(error.line == 4 && !error.message.contains("SECRET"), "{error}");
+        }
+    }
 
     #[test]
     fn extracted_config_has_the_same_routing_and_no_credentials() {
