@@ -242,6 +242,11 @@ impl Item {
         }
     }
 
+    /// Replaces this value, which must have no members, with the text of `other`. Keeps the key and the comments.
+    pub(crate) fn replace_value(&mut self, other: &Item) {
+        self.text.clone_from(&other.text);
+    }
+
     /// Calls `visit` on this value and on every nested value.
     pub(crate) fn walk<'a>(&'a self, visit: &mut dyn FnMut(&'a Item)) {
         visit(self);

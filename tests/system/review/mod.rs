@@ -2,6 +2,7 @@
 
 mod changes;
 mod chaos_mesh;
+mod data_files;
 #[cfg(unix)]
 mod symbolic_links;
 

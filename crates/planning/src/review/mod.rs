@@ -8,6 +8,7 @@
 
 mod blind_spots;
 mod comparison;
+mod data_changes;
 mod drill;
 mod harm_metrics;
 mod regression_attribution;
@@ -79,7 +80,7 @@ impl Proposal {
                 gameday_analysis::parse(source, folder)?;
             }
         }
-        let versions = Versions::new(&self.base, &self.head, self.assumptions.as_ref())?;
+        let versions = Versions::new(self)?;
         let conditions = Conditions::new(self, [&versions.base, &versions.head], true)?;
         let base = conditions.prepare(&versions.base, "the old version", self.base.folder())?;
         base.loaded.as_ref().map_err(Diagnostics::clone)?;

@@ -9,7 +9,7 @@ use import::{ImportError, Location, Omission, System};
 use language::text::{Diagnostics, Source, key};
 
 use super::renames::{self, Rename};
-use crate::assumptions::Assumptions;
+use super::{Proposal, data_changes};
 use crate::ron_tree::Item;
 
 /// The [`Flaw`] kind of a file or object that cannot be read.
@@ -161,14 +161,11 @@ enum Step {
 }
 
 impl<'a> Versions<'a> {
-    pub(super) fn new(
-        old: &'a Side,
-        new: &'a Side,
-        assumptions: Option<&Assumptions>,
-    ) -> Result<Versions<'a>, Diagnostics> {
+    pub(super) fn new(proposal: &'a Proposal) -> Result<Versions<'a>, Diagnostics> {
+        let Proposal { base: old, head: new, assumptions, overrides, .. } = proposal;
         let mut base = old.version()?;
         let mut head = new.version()?;
-        let mut renames = renames::find(&base.scenario, &head.scenario, assumptions);
+        let mut renames = renames::find(&base.scenario, &head.scenario, assumptions.as_ref());
         // Apply the renames only if both versions stay valid. A name embedded in other text, such as the path in a
         // `Set` action, is not replaced.
         let stays_valid = |side: &Side, version: &Version| {
@@ -185,15 +182,23 @@ impl<'a> Versions<'a> {
             let changes = comparison.changes().to_vec();
             return Ok(Versions { base, head, changes, renames, undo: Undo::Configuration(comparison) });
         }
+        let files = data_changes::find(old, new, overrides);
+        let untested: Vec<_> = files.iter().filter(|file| !file.name_old_file(&mut base.scenario)).collect();
         let mut found = Vec::new();
         compare(Some(&base.scenario), Some(&head.scenario), &mut Vec::new(), &mut found);
         let ignored =
             |path: &[Step]| matches!(path, [Step::Name(name)] if ["name", "description"].contains(&name.as_str()));
         found.retain(|(path, ..)| !ignored(path));
-        let changes =
+        let mut changes: Vec<Change> =
             found.iter().map(|(path, before, after)| describe(path, [(old, *before), (new, *after)])).collect();
-        let undo = Undo::Scenario(found.into_iter().map(|(path, before, _)| (path, before.cloned())).collect());
-        Ok(Versions { base, head, changes, renames, undo })
+        let mut edits: Vec<_> = found.into_iter().map(|(path, before, _)| (path, before.cloned())).collect();
+        for change in &mut changes {
+            files.iter().for_each(|file| file.describe(change));
+        }
+        changes.extend(untested.iter().map(|file| file.untested()));
+        // An untested change has nothing to revert.
+        edits.resize(changes.len(), (Vec::new(), None));
+        Ok(Versions { base, head, changes, renames, undo: Undo::Scenario(edits) })
     }
 
     /// Returns the new version with the changes at `indices` reverted, or `None` if the result cannot be imported.
