@@ -44,6 +44,7 @@ pub(crate) fn review(args: &ReviewArgs, console: &Console) -> anyhow::Result<Exi
             return Ok(Exit::Invalid);
         }
     };
+    versions::check_links(proposal.data_files())?;
     let cells = begin(&place)?;
     let threads = threads::pool(args.threads)?;
     let limit = args.shard.is_none().then_some(args.budget);

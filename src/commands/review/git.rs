@@ -81,7 +81,9 @@ impl Checkout {
     }
 
     fn copy(&self, paths: &[PathBuf]) -> anyhow::Result<()> {
-        let is_reviewed = |name: &str| paths.iter().any(|path| self.root.join(name).starts_with(path));
+        // A scenario can name a large recording anywhere in the repository.
+        let has_scenario = paths.iter().any(|path| path.extension().is_some_and(|extension| extension == "ron"));
+        let is_reviewed = |name: &str| has_scenario || paths.iter().any(|path| self.root.join(name).starts_with(path));
         let mut reader = Command::new("git");
         reader.current_dir(&self.root).args(["cat-file", "--batch"]).stdin(Stdio::piped()).stdout(Stdio::piped());
         let mut reader = reader.spawn()?;

@@ -6,8 +6,6 @@ use std::{env, fs};
 
 use anyhow::{Context, ensure};
 use import::layout::{Disk, Input, Request, Snapshot, is_configuration};
-use language::inputs::Inputs;
-use language::schema::Scenario;
 use language::text::Diagnostics;
 use measured::Recordings;
 use planning::Assumptions;
@@ -61,9 +59,6 @@ fn side(
             || path.extension().is_none() && !path.exists())
     {
         let source = gameday_analysis::built_in::read(&path.to_string_lossy()).map_err(Diagnostics::from);
-        if let Some(scenario) = source.as_ref().ok().and_then(|source| Scenario::without_extensions(source).ok()) {
-            check_links(Inputs::files(&scenario).iter().map(|file| parent(path).join(file)))?;
-        }
         return Ok(source.map(|source| Side::Scenario(source, parent(path))));
     }
     paths.iter().try_for_each(|path| ensure_configuration(path))?;

@@ -41,7 +41,7 @@ fn assert_regression((code, found): (i32, Value), file: &str) {
 fn slower_recorded_service_times_are_a_regression() {
     let edit = (r#"Work("60ms")"#, r#"Work(Empirical(file: "t.csv"))"#);
     assert_regression(review("times", edit, "t.csv", ["time_ms\n20\n25\n", "time_ms\n2000\n2500\n"]), "new/t.csv");
-    let (code, found) = review("same", edit, "t.csv", ["time_ms\n20\n25\n"; 2]);
+    let (code, found) = review("same", edit, "t.csv", ["time_ms\n20\n25\n", "time_ms\r\n20\r\n25\r\n"]);
     assert_eq!((code, found["changes"].as_array().map(Vec::len)), (0, Some(0)), "{found:#}");
 }
 
@@ -69,4 +69,15 @@ fn changed_recorded_traffic_is_inconclusive_because_both_versions_get_the_old_lo
     let [old, new] = [600, 60_000].map(|count| format!("t_s,requests\n0,{count}\n120,{count}\n"));
     let (_, found) = review("traffic", edit, "load.csv", [&old, &new]);
     assert_eq!((&found["verdict"], &found["changes"][0]["file"]), (&"inconclusive".into(), &"new/load.csv".into()));
+}
+
+#[test]
+fn a_changed_file_that_only_an_override_names_is_inconclusive() {
+    let scratch = Scratch::new("review-data-override", "old/s.ron", SCENARIO);
+    for (file, text) in [("new/s.ron", SCENARIO), ("old/pick.rhai", "sample()"), ("new/pick.rhai", "0")] {
+        scratch.write(file, text);
+    }
+    let (_, found) =
+        json(&scratch, r#"review old/s.ron new/s.ron --set services.db.balancer=Script(file:"pick.rhai")"#);
+    assert_eq!((&found["verdict"], &found["changes"][0]["file"]), (&"inconclusive".into(), &"new/pick.rhai".into()));
 }

@@ -64,6 +64,9 @@ fn a_link_to_a_manifest_outside_the_repository_is_refused_in_both_versions() {
     repository.link_out("deploy/other.yaml", "other.yaml");
     repository.assert_refused("deploy");
     repository.assert_refused("deploy/other.yaml");
+    fs::rename(repository.scratch.0.join("deploy/other.yaml"), repository.scratch.0.join("deploy/other.json")).unwrap();
+    repository.assert_refused("deploy");
+    fs::rename(repository.scratch.0.join("deploy/other.json"), repository.scratch.0.join("deploy/other.yaml")).unwrap();
     repository.commit();
     repository.assert_refused("deploy");
     fs::remove_file(repository.scratch.0.join("deploy/other.yaml")).unwrap();

@@ -132,6 +132,9 @@ impl Walk<'_> {
         let problem = if position.is_example { SkipKind::Ignored } else { SkipKind::Unreadable };
         let text = match text {
             Ok(text) => text,
+            Err(reason @ DiskError::LeavesRepository) if name.ends_with(".json") => {
+                return self.skip(&path, problem, &reason.to_string());
+            }
             Err(reason) if is_yaml || name.ends_with(".conf") => return self.skip(&path, problem, &reason.to_string()),
             Err(reason) => return self.skip(&path, SkipKind::Ignored, &reason.to_string()),
         };

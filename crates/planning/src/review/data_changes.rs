@@ -11,8 +11,9 @@ use gameday_analysis::built_in;
 use import::changes::{Action, Change};
 use language::inputs::Inputs;
 use language::schema::Scenario;
+use language::text::Source;
 
-use super::Side;
+use super::{Proposal, Side};
 use crate::ron_tree::Item;
 
 /// A data file whose content differs between the versions.
@@ -24,8 +25,9 @@ pub(super) struct ChangedFile {
     new: PathBuf,
 }
 
-/// Returns the changed data files that both versions use, with the `overrides` applied.
-pub(super) fn find(old: &Side, new: &Side, overrides: &[String]) -> Vec<ChangedFile> {
+/// Returns the changed data files that both versions use.
+pub(super) fn find(proposal: &Proposal) -> Vec<ChangedFile> {
+    let Proposal { base: old, head: new, .. } = proposal;
     let changed = |name: &String| {
         let old_path = path::absolute(old.folder().join(name)).ok().filter(|path| path.is_file());
         ChangedFile {
@@ -34,22 +36,33 @@ pub(super) fn find(old: &Side, new: &Side, overrides: &[String]) -> Vec<ChangedF
             new: new.folder().join(name),
         }
     };
-    let [old_names, new_names] = [old, new].map(|side| names(side, overrides));
+    let [old_names, new_names] = [old, new].map(|side| names(proposal, side));
     old_names.intersection(&new_names).filter(|name| content(old, name) != content(new, name)).map(changed).collect()
 }
 
-/// The data files of a version. Empty if it is invalid, which the review reports later.
-fn names(side: &Side, overrides: &[String]) -> BTreeSet<String> {
-    let Side::Scenario(source, _) = side else { return BTreeSet::new() };
-    // An override can depend on the assumptions, which are not applied yet.
-    let source = source.set_all(overrides).unwrap_or_else(|_| source.clone());
-    Scenario::without_extensions(&source).map(|scenario| Inputs::files(&scenario)).unwrap_or_default()
+/// The data files that a version names, with the assumptions and overrides applied. Empty if the version is invalid,
+/// which the review reports later.
+pub(super) fn names(proposal: &Proposal, side: &Side) -> BTreeSet<String> {
+    // An import writes no file names.
+    if side.snapshot().is_some() && proposal.assumptions.is_none() && proposal.overrides.is_empty() {
+        return BTreeSet::new();
+    }
+    let scenario = || {
+        let mut source = Source::new("", side.version().ok()?.scenario.file());
+        if let Some(assumptions) = &proposal.assumptions {
+            source = Source::new("", assumptions.apply(&source).ok()?.text);
+        }
+        Scenario::without_extensions(&source.set_all(&proposal.overrides).ok()?).ok()
+    };
+    scenario().map(|scenario| Inputs::files(&scenario)).unwrap_or_default()
 }
 
+/// The content of a data file, without carriage returns: Git may convert the line endings of the work tree only.
 fn content(side: &Side, name: &str) -> Option<Vec<u8>> {
     let Side::Scenario(source, folder) = side else { return None };
     let mut content = Vec::new();
     built_in::data_files(source.name(), folder).open(name).ok()?.read_to_end(&mut content).ok()?;
+    content.retain(|byte| *byte != b'\r');
     Some(content)
 }
 
@@ -71,15 +84,15 @@ impl ChangedFile {
     pub(super) fn describe(&self, change: &mut Change) {
         let Some(old) = &self.old else { return };
         let [old, name] = [old, &self.name].map(Item::compact);
-        if change.before.as_ref() == Some(&old) && change.after.as_ref() == Some(&name) {
+        let Some(before) = change.before.as_mut().filter(|before| before.contains(&old)) else { return };
+        *before = before.replace(&old, &name);
+        if change.before == change.after {
             change.position = Change::new(&self.new.to_string_lossy(), 0, Action::Changed).position;
             (change.before, change.after) = (None, None);
-        } else {
-            change.before = change.before.as_ref().map(|before| before.replace(&old, &name));
         }
     }
 
-    /// The change for a file that only an override names, such as that of a `Set` action.
+    /// The change for a file that only the assumptions or an override name.
     pub(super) fn untested(&self) -> Change {
         let mut change = Change::new(&self.new.to_string_lossy(), 0, Action::Changed);
         change.omitted = Some("the review cannot test a change to this file; use `gameday compare`".to_owned());

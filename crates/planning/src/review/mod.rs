@@ -23,6 +23,7 @@ mod traffic_surge_size;
 mod untested_limits;
 
 use std::collections::BTreeSet;
+use std::path::PathBuf;
 
 use language::text::Diagnostics;
 
@@ -64,6 +65,13 @@ impl Proposal {
     /// A review with the default settings.
     pub fn new(base: Side, head: Side) -> Proposal {
         Proposal { base, head, assumptions: None, overrides: Vec::new(), seed: None, cap: DEFAULT_CAP }
+    }
+
+    /// The scripts, recordings and rule files that a review of this proposal reads. None of them is opened.
+    pub fn data_files(&self) -> Vec<PathBuf> {
+        let paths =
+            |side: &Side| Vec::from_iter(data_changes::names(self, side).iter().map(|name| side.folder().join(name)));
+        [&self.base, &self.head].map(paths).concat()
     }
 
     /// Compares the two versions. If the runner is stopped early, returns the results found so far.

@@ -113,7 +113,7 @@ impl Side {
         }
     }
 
-    fn version(&self) -> Result<Version, Diagnostics> {
+    pub(super) fn version(&self) -> Result<Version, Diagnostics> {
         match self {
             Side::Scenario(source, _) => {
                 Ok(Version { scenario: Item::parse(source)?, mistakes: Vec::new(), omissions: Vec::new() })
@@ -162,7 +162,7 @@ enum Step {
 
 impl<'a> Versions<'a> {
     pub(super) fn new(proposal: &'a Proposal) -> Result<Versions<'a>, Diagnostics> {
-        let Proposal { base: old, head: new, assumptions, overrides, .. } = proposal;
+        let Proposal { base: old, head: new, assumptions, .. } = proposal;
         let mut base = old.version()?;
         let mut head = new.version()?;
         let mut renames = renames::find(&base.scenario, &head.scenario, assumptions.as_ref());
@@ -182,7 +182,7 @@ impl<'a> Versions<'a> {
             let changes = comparison.changes().to_vec();
             return Ok(Versions { base, head, changes, renames, undo: Undo::Configuration(comparison) });
         }
-        let files = data_changes::find(old, new, overrides);
+        let files = data_changes::find(proposal);
         let untested: Vec<_> = files.iter().filter(|file| !file.name_old_file(&mut base.scenario)).collect();
         let mut found = Vec::new();
         compare(Some(&base.scenario), Some(&head.scenario), &mut Vec::new(), &mut found);
