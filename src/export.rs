@@ -60,7 +60,8 @@ pub(crate) fn names(exports: &[Export]) -> String {
 /// formatting a large export takes many seconds.
 fn unless_stopped<T: Send + 'static>(stop: &AtomicBool, work: impl FnOnce() -> T + Send + 'static) -> Option<T> {
     let (sender, result) = mpsc::channel();
-    let worker = std::thread::spawn(move || drop(sender.send(work())));
+    let worker = std::thread::Builder::new().stack_size(crate::threads::STACK_BYTES);
+    let worker = worker.spawn(move || drop(sender.send(work()))).expect("the OS can start another thread");
     loop {
         match result.recv_timeout(POLL) {
             Ok(value) => return Some(value),
