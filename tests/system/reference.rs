@@ -80,8 +80,10 @@ fn collect_names(schema: &Value, names: &mut BTreeSet<String>) {
 
 #[test]
 fn every_schema_field_and_variant_has_a_row_in_the_reference() {
-    let mut names = BTreeSet::new();
-    collect_names(&catalog::file(), &mut names);
+    // `catalog::file()` also has the strategies that other tests register in this process.
+    let stored = include_str!("../../crates/language/src/catalog/schema.json");
+    let mut names = BTreeSet::from(["format".to_owned()]);
+    collect_names(&serde_json::from_str(stored).unwrap(), &mut names);
     collect_names(&study_schema(), &mut names);
     assert!(names.len() > 800, "only {} names", names.len());
     let pages = pages();

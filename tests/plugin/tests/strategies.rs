@@ -24,7 +24,7 @@ const STRATEGIES: [(&str, &str, &str); 6] = [
 ];
 
 #[test]
-fn the_custom_by_rate_autoscaler_scales_replicas_to_the_request_rate() -> Result<(), gameday::Error> {
+fn by_rate_scales_to_the_load() -> Result<(), gameday::Error> {
     my_strategies::registry().install()?;
     let scenario = Scenario::load("shop.ron")?;
     let run = scenario.set("services.web.autoscaler", "ByRate(per_replica: 20, max: 12)").run()?;

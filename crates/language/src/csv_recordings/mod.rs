@@ -231,7 +231,7 @@ mod tests {
     fn errors_never_quote_files_outside_the_scenario_folder() {
         for (name, content, secret) in [
             ("word", &b"password\n"[..], "password"),
-            ("text", b"t_s\nsecret\n", "secret"),
+            ("hidden-text", b"t_s\nsecret\n", "secret"),
             ("pin", b"t_s\n-12\n", "12"),
         ] {
             let message = read(name, content, |folder, file| {

@@ -19,7 +19,7 @@ const OWNERS: Setting<Vec<String>> = Setting::new("Scenario", "owners", "The tea
 const ZONE_LIMIT: Setting<u32> = Setting::new("Service", "services.*.zone_limit", "The most replicas per zone.");
 const RAMP: Setting<SimDuration> = Setting::new("Fault", "faults.*.ramp", "The time to reach full strength.");
 const BURSTS: Setting<u32> = Setting::new("Workload", "workloads.*.bursts", "The number of bursts.");
-const WARM: Setting<bool> = Setting::new("Cache", "components.*.Cache.warm", "Whether it starts full.");
+const PINNED: Setting<bool> = Setting::new("Cache", "components.*.Cache.pinned", "Whether entries never expire.");
 const SPILL: Setting<u32> = Setting::new("LeakyBucket", "**.LeakyBucket.spill", "The calls that may overflow.");
 
 const SHOP: &str = r#"Scenario(
@@ -30,13 +30,13 @@ const SHOP: &str = r#"Scenario(
         ])] }),
         "stock": (endpoints: { "get": [Work("5ms")] }),
     },
-    components: { "pages": Cache(entries: 100, warm: true) },
+    components: { "pages": Cache(entries: 100, pinned: true) },
     workloads: { "users": (to: "shop/buy", rate: "10/s", keys: Uniform(keys: 10), bursts: 4) },
     faults: [(what: Pause, target: (service: "stock"), when: At("10s"), lasts: "5s", ramp: "2s")],
 )"#;
 
 fn load(text: &str, overrides: &[&str]) -> Result<Loaded, String> {
-    EXAMPLES.set(Some(&[&OWNERS, &ZONE_LIMIT, &RAMP, &BURSTS, &WARM, &SPILL]));
+    EXAMPLES.set(Some(&[&OWNERS, &ZONE_LIMIT, &RAMP, &BURSTS, &PINNED, &SPILL]));
     let overrides: Vec<String> = overrides.iter().map(|text| (*text).to_owned()).collect();
     let template = Template::new(Source::new("shop.ron", text), DataFiles::in_folder(Path::new("")));
     let loaded = template.map_err(Into::into).and_then(|template| template.load(&overrides, |_| Vec::new()));
@@ -51,7 +51,7 @@ fn extension_settings_are_parsed_from_ordinary_field_syntax() {
     assert_eq!(inputs.extensions.get(&ZONE_LIMIT, "services.shop"), Some(&2));
     assert_eq!(inputs.extensions.get(&ZONE_LIMIT, "services.stock"), None);
     assert_eq!(inputs.extensions.get(&RAMP, "faults[0]"), Some(&SimDuration::from_secs(2)));
-    assert_eq!(inputs.extensions.get(&WARM, "components.pages"), Some(&true));
+    assert_eq!(inputs.extensions.get(&PINNED, "components.pages"), Some(&true));
     let limiter = "services.shop.endpoints.buy[0].steps[0].policies[1].by";
     assert_eq!(inputs.extensions.get(&SPILL, limiter), Some(&3));
 }
@@ -59,7 +59,7 @@ fn extension_settings_are_parsed_from_ordinary_field_syntax() {
 #[test]
 fn a_setting_of_one_variant_is_rejected_in_another() {
     for (from, to, field) in
-        [("Cache(entries: 100,", "Queue(to: \"stock/get\",", "warm"), ("LeakyBucket", "TokenBucket", "spill")]
+        [("Cache(entries: 100,", "Queue(to: \"stock/get\",", "pinned"), ("LeakyBucket", "TokenBucket", "spill")]
     {
         let error = load(&SHOP.replace(from, to), &[]).unwrap_err();
         assert!(error.contains(&format!("unexpected field `{field}`")), "{error}");
