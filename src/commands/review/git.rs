@@ -116,7 +116,29 @@ impl Checkout {
         fs::create_dir_all(self.folder.path().join(".git"))?;
         self.copy_untracked()?;
         // Create symbolic links last, so that no file is written through a link.
-        links.iter().try_for_each(|(path, target)| link(path, &String::from_utf8_lossy(target)))
+        links
+            .iter()
+            .try_for_each(|(path, target)| link(path, &self.link_target(path, &String::from_utf8_lossy(target))))
+    }
+
+    /// The target for the link at `path` in the copy. A link that reaches the work tree from outside, as an absolute one
+    /// does, is made to point into the copy instead.
+    fn link_target(&self, path: &Path, target: &str) -> String {
+        let inner = path.strip_prefix(self.folder.path()).expect("the link is in the copy");
+        let mut resolved = self.root.join(inner);
+        resolved.pop();
+        let mut has_left = false;
+        for part in Path::new(target).components() {
+            match part {
+                Component::ParentDir => _ = resolved.pop(),
+                part => resolved.push(part),
+            }
+            has_left |= !resolved.starts_with(&self.root);
+        }
+        match resolved.strip_prefix(&self.root) {
+            Ok(inner) if has_left => self.folder.path().join(inner).to_string_lossy().into_owned(),
+            _ => target.to_owned(),
+        }
     }
 
     /// Copies downloaded Helm charts and `.env` files from the work tree. Git ignores them, so the old commit lacks

@@ -74,12 +74,12 @@ fn a_link_to_a_manifest_outside_the_repository_is_refused_in_both_versions() {
 }
 
 #[test]
-fn a_link_to_a_folder_outside_the_repository_is_refused() {
+fn a_link_to_a_folder_outside_the_repository_is_refused_if_named_and_otherwise_skipped() {
     let repository = Repository::new("folder");
     repository.link_out("linked", "");
     ["linked", "linked/", "linked/other.yaml"].iter().for_each(|path| repository.assert_refused(path));
-    repository.link_out("deploy/linked", "");
-    assert!(!repository.scratch.code_and_output(&["review", "--base", "main", "deploy"]).1.contains("classified"));
+    repository.link_out("deploy/bazel-out", "");
+    assert!(!repository.scratch.expect(0, "review --base main deploy --fail-on-inconclusive").contains("classified"));
 }
 
 #[test]
@@ -94,11 +94,15 @@ fn a_link_from_a_data_file_of_a_scenario_is_refused() {
 
 #[test]
 fn a_link_within_the_repository_is_followed() {
-    let repository = Repository::new("inside");
-    fs::create_dir(repository.scratch.0.join("production")).unwrap();
-    symlink("../deploy/shop.yaml", repository.scratch.0.join("production/shop.yaml")).unwrap();
-    repository.commit();
-    repository.scratch.replace("deploy/shop.yaml", "    timeout: 2s\n", "");
-    let output = repository.scratch.expect(4, "review --base main production");
-    assert!(output.contains("timeout"), "{output}");
+    for (test, target) in [("relative", "../deploy"), ("returning", "../../links-returning/deploy"), ("absolute", "")] {
+        let repository = Repository::new(test);
+        let root = repository.scratch.0.canonicalize().unwrap();
+        let target = if target.is_empty() { root.join("deploy") } else { target.into() };
+        fs::create_dir(root.join("production")).unwrap();
+        symlink(target.join("shop.yaml"), root.join("production/shop.yaml")).unwrap();
+        repository.commit();
+        repository.scratch.replace("deploy/shop.yaml", "    timeout: 2s\n", "");
+        let output = repository.scratch.expect(4, "review --base main production");
+        assert!(output.contains("timeout"), "{output}");
+    }
 }

@@ -92,6 +92,10 @@ impl Walk<'_> {
             } else {
                 match self.disk.entries(&path) {
                     Ok(entries) => self.folder(&path, entries),
+                    // Build tools create such links, such as `bazel-out`. No commit has the files behind them.
+                    Err(reason @ DiskError::LeavesRepository) => {
+                        self.skip(&path, SkipKind::Ignored, &reason.to_string())
+                    }
                     Err(reason) => self.skip(&path, SkipKind::Unreadable, &reason.to_string()),
                 }
             }
