@@ -4,7 +4,7 @@ use std::io::Read;
 use std::path::{Path, PathBuf};
 use std::{env, fs};
 
-use anyhow::{Context, ensure};
+use anyhow::{Context, bail, ensure};
 use import::layout::{Disk, Input, Request, Snapshot, is_configuration};
 use language::text::Diagnostics;
 use measured::Recordings;
@@ -79,7 +79,23 @@ fn side(
         (None, None) if paths[0].is_dir() => paths[0].clone(),
         (None, None) => parent(&paths[0]),
     };
-    Ok(Ok(Side::Configuration(Box::new(Snapshot::take(request, &root)?))))
+    let snapshot = Snapshot::take(request, &root)?;
+    if snapshot.imported.system.workloads.is_empty() {
+        paths.iter().try_for_each(|path| ensure_no_scenario(path))?;
+    }
+    Ok(Ok(Side::Configuration(Box::new(snapshot))))
+}
+
+/// Fails if the folder at `path` has a scenario. Without workloads beside it, the user meant that scenario, and a review
+/// of the folder would pass without reading it.
+fn ensure_no_scenario(path: &Path) -> anyhow::Result<()> {
+    let files = fs::read_dir(path).into_iter().flatten().flatten().map(|entry| entry.path());
+    match files.filter(|file| file.extension().is_some_and(|extension| extension == "ron")).min() {
+        Some(file) => {
+            bail!("{} has no workload to import; to review a scenario, name it: {}", path.display(), file.display())
+        }
+        None => Ok(()),
+    }
 }
 
 /// Fails if one of `paths` leaves its repository through a symbolic link.

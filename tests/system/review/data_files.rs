@@ -81,3 +81,11 @@ fn a_changed_file_that_only_an_override_names_is_inconclusive() {
         json(&scratch, r#"review old/s.ron new/s.ron --set services.db.balancer=Script(file:"pick.rhai")"#);
     assert_eq!((&found["verdict"], &found["changes"][0]["file"]), (&"inconclusive".into(), &"new/pick.rhai".into()));
 }
+
+#[test]
+fn a_folder_with_only_a_scenario_and_its_rules_is_refused_with_the_name_of_the_scenario() {
+    let scratch = Scratch::new("review-data-folder", "shop/s.ron", SCENARIO);
+    scratch.write("shop/r.yaml", "groups:\n- name: g\n  rules:\n  - alert: Down\n    expr: up == 0\n");
+    let output = scratch.expect(1, "review shop shop");
+    assert!(output.contains("name it: shop/s.ron"), "{output}");
+}
