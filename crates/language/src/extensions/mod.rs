@@ -18,7 +18,7 @@
 //!
 //! A `Set` action that tries to change such a setting reports that it cannot.
 //!
-//! A field of an enum variant has the variant's name in its path: `components.*.Cache.warm`. A step or a call policy can
+//! A field of an enum variant has the variant's name in its path: `components.*.Cache.pinned`. A step or a call policy can
 //! be nested at any depth, so its path starts with `**`: `**.LeakyBucket.spill`.
 //!
 //! Each value is stored under the path of its owner, such as `faults[1]`. Code that replaces or copies part of a parsed
