@@ -121,7 +121,8 @@ impl Rows {
             let found = self.row.len();
             let expected = self.header.len();
             // A number in a column without a name is probably the rest of one with a thousands separator, as in `1,200`.
-            let has_stray_number = self.row.iter().skip(expected).any(|cell| cell.parse::<f64>().is_ok());
+            let has_stray_number =
+                self.row.iter().skip(expected).any(|cell| cell.starts_with(|c: char| c.is_ascii_digit()));
             if found < expected || filled(&self.row) > self.columns_max || has_stray_number {
                 return Err(self.row_error(format!("found {found} columns, but the header has {expected}")));
             }
