@@ -182,6 +182,9 @@ impl World {
         let mut disruption = self.chaos.take_disruption(id);
         cx.emit(Fact::Injected { fault: id, injection: injection.id, victims, at_once });
         self.emit_victims(cx, &injection, hits);
+        if self.chaos.faults[id].people.is_none() {
+            self.note_victims(&injection, hits);
+        }
         disruption.inject(self, cx, &mut injection);
         self.chaos.faults[id].disruption = disruption;
         if !at_once {
@@ -306,7 +309,7 @@ impl World {
     }
 
     /// The zones of the target that have Raft members or servers of remote components, in order.
-    fn hosting_places(&self, target: &Target) -> Vec<(RegionId, ZoneId)> {
+    pub(super) fn hosting_places(&self, target: &Target) -> Vec<(RegionId, ZoneId)> {
         let members = self.consensus_groups().flat_map(|(_, group)| group.ids().map(move |id| group.place(id)));
         let all = members.map(|place| (place.region, place.zone)).chain(self.chaos.hosts.places());
         let mut places: Vec<_> = all.filter(|&(region, zone)| target.holds(region, zone)).collect();
@@ -440,6 +443,7 @@ impl World {
             let id = (injection.fault, injection.id);
             let effects = injection.effects.clone();
             self.chaos.active[index].pods.push(pod);
+            self.note_new_victim(id.1, pod);
             effects.into_iter().for_each(|effect| self.add_effect(cx, pod, id, effect));
         }
     }

@@ -55,6 +55,7 @@ mod spot_interruption;
 mod steady_state;
 mod target;
 mod trigger;
+mod victims;
 
 use std::collections::BTreeSet;
 
@@ -97,13 +98,14 @@ pub use schedule::{At, BusinessHours, Day, Every, Monkey, On, Random, Recur, Sch
 pub use scripted_errors::{Answer, Script};
 use sim_core::sim::Cx;
 use sim_core::{Distribution, Recordings, Rng, Sampler, SettingsError, SimDuration, strategies};
-pub use slow::Slow;
+pub use slow::{Slow, SlowResponse};
 pub use spot_interruption::Reclaim;
 pub use steady_state::SteadyState;
 pub(crate) use steady_state::Watch;
 pub(crate) use target::Side;
 pub use target::Target;
 pub use trigger::{Awaited, Occurrence, Trigger};
+pub use victims::Victims;
 
 use crate::component::Transits;
 use crate::world::World;
@@ -464,6 +466,7 @@ pub(crate) struct Chaos {
     active: Vec<Injection>,
     /// The number of injections so far.
     injections: u32,
+    victims: victims::VictimLog,
     /// The active network fault rules.
     links: Links,
     /// The servers of remote components.

@@ -11,7 +11,8 @@ use super::{Disrupt, Hits, Injection, Settings, check_factor};
 use crate::service::Effect;
 use crate::world::World;
 
-/// Slowdown: CPU work (`Work` steps) takes longer by this factor, as in `Slow(5.0)`. `DiskStress` slows `Sleep` steps.
+/// Slowdown: CPU work (`Work` steps) takes longer by this factor, as in `Slow(5.0)`. With `whole: true` in the fault,
+/// `Sleep` steps do too.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(transparent)]
 pub struct Slow(pub f64);
@@ -31,5 +32,24 @@ impl Settings for Slow {
 impl Disrupt for Slow {
     fn inject(&mut self, world: &mut World, cx: &mut Cx<'_, World>, injection: &mut Injection) {
         world.apply_effect(cx, injection, Effect::Slow(self.0));
+    }
+}
+
+/// A [`Slow`] fault with `whole: true`: both CPU work and `Sleep` steps take longer by the factor.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct SlowResponse(Slow);
+
+impl SlowResponse {
+    /// Extends `slow` to the waits of the target pods.
+    pub fn new(slow: Slow) -> SlowResponse {
+        SlowResponse(slow)
+    }
+}
+
+impl Disrupt for SlowResponse {
+    fn inject(&mut self, world: &mut World, cx: &mut Cx<'_, World>, injection: &mut Injection) {
+        let Slow(factor) = self.0;
+        world.apply_effect(cx, injection, Effect::Slow(factor));
+        world.apply_effect(cx, injection, Effect::Disk(factor));
     }
 }

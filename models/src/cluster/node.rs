@@ -260,6 +260,9 @@ impl World {
             return;
         }
         self.cluster.replica_sets[record.replica_set].marked += 1;
+        if cause.is_some() {
+            self.note_pod_failure(cx.now, pod);
+        }
         self.command(cx, Command::Delete { pod, cause });
     }
 }

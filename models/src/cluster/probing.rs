@@ -164,6 +164,9 @@ impl World {
     }
 
     fn probe_ended(&mut self, cx: &mut Cx<'_, World>, pod: PodId, probe: u8, outcome: ProbeOutcome) {
+        if outcome != ProbeOutcome::Success && self.cluster.pods[pod].probes[usize::from(probe)].container == MAIN {
+            self.note_pod_failure(cx.now, pod);
+        }
         let record = &mut self.cluster.pods[pod];
         let Probing { container, ref mut prober, .. } = record.probes[usize::from(probe)];
         let kind = prober.kind();

@@ -112,9 +112,13 @@ impl World {
                     self.cluster.pods[pod].assigned = Some(node);
                     self.command(cx, Command::Bind { pod, node });
                 }
-                Attempt::Preempt { victims, .. } => {
+                Attempt::Preempt { pod, victims, .. } => {
+                    let pod: PodId = SlotId::from_word(pod.0);
+                    let by = self.cluster.pods[pod].replica_set;
                     for victim in victims {
-                        self.mark_for_deletion(cx, SlotId::from_word(victim.0), Some(Cause::Preempted));
+                        let victim: PodId = SlotId::from_word(victim.0);
+                        self.requests.note_preemption(cx.now, self.cluster.pods[victim].replica_set, by);
+                        self.mark_for_deletion(cx, victim, Some(Cause::Preempted));
                     }
                 }
                 Attempt::Unschedulable { pod, .. } => self.cluster.emit_unschedulable(cx, pod),

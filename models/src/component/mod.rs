@@ -60,6 +60,7 @@ pub(crate) use simulation_interface::Transits;
 pub use stream::Stream;
 
 use crate::consensus::{ConsensusGroup, ConsensusGroupSettings, RaftGroup};
+use crate::requests::attribution::ReplicationLag;
 use crate::requests::plan::Position;
 use crate::requests::workload::RequestClient;
 
@@ -411,6 +412,11 @@ pub trait ComponentModel: DynClone {
     /// Returns the number of unprocessed work items, such as messages, for autoscaling.
     fn backlog(&self) -> u64 {
         0
+    }
+
+    /// Returns how far the component's followers are behind their leaders. It is sampled to detect incidents.
+    fn replication_lag(&self, _now: Time) -> ReplicationLag {
+        ReplicationLag::default()
     }
 
     /// Whether the calls that this component makes with [`Env::call`] deliver messages. A consumer buffers messages

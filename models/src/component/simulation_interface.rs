@@ -23,6 +23,7 @@ use crate::chaos::{Hosts, Links, Side};
 use crate::cluster::Cluster;
 use crate::consensus::ConsensusGroup;
 use crate::requests::Requests;
+use crate::requests::attribution::DegradedAt;
 use crate::requests::attribution::Kind;
 use crate::requests::call::{CallRecord, Origin};
 use crate::requests::connections::{Connections, Runtime};
@@ -256,7 +257,10 @@ impl<'q> Env<'_, 'q> {
     /// Downgrades the outcome of a task to [`Outcome::Degraded`] or [`Outcome::Wrong`], for example after a stale
     /// response.
     pub fn lower(&mut self, task: TaskId, to: Outcome) {
-        self.requests.lower_quality(task, to);
+        match to {
+            Outcome::Degraded => self.requests.degrade(task, DegradedAt::Component(self.id)),
+            _ => self.requests.lower_quality(task, to),
+        }
     }
 
     /// Returns the task that is waiting for the response of `task`, if any.

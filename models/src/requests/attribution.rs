@@ -11,6 +11,7 @@
 
 mod call_history;
 mod explain;
+mod observations;
 mod packed_cause;
 mod record;
 mod replica_states;
@@ -19,6 +20,8 @@ mod resource_holders;
 pub(super) use call_history::Trail;
 use gameday_algorithms::ids::{ComponentId, ReplicaSetId, ServiceId, SiteId};
 use gameday_algorithms::support::labelled::labelled;
+pub(super) use observations::Observations;
+pub use observations::{DegradedAt, DegradedResponse, Preemption, ReplicationLag};
 pub(super) use packed_cause::Cause;
 pub(super) use record::WaitOrFailure;
 pub(super) use replica_states::StateLog;

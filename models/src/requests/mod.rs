@@ -27,7 +27,7 @@ use gameday_algorithms::policy::Effect;
 use gameday_algorithms::support::slots::{Lists, Slots};
 use gameday_algorithms::support::table::{Table, found_by_id};
 
-use self::attribution::{Cause, StateLog, Trail};
+use self::attribution::{Cause, Observations, StateLog, Trail};
 use self::call::{CallRecord, Layer};
 use self::connections::Connections;
 use self::error_details::Details;
@@ -68,6 +68,7 @@ pub(crate) struct Requests {
     pub(crate) details: Details,
     /// The history of why replicas were not serving traffic.
     states: StateLog,
+    observations: Observations,
     /// The number of new keys that clients have created, across all workloads.
     new_keys: u64,
     /// The connections of channels, pools and persistent clients.
@@ -154,6 +155,7 @@ impl Requests {
             begun_at_last_sample: 0,
             details: Details::default(),
             states: StateLog::default(),
+            observations: Observations::default(),
             new_keys: 0,
             connections: Connections::default(),
             meter: None,

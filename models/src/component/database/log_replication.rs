@@ -292,6 +292,12 @@ impl ShardReplicas {
         self.log.get(next as usize).map_or(SimDuration::ZERO, |entry| now.since(entry.at.min(now)))
     }
 
+    /// The number of writes that a follower has not applied. It is zero for the leader.
+    pub(super) fn unapplied(&self, now: Time, id: CopyId) -> u64 {
+        let follower = self.copies[id.index()].as_ref().filter(|_| self.leader != Some(id));
+        follower.map_or(0, |copy| self.last().saturating_sub(copy.applied(now)))
+    }
+
     /// Whether a read of `key` on this replica would miss an acknowledged write.
     pub fn is_stale(&self, now: Time, id: CopyId, key: u64) -> bool {
         let last = self.acknowledged.get(&key);

@@ -56,6 +56,7 @@ use super::{
     AccessContext, Admission, BuildContext, ComponentModel, DataOwner, Division, EligibleReplicas, Env, HarmSignal,
     Kind, ProcessEvent, Reading, RoutingQuery, Settings, SideEffect, Use,
 };
+use crate::requests::attribution::ReplicationLag;
 
 /// The index of one replica (one copy of the data) within its shard.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -869,6 +870,14 @@ impl ComponentModel for Data {
 
     fn migrate(&mut self, env: &mut Env<'_, '_>, version: ReplicaSetId, migration: &Migration) -> SimDuration {
         self.start_migration(env, version, migration)
+    }
+
+    fn replication_lag(&self, now: Time) -> ReplicationLag {
+        let lags = self.shards.iter().map(|shard| shard.replication.lag(now));
+        lags.fold(ReplicationLag::default(), |all, shard| ReplicationLag {
+            age: all.age.max(shard.age),
+            writes: all.writes + shard.writes,
+        })
     }
 
     fn unfinished(&self, now: Time) -> Vec<(u8, SimDuration)> {

@@ -58,6 +58,7 @@ pub struct QueuedReplicas {
 impl World {
     /// Reports the failed attempts since the last sample, the holders of contended resources, and the queues.
     pub(in crate::requests) fn sample_holders(&mut self, cx: &mut Cx<'_, World>) {
+        self.sample_observations(cx.now);
         self.requests.is_degraded |=
             !self.requests.failures.is_empty() || self.components.iter().any(|component| component.backlog() > 0);
         for ((site, cause), count) in std::mem::take(&mut self.requests.failures) {

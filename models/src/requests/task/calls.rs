@@ -7,6 +7,7 @@ use sim_core::sim::Cx;
 use super::TaskRecord;
 use super::responses::{JoinResult, JoinState};
 use crate::requests::Requests;
+use crate::requests::attribution::DegradedAt;
 use crate::requests::call::{CallRecord, Origin};
 use crate::requests::failover::Next;
 use crate::requests::plan::{Asks, Op, Position, Wanted};
@@ -129,9 +130,10 @@ impl World {
                 self.fail_without_server(cx, call);
             }
             Next::Default => {
-                task.lower_quality(Outcome::Degraded);
+                let site = if failed > 0 { SiteId(task.join.first_failed) } else { sites[0] };
                 task.join = JoinState::default();
                 task.at += 1;
+                self.requests.degrade(id, DegradedAt::Fallback(site));
                 self.run(cx, id);
             }
             Next::Fail => {
@@ -170,12 +172,18 @@ impl World {
         match task.record_response((sites, wanted, *before), site, answer) {
             JoinResult::Pending => {}
             JoinResult::Satisfied => {
-                task.join = JoinState::default();
+                let join = std::mem::take(&mut task.join);
                 task.at += 1;
+                if join.tried > 0 && matches!(wanted, Wanted::Fallback { .. }) {
+                    self.requests.degrade(id, DegradedAt::Fallback(SiteId(join.first_failed)));
+                }
                 self.run(cx, id);
             }
             JoinResult::Failed => {
                 task.join.pending = 0;
+                if task.join.tried == 0 {
+                    task.join.first_failed = site.0;
+                }
                 task.join.tried += 1;
                 match outcome {
                     // Skip the fallbacks, because an invalid request would fail on them too.

@@ -11,7 +11,7 @@ use super::responses::JoinState;
 use super::{ENDPOINT, TaskRecord};
 use crate::component::{AccessContext, Admission};
 use crate::requests::Requests;
-use crate::requests::attribution::{Kind, WaitOrFailure};
+use crate::requests::attribution::{DegradedAt, Kind, WaitOrFailure};
 use crate::requests::call::Origin;
 use crate::requests::plan::{Op, Position};
 use crate::world::{Due, World};
@@ -214,7 +214,7 @@ impl World {
             task.join = JoinState::default();
             let has_fallback = self.with_component(cx, component, |component, env| component.fail(env, &user, outcome));
             if has_fallback {
-                self.requests.lower_quality(id, Outcome::Degraded);
+                self.requests.degrade(id, DegradedAt::Component(component));
                 return true;
             }
         }

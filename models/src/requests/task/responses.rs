@@ -21,6 +21,8 @@ pub(super) struct JoinState {
     pub(super) needed: u16,
     /// The number of calls already tried, in a step that makes them one at a time.
     pub(super) tried: u16,
+    /// The index of the call site that failed first. Valid only if `tried` is not 0.
+    pub(super) first_failed: u16,
     /// The weighted votes for the correct response minus those for the wrong response.
     lead: i32,
 }
@@ -56,9 +58,6 @@ impl TaskRecord {
             Wanted::Successes(_) | Wanted::Fallback { .. } => {
                 self.join.needed -= u16::from(outcome.is_ok());
                 self.lower_quality(outcome);
-                if outcome.is_ok() && self.join.tried > 0 {
-                    self.lower_quality(Outcome::Degraded);
-                }
                 match self.join.needed {
                     0 => JoinResult::Satisfied,
                     needed if needed > self.join.pending => JoinResult::Failed,

@@ -25,6 +25,7 @@ use super::{Ended, Read, Replicate, Serving, Settings, Write};
 use crate::component::database::restore::{OF_BACKUPS, with_backup_metrics};
 use crate::component::database::{COMMON, OF_ROWS};
 use crate::component::{AccessContext, EligibleReplicas, Env, Kind, Reading, SideEffect};
+use crate::requests::attribution::ReplicationLag;
 
 /// Single-leader (primary and standby) replication: one replica accepts all writes.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -417,6 +418,13 @@ impl Replicate for SingleLeader {
             self.promote(env, members, successor);
             env.emit_elected(members.get(successor).expect("the promoted replica exists").replica);
         }
+    }
+
+    fn lag(&self, now: Time) -> ReplicationLag {
+        let copies = &self.copies;
+        let connected = copies.ids().filter(|id| copies.state(*id) == State::Up && copies.is_whole(now, *id));
+        let lags = connected.map(|id| ReplicationLag { age: copies.lag(now, id), writes: copies.unapplied(now, id) });
+        lags.max_by_key(|lag| lag.age).unwrap_or_default()
     }
 
     fn answers(&self, now: Time, members: &Members, writes: bool) -> EligibleReplicas {

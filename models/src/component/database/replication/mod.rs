@@ -14,6 +14,7 @@ use sim_core::{Bytes, RequestRng, SettingsError, SimDuration, Time, strategies};
 use super::CopyId;
 use super::members::Members;
 use crate::component::{AccessContext, EligibleReplicas, Env, Reading};
+use crate::requests::attribution::ReplicationLag;
 
 strategies! {
     /// Replication strategy: how the replicas of a shard are kept in sync.
@@ -126,6 +127,11 @@ pub trait Replicate: DynClone {
     /// returned by [`next`](Self::next), and after changes of state.
     fn look(&mut self, _env: &mut Env<'_, '_>, _members: &Members, _serving: Serving) -> Vec<Ended> {
         Vec::new()
+    }
+
+    /// Returns the lag of the connected follower that is furthest behind.
+    fn lag(&self, _now: Time) -> ReplicationLag {
+        ReplicationLag::default()
     }
 
     /// Whether all other shards also reject requests until this shard has a leader.

@@ -1,0 +1,98 @@
+//! Records what each injection hit and which pods showed a failure, so that a detection can be matched with its fault.
+
+use std::collections::BTreeSet;
+
+use gameday_algorithms::ids::{ConsensusGroupId, PodId, ReplicaSetId, ServiceId};
+use gameday_algorithms::place::NodeId;
+use gameday_algorithms::raft::MemberId;
+use gameday_algorithms::self_healing::Affected;
+use sim_core::Time;
+
+use super::{Hits, Injection, InjectionId, Target};
+use crate::world::World;
+
+/// The maximum number of recorded injections.
+const INJECTIONS_MAX: usize = 10_000;
+/// The maximum number of recorded pod failures.
+const FAILURES_MAX: usize = 100_000;
+
+/// Everything that one injection of a fault hit.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct Victims {
+    /// The pods that were hit, or that ran on a node that was hit, by replica set and serial number. A network fault
+    /// has none, because it does not affect processes or probes.
+    pub pods: BTreeSet<(ReplicaSetId, u32)>,
+    /// The nodes that were hit.
+    pub nodes: Vec<NodeId>,
+    /// The Raft members that were hit or cut off.
+    pub members: Vec<(ConsensusGroupId, MemberId)>,
+    /// The services of `pods` or, for a network fault, of the pods at its target end.
+    pub services: BTreeSet<ServiceId>,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct VictimLog {
+    injections: Vec<(InjectionId, Victims)>,
+    failures: Vec<(Time, Affected)>,
+    /// The pods that are in `failures` since the last injection.
+    failed: BTreeSet<(ReplicaSetId, u32)>,
+}
+
+impl World {
+    /// Returns the victims of the first 10,000 injections of faults, in order.
+    pub fn victims(&self) -> &[(InjectionId, Victims)] {
+        &self.chaos.victims.injections
+    }
+
+    /// Returns each pod's first failed probe or eviction after each injection, in time order.
+    pub fn pod_failures(&self) -> &[(Time, Affected)] {
+        &self.chaos.victims.failures
+    }
+
+    /// Records that a probe of `pod` failed, or that a controller evicts it.
+    #[cold]
+    pub(crate) fn note_pod_failure(&mut self, now: Time, pod: PodId) {
+        let record = &self.cluster[pod];
+        let log = &mut self.chaos.victims;
+        let is_wanted = !log.injections.is_empty() && log.failures.len() < FAILURES_MAX;
+        if is_wanted && log.failed.insert((record.replica_set, record.serial)) {
+            log.failures.push((now, Affected::Pod(record.replica_set, record.serial)));
+        }
+    }
+
+    /// Records the victims of an injection, before it is applied.
+    pub(super) fn note_victims(&mut self, injection: &Injection, hits: Hits) {
+        if self.chaos.victims.injections.len() >= INJECTIONS_MAX {
+            return;
+        }
+        let mut victims =
+            Victims { nodes: injection.nodes().to_vec(), members: injection.members.clone(), ..Victims::default() };
+        let on_nodes = injection.nodes().iter().flat_map(|node| &self.cluster[*node].pods);
+        for pod in injection.pods().iter().chain(on_nodes).map(|pod| &self.cluster[*pod]) {
+            victims.services.insert(self.cluster.replica_sets()[pod.replica_set].service);
+            if !matches!(hits, Hits::Messages | Hits::Calls) {
+                victims.pods.insert((pod.replica_set, pod.serial));
+            }
+        }
+        let is_location = |side: &&Target| side.is_place() && (side.region.is_some() || side.zone.is_some());
+        let sides = [injection.target(), &injection.from];
+        if hits == Hits::Messages
+            && sides.iter().all(|side| side.is_place() && side.workload.is_none())
+            && let Some(side) = sides.into_iter().find(is_location)
+        {
+            let zones: Vec<_> = self.hosting_places(side).into_iter().map(|(_, zone)| zone).collect();
+            victims.members = self.members_in(&zones);
+        }
+        self.chaos.victims.failed.clear();
+        self.chaos.victims.injections.push((injection.id(), victims));
+    }
+
+    /// Adds a pod that started during an injection to its victims.
+    pub(super) fn note_new_victim(&mut self, id: InjectionId, pod: PodId) {
+        let record = &self.cluster[pod];
+        if let Some((_, victims)) = self.chaos.victims.injections.iter_mut().rfind(|(other, _)| *other == id) {
+            victims.pods.insert((record.replica_set, record.serial));
+        }
+    }
+}

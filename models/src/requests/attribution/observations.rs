@@ -1,0 +1,108 @@
+//! Records evidence for diagnosis that is not the cause of a single call: where responses were degraded, how far
+//! replication lags, and which pods preempted which.
+
+use std::collections::BTreeMap;
+
+use gameday_algorithms::ids::{ComponentId, ReplicaSetId, SiteId, TaskId, WorkloadId};
+use gameday_algorithms::outcome::Outcome;
+use sim_core::{SimDuration, Time};
+
+use crate::requests::Requests;
+use crate::world::World;
+
+/// A shorter replication lag is not recorded.
+const LAG_MIN: SimDuration = SimDuration::from_secs(1);
+/// The maximum number of recorded preemptions.
+const PREEMPTIONS_MAX: usize = 10_000;
+
+/// The place at which a response became degraded.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
+pub enum DegradedAt {
+    /// A call from this site failed, and its caller used another target or a default.
+    Fallback(SiteId),
+    /// This component supplied stale data or a fallback.
+    Component(ComponentId),
+}
+
+/// Where a response became degraded, and the workload that its request belongs to.
+pub type DegradedResponse = (DegradedAt, Option<WorkloadId>);
+
+/// How far the connected followers of a database are behind their leaders.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ReplicationLag {
+    /// The age of the oldest write that a follower has not applied.
+    pub age: SimDuration,
+    /// The writes that the slowest follower of a shard has not applied, summed over the shards.
+    pub writes: u64,
+}
+
+/// The eviction of a pod to make room for one with a higher priority.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Preemption {
+    /// When the scheduler chose the victim.
+    pub at: Time,
+    /// The replica set of the evicted pod.
+    pub victim: ReplicaSetId,
+    /// The replica set of the pod that takes its place.
+    pub by: ReplicaSetId,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(in crate::requests) struct Observations {
+    /// The degraded responses since the last sample.
+    unsampled: BTreeMap<DegradedResponse, u64>,
+    degraded: Vec<(Time, DegradedResponse, u64)>,
+    lags: Vec<(Time, ComponentId, ReplicationLag)>,
+    preemptions: Vec<Preemption>,
+}
+
+impl Requests {
+    /// Marks the response of a task as degraded, and records where that happened.
+    #[cold]
+    pub(crate) fn degrade(&mut self, id: TaskId, at: DegradedAt) {
+        self.lower_quality(id, Outcome::Degraded);
+        *self.observations.unsampled.entry((at, self.tasks[id].workload())).or_default() += 1;
+    }
+
+    pub(crate) fn note_preemption(&mut self, at: Time, victim: ReplicaSetId, by: ReplicaSetId) {
+        if self.observations.preemptions.len() < PREEMPTIONS_MAX {
+            self.observations.preemptions.push(Preemption { at, victim, by });
+        }
+    }
+}
+
+impl World {
+    /// Ends a sampling interval of the observations.
+    pub(super) fn sample_observations(&mut self, now: Time) {
+        let lags = self.current_replication_lags(now);
+        let Observations { unsampled, degraded, lags: log, .. } = &mut self.requests.observations;
+        degraded.extend(std::mem::take(unsampled).into_iter().map(|(response, count)| (now, response, count)));
+        log.extend(lags);
+    }
+
+    fn current_replication_lags(&self, now: Time) -> Vec<(Time, ComponentId, ReplicationLag)> {
+        let lags = self.components.entries().map(|(id, component)| (now, id, component.replication_lag(now)));
+        lags.filter(|(.., lag)| lag.age >= LAG_MIN).collect()
+    }
+
+    /// Returns the number of responses that were degraded at each place, with the end of their sampling interval, in
+    /// time order. The last interval ends at `now`.
+    pub fn degraded_responses(&self, now: Time) -> impl Iterator<Item = (Time, DegradedResponse, u64)> {
+        let Observations { unsampled, degraded, .. } = &self.requests.observations;
+        degraded.iter().copied().chain(unsampled.iter().map(move |(response, count)| (now, *response, *count)))
+    }
+
+    /// Returns the replication lags of at least a second at each earlier sample and at `now`, in time order.
+    pub fn replication_lags(&self, now: Time) -> impl Iterator<Item = (Time, ComponentId, ReplicationLag)> {
+        let earlier = self.requests.observations.lags.iter().copied().filter(move |(at, ..)| *at < now);
+        earlier.chain(self.current_replication_lags(now))
+    }
+
+    /// Returns the first 10,000 preemptions, in time order.
+    pub fn preemptions(&self) -> &[Preemption] {
+        &self.requests.observations.preemptions
+    }
+}
