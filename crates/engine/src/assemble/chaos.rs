@@ -1,7 +1,7 @@
 //! Adds faults, operator actions and steady-state checks to a world, and locates the remote components that they affect.
 
 use language::schema::{SteadyState, Target};
-use models::chaos::{self, BuildContext};
+use models::chaos::{self, BuildContext, Disruption, SlowResponse};
 use models::component::{Component, Host};
 use models::place::{NodeId, RegionId, ZoneId};
 use models::world::World;
@@ -20,6 +20,11 @@ impl Assembly<'_> {
             let mut fault = chaos::Fault::new(title, spec.what, spec.when, &context, self.seed);
             (fault.target, fault.from) = (self.target(spec.target), self.target(spec.from));
             fault.lasts = spec.lasts;
+            if let Some(Disruption::Slow(slow)) = self.scenario.faults.get(index).map(|fault| &fault.what)
+                && self.inputs.extensions.slows_whole_response(index)
+            {
+                fault.disruption = Box::new(SlowResponse::new(*slow));
+            }
             let fault = fault.until(spec.until, &context);
             let id = world.add_fault(match spec.people {
                 Some((act, takes)) => fault.by_operator(act, takes.sampler(&self.inputs.recordings)),

@@ -47,7 +47,15 @@ use self::find_in_text::{Occurrence, occurrences};
 use crate::text::{self, Diagnostic, Source};
 
 /// Every setting that is declared here instead of in a type of the schema.
-const SETTINGS: &[&dyn Declaration] = &[];
+const SETTINGS: &[&dyn Declaration] = &[&WHOLE];
+
+/// Extends a `Slow` fault to its target's `Sleep` steps.
+const WHOLE: Setting<bool> = Setting::new(
+    "Fault",
+    "faults.*.whole",
+    "Whether a `Slow` fault stretches the whole of its target's own response time: `Sleep` steps as well as `Work`. \
+     Calls to other services and waits for components keep their speed. Default: false.",
+);
 
 /// The provider of the strategies that gameday itself registers.
 #[doc(hidden)]
@@ -163,6 +171,11 @@ impl Extensions {
     pub fn get<T: Any>(&self, setting: &Setting<T>, owner: &str) -> Option<&T> {
         let value: &dyn Any = &*self.values.get(&(owner.to_owned(), setting.field.path))?.parsed;
         Some(value.downcast_ref().expect("a path is declared with one type"))
+    }
+
+    /// Whether the fault with this index has `whole: true`.
+    pub fn slows_whole_response(&self, fault: usize) -> bool {
+        self.get(&WHOLE, &format!("faults[{fault}]")) == Some(&true)
     }
 
     /// Removes the values in and below the struct, list or map at `path`.

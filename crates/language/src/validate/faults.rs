@@ -31,6 +31,9 @@ impl Check<'_> {
         for (index, fault) in scenario.faults.iter().enumerate() {
             self.fault_context(&format!("faults[{index}].what"), fault);
             self.status(&format!("faults[{index}].status"), fault);
+            if self.inputs.extensions.slows_whole_response(index) {
+                self.whole_response(&format!("faults[{index}].whole"), fault);
+            }
         }
         self.trigger_cycles();
         self.at_most("steady_state", "checks", scenario.steady_state.len(), CHECKS_MAX);
@@ -40,6 +43,15 @@ impl Check<'_> {
         if scenario.guard && (scenario.steady_state.is_empty() || scenario.faults.is_empty()) {
             let missing = if scenario.faults.is_empty() { "faults" } else { "steady_state" };
             self.invalid("guard", format!("`guard` requires at least one entry in `{missing}`"));
+        }
+    }
+
+    /// Checks that a fault with `whole: true` slows a service.
+    fn whole_response(&mut self, path: &str, fault: &Fault) {
+        if !matches!(fault.what, Disruption::Slow(_)) {
+            self.invalid(path, format!("applies only to Slow, not to {}", fault.what.name()));
+        } else if fault.target.container.is_some() {
+            self.invalid(path, "applies to the steps of a service; remove it or the target's `container`");
         }
     }
 
