@@ -3,14 +3,16 @@
 
 use std::collections::BTreeMap;
 
+use models::component::ComponentId;
 use models::place::RegionId;
 use models::requests::attribution::{
-    DeclinedFailover, DegradationCause, Holder, QueuedReplicas, Repeat, ReplicaStates,
+    DeclinedFailover, DegradationCause, DegradedResponse, Holder, QueuedReplicas, Repeat, ReplicaStates, ReplicationLag,
 };
 use models::requests::plan::SiteId;
 use models::requests::workload::WorkloadId;
 use models::service::ServiceId;
 use models::world::World;
+use sim_core::Time;
 
 use super::Measure;
 
@@ -29,6 +31,10 @@ pub struct StepCauses {
     pub states: Vec<(ServiceId, ReplicaStates)>,
     /// The replicas that lagged too much to become the primary.
     pub declined: Vec<DeclinedFailover>,
+    /// The number of responses that were degraded at each place.
+    pub degraded: Vec<(DegradedResponse, u64)>,
+    /// The databases whose followers lag by at least a second at the end of the sampling interval.
+    pub lags: Vec<(ComponentId, ReplicationLag)>,
     /// The cumulative number of calls from each call site at the end of the sampling interval.
     pub calls: Vec<u64>,
     /// The attempt counts of each service.
@@ -66,6 +72,20 @@ impl BadRequests {
 }
 
 impl Measure {
+    /// After the run, copies the degraded responses and replication lags from `world` into the record of each sampling
+    /// interval.
+    pub(super) fn read_observations(&mut self, world: &World, now: Time) {
+        let from = self.measured_from.unwrap_or(Time::MAX);
+        let mut degraded = world.degraded_responses(now).filter(|(at, ..)| *at > from).peekable();
+        let mut lags = world.replication_lags(now).filter(|(at, ..)| *at > from).peekable();
+        for (seen, step) in self.causes.iter_mut().zip(&self.run.steps) {
+            let responses = std::iter::from_fn(|| degraded.next_if(|(at, ..)| *at <= step.end));
+            seen.degraded = responses.map(|(_, response, count)| (response, count)).collect();
+            let sampled = std::iter::from_fn(|| lags.next_if(|(at, ..)| *at <= step.end));
+            seen.lags = sampled.map(|(_, id, lag)| (id, lag)).collect();
+        }
+    }
+
     /// After the run, copies the history of replica states from `world` into the record of each sampling interval.
     pub(super) fn read_replica_states(&mut self, world: &World) {
         let mut changes = world.replica_states().iter().peekable();

@@ -1,26 +1,33 @@
 //! Measures fault injections: their targets, the time to detect and the time to recover.
 //!
-//! An injection that affected anything is **detected** by the first steady-state check that is violated while it is
-//! active. An instantaneous fault counts as active for one minute. If no injection is active, a violation is attributed
-//! to the last one, provided that it ended less than a minute earlier. A check that is already violated detects
-//! nothing. Without checks, detection is the first failed probe, the first node that the control plane marks as lost,
-//! or the first pod that a controller replaces or restarts.
+//! An injection is **detected** by the first violation of a steady-state check that depends on its victims. A check
+//! that is already violated detects nothing. Without checks, it is detected when one of its pods fails a probe or is
+//! restarted or evicted, one of its nodes is marked as lost, or the Raft group of its members has a new leader.
 //!
-//! The system has **recovered** when all checks hold again. Without checks, it has recovered when everything that
-//! became unhealthy between this injection and the next is healthy.
+//! If a symptom fits several injections (see `detection`), it belongs to those that are active. An instantaneous fault
+//! counts as active for one minute. If none is active, it belongs to the last one that ended within a minute.
+//!
+//! The system has **recovered** when all checks hold again. Without checks, it has recovered when the injection's pods
+//! and nodes are healthy again or replaced.
 //!
 //! Requests are counted by the second in which they end, to give the percentage of good requests before, during and
 //! after an injection. Nothing is counted in a scenario without faults and checks.
 
+use std::collections::BTreeMap;
+
+use language::layout::Layout;
 use language::schema::{LIMIT_DEFAULT, Scenario};
 use language::validate::RECORDED_INJECTIONS_MAX;
-use models::chaos::{CheckId, FaultId, InjectionId};
-use models::cluster::Command;
-use models::self_healing::Affected;
-use models::world::Fact;
+use models::chaos::{CheckId, FaultId, InjectionId, Victims};
+use models::consensus::ConsensusGroupId;
+use models::raft::MemberId;
+use models::self_healing::{Affected, Cause};
+use models::world::{Fact, World};
+use sim_core::order::Order;
 use sim_core::{SimDuration, Time};
 
 use super::cluster::Log;
+use super::detection::{Links, Symptom};
 
 /// The time after an injection's end in which a failed check is still attributed to it. Also the length of the
 /// comparison periods before and after an injection.
@@ -28,6 +35,18 @@ pub const AROUND: SimDuration = SimDuration::from_secs(60);
 
 /// The maximum number of targets that are recorded individually per injection.
 const NAMED_MAX: usize = 100;
+
+/// The maximum number of recorded signals.
+const SIGNALS_MAX: usize = 100_000;
+
+/// An event that may mark the detection of an injection, or the recovery from it.
+#[derive(Clone, Copy, Debug)]
+enum Signal {
+    Failure(Symptom),
+    /// The recovery from a failure that began at this time.
+    Healed(Symptom, Time),
+    AllChecksHold,
+}
 
 /// The measurements of faults, operator actions and steady-state checks in one replication.
 #[derive(Clone, Debug, Default)]
@@ -40,8 +59,12 @@ pub struct ChaosMeter {
     /// For each second in which requests ended: that second, the number of good requests and the total.
     seconds: Vec<(u32, u32, u32)>,
     pub injections: Vec<InjectionRecord>,
-    /// The index of the first injection whose detection or recovery may still be recorded.
-    open: usize,
+    links: Links,
+    /// The signals so far, each with the number of injections before it. They are matched with the injections when the
+    /// run ends.
+    signals: Vec<(Time, usize, Signal)>,
+    /// The last leader of each Raft group.
+    leaders: BTreeMap<ConsensusGroupId, MemberId>,
     pub injection_count: u64,
     /// The number of faults. Ids from this number on belong to operator actions.
     faults: usize,
@@ -80,6 +103,8 @@ pub struct InjectionRecord {
     pub ended: Option<Time>,
     pub victims: u32,
     pub hit: Vec<Affected>,
+    /// Everything that the injection hit. This field and the next two are set when the run ends.
+    pub reach: Victims,
     pub detected: Option<Time>,
     pub recovered: Option<Time>,
 }
@@ -87,18 +112,12 @@ pub struct InjectionRecord {
 impl InjectionRecord {
     /// Whether a symptom at `now` may be due to this injection.
     fn may_cause(&self, now: Time) -> bool {
-        self.ended.is_none_or(|ended| now.since(ended) <= AROUND)
-    }
-
-    /// Whether the injection can have had an effect. A fault with a duration counts even if it hit no target, because
-    /// it may hit one later or affect client messages.
-    fn hits_anything(&self) -> bool {
-        self.victims > 0 || self.ended != Some(self.begun)
+        self.ended.is_none_or(|ended| now <= ended + AROUND)
     }
 
     /// Whether the injection is active. An instantaneous one counts as active for [`AROUND`].
     fn is_active(&self, now: Time) -> bool {
-        self.ended.is_none_or(|ended| ended == self.begun && now.since(ended) <= AROUND)
+        self.ended.is_none_or(|ended| now < ended || ended == self.begun && now <= ended + AROUND)
     }
 }
 
@@ -109,12 +128,14 @@ fn second(time: Time) -> u32 {
 
 impl ChaosMeter {
     /// Creates a meter for a scenario's faults and steady-state checks.
-    pub(crate) fn new(scenario: &Scenario) -> ChaosMeter {
+    pub(crate) fn new(layout: &Layout<'_>) -> ChaosMeter {
+        let scenario = layout.scenario;
         let Scenario { faults, steady_state, workloads, .. } = scenario;
         ChaosMeter {
             on: !(faults.is_empty() && steady_state.is_empty()),
             checked: !steady_state.is_empty(),
             faults: faults.len(),
+            links: Links::new(layout),
             within: workloads.keys().map(|name| scenario.limit(name).unwrap_or(LIMIT_DEFAULT)).collect(),
             checks: vec![CheckRecord::default(); steady_state.len()],
             ..ChaosMeter::default()
@@ -183,13 +204,17 @@ impl ChaosMeter {
             Fact::Injected { fault, injection, victims, at_once } => {
                 self.injection_count += 1;
                 if self.injections.len() < RECORDED_INJECTIONS_MAX {
-                    let ended = at_once.then_some(now);
-                    let hit = Vec::new();
-                    let detected = None;
-                    let recovered = None;
-                    let record =
-                        InjectionRecord { fault, injection, begun: now, ended, victims, hit, detected, recovered };
-                    self.injections.push(record);
+                    self.injections.push(InjectionRecord {
+                        fault,
+                        injection,
+                        begun: now,
+                        ended: at_once.then_some(now),
+                        victims,
+                        hit: Vec::new(),
+                        reach: Victims::default(),
+                        detected: None,
+                        recovered: None,
+                    });
                 }
             }
             Fact::Hit { injection, victim } => {
@@ -200,19 +225,28 @@ impl ChaosMeter {
                 }
             }
             Fact::Reverted { injection, .. } => {
-                let mut open = self.injections[self.open..].iter_mut();
-                if let Some(record) = open.find(|record| record.injection == injection) {
+                if let Some(record) = self.injections.iter_mut().rfind(|record| record.injection == injection) {
                     record.ended = Some(now);
                 }
             }
             Fact::Steady { check, holds } => self.steady(now, check, holds),
             Fact::Halted { check } => self.halted = Some((now, check)),
-            Fact::ApiRead(reading) if reading.refused > 0.0 => self.alarm(now),
-            Fact::Probed { ok: false, .. }
-            | Fact::NodeLost { .. }
-            | Fact::Commanded { command: Command::Delete { cause: Some(_), .. } } => self.alarm(now),
-            Fact::Recovered(recovery) if recovery.success && !self.checked => {
-                self.healed(now, recovery.incident.since);
+            // With steady-state checks, only they detect a fault.
+            _ if self.checked || self.faults == 0 => {}
+            Fact::ApiRead(reading) if reading.refused > 0.0 => self.signal(now, Signal::Failure(Symptom::ApiRefusals)),
+            Fact::NodeLost { node } => self.signal(now, Signal::Failure(Symptom::Unhealthy(Affected::Node(node)))),
+            Fact::Led { of, leader: Some(leader) } => {
+                if let Some(former) = self.leaders.insert(of, leader) {
+                    self.signal(now, Signal::Failure(Symptom::NewLeader(of, former)));
+                }
+            }
+            Fact::Recovered(recovery) if recovery.success => {
+                let incident = recovery.incident;
+                let symptom = match incident.cause {
+                    Cause::NodeLost => Symptom::LostWithNode(incident.affected),
+                    _ => Symptom::Unhealthy(incident.affected),
+                };
+                self.signal(now, Signal::Healed(symptom, incident.since));
             }
             _ => {}
         }
@@ -229,52 +263,83 @@ impl ChaosMeter {
         let record = &mut self.checks[usize::from(check.0)];
         if !holds {
             (record.since, record.breaks) = (Some(now), record.breaks + 1);
-            self.mark_detected(now);
-            return;
+            return self.signal(now, Signal::Failure(Symptom::Violation(check)));
         }
         if let Some(since) = record.since.take() {
             record.broken += now.since(since);
         }
         if self.checks.iter().all(|record| record.since.is_none()) {
-            let open = self.injections[self.open..].iter_mut().filter(|record| record.detected.is_some());
-            open.for_each(|record| _ = record.recovered.get_or_insert(now));
+            self.signal(now, Signal::AllChecksHold);
         }
     }
 
-    /// Records a sign of failure, such as a failed probe or a lost node. Without checks, this counts as detection.
-    fn alarm(&mut self, now: Time) {
-        if !self.checked && self.open < self.injections.len() {
-            self.mark_detected(now);
+    fn signal(&mut self, now: Time, signal: Signal) {
+        if !self.injections.is_empty() && self.signals.len() < SIGNALS_MAX {
+            self.signals.push((now, self.injections.len(), signal));
         }
     }
 
-    /// Marks the active injections as detected or, if there are none, the one that was injected last.
-    fn mark_detected(&mut self, now: Time) {
-        // Skip injections that ended too long ago to be detected.
-        while self.injections.get(self.open).is_some_and(|record| !record.may_cause(now) && record.ended.is_some()) {
-            let checked = self.checked;
-            let record = &self.injections[self.open];
-            if checked && record.detected.is_some() && record.recovered.is_none() {
-                break;
+    /// Reads the victims of each injection from `world`, and finds its detection and recovery.
+    pub(super) fn finish(&mut self, world: &World) {
+        for (record, (injection, victims)) in self.injections.iter_mut().zip(world.victims()) {
+            debug_assert_eq!(record.injection, *injection, "the world and the meter record the same injections");
+            record.reach = victims.clone();
+        }
+        let mut signals = std::mem::take(&mut self.signals);
+        for &(at, pod) in world.pod_failures().iter().filter(|_| !self.checked) {
+            let injected = self.injections.partition_point(|record| record.begun <= at);
+            signals.push((at, injected, Signal::Failure(Symptom::Unhealthy(pod))));
+        }
+        signals.order_by_key(|(at, ..)| *at);
+        // The injections that may still cause a symptom, and those that are detected but have not recovered.
+        let mut recent: Vec<usize> = Vec::new();
+        let mut unrecovered: Vec<usize> = Vec::new();
+        let mut seen = 0;
+        for (now, injected, signal) in signals {
+            recent.extend(seen..injected);
+            seen = seen.max(injected);
+            recent.retain(|index| self.injections[*index].may_cause(now));
+            match signal {
+                Signal::Failure(symptom) => {
+                    for index in self.owners(&recent, now, symptom) {
+                        if self.injections[index].detected.is_none() {
+                            self.injections[index].detected = Some(now);
+                            unrecovered.push(index);
+                        }
+                    }
+                }
+                Signal::Healed(symptom, since) => self.healed(now, since, symptom),
+                Signal::AllChecksHold => {
+                    unrecovered.drain(..).for_each(|index| self.injections[index].recovered = Some(now));
+                }
             }
-            self.open += 1;
         }
-        let hits = |record: &&mut InjectionRecord| record.hits_anything() && record.may_cause(now);
-        let mut candidates: Vec<&mut InjectionRecord> = self.injections[self.open..].iter_mut().filter(hits).collect();
-        match candidates.iter().any(|record| record.is_active(now)) {
-            true => candidates.retain(|record| record.is_active(now)),
-            false => drop(candidates.drain(..candidates.len().saturating_sub(1))),
-        }
-        candidates.into_iter().for_each(|record| _ = record.detected.get_or_insert(now));
     }
 
-    /// Records a recovery from a failure that began at `since`, and attributes it to the last injection before then.
-    fn healed(&mut self, now: Time, since: Time) {
-        let last = self.injections.partition_point(|record| record.begun <= since);
-        if let Some(record) = last.checked_sub(1).map(|index| &mut self.injections[index]) {
+    /// Returns the injections among `recent` that a symptom belongs to. Of those with the strongest link to it, these
+    /// are the active ones or, if there are none, the last.
+    fn owners(&self, recent: &[usize], now: Time, symptom: Symptom) -> Vec<usize> {
+        let link = |index: &usize| self.links.link(&self.injections[*index], symptom);
+        let Some(strongest) = recent.iter().filter_map(link).max() else { return Vec::new() };
+        let linked = recent.iter().copied().filter(|index| link(index) == Some(strongest));
+        let (active, ended): (Vec<_>, Vec<_>) = linked.partition(|index| self.injections[*index].is_active(now));
+        // An election after a fault has ended shows only that the members have returned.
+        let can_be_late = !matches!(symptom, Symptom::NewLeader(..));
+        if active.is_empty() && can_be_late { Vec::from_iter(ended.last().copied()) } else { active }
+    }
+
+    /// Records a recovery from a failure that began at `since`, for the last injection before then that it belongs to.
+    fn healed(&mut self, now: Time, since: Time, symptom: Symptom) {
+        let earlier = &self.injections[..self.injections.partition_point(|record| record.begun <= since)];
+        let candidates = earlier.iter().enumerate().filter(|(_, record)| record.may_cause(since));
+        let linked = candidates.filter_map(|(index, record)| Some((self.links.link(record, symptom)?, index)));
+        if let Some((_, index)) = linked.max() {
+            let record = &mut self.injections[index];
             // If no detection was recorded, use the start of the failure, because a restart implies that the failure
-            // was noticed at once.
-            record.detected.get_or_insert(since);
+            // was noticed at once. A node, however, can return before the control plane has missed it.
+            if !matches!(symptom, Symptom::LostWithNode(_)) {
+                record.detected.get_or_insert(since);
+            }
             record.recovered = Some(now);
         }
     }

@@ -11,6 +11,7 @@ use models::pipeline::Reworked;
 use models::pod::probe::ProbeKind;
 use models::raft::check::Rule;
 use models::raft::{MemberId, Role, Term};
+use models::requests::attribution::Preemption;
 use models::scale::Reason;
 use models::self_healing::{Action, Affected, Cause, Recovery};
 use models::service::ServiceId;
@@ -80,6 +81,7 @@ pub struct ClusterMeter {
     pub pending_actions: Vec<FaultId>,
     /// The commands that waited for the control plane.
     pub delayed: Vec<DelayedCommand>,
+    pub preemptions: Vec<Preemption>,
 }
 
 /// The leadership history of a consensus group.
@@ -272,6 +274,7 @@ impl ClusterMeter {
     /// Records what is blocking drains and rollouts at the end of the run.
     pub(super) fn finish(&mut self, world: &World, now: Time) {
         self.refusals = world.refused_evictions().to_vec();
+        self.preemptions = world.preemptions().to_vec();
         self.stalls = world.stalls().to_vec();
         self.reworked = world.reworked_pushes().to_vec();
         self.reverted = world.gitops_reverts().to_vec();

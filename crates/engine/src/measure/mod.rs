@@ -22,6 +22,7 @@ pub mod component_metrics;
 mod connections;
 mod containers;
 mod cpu;
+mod detection;
 #[doc(hidden)]
 pub mod objective;
 #[doc(hidden)]
@@ -188,6 +189,8 @@ pub struct StepMetrics {
     pub degraded: u64,
     /// p50, p95 and p99 in nanoseconds, if any request succeeded.
     pub quantiles: Option<[u64; 3]>,
+    /// The mean latency of the successful requests in nanoseconds, or 0 if there are none.
+    pub mean: f64,
 }
 
 /// The sampling interval that has just ended, and whose counts are being recorded.
@@ -370,6 +373,7 @@ impl Meter {
             failed: tally.failed(),
             degraded: tally.count(Outcome::Degraded),
             quantiles: (tally.ok() > 0).then(|| tally.latency.quantiles([0.5, 0.95, 0.99])),
+            mean: tally.latency.mean(),
         });
         if self.sections.len() <= section {
             self.sections.resize_with(section + 1, Tally::default);
@@ -467,7 +471,7 @@ impl Measure {
             windows: Windows::new(scenario),
             releases: ReleasesMeter::default(),
             pushes: Pushes::default(),
-            chaos: ChaosMeter::new(scenario),
+            chaos: ChaosMeter::new(layout),
             components: scenario
                 .components
                 .keys()
@@ -504,6 +508,8 @@ impl Measure {
         }
         self.count_immediate_starts();
         self.read_replica_states(world);
+        self.read_observations(world, now);
+        self.chaos.finish(world);
         self.cpu = cpu::by_service(world);
         self.connections = connections::by_service(world);
         self.containers = containers::by_container(world, now);
