@@ -181,6 +181,14 @@ pub const RECOVER_MEAN: &str = "recover.mean";
 pub const GOOD_BEFORE: &str = "good.before";
 /// The percentage of good requests during an injection (one minute if it is instantaneous), averaged over injections.
 pub const GOOD_DURING: &str = "good.during";
+/// The mean response time of a fault's target service before its injections.
+pub const RESPONSE_BEFORE: &str = "response.before";
+/// The mean response time of a fault's target service during its injections.
+pub const RESPONSE_DURING: &str = "response.during";
+/// The factor by which a fault raised the mean response time of its target service.
+pub const SLOWDOWN: &str = "slowdown";
+/// The factor in a fault's settings, if it can be compared with [`SLOWDOWN`].
+pub const SLOWDOWN_REQUESTED: &str = "slowdown.requested";
 /// Violations of a steady-state check.
 pub const BREAKS: &str = "breaks";
 /// Time during which a steady-state check was violated.

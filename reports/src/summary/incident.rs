@@ -118,6 +118,9 @@ fn impact(results: &Results, incident: &DegradedPeriod) -> String {
     let root = incident.why.chain.last().map(|cause| cause.kind.as_str());
     match incident.harm() {
         Harm::Requests => impact_on_requests(results, incident),
+        Harm::Backlog if incident.why.chain.first().is_some_and(|cause| cause.kind == "replication lag") => {
+            format!("the followers of {subject} fell behind by {}", count("write"))
+        }
         Harm::Backlog => format!("the backlog of {subject} grew to {}", count("message")),
         Harm::DeadLetters => {
             format!("{} in {subject} {was} dead-lettered or dropped, and never processed", count("message"))

@@ -5,10 +5,13 @@ use std::collections::BTreeSet;
 use sim_core::metric;
 use sim_core::results::Results;
 
-use super::Pen;
 use super::table::{self, Column};
+use super::{GAP, Pen, indented};
 use crate::format;
 use crate::metrics_by_subject::index::Index;
+
+/// A slowdown below this fraction of the requested factor is shown beside that factor.
+const ACHIEVED_MIN: f64 = 0.8;
 
 /// The sections on faults and on steady-state checks. Either may be empty.
 pub(super) fn sections(results: &Results, width: usize, pen: Pen) -> [Vec<String>; 2] {
@@ -26,10 +29,31 @@ pub(super) fn sections(results: &Results, width: usize, pen: Pen) -> [Vec<String
         ColumnSpec("violations", 2, |subject| format::count(subject.metric(metric::BREAKS))),
         ColumnSpec("total duration", 1, |subject| format::measured_duration(subject.metric(metric::BROKEN))),
     ];
-    [
-        section(results, "fault", "FAULT", &faults, width, pen),
-        section(results, "check", "STEADY STATE", &checks, width, pen),
-    ]
+    let mut faults = section(results, "fault", "FAULT", &faults, width, pen);
+    faults.extend(slowdowns(results).iter().flat_map(|sentence| indented(sentence, GAP, width)));
+    [faults, section(results, "check", "STEADY STATE", &checks, width, pen)]
+}
+
+/// Describes the slowdown that each fault achieved: "Slow payment: mean response time of its target went from 201 ms to
+/// 220 ms (1.1x, not 20x)."
+fn slowdowns(results: &Results) -> Vec<String> {
+    let metrics = &Index::new(results);
+    let measured = results.of_kind("fault").filter(|found| found.metric.name == metric::SLOWDOWN);
+    let describe = |name: &str| {
+        let fault = Subject { metrics, kind: "fault", name };
+        let achieved = Some(fault.metric(metric::SLOWDOWN)).filter(|factor| factor.is_finite())?;
+        let requested = fault.metric(metric::SLOWDOWN_REQUESTED);
+        let shortfall = if achieved < ACHIEVED_MIN * requested {
+            format!(", not {}x", format::trimmed(requested, 1))
+        } else {
+            String::new()
+        };
+        let [before, during] = [metric::RESPONSE_BEFORE, metric::RESPONSE_DURING]
+            .map(|name| format::measured_duration(fault.metric(name) / 1e3));
+        let factor = format::trimmed(achieved, 1);
+        Some(format!("{name}: mean response time of its target went from {before} to {during} ({factor}x{shortfall})."))
+    };
+    measured.filter_map(|found| describe(&found.metric.subject)).collect()
 }
 
 /// A table column: its heading, its priority when a narrow terminal drops columns, and the function that formats a

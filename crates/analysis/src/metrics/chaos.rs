@@ -10,6 +10,7 @@ use sim_core::order::Order;
 use sim_core::results::{DegradedPeriod, Table};
 use sim_core::{SimDuration, Time, metric};
 
+use super::achieved_slowdown::achieved_slowdowns;
 use super::{Replication, faults_without_effect, mean};
 
 /// The maximum number of targets per injection that a table names.
@@ -22,6 +23,7 @@ pub(super) fn metrics(
     incidents: &[DegradedPeriod],
 ) -> Vec<MetricValue> {
     let chaos = &replication.measure.chaos;
+    let slowdowns = achieved_slowdowns(layout, replication);
     let mut list = Vec::new();
     for (index, (title, spec)) in layout.faults.iter().zip(layout.scenario.injections()).enumerate() {
         list.extend(faults_without_effect::metrics(layout, replication, incidents, (index, &spec)));
@@ -44,6 +46,7 @@ pub(super) fn metrics(
         for (at, name) in [metric::GOOD_BEFORE, metric::GOOD_DURING, "good.after"].into_iter().enumerate() {
             list.push(metric(name, "%", mean(shares.iter().filter_map(|shares| shares[at]))).higher());
         }
+        list.extend(slowdowns.iter().filter(|slowdown| slowdown.fault == index).flat_map(|found| found.metrics(title)));
     }
     for (index, name) in layout.scenario.steady_state.keys().enumerate() {
         let metric = |metric: &str, unit, value| MetricValue::new("check", name, metric, unit, value);
@@ -72,11 +75,16 @@ fn since(time: Option<Time>, begun: Time) -> String {
     time.map_or_else(String::new, |time| time.since(begun).as_secs_f64().to_string())
 }
 
-/// The names of an injection's first few targets, and the number of the others.
-fn victims(layout: &Layout<'_>, hit: &[Affected], all: u32) -> String {
-    let mut named: Vec<String> = hit.iter().take(NAMED).map(|victim| affected(layout, *victim)).collect();
-    let more = all as usize - named.len().min(all as usize);
-    if !named.is_empty() && more > 0 {
+/// The names of an injection's first few pods or nodes, and the number of the others. If it hit none, the names of its
+/// Raft members.
+fn victims(layout: &Layout<'_>, record: &InjectionRecord) -> String {
+    if record.hit.is_empty() {
+        let members = record.reach.members.iter().map(|(group, id)| layout.member(*group, *id));
+        return members.collect::<Vec<_>>().join("; ");
+    }
+    let mut named: Vec<String> = record.hit.iter().take(NAMED).map(|victim| affected(layout, *victim)).collect();
+    let more = (record.victims as usize).saturating_sub(named.len());
+    if more > 0 {
         named.push(format!("{more} more"));
     }
     named.join(" ")
@@ -102,7 +110,7 @@ pub(super) fn faults(layout: &Layout<'_>, replication: &Replication) -> Table {
             seconds(record.begun),
             record.ended.map_or_else(String::new, seconds),
             record.victims.to_string(),
-            victims(layout, &record.hit, record.victims),
+            victims(layout, record),
             since(record.detected, record.begun),
             since(record.recovered, record.begun),
             before,
@@ -137,7 +145,7 @@ pub fn journal(layout: &Layout<'_>, measure: &Measure) -> Table {
     };
     for record in &chaos.injections {
         let title = &layout.faults[usize::from(record.fault.0)];
-        note(record.begun, 0, "strike", title, victims(layout, &record.hit, record.victims));
+        note(record.begun, 0, "strike", title, victims(layout, record));
         if let Some(ended) = record.ended.filter(|ended| *ended > record.begun) {
             note(ended, 3, "mended", title, format!("strike {}", record.injection.0));
         }

@@ -7,6 +7,7 @@ mod cold_starts;
 pub(super) mod component_signals;
 mod harmful_event_counts;
 pub(super) mod queues;
+pub(super) mod replication_lag;
 pub(super) mod requests;
 
 use language::layout::Layout;
@@ -32,6 +33,7 @@ fn detect(layout: &Layout<'_>, replication: &Replication) -> Vec<DegradedPeriod>
         incidents.iter().take(MAJOR_MAX).rposition(|incident| incident.share() >= MAJOR).map_or(0, |last| last + 1);
     let minor = incidents.split_off(major);
     let mut others = component_signals::incidents(layout, &replication.measure);
+    others.extend(replication_lag::incidents(layout, &replication.measure));
     others.extend(blocked_operations::drains(layout, replication).into_iter().map(|(incident, _)| incident));
     others.extend(blocked_operations::rollouts(layout, replication).into_iter().map(|(incident, _)| incident));
     // Both sorts are stable, so incidents of failed or slow requests stay in their worst-first order.

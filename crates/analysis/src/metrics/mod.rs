@@ -2,6 +2,7 @@
 //!
 //! `confidence_intervals` combines the replications of a metric, and decides whether it has a confidence interval.
 
+pub(crate) mod achieved_slowdown;
 mod alerts;
 mod call_graph;
 mod chaos;

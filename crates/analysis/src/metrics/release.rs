@@ -12,11 +12,13 @@ use sim_core::metric;
 use sim_core::metric_value::MetricValue;
 use sim_core::results::{DegradedPeriod, Group, Series, Table};
 
+use super::root_cause::PREEMPTION;
 use super::{PROBABILITY, Replication, detect_incidents, explain, triggers};
 
 /// The root causes of failures that a rollout can produce even if the new version is healthy and enough pods are ready.
 /// The individual failed requests cannot be traced to the release, so their number is taken from the incidents.
-const UNTRACED: [&str; 5] = ["warm-up", "stale addresses", "pinned connections", "uneven load", "cold cache"];
+const UNTRACED: [&str; 7] =
+    ["warm-up", "stale addresses", "pinned connections", "uneven load", "cold cache", "connection limit", PREEMPTION];
 
 /// The metrics of each release that no pipeline deploys.
 pub(super) fn metrics(layout: &Layout<'_>, replication: &Replication) -> Vec<MetricValue> {

@@ -15,6 +15,7 @@
 //! | `components` | Why does a pool, lock or model make requests wait? |
 //! | `slowness` | What takes longer than before? |
 //! | `capacity_limits` | Which limit was reached? |
+//! | `resource_holders` | Which service holds the connections or nodes that others lack? |
 //!
 //! The root cause that explains the most requests is reported. It is certain if it explains at least two thirds of
 //! them, and likely if it explains at least one third. Below that, no root cause is reported. The chain is inferred
@@ -38,6 +39,7 @@ mod load;
 mod load_sources;
 mod non_request_harm;
 mod overload;
+mod resource_holders;
 mod resource_waits;
 mod slowness;
 mod stateful_sets;
@@ -62,6 +64,7 @@ use sim_core::root_cause::Why;
 
 use self::call_graph::SitePlace;
 pub(super) use self::call_graph::lease_store;
+pub(super) use self::resource_holders::{PREEMPTION, grown_connection_holders};
 pub(super) use self::summary::{series, table};
 use super::{Replication, triggers};
 use crate::metrics::incidents::requests::pooled_workloads::Pool;

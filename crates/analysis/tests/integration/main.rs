@@ -1,6 +1,7 @@
 //! Runs and diagnoses scenarios whose results are known from theory, from upstream rules or by construction.
 
 mod alerts;
+mod attribution;
 mod call_graph;
 mod check_validation;
 mod checks;

@@ -15,12 +15,12 @@ use sim_core::results::DegradedPeriod;
 /// A queue's normal delay is the lowest mean delay over any group of this many consecutive messages.
 const SAMPLES_MIN: f64 = 20.0;
 /// A backlog of fewer messages than this is never an incident.
-const MESSAGES_MIN: f64 = 10.0;
+pub(super) const MESSAGES_MIN: f64 = 10.0;
 /// A wait is harmful once it reaches twice the normal delay plus this many seconds.
-const WAIT: f64 = 30.0;
+pub(super) const WAIT: f64 = 30.0;
 /// A smaller margin, in seconds, that replaces [`WAIT`] for a growing backlog. It applies if the backlog has lasted at
 /// least `WAIT` seconds and is still growing when the run ends.
-const WAIT_GROWING: f64 = 5.0;
+pub(super) const WAIT_GROWING: f64 = 5.0;
 /// A backlog is significant if its size reaches this multiple of sqrt(n), where n is the number of messages that
 /// arrived while it grew. A stable queue fluctuates by about sqrt(n).
 const SIGNIFICANT: f64 = 4.0;
@@ -33,7 +33,7 @@ const BATCH: (f64, f64) = (0.2, 1_800.0);
 /// Each limit on message waiting time is this multiple of the normal delay, plus a fixed margin.
 const DELAY_FACTOR: f64 = 2.0;
 /// A backlog counts as having peaked once it reaches this fraction of its maximum size.
-const NEAR_PEAK: f64 = 0.9;
+pub(super) const NEAR_PEAK: f64 = 0.9;
 /// A backlog that lasts to the end of the run is significant if its size is at least this fraction of the messages that
 /// arrived while it grew.
 const UNPROCESSED_SHARE: f64 = 0.8;

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use language::layout::{Caller, Layout};
 use language::schema::{Step, walk};
-use models::component::{Component, ComponentId};
+use models::component::ComponentId;
 use models::requests::plan::SiteId;
 
 /// A node of the call graph: an endpoint, a workload or a component.
@@ -30,8 +30,6 @@ pub(in crate::metrics) struct Edge {
     pub(in crate::metrics) from: Node,
     pub(in crate::metrics) to: Node,
     pub(in crate::metrics) site: Option<SiteId>,
-    /// Whether a fallback or a cache can respond if the call fails.
-    pub(in crate::metrics) is_optional: bool,
 }
 
 pub(in crate::metrics) struct Graph {
@@ -51,31 +49,24 @@ impl Graph {
         for (service, settings) in scenario.services.values().enumerate() {
             for (index, steps) in settings.endpoints.values().enumerate() {
                 let from = Node::Endpoint(service, index);
-                let mut cached: Vec<String> = Vec::new();
-                walk("", steps, &mut |path, step| {
-                    let is_optional = matches!(step, Step::Fallback { .. } | Step::FallbackOn { .. } | Step::Mirror(_))
-                        || cached.iter().any(|outer| path.starts_with(outer));
-                    callers.extend(step.calls().iter().map(|_| (from, is_optional)));
+                walk("", steps, &mut |_, step| {
+                    callers.extend(step.calls().iter().map(|_| from));
                     if let Step::Use(usage) = step {
-                        let to = Node::component(layout.component(&usage.of));
-                        edges.push(Edge { from, to, site: None, is_optional: false });
-                        if matches!(scenario.components[&usage.of], Component::Cache(_)) {
-                            cached.push(path.to_owned());
-                        }
+                        edges.push(Edge { from, to: Node::component(layout.component(&usage.of)), site: None });
                     }
                 });
             }
         }
         let mut site = 0;
         language::layout::each_call(scenario, &mut |caller, to, _| {
-            let (from, is_optional) = callers.get(usize::from(site)).copied().unwrap_or((Node::Other(caller), false));
-            edges.extend(endpoint(to).map(|to| Edge { from, to, site: Some(SiteId(site)), is_optional }));
+            let from = callers.get(usize::from(site)).copied().unwrap_or(Node::Other(caller));
+            edges.extend(endpoint(to).map(|to| Edge { from, to, site: Some(SiteId(site)) }));
             site += 1;
         });
         for release in &scenario.releases {
             for (old, new) in &release.version.endpoints {
                 let [from, to] = [old, new].map(|name| endpoint(&format!("{}/{name}", release.service)));
-                edges.extend(from.zip(to).map(|(from, to)| Edge { from, to, site: None, is_optional: false }));
+                edges.extend(from.zip(to).map(|(from, to)| Edge { from, to, site: None }));
             }
         }
         let mut graph = Graph { incoming: BTreeMap::new(), outgoing: BTreeMap::new() };

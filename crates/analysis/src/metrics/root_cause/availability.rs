@@ -241,6 +241,7 @@ impl Analysis<'_> {
             self_healing::Cause::LivenessProbe | self_healing::Cause::StartupProbe => {
                 Analysis { counted: Some(id), ..self.clone() }.explain_probes(chain, id, first);
             }
+            self_healing::Cause::Preempted => self.explain_preemption(chain, id, first),
             self_healing::Cause::OutOfMemory => self.explain_memory(chain, id, first),
             self_healing::Cause::MissingDependency => {
                 let lacked =

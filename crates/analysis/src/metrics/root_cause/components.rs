@@ -18,6 +18,7 @@ use super::chain::Chain;
 use super::load::FULL;
 use super::{Analysis, CERTAIN, Link, REPLICA_PRESENT, SEEN_MIN, name};
 use crate::metrics::component_readings::over_time;
+use crate::metrics::incidents::component_signals::Readings;
 use crate::metrics::mean;
 
 /// The network is blamed if the number of requests in transit to a lock exceeds this multiple of the usual number.
@@ -43,6 +44,7 @@ impl Analysis<'_> {
                 if slow.is_some_and(|user| self.extend_at(chain, Kind::SlowServer, Part::Service(*user))) {
                     return;
                 }
+                self.explain_kv_cache(chain, id);
                 users.iter().flat_map(|user| self.sites_to(*user)).collect()
             }
             Component::Pool(_) | Component::PgBouncer(_) | Component::Lock(_) => {
@@ -69,6 +71,18 @@ impl Analysis<'_> {
         let has_more_load = self.earliest_first(&self.during).iter().any(|part| part.explain_callers(chain, &sites));
         if !has_more_load && matches!(component, Component::Lock(_)) {
             self.explain_round_trips(chain, id);
+        }
+    }
+
+    /// Extends `chain` if a model server preempts requests, which it does only when its KV cache is full.
+    fn explain_kv_cache(&self, chain: &mut Chain, id: ComponentId) {
+        let at = Part::Component(id);
+        let preemptions = Readings { measure: self.measure, id }.series(&["preemptions"]);
+        let preempted: f64 = preemptions[self.during.clone()].iter().sum();
+        if preempted >= SEEN_MIN {
+            let claim = format!("the KV cache of {} is full", name(self.layout, at));
+            let seen = format!("{preempted:.0} requests were preempted to free its blocks");
+            chain.push(self.finding("kv cache", at, claim, vec![Evidence::Seen(seen)]), at);
         }
     }
 

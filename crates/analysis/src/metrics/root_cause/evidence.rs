@@ -121,9 +121,9 @@ impl Analysis<'_> {
             }
             (Kind::Throttled | Kind::NoConnection, Part::Service(id)) => {
                 let calls = |steps: &Range<usize>| self.callers(id, steps).iter().map(|(_, rate)| rate).sum();
-                let limit = match degradation.kind {
-                    Kind::Throttled => degradation.site.and_then(|site| self.rate_limit(site)),
-                    _ => self.connection_limit(id),
+                let limit: Vec<Evidence> = match degradation.kind {
+                    Kind::Throttled => degradation.site.and_then(|site| self.rate_limit(site)).into_iter().collect(),
+                    _ => self.connection_limit(id).into_iter().chain(self.connection_holders(id)).collect(),
                 };
                 limit.into_iter().chain(self.changed("call rate", "1/s", Better::Lower, during, calls)).collect()
             }

@@ -7,6 +7,7 @@
 
 mod backlogs;
 mod blocked_operations;
+mod degraded_responses;
 mod lost_or_stale_data;
 mod message_delivery;
 mod repeated_operations;

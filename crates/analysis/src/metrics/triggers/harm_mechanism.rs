@@ -153,8 +153,8 @@ impl Mechanism {
         let harm = scope.incident.harm();
         let is_in_chain = place >= Involvement::Chain;
         let is_overloaded = || harm == Harm::Backlog || scope.shows_anywhere(OVERLOAD);
-        let is_disrupted =
-            || is_in_chain && (scope.shows(services, DOWN) || scope.shows_anywhere(&[Kind::NoConnection]));
+        let takes_resources = || scope.shows_anywhere(&[Kind::NoConnection]) || scope.preempts(services);
+        let is_disrupted = || is_in_chain && (scope.shows(services, DOWN) || takes_resources());
         let (explains, is_severe) = match self {
             Mechanism::Slowdown(factor) => {
                 let is_severe = factor >= SEVERE_FACTOR;

@@ -1,6 +1,7 @@
 //! Describes where and when to look for the trigger of an incident, and which symptoms were observed there.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 
 use gameday_engine::topology::Topology;
 use language::layout::{Caller, Layout};
@@ -15,7 +16,7 @@ use super::harm_mechanism::OVERLOAD;
 use super::measurement_index::Context;
 use crate::metrics::Replication;
 use crate::metrics::incidents::requests::{BAD, PAUSE};
-use crate::metrics::root_cause::lease_store;
+use crate::metrics::root_cause::{PREEMPTION, grown_connection_holders, lease_store};
 
 /// A symptom counts only if it accounts for at least this fraction of the bad requests, or of the requests that occupy
 /// one resource.
@@ -98,6 +99,12 @@ impl<'a> Scope<'a> {
     /// Whether the root cause is that a client has stale addresses for the service with this name.
     pub(super) fn has_stale_addresses(&self, service: &str) -> bool {
         self.incident.why.chain.last().is_some_and(|root| root.kind == "stale addresses" && root.at == service)
+    }
+
+    /// Whether the causal chain shows that pods of one of `services` preempt others.
+    pub(super) fn preempts(&self, services: &[ServiceId]) -> bool {
+        let mut preemptions = self.incident.why.chain.iter().filter(|cause| cause.kind == PREEMPTION);
+        preemptions.any(|cause| services.contains(&self.layout.service(&cause.at)))
     }
 
     /// Whether one of `kinds` was observed anywhere.
@@ -190,6 +197,12 @@ impl<'a> Scope<'a> {
                     self.mark(Part::Component(store), Involvement::Chain);
                     self.symptoms.insert((Part::Component(store), Kind::NoBackend));
                 }
+                if let (Part::Service(id), Some(Kind::NoConnection)) = (part, kind) {
+                    let system = (self.layout, &self.context.topology, &self.replication.measure);
+                    for holder in grown_connection_holders(system, id, &self.steps()) {
+                        self.mark(Part::Service(holder), Involvement::Chain);
+                    }
+                }
                 if let (Part::Service(id), Involvement::Root) = (part, place) {
                     let callers = self.context.topology.upstream(&[id]);
                     callers.into_iter().for_each(|caller| self.mark(Part::Service(caller), Involvement::Near));
@@ -221,16 +234,20 @@ impl<'a> Scope<'a> {
         topology.users_of(id).iter().copied().chain(topology.callees(Caller::Component(id))).chain(server).collect()
     }
 
+    /// The sampling intervals of the incident, and the one before it.
+    fn steps(&self) -> Range<usize> {
+        let steps = &self.replication.measure.run.steps;
+        let to = self.incident.to_s.unwrap_or(f64::INFINITY);
+        let first = steps.partition_point(|step| step.end.as_secs_f64() <= self.onset - self.step);
+        first..steps.partition_point(|step| step.end.as_secs_f64() - self.step < to).max(first)
+    }
+
     /// Collects the incident's symptoms: the causes that failed or delayed the affected requests, and those seen at the
     /// calls and workers in the causal chain.
     fn collect_symptoms(&mut self) {
         let context = self.context;
-        let steps = &self.replication.measure.run.steps;
         let incident = self.incident;
-        let from = self.onset - self.step;
-        let to = incident.to_s.unwrap_or(f64::INFINITY);
-        let first = steps.partition_point(|step| step.end.as_secs_f64() <= from);
-        let during = first..steps.partition_point(|step| step.end.as_secs_f64() - self.step < to);
+        let during = self.steps();
         // Use samples of slow calls only for incidents that are not about client requests, because bad requests record
         // their own causes.
         let is_background = incident.harm() != Harm::Requests;

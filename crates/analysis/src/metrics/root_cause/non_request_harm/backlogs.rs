@@ -59,6 +59,9 @@ impl<'a> Analysis<'a> {
 
     pub(super) fn why_backlog(&self, id: ComponentId) -> Chain {
         let (at, settings) = self.settings_of(id);
+        if let Component::Database(database) = settings {
+            return self.why_followers_lag(id, database);
+        }
         let readings = self.readings_of(id);
         let series = settings.harms().into_iter().find_map(|signal| match signal {
             HarmSignal::Backlog { arrivals, delay, .. } => Some((readings.series(arrivals), readings.durations(delay))),

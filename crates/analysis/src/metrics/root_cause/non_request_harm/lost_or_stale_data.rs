@@ -1,15 +1,16 @@
-//! Explains lost writes and stale reads.
+//! Explains lost writes, stale reads and replication lag.
 
 use language::layout::Caller;
 use models::chaos::{Hits, Named};
-use models::component::database::Persistence;
 use models::component::database::replication::Replication;
+use models::component::database::{Database, Persistence};
 use models::component::{Component, ComponentId};
 use models::requests::attribution::Part;
 use models::service::ServiceId;
 use sim_core::metric;
 
-use super::{Chain, Finding, LOOKBACK, rise};
+use super::{Chain, Finding, LOOKBACK, duration, rise};
+use crate::metrics::incidents::replication_lag;
 use crate::metrics::root_cause::{Analysis, name};
 
 impl Analysis<'_> {
@@ -62,7 +63,6 @@ impl Analysis<'_> {
 
     pub(super) fn why_stale(&self, id: ComponentId) -> Chain {
         let ((at, _), readings) = (self.settings_of(id), self.readings_of(id));
-        let hosts = self.hosts(id);
         let (counts, seconds): (Vec<f64>, Vec<f64>) = readings.durations("lag").into_iter().unzip();
         let reads = self.rates_of(&counts);
         let lag = self.rates_of(&seconds);
@@ -72,7 +72,6 @@ impl Analysis<'_> {
         if self.onset == 0 {
             return symptom.root();
         }
-        let recent = self.looking_back(LOOKBACK);
         let lost = readings.series(&[metric::DESTROYED]);
         if let Some(step) = (0..=self.onset.min(lost.len() - 1)).rfind(|step| lost[*step] > 0.0) {
             let claim = format!("reads of {at} miss data that was lost");
@@ -80,9 +79,37 @@ impl Analysis<'_> {
                 .found("lost data", Part::Component(id), claim)
                 .or_deeper(self.over(step..step + 1).why_lost(id));
         }
-        if let Some(evidence) = rise("write rate", "1/s", self.rates_of(&readings.series(&["writes"]))) {
-            return symptom.or_deeper(self.why_more_traffic(id, "writes", evidence));
+        symptom.or_deeper(self.why_replication_slowed(id))
+    }
+
+    /// Explains a backlog of writes at the followers of a database.
+    pub(super) fn why_followers_lag(&self, id: ComponentId, database: &Database) -> Chain {
+        let (at, _) = self.settings_of(id);
+        let lags = replication_lag::series(self.measure, id);
+        let longest = lags[self.during.clone()].iter().map(|lag| lag.age.as_secs_f64()).fold(0.0, f64::max);
+        let writes = self.rates_of(&self.readings_of(id).series(&["writes"]));
+        let claim = format!("the followers of {at} apply writes more slowly than they arrive");
+        let mut finding = self
+            .found("replication lag", Part::Component(id), claim)
+            .noting(format!("the lag reached {}", duration(longest)))
+            .noting(format!("{:.1} writes arrive per second", writes.1));
+        if let Replication::Leader(leader) = &database.replication {
+            finding = finding.noting(format!("a follower takes {} to apply one (`apply`)", leader.apply));
         }
+        if self.onset == 0 {
+            return finding.root();
+        }
+        finding.or_deeper(self.why_replication_slowed(id))
+    }
+
+    /// Looks for a change that made the replicas of a component fall behind: more writes, or a problem of their hosts.
+    fn why_replication_slowed(&self, id: ComponentId) -> Chain {
+        if let Some(evidence) = rise("write rate", "1/s", self.rates_of(&self.readings_of(id).series(&["writes"]))) {
+            return self.why_more_traffic(id, "writes", evidence);
+        }
+        let (at, _) = self.settings_of(id);
+        let hosts = self.hosts(id);
+        let recent = self.looking_back(LOOKBACK);
         let cause = hosts.iter().find_map(|host| {
             let fault = self.network_fault(*host).or_else(|| recent.outage(*host)).map(Finding::root);
             fault.or_else(|| Some(self.explain_service(*host)).filter(|(why, _)| !why.chain.is_empty()))
@@ -94,7 +121,7 @@ impl Analysis<'_> {
             let claim = format!("the network cuts members of {at} off from their leader (fault {fault})");
             Some(self.found("network", Part::Component(id), claim).certain_if(false).root())
         };
-        symptom.or_deeper(cause.or_else(cut_off).unwrap_or_default())
+        cause.or_else(cut_off).unwrap_or_default()
     }
 
     /// Whether one of these services elected a leader during the period.

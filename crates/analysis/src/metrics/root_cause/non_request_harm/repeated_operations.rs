@@ -1,11 +1,9 @@
-//! Traces repeated operations to the retries, hedges or redeliveries of their callers, and degraded responses to
-//! failing calls to dependencies.
+//! Traces repeated operations to the retries, hedges or redeliveries of their callers.
 
 use language::layout::Caller;
 use models::component::{Component, ComponentId};
 use models::requests::attribution::{Part, Repeat};
 use models::requests::plan::SiteId;
-use models::requests::workload::WorkloadId;
 use sim_core::root_cause::Evidence;
 
 use super::{Chain, RISEN};
@@ -16,8 +14,6 @@ use crate::metrics::root_cause::{Analysis, CERTAIN, name, ranked};
 /// How far back to search, in seconds, for the extra attempts that made operations run more than once. The shortest
 /// period with enough attempts to explain the repeats is used.
 const IN_FLIGHT: [f64; 4] = [10.0, 60.0, 300.0, 1_800.0];
-/// At most this many failing calls are checked for a common root cause.
-const FALLBACKS_COMPARED: usize = 5;
 
 impl Analysis<'_> {
     /// Counts the extra attempts at the given call sites, by site and kind (retry or hedge). A kind of `None` means
@@ -81,40 +77,5 @@ impl Analysis<'_> {
             mean(calls[steps.clone()].iter().filter_map(|step| Some(step.quantiles?[1] as f64)))
         };
         p95(&self.during) > RISEN * self.before(p95)
-    }
-
-    pub(super) fn why_degraded(&self, workload: WorkloadId) -> Chain {
-        let edges = Graph::new(self.layout).below(Node::Other(Caller::Workload(workload)));
-        let optional = edges.iter().filter(|edge| edge.is_optional).filter_map(|edge| edge.site);
-        let rates: Vec<(SiteId, f64)> = optional.map(|site| (site, self.failure_rise(site))).collect();
-        let failing = ranked(rates);
-        let Some(&(site, _)) = failing.first() else { return Chain::default() };
-        let (Caller::Service(caller), callee) = (self.layout.sites[usize::from(site.0)].caller, self.callee(site))
-        else {
-            return Chain::default();
-        };
-        let [from, to] = [caller, callee].map(|id| name(self.layout, Part::Service(id)));
-        let chain = self.explain_calls(&[site]);
-        // Add up the fallbacks that share a root cause, because one failing dependency often triggers several
-        // fallbacks.
-        let has_same_root = |other: &SiteId| *other == site || self.explain_calls(&[*other]).1 == chain.1;
-        let mut same = 0.0;
-        let mut all = 0.0;
-        for (other, count) in failing.iter().take(FALLBACKS_COMPARED) {
-            all += count;
-            same += if has_same_root(other) { *count } else { 0.0 };
-        }
-        let claim = format!("{from} falls back because its calls to {to} fail");
-        let fallback = self.found("fallback", Part::Service(callee), claim).certain_if(same >= CERTAIN * all);
-        fallback.because(chain)
-    }
-
-    /// Returns how much the rate of failed attempts at a call site has risen since before the incident, in attempts per
-    /// second.
-    fn failure_rise(&self, site: SiteId) -> f64 {
-        let rate = |analysis: &Analysis<'_>| analysis.failed_attempts(&[site]) / analysis.seconds(&analysis.during);
-        let mut earlier = self.clone();
-        earlier.during = 0..self.onset / 2;
-        rate(self) - if earlier.during.is_empty() { 0.0 } else { rate(&earlier) }
     }
 }
