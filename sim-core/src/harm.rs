@@ -3,10 +3,13 @@
 //! This is the only definition of harm. Incidents are detected for these kinds, and everything else relies on those
 //! incidents: runs, comparisons, advice, fault searches, release verdicts, the health view and interactive sessions.
 
+use serde::{Deserialize, Serialize};
+
 use crate::results::DegradedPeriod;
 
 /// What went wrong in an incident.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum Harm {
     /// Client requests failed, were slow or got no response.
@@ -49,6 +52,11 @@ impl Harm {
     /// The identifier in machine-readable output, such as "dead_letters".
     pub fn id(self) -> &'static str {
         &self.metric()["harm.".len()..]
+    }
+
+    /// The kind of harm with this [identifier](Harm::id).
+    pub fn from_id(id: &str) -> Option<Harm> {
+        Harm::ALL.iter().copied().find(|harm| harm.id() == id)
     }
 
     /// The human-readable name, such as "dead letters".
@@ -98,7 +106,7 @@ impl Harm {
 impl DegradedPeriod {
     /// The kind of harm, which follows from [`kind`](Self::kind).
     pub fn harm(&self) -> Harm {
-        Harm::ALL.iter().copied().find(|harm| harm.id() == self.kind).unwrap_or(Harm::Requests)
+        Harm::from_id(&self.kind).unwrap_or(Harm::Requests)
     }
 
     /// How many requests, messages or other [units](Harm::unit) were harmed.

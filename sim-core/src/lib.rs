@@ -64,6 +64,7 @@
 //! ```
 
 pub mod alert;
+pub mod condition;
 pub mod digest;
 pub mod digits;
 pub mod dist;

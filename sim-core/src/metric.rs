@@ -16,6 +16,8 @@ pub const OK: &str = "ok";
 pub const FAILED: &str = "failed";
 /// Requests still in flight at the end of the run.
 pub const UNFINISHED: &str = "unfinished";
+/// Requests that blocked users did not send, or messages that a stalled consumer did not take. Shares count them as bad.
+pub const UNSENT: &str = "unsent";
 /// Attempts sent to a service, including retries and hedges. Only services have this metric.
 pub const ATTEMPTS: &str = "attempts";
 /// Requests started per second (offered load).

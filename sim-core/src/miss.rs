@@ -1,9 +1,11 @@
 //! Detects faults and operator actions that affected nothing. Such a run did not test what its scenario describes.
 
+use serde::{Deserialize, Serialize};
+
 use crate::results::Results;
 
 /// The reason why a fault or an operator action had no effect in a replication.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum Miss {
     /// The run ended before the fault or action was due or was triggered.
@@ -39,7 +41,21 @@ impl Miss {
         &self.metric()["missed.".len()..]
     }
 
-    const fn explanation(self) -> &'static str {
+    /// What to change so that the fault or action takes effect.
+    #[doc(hidden)]
+    pub const fn remedy(self) -> &'static str {
+        match self {
+            Miss::NeverFired => "change its `when`, or lengthen the run",
+            Miss::NoTarget => "change its `target`",
+            Miss::WarmUp => "move it after the warm-up",
+            Miss::Unused => "send traffic to its target",
+            Miss::NotApplied => "lengthen the run",
+        }
+    }
+
+    /// Why the fault or action had no effect, as a clause.
+    #[doc(hidden)]
+    pub const fn explanation(self) -> &'static str {
         match self {
             Miss::NeverFired => "it never fired before the end of the run",
             Miss::NoTarget => "nothing matched its target when it fired",

@@ -3,7 +3,7 @@
 //! These types are the only interface between models and reports. Each [`MetricValue`] belongs to a subject of some
 //! kind, such as "run", "service", "workload" or "region", so a new model can add metrics without adding types.
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use crate::metric_value::MetricValue;
 use crate::root_cause::Why;
@@ -293,7 +293,7 @@ pub struct Check {
 }
 
 /// Whether an expectation held.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Verdict {
     /// The whole confidence interval meets the requirement.

@@ -7,6 +7,8 @@
 //! Source: the layout of Tene's HdrHistogram. Not supported: values above `u64`, removal, and correction for
 //! coordinated omission, which does not affect open-loop arrivals in simulated time.
 
+mod packed;
+
 /// Each power-of-two range of values is divided into 2^`PRECISION` buckets.
 const PRECISION: u32 = 7;
 const BUCKETS_PER_DOUBLING: usize = 1 << PRECISION;
