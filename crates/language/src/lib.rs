@@ -146,14 +146,14 @@ impl Scenario {
     /// The first syntax or type error.
     #[inline(never)]
     pub fn from_source(source: &Source) -> Result<Scenario, Diagnostic> {
-        text::deserialize(source)
+        text::deserialize(&extensions::remove_optional_from(source))
     }
 
     /// Parses a scenario without validating it, skipping the settings declared in [`extensions`], which [`check`] reads
-    /// later. [`from_source`](Self::from_source) rejects those settings.
+    /// later. [`from_source`](Self::from_source) rejects those that change the simulation.
     #[doc(hidden)]
     pub fn without_extensions(source: &Source) -> Result<Scenario, Diagnostic> {
-        Scenario::from_source(&extensions::remove_from(source))
+        text::deserialize(&extensions::remove_from(source))
     }
 
     /// Serialises the scenario to RON, including all defaults. Use [`Loaded::written`] to include its [`extensions`]

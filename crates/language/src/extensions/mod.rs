@@ -44,10 +44,12 @@ use schemars::JsonSchema;
 use serde::de::DeserializeOwned;
 
 use self::find_in_text::{Occurrence, occurrences};
+use crate::schema::allow::ALLOW;
+use crate::schema::gaps::NOT_MODELLED;
 use crate::text::{self, Diagnostic, Source};
 
 /// Every setting that is declared here instead of in a type of the schema.
-const SETTINGS: &[&dyn Declaration] = &[&WHOLE];
+const SETTINGS: &[&dyn Declaration] = &[&ALLOW, &NOT_MODELLED, &WHOLE];
 
 /// Extends a `Slow` fault to its target's `Sleep` steps.
 const WHOLE: Setting<bool> = Setting::new(
@@ -97,6 +99,18 @@ struct Field {
     path: &'static str,
     #[cfg_attr(not(test), expect(dead_code, reason = "a test generates the stored schema"))]
     description: &'static str,
+    role: Role,
+}
+
+/// What a setting affects, which decides what happens to it where extensions cannot be returned.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Role {
+    /// The setting changes the simulation, so it cannot be left out.
+    Simulation,
+    /// The setting only relaxes the verdict, so it is safe to leave out.
+    Verdict,
+    /// The owner has a field of this name, which reads a part of the value.
+    Details,
 }
 
 impl Field {
@@ -109,7 +123,19 @@ impl<T> Setting<T> {
     /// Declares a setting as a field of the schema type named `owner`. In `path`, `*` stands for any map key or list
     /// index, `**` for any number of levels, and a capitalised name requires that enum variant.
     pub const fn new(owner: &'static str, path: &'static str, description: &'static str) -> Setting<T> {
-        Setting { field: Field { owner, path, description }, value: PhantomData }
+        Setting { field: Field { owner, path, description, role: Role::Simulation }, value: PhantomData }
+    }
+
+    /// Declares that the setting only relaxes the verdict. `Scenario::from_source` then skips it.
+    pub(crate) const fn of_verdict(mut self) -> Setting<T> {
+        self.field.role = Role::Verdict;
+        self
+    }
+
+    /// Declares that the setting is a longer form of a field that its owner already has.
+    pub(crate) const fn with_details(mut self) -> Setting<T> {
+        self.field.role = Role::Details;
+        self
     }
 }
 
@@ -236,7 +262,17 @@ fn below<'a>(path: &'a str, ancestor: &str) -> Option<&'a str> {
 
 /// The scenario `source` without the declared settings. Diagnostics keep their locations.
 pub(crate) fn remove_from(source: &Source) -> Source {
-    let mut fields: Vec<_> = occurrences(source).into_iter().map(|found| found.field).collect();
+    without(source, &[Role::Simulation, Role::Verdict])
+}
+
+/// The scenario `source` without the settings that only relax the verdict.
+pub(crate) fn remove_optional_from(source: &Source) -> Source {
+    without(source, &[Role::Verdict])
+}
+
+fn without(source: &Source, roles: &[Role]) -> Source {
+    let found = occurrences(source).into_iter().filter(|found| roles.contains(&found.setting.field().role));
+    let mut fields: Vec<_> = found.map(|found| found.field).collect();
     fields.sort_by_key(|field| field.start);
     if fields.is_empty() { source.clone() } else { source.without(&fields) }
 }
@@ -244,7 +280,7 @@ pub(crate) fn remove_from(source: &Source) -> Source {
 /// The names of the settings that are declared for the type `owner`.
 pub(crate) fn names(owner: Option<&str>) -> Vec<&'static str> {
     let fields = settings().iter().map(|setting| setting.field());
-    fields.filter(|field| Some(field.owner) == owner).map(Field::name).collect()
+    fields.filter(|field| Some(field.owner) == owner && field.role != Role::Details).map(Field::name).collect()
 }
 
 /// The JSON schema of a scenario, including the declared settings.
@@ -258,7 +294,8 @@ pub(crate) fn scenario_schema() -> serde_json::Value {
         property.insert("description".to_owned(), field.description.into());
         let owner = if field.owner == "Scenario" { &mut schema } else { &mut schema["$defs"][field.owner] };
         let known = owner["properties"].as_object_mut().expect("the owner is a struct of the schema");
-        assert!(known.insert(field.name().to_owned(), property.to_value()).is_none(), "{} exists", field.path);
+        let replaced = known.insert(field.name().to_owned(), property.to_value());
+        assert_eq!(replaced.is_some(), field.role == Role::Details, "{} exists only if it has details", field.path);
     }
     schema
 }

@@ -4,6 +4,7 @@
 //! `gameday explain` prints a scenario with all defaults resolved. Maps keep the order of the file.
 
 mod actions;
+pub(crate) mod allow;
 mod calibration;
 mod candidate_changes;
 mod chaos;
@@ -13,6 +14,7 @@ mod containers;
 mod derived_values;
 mod expect;
 mod fault_search;
+pub(crate) mod gaps;
 mod monitoring;
 mod outage_exercise;
 mod override_sections;
@@ -23,6 +25,8 @@ mod routing;
 mod stateful_set;
 mod steps;
 
+pub use self::allow::Allowance;
+pub use self::gaps::{Exposure, Gap};
 pub use actions::Action;
 pub use calibration::{Calibration, CalibrationUnknown, CalibrationVerdict};
 pub use chaos::{Fault, InjectionSpec, SteadyState, Target};
@@ -124,7 +128,7 @@ pub struct Scenario {
     /// CI/CD pipelines that deliver changes to production, by name. Default: none.
     #[serde(default, skip_serializing_if = "IndexMap::is_empty")]
     pub pipelines: IndexMap<String, Pipeline>,
-    /// Steady-state hypotheses that are checked throughout the run, by name. Default: none.
+    /// Steady-state hypotheses that must hold throughout the run, by name. Default: none.
     #[serde(default)]
     pub steady_state: IndexMap<String, SteadyState>,
     /// Abort condition: if a `steady_state` check fails while a fault is active, all faults are cleared and no more are
@@ -149,9 +153,8 @@ pub struct Scenario {
     /// Success criteria for fixing a built-in outage or a copy of one, checked by `gameday run --task`. Default: none.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub task: Option<Task>,
-    /// Settings of the real system that affect traffic, but are missing from this scenario. `gameday import` lists
-    /// them, and each run warns about them. Delete an entry once you have modelled or ruled it out. Default: none.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    /// The parts of the real system that this scenario leaves out. [`Scenario::declared_gaps`] has their details.
+    #[serde(default, skip_serializing_if = "Vec::is_empty", deserialize_with = "gaps::texts")]
     pub not_modelled: Vec<String>,
     /// How well the scenario reproduces the recording that it was fitted to. `gameday import` writes it, and each run
     /// repeats it beside its verdict. If omitted, the scenario is not calibrated.

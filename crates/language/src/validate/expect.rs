@@ -53,6 +53,8 @@ impl Check<'_> {
         let scenario = self.scenario;
         let path = format!("{path}.during");
         match during {
+            // Without faults, the time before them is the whole run.
+            During::BeforeFaults => {}
             // A window relative to faults requires faults, unless the scenario has a `search`, which generates its own.
             _ if during.follows_faults() && scenario.faults.is_empty() && scenario.search.is_none() => {
                 self.invalid(&path, "`during` refers to faults, but the scenario has none");

@@ -7,7 +7,9 @@ use models::chaos::{Disruption, Hits};
 use models::component::Component;
 use models::component::database::replication::Replication;
 use models::policy::CallPolicy;
+use sim_core::Distribution;
 
+use crate::inputs::Inputs;
 use crate::layout::{Caller, Layout, each_call};
 use crate::schema::{Fault, Scenario, Service, Step, Target, split_reference, walk};
 use crate::text::{Code, Problem};
@@ -15,6 +17,11 @@ use crate::text::{Code, Problem};
 /// Returns a warning for each fault that can have no effect, or whose effect is only partly modelled. The scenario must
 /// be valid.
 pub fn ineffective_faults(scenario: &Scenario) -> Vec<Problem> {
+    by_fault(scenario, &Inputs::default()).into_iter().map(|(_, problem)| problem).collect()
+}
+
+/// The warnings of [`ineffective_faults`], each with the index of its fault.
+pub(super) fn by_fault(scenario: &Scenario, inputs: &Inputs) -> Vec<(usize, Problem)> {
     if scenario.faults.is_empty() {
         return Vec::new();
     }
@@ -26,25 +33,34 @@ pub fn ineffective_faults(scenario: &Scenario) -> Vec<Problem> {
     });
     let mut problems = Vec::new();
     for (index, fault) in scenario.faults.iter().enumerate() {
-        let check = EffectCheck { scenario, layout: &layout, calls: &calls, fault };
+        let check = EffectCheck {
+            scenario,
+            layout: &layout,
+            calls: &calls,
+            fault,
+            is_whole: inputs.extensions.slows_whole_response(index),
+        };
         let path = format!("faults[{index}].what");
         let kind = fault.what.name();
         if let Some((reason, help)) = check.no_effect() {
-            problems.push(Problem::new(Code::Unmeasured, path, format!("{kind} has no effect: {reason}")).help(help));
+            problems.push((
+                index,
+                Problem::new(Code::Unmeasured, path, format!("{kind} has no effect: {reason}")).help(help),
+            ));
         } else if let Some((name, help)) = check.unaffected_replication() {
             let message = format!("the effect of {kind} on the replication of {name} is not modelled");
-            problems.push(Problem::new(Code::Unmeasured, path, message).help(help));
-        } else if check.spares_calibrated_waits() {
+            problems.push((index, Problem::new(Code::Unmeasured, path, message).help(help)));
+        } else if check.spares_waits(inputs) {
             let message = "Slow stretches only CPU time, but the target also waits, in its `Sleep` steps";
-            let help = "to slow down the whole service, add a DiskStress fault with the same factor, target and times";
-            problems.push(Problem::new(Code::Unmeasured, path, message).help(help));
+            let help = "to slow down the whole response, add `whole: true` to the fault";
+            problems.push((index, Problem::new(Code::Unmeasured, path, message).help(help)));
         } else if let Some(name) = check.unaffected_pool() {
             let message = format!("{kind} does not affect calls on the open connections of {name:?}");
             let help = match fault.what {
                 Disruption::DnsFailure(_) => "pools resolve no names in the model; use Partition to cut them off",
                 _ => "add a Disconnect fault to make the pool open new connections",
             };
-            problems.push(Problem::new(Code::Unmeasured, path, message).help(help));
+            problems.push((index, Problem::new(Code::Unmeasured, path, message).help(help)));
         }
     }
     problems
@@ -68,6 +84,8 @@ struct EffectCheck<'a> {
     layout: &'a Layout<'a>,
     calls: &'a Calls,
     fault: &'a Fault,
+    /// Whether a `Slow` fault also stretches `Sleep` steps.
+    is_whole: bool,
 }
 
 impl EffectCheck<'_> {
@@ -92,10 +110,12 @@ impl EffectCheck<'_> {
                 "model disk I/O as a `Sleep` step, or use Slow",
             ),
             Disruption::Slow(_) | Disruption::CpuStress(_) => (
-                !self.has_step(|step| matches!(step, Step::Work(_) | Step::RecordedWork))
-                    && !self.uses(|used| used.footprint().is_some() || used.divides(1).is_some()),
+                !self.has_step(|step| {
+                    matches!(step, Step::Work(_) | Step::RecordedWork)
+                        || self.is_whole && matches!(step, Step::Sleep(_))
+                }) && !self.uses(|used| used.footprint().is_some() || used.divides(1).is_some()),
                 "it slows down `Work` steps, and the target has none",
-                "use DiskStress for `Sleep` steps, or Latency",
+                "for `Sleep` steps, use Slow with `whole: true`, or Latency",
             ),
             Disruption::ClockSkew(_) => (
                 !self.calls.have_deadlines && !self.uses(has_timestamps),
@@ -136,16 +156,32 @@ impl EffectCheck<'_> {
         is_source.then_some(("a component opens no connections", "put the component in `target`"))
     }
 
-    /// Whether this is a `Slow` fault on a calibrated service that has `Sleep` steps, which `Slow` does not lengthen.
+    /// Whether this is a `Slow` fault on a service that spends most of its time in `Sleep` steps, which `Slow` does not
+    /// lengthen. Any such step counts in a calibrated scenario, because the user did not choose the split.
+    ///
     /// Returns false if a matching `DiskStress` fault accompanies it, because that fault does lengthen them.
-    fn spares_calibrated_waits(&self) -> bool {
+    fn spares_waits(&self, inputs: &Inputs) -> bool {
         let Fault { what: Disruption::Slow(slow), target, when, lasts, until, .. } = self.fault else { return false };
         let slows_waits = |other: &Fault| {
             matches!(other.what, Disruption::DiskStress(disk) if disk.0 >= slow.0)
                 && (&other.target, &other.when, &other.lasts, &other.until) == (target, when, lasts, until)
         };
-        self.scenario.calibration.is_some()
+        let mean = |time: &Distribution| {
+            let is_known = !inputs.files.is_empty() || time.recordings().into_iter().next().is_none();
+            is_known.then(|| time.mean(&inputs.recordings)).flatten().unwrap_or(0.0)
+        };
+        let mostly_waits = |steps: &Vec<Step>| {
+            let mut surplus = 0.0;
+            walk("", steps, &mut |_, step| match step {
+                Step::Sleep(time) => surplus += mean(time),
+                Step::Work(time) => surplus -= mean(time),
+                _ => {}
+            });
+            surplus > 0.0
+        };
+        (self.scenario.calibration.is_some() || self.any_service(|_, own| own.endpoints.values().all(mostly_waits)))
             && target.component.is_none()
+            && !self.is_whole
             && self.has_step(|step| matches!(step, Step::Sleep(_)))
             && !self.scenario.faults.iter().any(slows_waits)
     }

@@ -1,12 +1,13 @@
 //! Semantic validation of a parsed scenario: references resolve, values are in range, and calls form no cycle.
 //!
 //! The parser has already checked types and units. [`validate`] returns errors as a list of [`Problem`]s, each with the
-//! path of the invalid value. [`overloads`], [`deadlocks`] and [`unmeasured`] return warnings for a valid scenario.
+//! path of the invalid value. [`caveats`] returns the warnings for a valid scenario.
 //!
 //! This file holds the entry point and the shared helpers. Each submodule validates one part of the scenario.
 
 mod actions;
 mod alerts;
+mod allowances;
 mod calibration;
 mod capacity;
 mod cluster;
@@ -19,8 +20,10 @@ mod expect;
 mod fault_search;
 mod fault_targets;
 mod faults;
+mod gaps;
 mod gitops;
 mod ineffective_faults;
+mod limitations;
 mod millicores;
 mod monitoring;
 mod nested_pool_use;
@@ -57,11 +60,12 @@ pub use connections::connection_hazards;
 pub use containers::undeclared_egress;
 pub use dependency_cycles::deadlocks;
 pub use disruption_budgets::strict_budgets;
+pub use gaps::{KnownGap, gaps};
 pub use gitops::unapplied_releases;
 use indexmap::IndexMap;
 pub use ineffective_faults::ineffective_faults;
 pub use nested_pool_use::{NestedUse, nested_use};
-pub use result_caveats::{RECORDED_INJECTIONS_MAX, assumed_holds, caveats, ignored_weights, not_modelled};
+pub use result_caveats::{RECORDED_INJECTIONS_MAX, assumed_holds, caveats, fault_gaps, ignored_weights, not_modelled};
 pub use routing::blocked_ejections;
 pub use shard_sizes::unreliable_sizes;
 use sim_core::dist::Distribution;
@@ -107,6 +111,7 @@ pub fn validate(scenario: &Scenario, inputs: &Inputs) -> Vec<Problem> {
         check.recorded_work();
     }
     check.expectations();
+    check.allowances();
     check.task();
     simulator_memory_limits::truncated(check.problems)
 }

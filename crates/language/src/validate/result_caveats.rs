@@ -1,40 +1,81 @@
-//! The warnings that qualify the result of a run: where the simulation may be more optimistic than the real system.
+//! The warnings for a valid scenario: likely mistakes, and places where the simulation may be more optimistic than the
+//! real system.
+
+use std::collections::BTreeSet;
 
 use models::chaos::Disruption;
 use models::component::Component;
 
-use super::{calibration_caveats, connection_hazards, held_releases, ineffective_faults, overloads, undeclared_egress};
+use super::{calibration_caveats, ineffective_faults};
 use crate::inputs::Inputs;
-use crate::schema::{Fault, Group, Scenario, Service};
+use crate::layout::{Caller, each_call};
+use crate::schema::{Fault, Group, Scenario, Service, split_reference};
 use crate::text::{Code, Problem, key};
 
 /// The maximum number of fault injections that a run records in detail. Later injections are only counted.
 pub const RECORDED_INJECTIONS_MAX: usize = 10_000;
 
-/// Returns the warnings that a run shows beside its verdict. The scenario must be valid.
+/// Returns the warnings for a valid scenario. `gameday check` shows them, and so does every command that runs it.
 ///
-/// The warnings include [`calibration_caveats`], [`assumed_holds`], [`held_releases`], [`undeclared_egress`],
-/// [`not_modelled`], and those [`connection_hazards`] that a run cannot show.
-///
-/// They also cover faults whose effect is not simulated, stream consumers that rely on parallel partitions, releases
-/// that GitOps may never apply, ignored balancer weights, unreliable checks of shard sizes, services that a zone loss
-/// spares by chance, and injections that are not recorded.
+/// The first is the verdict of [calibration](calibration_caveats), which may only be informational.
 pub fn caveats(scenario: &Scenario, inputs: &Inputs) -> Vec<Problem> {
     let mut found = calibration_caveats(scenario);
-    found.extend(ineffective_faults(scenario));
-    if scenario.components.values().any(|component| matches!(component, Component::Stream(_))) {
-        found.extend(overloads(scenario, inputs).into_iter().filter(|problem| problem.code == Code::Unmeasured));
-    }
-    found.extend(connection_hazards(scenario).into_iter().filter(|problem| problem.code == Code::Unmeasured));
+    found.extend(fault_gaps(scenario, inputs).into_iter().map(|(_, problem)| problem));
+    found.extend(super::overloads(scenario, inputs));
+    found.extend(super::deadlocks(scenario));
+    found.extend(super::unmeasured(inputs));
+    found.extend(super::strict_budgets(scenario));
+    found.extend(super::connection_hazards(scenario));
+    found.extend(super::unused_statuses(scenario));
+    found.extend(super::blocked_ejections(scenario));
     found.extend(assumed_holds(scenario));
-    found.extend(held_releases(scenario));
-    found.extend(super::gitops::unapplied_releases(scenario));
+    found.extend(super::held_releases(scenario));
+    found.extend(super::ignored_min_ready(scenario));
+    found.extend(super::unapplied_releases(scenario));
     found.extend(ignored_weights(scenario));
+    found.extend(ignored_consumer_settings(scenario));
     found.extend(super::unreliable_sizes(scenario));
-    found.extend(undeclared_egress(scenario));
-    found.extend(spared_by_zone_loss(scenario));
+    found.extend(super::undeclared_egress(scenario));
     found.extend(unrecorded_injections(scenario));
-    found.extend(not_modelled(scenario));
+    found.extend(super::gaps(scenario, inputs).into_iter().filter(|gap| gap.is_scheduled).map(|gap| gap.problem));
+    found
+}
+
+/// The faults that cannot act as they would in the real system, each with its index and the reason.
+pub fn fault_gaps(scenario: &Scenario, inputs: &Inputs) -> Vec<(usize, Problem)> {
+    let mut found = ineffective_faults::by_fault(scenario, inputs);
+    found.extend(spared_by_zone_loss(scenario));
+    found
+}
+
+/// Returns a warning for each load balancing setting of a service that only consumes messages. A broker chooses the
+/// consumer itself.
+fn ignored_consumer_settings(scenario: &Scenario) -> Vec<Problem> {
+    let brokers = scenario.components.values().filter(|own| matches!(own, Component::Queue(_) | Component::Stream(_)));
+    let mut consumers = BTreeSet::new();
+    for broker in brokers {
+        consumers.extend(broker.calls().iter().map(|(_, to)| split_reference(to).0.to_owned()));
+    }
+    each_call(scenario, &mut |caller, to, _| {
+        if matches!(caller, Caller::Workload(_) | Caller::Service(_)) {
+            consumers.remove(split_reference(to).0);
+        }
+    });
+    let default = Service::default();
+    let mut found = Vec::new();
+    for (name, service) in scenario.services.iter().filter(|(name, _)| consumers.contains(*name)) {
+        let settings = [
+            ("balancer", service.balancer != default.balancer),
+            ("proxy", service.proxy != default.proxy),
+            ("health", service.health != default.health),
+            ("outliers", service.outliers != default.outliers),
+        ];
+        for (field, _) in settings.into_iter().filter(|(_, is_set)| *is_set) {
+            let message = format!("`{field}` has no effect, because {name} only consumes messages");
+            let problem = Problem::new(Code::Unmeasured, format!("services.{}.{field}", key(name)), message);
+            found.push(problem.help("remove it; the broker decides which replica gets a message"));
+        }
+    }
     found
 }
 
@@ -65,7 +106,7 @@ pub fn ignored_weights(scenario: &Scenario) -> Vec<Problem> {
 
 /// Returns a warning if a service escapes a zone loss only because replicas are assigned to zones in order. For
 /// example, a service with two replicas has none in the third zone.
-fn spared_by_zone_loss(scenario: &Scenario) -> Option<Problem> {
+fn spared_by_zone_loss(scenario: &Scenario) -> Option<(usize, Problem)> {
     let is_loss = |(_, fault): &(usize, &Fault)| matches!(fault.what, Disruption::LoseZone(_));
     let losses = scenario.faults.iter().enumerate().filter(is_loss);
     let (zone, index) = losses.filter_map(|(index, fault)| Some((fault.target.zone?, index))).min()?;
@@ -80,8 +121,8 @@ fn spared_by_zone_loss(scenario: &Scenario) -> Option<Problem> {
     };
     let message =
         format!("replicas fill the zones from zone 0, so {names} none in zone {zone}; a real cluster can differ");
-    let help = "also lose zone 0, which has a replica of every service in its region";
-    Some(Problem::new(Code::Unmeasured, format!("faults[{index}].target.zone"), message).help(help))
+    let help = "lose zone 0, which has a replica of every service in its region";
+    Some((index, Problem::new(Code::Unmeasured, format!("faults[{index}].target.zone"), message).help(help)))
 }
 
 /// The largest number of replicas that any group of `service` has in `region`. A group's replicas are assigned to its
