@@ -22,6 +22,8 @@ pub mod component_metrics;
 mod connections;
 mod containers;
 mod cpu;
+#[doc(hidden)]
+pub mod demand;
 mod detection;
 #[doc(hidden)]
 pub mod objective;
@@ -59,6 +61,7 @@ use self::causes::{Attempts, StepCauses};
 use self::chaos::ChaosMeter;
 use self::cluster::{ClusterMeter, Log, MemberLog, RecoveryEnd};
 use self::component_metrics::{PolicyMeter, ReadingMeter};
+use self::demand::{Demand, Unsent};
 use self::objective::Objective;
 use self::pipeline::Pushes;
 use self::release::ReleasesMeter;
@@ -133,6 +136,7 @@ pub struct Measure {
     cpu: cpu::CpuHistory,
     connections: connections::ConnectionHistory,
     containers: containers::ContainerHistory,
+    demand: Demand,
 }
 
 /// The request counts and latencies of a workload, region, service or the whole run, per sampling interval and per
@@ -147,6 +151,9 @@ pub struct Meter {
     /// The latency threshold used for `outcomes`. If the meter covers several workloads, it is the longest of their
     /// thresholds.
     pub threshold: SimDuration,
+    /// The requests that were not sent in each sampling interval, because their senders were blocked. It may be empty
+    /// if there are none.
+    pub unsent: Vec<Unsent>,
 }
 
 /// The call counts of one call site.
@@ -174,6 +181,12 @@ pub struct Tally {
     pub(crate) waiting: Histogram,
     /// The requests in `waiting` that have exceeded the latency threshold.
     pub overdue: u64,
+    /// The requests that blocked senders did not send, but that would have been good.
+    unsent_good: u64,
+    /// The unsent requests that would have failed.
+    pub unsent_failed: u64,
+    /// Lower bounds on the latencies of the unsent requests that would have been slow.
+    pub unsent_late: Histogram,
 }
 
 /// The request metrics of one sampling interval.
@@ -288,41 +301,74 @@ impl Tally {
         self.overdue += other.overdue;
         self.latency.merge(&other.latency);
         self.waiting.merge(&other.waiting);
+        self.unsent_good += other.unsent_good;
+        self.unsent_failed += other.unsent_failed;
+        self.unsent_late.merge(&other.unsent_late);
+    }
+
+    fn add_unsent(&mut self, unsent: &Unsent) {
+        self.unsent_good += unsent.good;
+        self.unsent_failed += unsent.failed;
+        self.unsent_late.record_n(unsent.latency.as_nanos(), unsent.late);
+    }
+
+    /// The number of requests that blocked senders did not send.
+    pub fn unsent(&self) -> u64 {
+        self.unsent_good + self.unsent_failed + self.unsent_late.count()
+    }
+
+    /// The number of unsent requests that would have succeeded, but only after more than `limit`.
+    pub fn unsent_slower_than(&self, limit: SimDuration) -> f64 {
+        self.unsent_late.count() as f64 * self.unsent_late.fraction_above(limit.as_nanos())
     }
 
     /// The fraction of requests that succeeded, within a threshold if one is given; `None` without requests.
     ///
     /// An unfinished request counts as bad once it has waited longer than the threshold or, without a threshold, longer
     /// than the slowest successful request. A request that was still hanging at the end of a check's time window also
-    /// counts as bad.
+    /// counts as bad. The [unsent](demand) requests count with the outcomes that they would have had.
     pub fn success_ratio(&self, within: Option<SimDuration>) -> Option<f64> {
         let late = match within {
-            Some(within) => self.ok() as f64 * self.latency.fraction_above(within.as_nanos()),
+            Some(within) => {
+                self.ok() as f64 * self.latency.fraction_above(within.as_nanos()) + self.unsent_slower_than(within)
+            }
             None => self.hung as f64,
         };
         let threshold = within.map_or_else(|| self.latency.max(), SimDuration::as_nanos);
         let overdue = self.waiting.count() as f64 * self.waiting.fraction_above(threshold);
-        let all = self.ended() as f64 + overdue;
-        (all > 0.0).then(|| (self.ok() as f64 - late) / all)
+        let all = (self.ended() + self.unsent()) as f64 + overdue;
+        (all > 0.0).then(|| ((self.ok() + self.unsent() - self.unsent_failed) as f64 - late) / all)
     }
 
     /// The fraction of client requests that succeeded within their workload's latency threshold. A request in flight
     /// counts as bad once it has waited longer than the threshold, or longer than any successful request took.
     pub fn good(&self) -> Option<f64> {
         let overdue = self.waiting.count() as f64 * self.waiting.fraction_above(self.latency.max());
-        let all = self.ended() as f64 + overdue.max(self.overdue as f64);
-        (all > 0.0).then(|| (self.ok() - self.late) as f64 / all)
+        let all = (self.ended() + self.unsent()) as f64 + overdue.max(self.overdue as f64);
+        (all > 0.0).then(|| (self.ok() - self.late + self.unsent_good) as f64 / all)
     }
 
     /// The `q` quantile of the latency of all requests. Failed and overdue requests rank as the slowest, and count as
     /// taking at least `failure_latency`.
     pub fn latency_of_all(&self, q: f64, failure_latency: SimDuration) -> Option<SimDuration> {
-        let all = self.ended() + self.overdue;
-        let success_quantile = q * all as f64 / self.ok() as f64;
+        let (latency, failed) = self.all_requests();
+        let all = latency.count() + failed;
+        let success_quantile = q * all as f64 / latency.count() as f64;
         (all > 0).then(|| match success_quantile <= 1.0 {
-            true => SimDuration::from_nanos(self.latency.quantile(success_quantile)),
-            false => failure_latency.max(SimDuration::from_nanos(self.latency.max())),
+            true => SimDuration::from_nanos(latency.quantile(success_quantile)),
+            false => failure_latency.max(SimDuration::from_nanos(latency.max())),
         })
+    }
+
+    /// The latencies of the requests that succeeded or would have, and the number of the others.
+    pub fn all_requests(&self) -> (Cow<'_, Histogram>, u64) {
+        let mut latency = Cow::Borrowed(&self.latency);
+        if self.unsent() > self.unsent_failed {
+            let typical = self.latency.quantile(0.5);
+            latency.to_mut().record_n(typical, self.unsent_good);
+            latency.to_mut().merge(&self.unsent_late);
+        }
+        (latency, self.failed() + self.overdue + self.unsent_failed)
     }
 
     /// The sum of `parts`.
@@ -486,6 +532,7 @@ impl Measure {
             cpu: Vec::new(),
             connections: Vec::new(),
             containers: containers::ContainerHistory::new(),
+            demand: Demand::new(layout),
         }
     }
 
@@ -513,6 +560,7 @@ impl Measure {
         self.cpu = cpu::by_service(world);
         self.connections = connections::by_service(world);
         self.containers = containers::by_container(world, now);
+        self.count_untaken_messages(world, now);
         for (component, reading, taken) in world.unfinished(now) {
             self.components[usize::from(component.0)][usize::from(reading)].record_unfinished(taken);
         }
@@ -740,11 +788,14 @@ impl Measure {
                 }
             }
             Fact::ServedBadly { customer: client, failed, latency, setback } => {
+                let ending = if failed { Ending::Failed } else { Ending::Succeeded };
                 if !self.counts(now, latency) {
+                    if self.measured_from.is_some() {
+                        self.demand.record_from_warm_up(usize::from(client.0.0), now, ending);
+                    }
                     return;
                 }
                 if latency > self.slow[usize::from(client.0.0)].objective.threshold {
-                    let ending = if failed { Ending::Failed } else { Ending::Succeeded };
                     self.slow_request(client, setback, now, latency, ending);
                 } else if failed {
                     self.current_causes.count(client, setback, failed);

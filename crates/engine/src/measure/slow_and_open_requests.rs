@@ -12,7 +12,7 @@ use super::{Measure, Meter};
 
 impl Measure {
     /// The index of the sampling interval that contains `time`, which is not in the future.
-    fn step_at(&self, time: Time) -> usize {
+    pub(super) fn step_at(&self, time: Time) -> usize {
         let step = time.since(self.measured_from.unwrap_or(time)).as_nanos() / self.step.as_nanos();
         (step as usize).min(self.run.steps.len())
     }
@@ -76,8 +76,12 @@ impl Measure {
         let slowest: Vec<u64> = self.workloads.iter().map(|meter| meter.total().latency.max()).collect();
         let counted_from = self.counted_from;
         let open = world.open_requests().zip(world.open_request_causes(now));
-        for ((id, origin, began), cause) in open.filter(|((.., began), _)| *began >= counted_from) {
+        for ((id, origin, began), cause) in open {
             let workload = usize::from(id.0);
+            if began < counted_from {
+                self.demand.record_from_warm_up(workload, now, Ending::Hanging);
+                continue;
+            }
             let waited = now.since(began);
             let limit = self.limits[workload];
             let section = self.section(self.measured_from.unwrap_or(began), began);
@@ -114,12 +118,10 @@ impl Measure {
     }
 
     /// Moves slow requests and their causes to the sampling intervals in which the requests exceeded their latency
-    /// thresholds.
+    /// thresholds. Then adds the requests that were not sent meanwhile.
     pub(super) fn finish_outcomes(&mut self) {
-        for service in &mut self.services {
-            service.calls.resolve(&service.slow);
-        }
-        let mut all = Vec::new();
+        let by_service: Vec<_> = self.services.iter_mut().map(|service| service.calls.resolve(&service.slow)).collect();
+        let mut by_workload = Vec::new();
         for ((meter, log), workload) in self.workloads.iter_mut().zip(&self.slow).zip((0..).map(WorkloadId)) {
             let placed = meter.resolve(log);
             for &Placed { slow, count, step, .. } in &placed {
@@ -129,16 +131,17 @@ impl Measure {
                     *(if has_failed { &mut bad.failed } else { &mut bad.late }) += count;
                 }
             }
-            all.extend(placed);
+            by_workload.push(placed);
         }
         let threshold = self.workloads.iter().map(|meter| meter.threshold).max().unwrap_or_default();
         for (index, meter) in self.regions.iter_mut().enumerate() {
             let is_local = |placed: &&Placed| placed.slow.client.is_some_and(|(from, _)| usize::from(from.0) == index);
-            meter.outcomes = slow::outcomes(&meter.steps, &mut all.iter().filter(is_local));
+            meter.outcomes = slow::outcomes(&meter.steps, &mut by_workload.iter().flatten().filter(is_local));
             meter.threshold = threshold;
         }
-        self.run.outcomes = slow::outcomes(&self.run.steps, &mut all.iter());
+        self.run.outcomes = slow::outcomes(&self.run.steps, &mut by_workload.iter().flatten());
         self.run.threshold = threshold;
+        self.count_unsent_requests(&by_workload, &by_service);
     }
 }
 

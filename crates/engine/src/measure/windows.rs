@@ -20,6 +20,7 @@ use models::requests::workload::WorkloadId;
 use models::world::Fact;
 use sim_core::{SimDuration, Time};
 
+use super::demand::Unsent;
 use super::subject::Subject;
 use super::{StepMetrics, Tally};
 
@@ -235,6 +236,19 @@ impl Windows {
     #[inline(never)]
     pub(super) fn end(&mut self, stream: Stream, request: Request) {
         self.each(stream, |window, subject, slowest| window.end(subject, slowest, request));
+    }
+
+    /// Adds the requests that `subject` did not send in `step` to the windows that cover that sampling interval. Call it
+    /// after [`finish`](Windows::finish).
+    pub(super) fn add_unsent(&mut self, subject: Subject, step: &StepMetrics, unsent: &Unsent) {
+        for &(window, position) in self.by_subject.get(&subject).into_iter().flatten() {
+            let window = &mut self.windows[window];
+            if window.covered.ends.binary_search(&step.end).is_ok()
+                && let Some(span) = window.overlapping(step.start(), step.end)
+            {
+                window.batch(position, span, step.start().max(span.from)).add_unsent(unsent);
+            }
+        }
     }
 
     /// Computes the sampling intervals and the duration that each window covers, once the run has ended.
