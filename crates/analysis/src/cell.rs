@@ -141,6 +141,10 @@ impl Cell {
     /// parses back to the same value.
     #[doc(hidden)]
     pub fn to_text(&self) -> String {
+        with_checksum(self.lines())
+    }
+
+    pub(crate) fn lines(&self) -> String {
         let mut text = String::new();
         for (metric, value) in &self.figures {
             let [kind, subject, name] = metric.each_ref().map(|part| escape(part));
@@ -152,13 +156,18 @@ impl Cell {
             let _ = writeln!(text, "{STEP}\t{end_s}\t{ok}\t{failed}\t{p99_ms}");
         }
         let _ = write!(text, "{END}\t{:016x}\t{}\t{}", self.digest, self.events, self.requests);
-        with_checksum(text)
+        text
     }
 
     /// Parses the output of `to_text`. Returns `None` if it is incomplete or damaged.
     #[doc(hidden)]
     pub fn from_text(text: &str) -> Option<Cell> {
-        let whole = strip_checksum(text)?;
+        Cell::from_lines(strip_checksum(text)?)
+    }
+
+    /// Parses the output of `lines`, and skips the evidence that a [record](crate::record) puts before it.
+    pub(crate) fn from_lines(whole: &str) -> Option<Cell> {
+        let whole = if whole.starts_with(crate::record::EVIDENCE) { whole.split_once('\n')?.1 } else { whole };
         let (body, end) = whole.split_at(whole.rfind('\n').map_or(0, |newline| newline + 1));
         let [END, digest, events, requests] = fields(end)? else { return None };
         let metric = |line: &str| {

@@ -1,16 +1,21 @@
 //! Runs the replications of one scenario, and derives its metrics, checks, incidents and root causes.
 //!
-//! [`load`] reads a scenario, and [`run::run`] turns it into results. [`metrics`] interprets what the engine recorded.
+//! [`load`] reads a scenario, and [`run::run`] turns it into results. [`metrics`] interprets what the engine recorded,
+//! and [`assessment`] decides the verdict.
 //!
 //! This crate is internal to gameday. Programs use it through `gameday` or `scenarios`.
 
+pub mod assessment;
 pub mod built_in;
 pub mod cell;
 pub mod derived_metrics;
 pub mod metrics;
 mod progress;
 mod prometheus_series;
+pub mod record;
+pub mod report;
 pub mod run;
+pub mod safeguards;
 mod scenario_loading;
 mod scenario_template;
 

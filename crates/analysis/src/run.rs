@@ -19,16 +19,18 @@ use language::layout::Layout;
 use language::schema::Scenario;
 use models::service::ServiceId;
 use models::world::World;
-use rayon::iter::{IntoParallelIterator, ParallelIterator};
+use rayon::iter::{IntoParallelIterator, IntoParallelRefIterator, ParallelIterator};
 use sim_core::digest::Digest;
 use sim_core::harm::Harm;
-use sim_core::metric_value::MetricValue;
 use sim_core::results::{Check, DegradedPeriod, Results};
 use sim_core::sim::{Observer, Sim};
 use sim_core::{Seed, SimDuration, Time};
 
+use crate::assessment::{self, Evidence};
 use crate::cell::Cell;
 use crate::metrics::{self, Replication};
+use crate::record::RunRecord;
+use crate::report::{self, Report};
 
 /// Receives the progress of a run. Its method is called from several threads.
 pub trait Progress: Sync {
@@ -68,6 +70,16 @@ pub fn run_with(
     progress: &dyn Progress,
     stop: &AtomicBool,
 ) -> Run {
+    run_all(scenario, inputs, prepare, progress, stop).run
+}
+
+pub(crate) fn run_all(
+    scenario: &Scenario,
+    inputs: &Inputs,
+    prepare: &(dyn Fn(&mut World) + Sync),
+    progress: &dyn Progress,
+    stop: &AtomicBool,
+) -> Report {
     let seed = Seed::new(scenario.seed);
     let replicate = |index| {
         // The first replication starts even after a stop request, so that there is something to report.
@@ -84,32 +96,51 @@ pub fn run_with(
     // A partial replication is kept only if none is complete.
     kept.retain(|(index, finished)| if completed > 0 { finished.is_complete } else { *index == 0 });
     let layout = Layout::of(scenario);
-    let cell = |(index, finished): &(u32, Finished)| {
-        Cell::new(metrics::metrics(&layout, &finished.replication), finished, *index)
+    let record = |(index, finished): &(u32, Finished)| RunRecord::new(&layout, inputs, finished, *index);
+    let mut records: Vec<RunRecord> = kept.par_iter().map(record).collect();
+    let assessment = match &kept[..] {
+        // The end of a partial replication says nothing about recovery, so only its checks are assessed.
+        [(_, partial)] if !partial.is_complete => {
+            let values = metrics::metrics(&layout, &partial.replication);
+            let mut evidence = Evidence::new(&layout, inputs, &partial.replication, &values);
+            evidence.incomplete = Some(report::INTERRUPTED.0.to_owned());
+            assessment::assess(&[&evidence])
+        }
+        _ => assessment::assess(&Vec::from_iter(records.iter().filter_map(|record| record.evidence.as_deref()))),
     };
-    let cells = if interrupted { Vec::new() } else { kept.iter().map(cell).collect() };
-    Run { results: results(scenario, kept), cells, interrupted, overload }
+    let mut results = results(scenario, kept);
+    report::add_assessment(&mut results, &assessment, interrupted);
+    records.retain(|_| !interrupted);
+    let cells = records.iter().map(|record| record.cell.clone()).collect();
+    Report { run: Run { results, cells, interrupted, overload }, assessment, records }
 }
 
-/// Runs one replication of a validated scenario. Returns `None` if `stop` was set before the end. The metrics are empty
-/// if the replication exceeded the simulator's size limit.
-#[doc(hidden)]
-pub fn single(
+/// Runs one replication with an optional `observer`, and reports its progress as part of a study. Returns `None` if
+/// `stop` ended it early.
+pub(crate) fn replicate(
     scenario: &Scenario,
     inputs: &Inputs,
     index: u32,
+    observer: Option<&mut dyn Observer<World>>,
+    progress: &dyn crate::Progress,
     stop: &AtomicBool,
-    advanced: &dyn Fn(f64, u64),
-) -> Option<(Vec<MetricValue>, Finished)> {
-    let seed = Seed::new(scenario.seed).replication(index);
-    let setup = Setup { scenario, inputs, seed, prepare: &|_| {}, stop };
-    let finished = setup.controlled(setup.replicate((), advanced));
-    let metrics = match finished.overload {
-        None => metrics::metrics(&Layout::of(scenario), &finished.replication),
-        Some(_) => Vec::new(),
-    };
-    let is_over = finished.is_complete || finished.overload.is_some();
-    is_over.then_some((metrics, finished))
+) -> Option<Finished> {
+    let advanced = increments(progress);
+    let setup = Setup { scenario, inputs, seed: Seed::new(scenario.seed).replication(index), prepare: &|_| {}, stop };
+    let finished = setup.controlled(match observer {
+        Some(observer) => setup.replicate(observer, &advanced),
+        None => setup.replicate((), &advanced),
+    });
+    (finished.is_complete || finished.overload.is_some()).then_some(finished)
+}
+
+/// Turns the cumulative progress of one replication into the increments that a study reports.
+fn increments(progress: &dyn crate::Progress) -> impl Fn(f64, u64) {
+    let reported = std::cell::Cell::new((0.0, 0));
+    move |share, events| {
+        let before = reported.replace((share, events));
+        progress.advanced(share - before.0, events - before.1);
+    }
 }
 
 /// Runs replication `index` again, and reports its progress to `progress` as part of a study. Returns `None` if it did
@@ -122,11 +153,7 @@ pub fn replay(
     progress: &dyn crate::Progress,
     stop: &AtomicBool,
 ) -> Option<Replication> {
-    let reported = std::cell::Cell::new((0.0, 0));
-    let advanced = |share: f64, events: u64| {
-        let before = reported.replace((share, events));
-        progress.advanced(share - before.0, events - before.1);
-    };
+    let advanced = increments(progress);
     let seed = Seed::new(scenario.seed).replication(index);
     let finished = Setup { scenario, inputs, seed, prepare: &|_| {}, stop }.replicate((), &advanced);
     finished.is_complete.then_some(finished.replication)
@@ -168,9 +195,10 @@ pub fn assess(
     let setup = Setup { scenario, inputs, seed, prepare, stop };
     let finished = setup.controlled(setup.replicate(observer, &|_, _| {}));
     let layout = Layout::of(scenario);
-    finished.is_complete.then(|| Assessment {
+    let evidence = finished.is_complete.then(|| RunRecord::new(&layout, inputs, &finished, index).evidence)??;
+    Some(Assessment {
+        checks: assessment::assess(&[&evidence]).check_results(),
         incidents: metrics::detect_incidents(&layout, &finished.replication).to_vec(),
-        checks: metrics::checks(&layout, &[finished.replication]),
         events: finished.events,
     })
 }
@@ -220,7 +248,7 @@ fn monitor_with(layout: &Layout<'_>, inputs: &Inputs, seed: Seed, control: Optio
 pub struct Finished {
     pub replication: Replication,
     is_complete: bool,
-    overload: Option<String>,
+    pub(crate) overload: Option<String>,
     pub(crate) digest: u64,
     pub(crate) events: u64,
     pub(crate) requests: u64,
@@ -363,7 +391,7 @@ fn work_since(before: &[Vec<(u64, u64)>], now: Vec<Vec<(u64, u64)>>, elapsed: Si
     before.iter().zip(now).map(|(before, now)| before.iter().zip(now).map(since).collect()).collect()
 }
 
-/// Combines finished replications, each with its index, into results.
+/// Combines finished replications, each with its index, into results without checks.
 fn results(scenario: &Scenario, finished: Vec<(u32, Finished)>) -> Results {
     let (indices, finished): (Vec<u32>, Vec<Finished>) = finished.into_iter().unzip();
     let layout = Layout::of(scenario);
@@ -407,7 +435,7 @@ fn results(scenario: &Scenario, finished: Vec<(u32, Finished)>) -> Results {
             .collect(),
         distributions: metrics::distributions(scenario, &replications),
         tables: first.map_or_else(Vec::new, |first| metrics::tables(&layout, first)),
-        checks: metrics::checks(&layout, &replications),
+        checks: Vec::new(),
         limit_s: scenario.limit_of_all().map_or(f64::NAN, SimDuration::as_secs_f64),
         troubled: incident_replications,
         troubles: incidents,

@@ -19,8 +19,7 @@ pub fn load(path: &str, overrides: &[String]) -> Result<Loaded, Diagnostics> {
     Template::read(path, overrides)?.load(&[])
 }
 
-/// The warnings for a valid scenario file: overloaded services, circular startup dependencies, alert rules on metrics
-/// that are not exported, and placeholder inputs.
+/// The warnings for a valid scenario file: those that a run shows, and one for its placeholder inputs.
 ///
 /// # Errors
 ///
@@ -32,22 +31,9 @@ pub fn warnings(path: &str, overrides: &[String]) -> Result<Diagnostics, Diagnos
 
 /// The [`warnings`] for a scenario that was loaded from `source`.
 pub fn warnings_of(Loaded { scenario, inputs, .. }: &Loaded, source: &Source) -> Diagnostics {
-    let mut found =
-        [validate::overloads(scenario, inputs), validate::deadlocks(scenario), validate::unmeasured(inputs)].concat();
-    found.extend(validate::strict_budgets(scenario));
-    found.extend(validate::connection_hazards(scenario));
-    found.extend(validate::unused_statuses(scenario));
-    found.extend(validate::blocked_ejections(scenario));
-    found.extend(validate::held_releases(scenario));
-    found.extend(validate::ignored_min_ready(scenario));
-    found.extend(validate::undeclared_egress(scenario));
-    found.extend(validate::ineffective_faults(scenario));
-    found.extend(validate::assumed_holds(scenario));
-    found.extend(validate::ignored_weights(scenario));
-    found.extend(validate::unreliable_sizes(scenario));
-    found.extend(validate::unapplied_releases(scenario));
-    found.extend(validate::not_modelled(scenario));
-    found.extend(validate::failed_calibration(scenario));
+    let mut found = validate::caveats(scenario, inputs);
+    // A run notes that it stays within the calibrated conditions, but that is no warning.
+    found.retain(|problem| problem.path != "calibration");
     found.extend(source.guessed());
     Diagnostics::locate(&found, source)
 }

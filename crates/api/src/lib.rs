@@ -3,7 +3,6 @@
 //! This crate is internal to gameday. Programs use it through `gameday`.
 
 pub mod contract;
-mod result_caveats;
 mod run;
 mod strategy_registry;
 pub mod summary;
@@ -16,7 +15,6 @@ use std::sync::atomic::AtomicBool;
 use language::text::Diagnostics;
 use scripting::Failure;
 
-pub use self::result_caveats::qualifications;
 pub use self::run::Run;
 pub use self::strategy_registry::Registry;
 pub use self::sweep::Sweep;
@@ -56,7 +54,7 @@ impl Scenario {
         let loaded = gameday_analysis::load(&self.path, &self.overrides)?;
         let run = Failure::catch(|| {
             let never = AtomicBool::new(false);
-            let mut run = gameday_analysis::run::run(&loaded.scenario, &loaded.inputs, &(), &never);
+            let mut run = gameday_analysis::report::report(&loaded, &(), &never).run;
             if loaded.scenario.has_scorecard() && run.overload.is_none() {
                 let scores = gameday_experiments::scorecard::score(&loaded, &run.results, &(), &never);
                 gameday_experiments::scorecard::attach(&loaded, &mut run.results, scores.unwrap_or_default());

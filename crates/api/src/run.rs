@@ -19,8 +19,7 @@ pub struct Run {
 }
 
 impl Run {
-    pub(super) fn new(loaded: Loaded, mut results: Results) -> Run {
-        results.tables.extend(crate::qualifications(&loaded, false));
+    pub(super) fn new(loaded: Loaded, results: Results) -> Run {
         Run { loaded, results }
     }
 
@@ -34,9 +33,14 @@ impl Run {
         gameday_analysis::derived_metrics::named(&self.loaded, &self.results, name).map_err(Error::Name)
     }
 
-    /// Whether the scenario has checks and all of them passed. An inconclusive check does not count as passed.
+    /// The verdict of `gameday run`. [`Results::conditions`] lists what counts towards it besides the checks.
+    pub fn verdict(&self) -> Verdict {
+        self.results.verdict()
+    }
+
+    /// Whether the [verdict](Run::verdict) is a pass. An inconclusive run has not passed.
     pub fn passed(&self) -> bool {
-        !self.results.checks.is_empty() && self.results.checked(Verdict::Pass) == self.results.checks.len()
+        self.verdict() == Verdict::Pass
     }
 
     /// The digest and every metric, one per line, for a snapshot test. The text is the same on every machine.

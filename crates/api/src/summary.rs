@@ -25,6 +25,8 @@ pub fn object(run: &Run) -> Value {
     };
     let mut object = json!({
         "scenario": results.scenario,
+        "verdict": results.verdict(),
+        "conditions": results.conditions(),
         "seed": results.seed,
         "replications": results.replications,
         "interrupted": run.interrupted,

@@ -21,7 +21,7 @@ use sim_core::order::Order;
 use sim_core::results::{Alarm, DegradedPeriod, Group, Notice, Series, Table};
 use sim_core::{Time, metric};
 
-pub(super) use self::check_reliability::objection;
+pub(crate) use self::check_reliability::AlertSample;
 use self::detections::Detections;
 use super::Replication;
 

@@ -5,15 +5,12 @@
 //! uses the means of those batches, corrected for the correlation between neighbours. docs/statistics.md gives the
 //! measured coverage.
 
-pub(super) mod latency;
+pub(crate) mod latency;
 
-use language::layout::Layout;
-use language::schema::During;
-use sim_core::metric_value::MetricValue;
 use sim_core::results::possible;
 use sim_core::stats::{Interval, student};
 
-use super::{LEVEL, PROBABILITY, Replication};
+use super::{LEVEL, PROBABILITY};
 
 /// No confidence interval is reported if the lag-1 autocorrelation of the batch means exceeds this value. Twenty
 /// independent batches exceed it in about one run in 200.
@@ -24,16 +21,16 @@ const CORRELATION_MAX: f64 = 0.8;
 
 /// The estimate of a metric.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Estimate {
-    pub(super) value: f64,
+pub(crate) struct Estimate {
+    pub(crate) value: f64,
     /// The values that the data does not rule out. Checks compare this range with their limits.
-    pub(super) range: (f64, f64),
-    pub(super) support: Support,
+    pub(crate) range: (f64, f64),
+    pub(crate) support: Support,
 }
 
 /// The statistical basis of an [`Estimate`]'s range. Results show the range only if it is a confidence interval.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Support {
+pub(crate) enum Support {
     /// A confidence interval.
     Interval,
     /// The range is just the value itself, because there is no data on its variance, as for a count in a single
@@ -54,29 +51,14 @@ impl Estimate {
     }
 
     /// The confidence interval, if the data supports one.
-    pub(super) fn interval(&self) -> Option<(f64, f64)> {
+    pub(crate) fn interval(&self) -> Option<(f64, f64)> {
         (self.support == Support::Interval).then_some(self.range)
     }
 }
 
-/// Estimates a metric over all replications in the window `during`. `metric` comes from the first replication, and
-/// `values` has one entry per replication that defines the metric. Returns `None` if `values` is empty.
-pub(super) fn estimate(
-    layout: &Layout<'_>,
-    replications: &[Replication],
-    during: During,
-    metric: &MetricValue,
-    values: &[f64],
-) -> Option<Estimate> {
-    let plain = from_values(values, &metric.sections, replications.len(), &metric.metric.unit)?;
-    // Do not pool latencies if the mean is infinite, because that would hide a replication in which nothing succeeded.
-    let pooled = plain.value.is_finite().then(|| latency::estimate(layout, replications, during, &metric.metric));
-    Some(pooled.flatten().unwrap_or(plain))
-}
-
 /// Estimates the mean of `values`, which has one entry per replication. If there is only one replication, the range is
 /// computed from its batch means, `batches`.
-pub(super) fn from_values(values: &[f64], batches: &[f64], replications: usize, unit: &str) -> Option<Estimate> {
+pub(crate) fn from_values(values: &[f64], batches: &[f64], replications: usize, unit: &str) -> Option<Estimate> {
     if values.is_empty() {
         return None;
     }

@@ -13,7 +13,7 @@ use models::world::Gauge;
 use sim_core::metric_value::MetricValue;
 use sim_core::{Time, metric};
 
-use super::checks::tallies;
+use super::check_metrics::tallies;
 use super::{Replication, chunk_means, detect_incidents, harm, mean};
 use crate::derived_metrics::{ERROR_RATE, REPLICAS, THROUGHPUT};
 

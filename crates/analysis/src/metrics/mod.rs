@@ -3,14 +3,15 @@
 //! `confidence_intervals` combines the replications of a metric, and decides whether it has a confidence interval.
 
 pub(crate) mod achieved_slowdown;
-mod alerts;
+pub(crate) mod alerts;
 mod call_graph;
 mod chaos;
+mod check_metrics;
+pub(crate) mod check_samples;
 mod check_validation;
-mod checks;
 mod cluster;
 mod component_readings;
-mod confidence_intervals;
+pub(crate) mod confidence_intervals;
 mod connections;
 mod containers;
 mod cpu;
@@ -32,8 +33,9 @@ pub mod timeline;
 pub mod triggers;
 
 pub use chaos::journal;
+pub use check_metrics::{catalogue, known};
 pub use check_validation::expectations;
-pub use checks::{catalogue, checks, known};
+use confidence_intervals::latency;
 pub use confidence_intervals::over_replications;
 use gameday_engine::alerting::Alerting;
 use gameday_engine::measure::{Measure, Meter, Readings, ServiceMeter, StepMetrics, Tally};
@@ -110,7 +112,12 @@ pub(crate) fn over_all(layout: &Layout<'_>, replications: &[Replication]) -> Vec
         if values.is_empty() || (is_rare && values.iter().all(|value| *value == 0.0)) {
             return None;
         }
-        let estimate = confidence_intervals::estimate(layout, replications, During::Whole, metric, &values)?;
+        let plain = confidence_intervals::from_values(&values, &metric.sections, each.len(), &metric.metric.unit)?;
+        let rows = replications.iter().map(|own| latency::batches(layout, own, During::Whole, &metric.metric));
+        let estimate = match rows.collect::<Option<Vec<_>>>() {
+            Some(rows) => latency::Statistic::of(&metric.metric).and_then(|of| of.estimate(rows)).unwrap_or(plain),
+            None => plain,
+        };
         let (low, high) = estimate.interval().unzip();
         Some(MetricValue { metric: metric.metric.clone(), value: estimate.value, low, high, sections: Vec::new() })
     };
@@ -141,6 +148,8 @@ pub(crate) fn metrics(layout: &Layout<'_>, replication: &Replication) -> Vec<Met
         let unfinished = (total.begun - total.ended()) as f64;
         let mut list = stream(kind, subject, &meter.sections, span, predicts);
         list.push(MetricValue::new(kind, subject, "unfinished", "requests", unfinished).counted().lower().rare());
+        let unsent = total.unsent() as f64;
+        list.push(MetricValue::new(kind, subject, metric::UNSENT, "requests", unsent).counted().lower().rare());
         list
     };
     list.extend(stream("run", "", &measure.run));
@@ -337,7 +346,7 @@ pub(crate) fn series(layout: &Layout<'_>, replication: &Replication) -> Vec<Seri
     list
 }
 
-fn utilisation(scenario: &Scenario, measure: &Measure) -> Series {
+pub(crate) fn utilisation(scenario: &Scenario, measure: &Measure) -> Series {
     let groups = scenario.services.iter().enumerate().map(|(index, (name, service))| {
         let [busy, working, _, running] = &measure.services[index].gauges;
         let share = |used, per_replica: Option<f64>| shares(used, running, per_replica.unwrap_or(f64::NAN));

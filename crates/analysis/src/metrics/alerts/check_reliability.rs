@@ -8,8 +8,10 @@ use gameday_engine::alerting::Alerting;
 use language::layout::Layout;
 use monitoring::alertmanager::Notification;
 use monitoring::rules::{Alert, Evaluability, Status};
+use serde::{Deserialize, Serialize};
 use sim_core::metric_value::Metric;
 use sim_core::results::{DegradedPeriod, Verdict};
+use sim_core::stats::mean;
 
 use super::{ALERT, DELAY, FIRED, FIRING_TIME, MESSAGES, PAGER, firing_time, paging, production_differences};
 use crate::metrics::{Replication, detect_incidents};
@@ -17,33 +19,68 @@ use crate::metrics::{Replication, detect_incidents};
 /// The alerts and incidents of one replication.
 pub(super) type AlertRun<'a> = (&'a Alerting, &'a [DegradedPeriod]);
 
-/// Looks for a reason why a check on the alerting metric `metric` must not pass, even if the value meets the limits.
-/// Returns the verdict to use instead, and the reason. `values` has one entry per replication that reported the metric.
-pub(in crate::metrics) fn objection(
-    layout: &Layout<'_>,
-    metric: &Metric,
-    (above, below): (Option<f64>, Option<f64>),
-    values: &[f64],
-    replications: &[Replication],
-) -> Option<(Verdict, String)> {
-    if ![ALERT, PAGER].contains(&metric.kind.as_str()) {
-        return None;
+/// What one replication shows about how far a check on an alerting metric can be trusted.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub(crate) struct AlertSample {
+    /// A verdict and its reason that apply whatever the value, as for an incident that never paged.
+    objection: Option<(Verdict, String)>,
+    /// Why the alerts could fire in production although they did not here.
+    blind_spot: Option<String>,
+    /// For a check with a lower limit, the part of the value that can be relied on.
+    firings: Option<Firings>,
+}
+
+/// The value of a metric that counts firings or notifications, without some of the alerts.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+struct Firings {
+    /// The value without the alerts that also fire without the faults.
+    caused: f64,
+    /// The value without those that might not fire in production either.
+    certain: f64,
+    /// Why the first such alert might not fire.
+    doubt: Option<String>,
+}
+
+impl AlertSample {
+    /// Examines a check on `metric` with the limits `above` and `below`. `None` unless it is an alerting metric.
+    pub(in crate::metrics) fn new(
+        layout: &Layout<'_>,
+        replication: &Replication,
+        metric: &Metric,
+        (above, below): (Option<f64>, Option<f64>),
+    ) -> Option<AlertSample> {
+        if ![ALERT, PAGER].contains(&metric.kind.as_str()) {
+            return None;
+        }
+        let Some(alerts) = &replication.alerts else {
+            let objection = Some((Verdict::Inconclusive, "there are no alerting rules".to_owned()));
+            return Some(AlertSample { objection, ..AlertSample::default() });
+        };
+        let run = (alerts, detect_incidents(layout, replication));
+        if (metric.kind.as_str(), metric.name.as_str()) == (PAGER, DELAY) {
+            return Some(AlertSample { objection: paging::objection(layout, run, below?), ..AlertSample::default() });
+        }
+        let firings = above.and_then(|_| firings(metric, &run));
+        Some(AlertSample { objection: None, blind_spot: blind_spot(metric, &run), firings })
     }
-    let runs: Vec<AlertRun<'_>> = replications
-        .iter()
-        .filter_map(|replication| Some((replication.alerts.as_ref()?, detect_incidents(layout, replication))))
-        .collect();
-    if runs.is_empty() {
-        return Some((Verdict::Inconclusive, "there are no alerting rules".to_owned()));
+
+    /// Looks for a reason why the check must not pass, even if its value meets the limits. Returns the verdict to use
+    /// instead, and the reason. `values` has one entry per replication that reported the metric.
+    pub(crate) fn objection(
+        samples: &[&AlertSample],
+        (above, below): (Option<f64>, Option<f64>),
+        values: &[f64],
+    ) -> Option<(Verdict, String)> {
+        let objections = samples.iter().filter_map(|sample| sample.objection.as_ref());
+        if let Some(worst) = objections.min_by_key(|(verdict, _)| *verdict != Verdict::Fail) {
+            return Some(worst.clone());
+        }
+        let is_met = |least: &f64| values.iter().sum::<f64>() / values.len() as f64 > *least;
+        above.filter(is_met).and_then(|least| too_few(samples, least)).or_else(|| {
+            let mut samples = samples.iter().filter(|_| below.is_some() || values.is_empty());
+            samples.find_map(|sample| sample.blind_spot.clone()).map(|reason| (Verdict::Inconclusive, reason))
+        })
     }
-    if (metric.kind.as_str(), metric.name.as_str()) == (PAGER, DELAY) {
-        return paging::objection(layout, &runs, below?);
-    }
-    let is_met = |least: &f64| values.iter().sum::<f64>() / values.len() as f64 > *least;
-    above.filter(is_met).and_then(|least| too_few(metric, &runs, least)).or_else(|| {
-        let mut runs = runs.iter().filter(|_| below.is_some() || values.is_empty());
-        runs.find_map(|run| blind_spot(metric, run)).map(|reason| (Verdict::Inconclusive, reason))
-    })
 }
 
 fn rules<'a>(metric: &'a Metric, alerts: &'a Alerting) -> impl Iterator<Item = &'a Status> {
@@ -75,34 +112,38 @@ fn blind_spot(metric: &Metric, (alerts, incidents): &AlertRun<'_>) -> Option<Str
     })
 }
 
-/// Checks that `metric` still exceeds the lower limit `least` after two kinds of alert are excluded: those that also
-/// fire without the faults, and those that might not fire in production. If it does not, returns a verdict and a
-/// reason.
-fn too_few(metric: &Metric, runs: &[AlertRun<'_>], least: f64) -> Option<(Verdict, String)> {
-    let mut caused = 0.0;
-    let mut certain = 0.0;
+fn firings(metric: &Metric, (alerts, incidents): &AlertRun<'_>) -> Option<Firings> {
+    let mut all = Vec::new();
+    let mut confirmed = Vec::new();
     let mut first_doubt = None;
-    for (alerts, incidents) in runs {
-        let mut all = Vec::new();
-        let mut confirmed = Vec::new();
-        for status in rules(metric, alerts) {
-            let fired = alerts.of_rule(status).filter(|alert| alert.firing_since.is_some());
-            for alert in fired.filter(|alert| !alerts.fires_without_fault(alert, incidents)) {
-                all.push(alert);
-                let muted = status.may_be_muted.clone().filter(|_| metric.kind == PAGER);
-                match production_differences::confirmed(alerts, status, alert).err().or(muted) {
-                    Some(doubt) => _ = first_doubt.get_or_insert(format!("{}: {doubt}", status.name)),
-                    None => confirmed.push(alert),
-                }
+    for status in rules(metric, alerts) {
+        let fired = alerts.of_rule(status).filter(|alert| alert.firing_since.is_some());
+        for alert in fired.filter(|alert| !alerts.fires_without_fault(alert, incidents)) {
+            all.push(alert);
+            let muted = status.may_be_muted.clone().filter(|_| metric.kind == PAGER);
+            match production_differences::confirmed(alerts, status, alert).err().or(muted) {
+                Some(doubt) => _ = first_doubt.get_or_insert(format!("{}: {doubt}", status.name)),
+                None => confirmed.push(alert),
             }
         }
-        caused += value(metric, alerts, &all)?;
-        certain += value(metric, alerts, &confirmed)?;
     }
-    if caused / runs.len() as f64 <= least {
+    Some(Firings {
+        caused: value(metric, alerts, &all)?,
+        certain: value(metric, alerts, &confirmed)?,
+        doubt: first_doubt,
+    })
+}
+
+/// Checks that the metric still exceeds the lower limit `least` after two kinds of alert are excluded: those that also
+/// fire without the faults, and those that might not fire in production. If it does not, returns a verdict and a
+/// reason.
+fn too_few(samples: &[&AlertSample], least: f64) -> Option<(Verdict, String)> {
+    let all: Vec<&Firings> = samples.iter().map(|sample| sample.firings.as_ref()).collect::<Option<_>>()?;
+    if mean(all.iter().map(|firings| firings.caused)) <= least {
         return Some((Verdict::Fail, "alerts that also fire without the faults are not detections".to_owned()));
     }
-    first_doubt.filter(|_| certain / runs.len() as f64 <= least).map(|doubt| (Verdict::Inconclusive, doubt))
+    let doubt = all.iter().find_map(|firings| firings.doubt.clone())?;
+    (mean(all.iter().map(|firings| firings.certain)) <= least).then_some((Verdict::Inconclusive, doubt))
 }
 
 /// Recomputes a metric that counts firings or notifications as if only the alerts in `fired` had fired. `None` for

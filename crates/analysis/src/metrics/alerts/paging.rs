@@ -21,23 +21,25 @@ const SERVICE_LABELS: &str = "job service service_name app application deploymen
 
 /// Looks for an incident that did not, or might not, page within `limit_s`, and returns a verdict with its reason. A
 /// failure takes precedence over an inconclusive verdict.
-pub(super) fn objection(layout: &Layout<'_>, runs: &[AlertRun<'_>], limit_s: f64) -> Option<(Verdict, String)> {
+pub(super) fn objection(
+    layout: &Layout<'_>,
+    (alerts, incidents): AlertRun<'_>,
+    limit_s: f64,
+) -> Option<(Verdict, String)> {
     let graph = Graph::new(layout);
     let exports = Exports::of(layout.scenario);
     let mut doubt = None;
-    for (alerts, incidents) in runs {
-        let detections = Detections::new(alerts, incidents);
-        let sources = sources(&detections, &exports);
-        let check = PagingCheck { layout, graph: &graph, detections, sources, limit_s };
-        for incident in *incidents {
-            let Some((verdict, what)) = check.incident(incident) else { continue };
-            let start = SimDuration::from_secs(incident.from_s.unwrap_or(0.0) as u64);
-            let found = (verdict, format!("the incident of {} at {start} {what}", incident.subject));
-            if verdict == Verdict::Fail {
-                return Some(found);
-            }
-            doubt.get_or_insert(found);
+    let detections = Detections::new(alerts, incidents);
+    let sources = sources(&detections, &exports);
+    let check = PagingCheck { layout, graph: &graph, detections, sources, limit_s };
+    for incident in incidents {
+        let Some((verdict, what)) = check.incident(incident) else { continue };
+        let start = SimDuration::from_secs(incident.from_s.unwrap_or(0.0) as u64);
+        let found = (verdict, format!("the incident of {} at {start} {what}", incident.subject));
+        if verdict == Verdict::Fail {
+            return Some(found);
         }
+        doubt.get_or_insert(found);
     }
     doubt
 }

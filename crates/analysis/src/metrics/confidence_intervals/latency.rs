@@ -9,16 +9,19 @@
 //! limit the upper end is extended. Their constants are empirical. They were chosen on M/M/c and M/G/c queues, and
 //! crates/analysis/tests/integration/diagnosis/confidence_intervals.rs measures the coverage.
 
+use std::borrow::Cow;
+
 use gameday_engine::measure::Tally;
 use gameday_engine::measure::subject::Subject;
 use language::layout::Layout;
 use language::schema::During;
+use serde::{Deserialize, Serialize};
 use sim_core::metric;
 use sim_core::metric_value::Metric;
 use sim_core::stats::Histogram;
 
 use super::{Estimate, SamplingError, Support};
-use crate::metrics::checks::tallies;
+use crate::metrics::check_metrics::tallies;
 use crate::metrics::{PERCENTILES, PERCENTILES_OF_ALL, Replication};
 
 /// A confidence interval needs at least this many independent observations, or twice as many if requests are strongly
@@ -47,49 +50,52 @@ const CLUSTERED: f64 = 5.0;
 const ROUNDING: f64 = 1.0 / 256.0;
 const NANOS_PER_MS: f64 = 1e6;
 
-/// Estimates `metric` from pooled histograms. `None` unless it is the mean or a percentile of a duration with a
-/// histogram.
-pub(super) fn estimate(
-    layout: &Layout<'_>,
-    replications: &[Replication],
-    during: During,
-    metric: &Metric,
-) -> Option<Estimate> {
-    let Metric { kind, subject, name, .. } = metric;
-    let of_requests = |with_failures| {
-        let subject = Subject::find(layout.scenario, kind, subject)?;
-        Sample::new(
-            replications.iter().map(|replication| batches(replication, subject, during, with_failures)).collect(),
-        )
-    };
-    let find = |known: &[(&str, f64)]| known.iter().find(|(known, _)| known == name).map(|(_, q)| *q);
-    if name == metric::LATENCY_MEAN {
-        of_requests(false).map(|sample| sample.mean())
-    } else if let Some(q) = find(&PERCENTILES) {
-        of_requests(false).map(|sample| sample.percentile(q))
-    } else if let Some(q) = find(&PERCENTILES_OF_ALL) {
-        of_requests(true).map(|sample| sample.percentile(q))
-    } else {
-        let base_name = name.strip_suffix(".p99")?;
-        let row =
-            |replication| Some(vec![Batch { latency: whole_run(layout, replication, metric, base_name)?, failed: 0 }]);
-        Sample::new(replications.iter().map(row).collect::<Option<_>>()?).map(|sample| sample.percentile(0.99))
+/// The statistic of a duration that a metric reports.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) enum Statistic {
+    Mean,
+    /// The value that this fraction of the durations does not exceed.
+    Percentile(f64),
+}
+
+impl Statistic {
+    /// The statistic of `metric`, if its name is that of a mean or a percentile that can be pooled.
+    pub(crate) fn of(metric: &Metric) -> Option<Statistic> {
+        let known = PERCENTILES.iter().chain(&PERCENTILES_OF_ALL).find(|(name, _)| *name == metric.name);
+        match known {
+            Some((_, q)) => Some(Statistic::Percentile(*q)),
+            None if metric.name == metric::LATENCY_MEAN => Some(Statistic::Mean),
+            None => metric.name.ends_with(".p99").then_some(Statistic::Percentile(0.99)),
+        }
+    }
+
+    /// Estimates the statistic from the batches of each replication. `None` if they have no requests.
+    pub(crate) fn estimate(self, rows: Vec<Vec<Batch<'_>>>) -> Option<Estimate> {
+        let sample = Sample::new(rows)?;
+        Some(match self {
+            Statistic::Mean => sample.mean(),
+            Statistic::Percentile(q) => sample.percentile(q),
+        })
     }
 }
 
-/// Whether a workload's latency SLO could be missed although this run meets it, because the run has too few busy
-/// periods to tell. The SLO is that the fraction `good` of responses take at most `limit_ms`.
-pub(in crate::metrics) fn may_exceed(
-    replications: &[Replication],
-    workload: usize,
+/// The histograms behind `metric` in one replication. `None` unless it is the mean or a percentile of a duration with a
+/// histogram.
+pub(crate) fn batches<'a>(
+    layout: &Layout<'_>,
+    replication: &'a Replication,
     during: During,
-    good: f64,
-    limit_ms: f64,
-) -> bool {
-    let rows = replications.iter().map(|replication| batches(replication, Subject::Workload(workload), during, false));
-    let sample = Sample::new(rows.collect()).filter(|_| good > 0.0 && good < 1.0);
-    let estimate = sample.map(|sample| sample.percentile(good));
-    estimate.is_some_and(|estimate| estimate.support == Support::FewBusyPeriods && estimate.range.1 > limit_ms)
+    metric: &Metric,
+) -> Option<Vec<Batch<'a>>> {
+    let Metric { kind, subject, name, .. } = metric;
+    let is_in = |known: &[(&str, f64)]| known.iter().any(|(known, _)| known == name);
+    let with_failures = is_in(&PERCENTILES_OF_ALL);
+    if name == metric::LATENCY_MEAN || is_in(&PERCENTILES) || with_failures {
+        let tallies = tallies(&replication.measure, Subject::find(layout.scenario, kind, subject)?, during);
+        return Some(tallies.iter().map(|tally| Batch::of(tally, with_failures)).collect());
+    }
+    let latency = whole_run(layout, replication, metric, name.strip_suffix(".p99")?)?;
+    Some(vec![Batch { latency: Cow::Borrowed(latency), failed: 0 }])
 }
 
 /// Returns the whole-run histogram of a duration that is not recorded per batch: a service's queueing time or a
@@ -112,19 +118,33 @@ fn whole_run<'a>(
     readings.iter().find(|meter| meter.reading.name == name).map(|meter| &meter.spans)
 }
 
-fn batches<'a>(replication: &'a Replication, subject: Subject, during: During, with_failures: bool) -> Vec<Batch<'a>> {
-    let batch = |tally: &'a Tally| Batch {
-        latency: &tally.latency,
-        failed: if with_failures { tally.failed() + tally.overdue } else { 0 },
-    };
-    tallies(&replication.measure, subject, during).iter().map(batch).collect()
-}
-
 /// The requests of one part of a replication.
-struct Batch<'a> {
-    latency: &'a Histogram,
+pub(crate) struct Batch<'a> {
+    latency: Cow<'a, Histogram>,
     /// The number of failed requests, which rank as slower than every successful one.
     failed: u64,
+}
+
+/// A [`Batch`] in the form in which it is stored.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct PackedBatch(String, u64);
+
+impl<'a> Batch<'a> {
+    pub(crate) fn of(tally: &'a Tally, with_failures: bool) -> Batch<'a> {
+        let (latency, failed) = if with_failures { tally.all_requests() } else { (Cow::Borrowed(&tally.latency), 0) };
+        Batch { latency, failed }
+    }
+
+    pub(crate) fn pack(&self) -> PackedBatch {
+        PackedBatch(self.latency.pack(), self.failed)
+    }
+}
+
+impl PackedBatch {
+    /// Restores the batch. Returns `None` if its text is damaged.
+    pub(crate) fn unpack(&self) -> Option<Batch<'static>> {
+        Some(Batch { latency: Cow::Owned(Histogram::unpack(&self.0)?), failed: self.1 })
+    }
 }
 
 /// The requests of all replications.
@@ -149,7 +169,7 @@ impl<'a> Sample<'a> {
     /// Pools the batches. `None` if they have no requests.
     fn new(rows: Vec<Vec<Batch<'a>>>) -> Option<Sample<'a>> {
         let mut latency = Histogram::default();
-        rows.iter().flatten().for_each(|batch| latency.merge(batch.latency));
+        rows.iter().flatten().for_each(|batch| latency.merge(&batch.latency));
         let count = latency.count() + rows.iter().flatten().map(|batch| batch.failed).sum::<u64>();
         (count > 0).then_some(Sample { rows, latency, count: count as f64 })
     }

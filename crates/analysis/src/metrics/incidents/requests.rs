@@ -13,6 +13,7 @@ pub(in crate::metrics) mod pooled_workloads;
 
 use std::ops::Range;
 
+use gameday_engine::measure::demand::Unsent;
 use gameday_engine::measure::objective::{Objective, SlowBudget};
 use gameday_engine::measure::slow::Outcomes;
 use gameday_engine::measure::{Meter, StepMetrics};
@@ -152,8 +153,8 @@ pub(super) fn overlap(a: &DegradedPeriod, b: &DegradedPeriod) -> bool {
 /// A series of request outcomes, evaluated against its SLO to find incidents.
 pub(in crate::metrics) struct Stream<'a> {
     meter: &'a Meter,
-    /// The numbers of bad requests and of all requests in each sampling interval. While all clients are blocked, the
-    /// requests that they would have sent count as bad.
+    /// The numbers of bad requests and of all requests in each sampling interval. They include the requests that
+    /// blocked clients would have sent.
     pub(in crate::metrics) counts: Vec<Count>,
     /// The number of slow requests among the bad requests of each sampling interval.
     late: Vec<u64>,
@@ -169,11 +170,11 @@ impl<'a> Stream<'a> {
     /// accepted even if the objective is stricter.
     pub(in crate::metrics) fn new(meter: &'a Meter, objective: Objective, budget_min: f64) -> Stream<'a> {
         let tolerance = |budget: f64| Tolerance { floor: budget.min(BAD), budget: budget.max(budget_min) };
-        let blocked = blocked(&meter.outcomes);
+        let blocked = blocked(meter);
         let counts = |bad: &dyn Fn(usize, &Outcomes) -> u64| -> Vec<Count> {
-            let count = |(at, (step, blocked)): (usize, (&Outcomes, &f64))| Count {
-                bad: bad(at, step) as f64 + blocked,
-                all: step.all() as f64 + blocked,
+            let count = |(at, (step, blocked)): (usize, (&Outcomes, &Count))| Count {
+                bad: bad(at, step) as f64 + blocked.bad,
+                all: step.all() as f64 + blocked.all,
             };
             meter.outcomes.iter().zip(&blocked).enumerate().map(count).collect()
         };
@@ -287,6 +288,12 @@ impl<'a> Stream<'a> {
         let outcomes = &self.meter.outcomes[steps.clone()];
         let failed: u64 = outcomes.iter().map(|step| step.failed).sum();
         let late: u64 = self.late[steps.clone()].iter().sum();
+        // The unsent requests are failed or late in the same proportion as those that blocked their senders.
+        let mut unsent = Unsent::default();
+        self.meter.unsent.get(steps.clone()).unwrap_or_default().iter().for_each(|step| unsent.add(step));
+        let unsent_failed = (unsent.bad() as f64 * failed as f64 / (failed + late).max(1) as f64) as u64;
+        let failed = failed + unsent_failed;
+        let late = late + unsent.bad() - unsent_failed;
         let count = Count::sum(&self.counts[steps.clone()]);
         let limit_s = self.meter.threshold.as_secs_f64();
         let worst = self.worst(&mut steps.clone()).unwrap_or(steps.start);
@@ -316,7 +323,7 @@ impl<'a> Stream<'a> {
             to_s: is_healthy(steps.end..self.counts.len(), 0.0).then_some(end),
             failed,
             late,
-            ended: outcomes.iter().map(Outcomes::all).sum(),
+            ended: outcomes.iter().map(Outcomes::all).sum::<u64>() + unsent.good + unsent.bad(),
             limit_s,
             worst: (self.counts[worst].rate(), start(worst)),
             in_bursts: 2 * bad.len() < with_requests && count.bad >= BURST_SIZE_MIN * bad.len() as f64,
@@ -328,18 +335,20 @@ impl<'a> Stream<'a> {
     }
 }
 
-/// Estimates how many requests were not sent in each sampling interval because all clients were blocked. The estimate
-/// is at most one per interval.
+/// The requests that were not sent in each sampling interval, because their clients were blocked.
 ///
-/// Clients that wait for each response send nothing while their requests hang. Without this estimate, even a long
-/// outage would have only a few bad requests.
-fn blocked(outcomes: &[Outcomes]) -> Vec<f64> {
+/// If requests are so rare that an interval of an outage has neither a sent nor an [unsent](Meter::unsent) one, the
+/// interval gets the mean number so far, up to one. The outage would otherwise fall apart into short pieces.
+fn blocked(meter: &Meter) -> Vec<Count> {
     let mut is_blocked = false;
     let mut requests = 0;
     let blocked = |(at, step): (usize, &Outcomes)| {
         requests += step.all();
         is_blocked = step.overdue > 0 && if step.all() > 0 { step.late + step.failed > 0 } else { is_blocked };
-        if is_blocked && step.all() == 0 { (requests as f64 / (at + 1) as f64).min(1.0) } else { 0.0 }
+        let filler = if is_blocked && step.all() == 0 { (requests as f64 / (at + 1) as f64).min(1.0) } else { 0.0 };
+        let unsent = meter.unsent.get(at).copied().unwrap_or_default();
+        let bad = filler.max(unsent.bad() as f64);
+        Count { bad, all: bad + unsent.good as f64 }
     };
-    outcomes.iter().enumerate().map(blocked).collect()
+    meter.outcomes.iter().enumerate().map(blocked).collect()
 }

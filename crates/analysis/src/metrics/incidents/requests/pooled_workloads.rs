@@ -58,6 +58,7 @@ impl Pool {
         let empty = |step: &StepMetrics| StepMetrics { end: step.end, length: step.length, ..StepMetrics::default() };
         let mut sum = Meter { steps: measure.run.steps.iter().map(empty).collect(), ..Meter::default() };
         sum.outcomes.resize(sum.steps.len(), Default::default());
+        sum.unsent.resize(sum.steps.len(), Default::default());
         for meter in self.workloads.iter().map(|index| &measure.workloads[*index]) {
             sum.threshold = sum.threshold.max(meter.threshold);
             for (sum, step) in sum.steps.iter_mut().zip(&meter.steps) {
@@ -66,6 +67,7 @@ impl Pool {
                 sum.failed += step.failed;
                 sum.degraded += step.degraded;
             }
+            sum.unsent.iter_mut().zip(&meter.unsent).for_each(|(sum, step)| sum.add(step));
             for (sum, step) in sum.outcomes.iter_mut().zip(&meter.outcomes) {
                 sum.good += step.good;
                 sum.failed += step.failed;

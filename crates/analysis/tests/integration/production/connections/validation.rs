@@ -70,8 +70,12 @@ fn validation_warns_if_the_run_cannot_reproduce_a_keep_alive_race_or_stale_canar
         caveats(&loaded.scenario, &loaded.inputs).into_iter().map(|problem| problem.path).collect::<Vec<_>>()
     };
     let racing = r#"server: (idle_timeout: "5s")"#;
-    assert_eq!(paths("", racing, ""), ["services.api.server.idle_timeout"]);
-    assert!(paths("network: (),", racing, "").is_empty());
+    assert_eq!(
+        paths("", racing, ""),
+        ["services.api.server.idle_timeout"; 2],
+        "the race, and that it is not simulated"
+    );
+    assert_eq!(paths("network: (),", racing, ""), ["services.api.server.idle_timeout"]);
     assert!(paths("", racing, "max_requests: 1").is_empty());
     let canary = r#"releases: [(service: "api", when: At("0s"), version: (name: "v2"),
         rollout: Canary(steps: [SetWeight(10), Pause("5min")]))],"#;

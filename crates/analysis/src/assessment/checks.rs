@@ -1,0 +1,223 @@
+//! Judges the `expect` entries of a scenario as pass, fail or inconclusive.
+//!
+//! A check applies to a metric over the whole run or over a time window. The metric's
+//! [estimate](crate::metrics::confidence_intervals) is a range of values. The check passes if the whole range meets the
+//! limit, fails if the whole range misses it, and is inconclusive otherwise. The range is normally the confidence
+//! interval. If the data does not support a confidence interval, a more cautious range is used. The results do not show
+//! that range.
+//!
+//! A fault or an incident widens the range, although the variation that it causes is not sampling noise. In a run with
+//! a fault or an incident, a check therefore fails if its observed value misses the limit. The exception is a latency
+//! check on a queue under constant load, because the random busy periods of such a queue are sampling noise.
+//!
+//! If a check requires a count below 1, the count must be zero in every replication, not only on average.
+//!
+//! A check on the latency of successful requests fails if it leaves out too much of the demand.
+//!
+//! A check on an alert or on notifications passes only if there is no [objection](AlertSample::objection): a reason to
+//! doubt that the simulated value would hold in production.
+//!
+//! A violated consistency guarantee of a store is always reported as a failed check.
+
+use indexmap::IndexMap;
+use language::schema::During;
+use sim_core::results::{Check, Verdict};
+use sim_core::stats::mean;
+
+use super::{AssessedCheck, CheckId, Evidence};
+use crate::metrics::alerts::AlertSample;
+use crate::metrics::check_samples::{CheckSample, Observation, Rule};
+use crate::metrics::confidence_intervals::latency::PackedBatch;
+use crate::metrics::confidence_intervals::{self, Estimate, Support};
+
+const FEW_BUSY_PERIODS_FOR_SLO: &str = "latency is near the threshold, and the run has too few independent busy periods \
+                                        to show how often it is exceeded; use a longer run or more replications";
+
+pub(super) fn assess(replications: &[&Evidence]) -> Vec<AssessedCheck> {
+    let mut checks = violated_guarantees(replications);
+    let is_steady = replications.iter().all(|evidence| evidence.is_steady);
+    for index in 0..replications[0].checks.len() {
+        let samples: Vec<&CheckSample> = replications.iter().filter_map(|own| own.checks.get(index)).collect();
+        checks.push(check(index, &samples, is_steady));
+    }
+    checks
+}
+
+/// A failed check for each consensus group that violated a guarantee. These are too serious to need an `expect` entry.
+fn violated_guarantees(replications: &[&Evidence]) -> Vec<AssessedCheck> {
+    let mut by_store: IndexMap<&String, (&String, usize)> = IndexMap::new();
+    for (store, description) in replications.iter().flat_map(|evidence| &evidence.violations) {
+        by_store.entry(store).or_insert((description, 0)).1 += 1;
+    }
+    let check = |(store, (description, count)): (&String, (&String, usize))| AssessedCheck {
+        id: CheckId::Guarantees(store.clone()),
+        check: Check {
+            figure: Check::guarantees_id(store),
+            demand: "kept".to_owned(),
+            during: During::Whole.to_string(),
+            value: None,
+            low: None,
+            high: None,
+            unit: String::new(),
+            verdict: Verdict::Fail,
+            reason: format!("{description}{}", super::conditions::in_replications(count, replications.len())),
+        },
+        name: format!("consistency guarantees of {store}"),
+        window: None,
+        margin: None,
+        is_certain: true,
+        expects_harm: false,
+    };
+    by_store.into_iter().map(check).collect()
+}
+
+/// Judges one check from its sample in each replication. `is_steady` says that all incidents are random busy periods.
+fn check(index: usize, samples: &[&CheckSample], is_steady: bool) -> AssessedCheck {
+    let rule = &samples[0].rule;
+    let values: Vec<f64> = samples.iter().filter_map(|sample| sample.observation.value()).collect();
+    let estimate = estimate(samples, &values);
+    let (verdict, reason) = match estimate {
+        Some(estimate) => judge(samples, &values, estimate, is_steady),
+        None if samples.iter().all(|sample| sample.observation == Observation::EmptyWindow) => {
+            (Verdict::Inconclusive, format!("the window ({}) contains no measured sampling interval", rule.during))
+        }
+        None => (Verdict::Inconclusive, "the metric has no observations".to_owned()),
+    };
+    let alerts: Vec<&AlertSample> = samples.iter().filter_map(|sample| sample.alerts.as_ref()).collect();
+    let is_open = verdict != Verdict::Fail && !alerts.is_empty();
+    let objection = is_open.then(|| AlertSample::objection(&alerts, (rule.above, rule.below), &values)).flatten();
+    // Omit an unreliable value of an alerting check. The value itself may meet the limit, which would mislead readers.
+    let estimate = estimate.filter(|_| objection.is_none());
+    let survivors = survivors(samples).filter(|_| verdict != Verdict::Fail);
+    let survivor_margin = survivors.as_ref().map(|(margin, _)| *margin);
+    let (verdict, reason) =
+        objection.or(survivors.map(|(_, reason)| (Verdict::Fail, reason))).unwrap_or((verdict, reason));
+    let (low, high) = estimate.and_then(|estimate| estimate.interval()).unzip();
+    let value = estimate.map(|estimate| estimate.value);
+    let margin = value.and_then(|value| rule.margin(value));
+    let is_certain = match verdict {
+        Verdict::Pass => true,
+        // In a run with an incident, the verdict uses only the observed value, so the interval may still meet the limit.
+        Verdict::Fail => {
+            let could_pass = [low, high].into_iter().flatten().any(|end| rule.margin(end).is_some_and(|own| own > 0.0));
+            !could_pass || margin.is_some_and(|margin| margin > 0.0)
+        }
+        Verdict::Inconclusive => value.is_none(),
+    };
+    let Rule { figure, demand, during, unit, name, .. } = rule.clone();
+    AssessedCheck {
+        id: CheckId::Expect(index),
+        check: Check { figure, demand, during: during.to_string(), value, low, high, unit, verdict, reason },
+        name,
+        window: (during != During::Whole).then(|| during.to_string()),
+        margin: survivor_margin.or(margin),
+        is_certain,
+        expects_harm: rule.expects_harm,
+    }
+}
+
+fn estimate(samples: &[&CheckSample], values: &[f64]) -> Option<Estimate> {
+    let rule = &samples[0].rule;
+    let batches: Vec<f64> = samples[0].batches.iter().map(|value| value.unwrap_or(f64::NAN)).collect();
+    let plain = confidence_intervals::from_values(values, &batches, samples.len(), &rule.unit)?;
+    // Do not pool latencies if the mean is infinite, because that would hide a replication in which nothing succeeded.
+    let is_pooled = rule.at_least.is_none() && plain.value.is_finite();
+    Some(is_pooled.then(|| pooled_latency(samples)).flatten().unwrap_or(plain))
+}
+
+fn pooled_latency(samples: &[&CheckSample]) -> Option<Estimate> {
+    let row = |sample: &&CheckSample| sample.latency.as_ref()?.iter().map(PackedBatch::unpack).collect();
+    samples[0].rule.statistic?.estimate(samples.iter().map(row).collect::<Option<_>>()?)
+}
+
+fn judge(samples: &[&CheckSample], values: &[f64], estimate: Estimate, is_steady: bool) -> (Verdict, String) {
+    let rule = &samples[0].rule;
+    let occurrences = values.iter().filter(|count| **count >= 1.0).count();
+    if rule.is_count && rule.below == Some(1.0) && samples.len() > 1 && occurrences > 0 {
+        return (Verdict::Fail, format!("the count is not zero in {occurrences} of {} replications", samples.len()));
+    }
+    let is_disrupted = samples.iter().any(|sample| sample.is_disrupted);
+    match rule.verdict(estimate.range.0, estimate.range.1) {
+        Verdict::Inconclusive
+            if rule.verdict(estimate.value, estimate.value) == Verdict::Fail
+                && is_disrupted
+                && !(rule.unit == "ms" && is_steady) =>
+        {
+            (Verdict::Fail, "the observed value misses the limit in a run with a fault or an incident".to_owned())
+        }
+        Verdict::Inconclusive => (Verdict::Inconclusive, doubt(estimate.support).to_owned()),
+        Verdict::Pass if (!is_disrupted || is_steady) && may_be_lucky(samples) => {
+            (Verdict::Inconclusive, FEW_BUSY_PERIODS_FOR_SLO.to_owned())
+        }
+        verdict if estimate.value.is_infinite() => (verdict, "no request succeeded".to_owned()),
+        verdict => (verdict, String::new()),
+    }
+}
+
+/// If a latency covers too little of the demand, returns the negative margin and the reason.
+fn survivors(samples: &[&CheckSample]) -> Option<(f64, String)> {
+    let shares = || samples.iter().filter_map(|sample| sample.left_out);
+    let (_, most) = shares().next()?;
+    let share = mean(shares().map(|(share, _)| share));
+    let reason = format!(
+        "the latency leaves out the {:.1}% of requests that failed or were held up; if that is intended, limit them \
+         with an SLO or a check on `error_rate`",
+        100.0 * share
+    );
+    (share > most).then(|| (1.0 - share / most, reason))
+}
+
+/// Explains why a check whose estimated range includes its limit is inconclusive, and how to get a verdict.
+fn doubt(support: Support) -> &'static str {
+    match support {
+        Support::Interval | Support::Value => {
+            "the confidence interval includes the limit; more replications will narrow it"
+        }
+        Support::CorrelatedBatches => {
+            "no confidence interval: the metric drifts during the run, and the limit is within its range; use several \
+             replications"
+        }
+        Support::FewBusyPeriods => {
+            "no confidence interval: the slow requests come from too few independent busy periods; use a longer run or \
+             more replications"
+        }
+        Support::FewRequests => {
+            "no confidence interval: too few requests were measured; use a longer run or more replications"
+        }
+    }
+}
+
+/// Whether a latency SLO may have been met by luck, because no long queue happened to form during the run. Such a run
+/// has few or no slow requests, so the confidence interval for their percentage is too narrow and too low.
+fn may_be_lucky(samples: &[&CheckSample]) -> bool {
+    let Some(limit_ms) = samples[0].rule.within_ms else { return false };
+    pooled_latency(samples).is_some_and(|tail| tail.support == Support::FewBusyPeriods && tail.range.1 > limit_ms)
+}
+
+impl Rule {
+    /// The verdict on a metric whose value is between `low` and `high`.
+    fn verdict(&self, low: f64, high: f64) -> Verdict {
+        // For each limit: whether the whole range meets it, and whether the whole range misses it.
+        let sides = [
+            self.below.map(|limit| (high < limit, low >= limit)),
+            self.above.map(|limit| (low > limit, high <= limit)),
+            self.at_least.map(|limit| (low >= limit, high < limit)),
+        ];
+        let verdicts = sides.into_iter().flatten().map(|side| match side {
+            (true, _) => Verdict::Pass,
+            (_, true) => Verdict::Fail,
+            _ => Verdict::Inconclusive,
+        });
+        verdicts.reduce(Verdict::worse).unwrap_or(Verdict::Inconclusive)
+    }
+
+    /// The headroom between `value` and the limit, as a fraction of the limit. For a lower limit on a percentage, it is
+    /// the unused fraction of the error budget.
+    fn margin(&self, value: f64) -> Option<f64> {
+        let share = |room: f64, of: f64| (room / of.abs().max(1e-9)).clamp(-1e9, 1e9);
+        let least = self.at_least.or(self.above);
+        let above = least.map(|least| share(value - least, if self.unit == "%" { 100.0 - least } else { least }));
+        let below = self.below.map(|most| share(most - value, most));
+        above.into_iter().chain(below).reduce(f64::min).filter(|margin| !margin.is_nan())
+    }
+}

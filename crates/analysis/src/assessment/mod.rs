@@ -1,0 +1,205 @@
+//! Turns the [`Evidence`] of a scenario's replications into an [`Assessment`]. Every command takes its verdict from here.
+//!
+//! ```text
+//! replication ──▶ evidence (stored) ──▶ assess: checks, conditions ──▶ Assessment
+//! ```
+//!
+//! A pass needs evidence: the scenario has a check, all checks pass, the faults acted, nothing was aborted, no incident
+//! is unrecovered, and the run exposed no gap of the model. docs/verdicts.md explains each condition.
+
+mod checks;
+mod conditions;
+mod evidence;
+mod gap_exposure;
+mod incident_endings;
+mod pile_up;
+
+use std::sync::Arc;
+
+use serde::Serialize;
+use sim_core::condition::{self, Condition, ConditionKind};
+use sim_core::results::{Check, Verdict};
+
+pub use self::evidence::{Evidence, IncidentRecord};
+pub use self::gap_exposure::UNSCORED;
+
+/// The verdict on a scenario, with the checks and conditions that led to it. Only [`assess`] creates one.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+pub struct Assessment {
+    verdict: Verdict,
+    replications: u32,
+    checks: Vec<AssessedCheck>,
+    conditions: Vec<Condition>,
+    /// The headroom of each condition that concerns the system and does not pass, and whether that result is certain.
+    #[serde(skip)]
+    objections: Vec<(f64, bool)>,
+}
+
+/// Identifies a check within one scenario.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
+pub enum CheckId {
+    /// The entry of `expect` with this index.
+    Expect(usize),
+    /// The consistency guarantees of the named store. This check is listed only if it fails.
+    Guarantees(String),
+}
+
+/// The result of a check, with what a search needs to move towards a pass.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+#[non_exhaustive]
+pub struct AssessedCheck {
+    /// The check that this is the result of.
+    #[serde(skip)]
+    pub id: CheckId,
+    /// The result.
+    #[serde(flatten)]
+    pub check: Check,
+    /// The name in text, such as "users SLO within 500ms".
+    #[serde(skip)]
+    pub name: String,
+    /// The check's window, unless it is the whole run.
+    #[serde(skip)]
+    pub window: Option<String>,
+    /// The unused fraction of the limit or the error budget. It is negative if the value misses the limit.
+    #[serde(skip)]
+    pub margin: Option<f64>,
+    /// Whether sampling error cannot explain the result, so that more replications would not change it.
+    #[serde(skip)]
+    pub is_certain: bool,
+    /// Whether the check verifies that a failure is reproduced, so that a better system fails it.
+    #[serde(skip)]
+    pub expects_harm: bool,
+}
+
+impl AssessedCheck {
+    /// Whether the check passes, or is undecided with a value that meets its limit.
+    pub fn is_acceptable(&self) -> bool {
+        match self.check.verdict {
+            Verdict::Pass => true,
+            Verdict::Fail => false,
+            Verdict::Inconclusive => self.margin.is_some_and(|margin| margin > 0.0),
+        }
+    }
+}
+
+/// Assesses the replications of one scenario.
+///
+/// # Panics
+///
+/// If there is no replication.
+pub fn assess(replications: &[&Evidence]) -> Assessment {
+    assert!(!replications.is_empty(), "an assessment needs a replication");
+    let checks = checks::assess(replications);
+    let found = conditions::assess(replications);
+    let is_objection =
+        |condition: &Condition| condition.verdict != Verdict::Pass && !condition.kind.concerns_scenario();
+    let objections = found.iter().filter(|own| is_objection(&own.condition)).map(|own| (own.margin, own.is_certain));
+    let objections = objections.collect();
+    let conditions: Vec<Condition> = found.into_iter().map(|own| own.condition).collect();
+    let results: Vec<Check> = checks.iter().map(|own| own.check.clone()).collect();
+    let verdict = condition::verdict(&results, &conditions);
+    Assessment { verdict, replications: replications.len() as u32, checks, conditions, objections }
+}
+
+/// Assesses stored replications. Returns `None` if there are none, or if an earlier release stored any of them.
+pub fn assess_stored<'a>(replications: impl IntoIterator<Item = &'a Option<Arc<Evidence>>>) -> Option<Assessment> {
+    let all: Vec<&Evidence> = replications.into_iter().map(Option::as_deref).collect::<Option<_>>()?;
+    (!all.is_empty()).then(|| assess(&all))
+}
+
+impl Assessment {
+    /// The verdict.
+    pub fn verdict(&self) -> Verdict {
+        self.verdict
+    }
+
+    /// The number of replications that were assessed.
+    pub fn replications(&self) -> u32 {
+        self.replications
+    }
+
+    /// The violated guarantees of stores, followed by the scenario's `expect` entries.
+    pub fn checks(&self) -> &[AssessedCheck] {
+        &self.checks
+    }
+
+    /// The [`checks`](Assessment::checks) as they appear in results.
+    pub fn check_results(&self) -> Vec<Check> {
+        self.checks.iter().map(|own| own.check.clone()).collect()
+    }
+
+    /// The result of the `expect` entry with this index.
+    pub fn expectation(&self, index: usize) -> Option<&AssessedCheck> {
+        let first = self.checks.iter().position(|own| matches!(own.id, CheckId::Expect(_)))?;
+        self.checks.get(first + index)
+    }
+
+    /// The conditions besides the checks, worst first.
+    pub fn conditions(&self) -> &[Condition] {
+        &self.conditions
+    }
+
+    /// The conditions that do not pass because of how the system behaved, each with its margin and whether it is
+    /// certain. Those that [concern the scenario](ConditionKind::concerns_scenario) are left out.
+    pub fn objections(&self) -> impl Iterator<Item = (&Condition, f64, bool)> {
+        let conditions =
+            self.conditions.iter().filter(|own| own.verdict != Verdict::Pass && !own.kind.concerns_scenario());
+        conditions.zip(&self.objections).map(|(condition, (margin, is_certain))| (condition, *margin, *is_certain))
+    }
+
+    /// The conditions that do not pass because the scenario does not test what it should, such as gaps.
+    pub fn doubts(&self) -> impl Iterator<Item = &Condition> {
+        self.conditions.iter().filter(|own| own.verdict != Verdict::Pass && own.kind.concerns_scenario())
+    }
+
+    /// Whether nothing speaks against the system: no check or condition fails, and every undecided value meets its
+    /// limit. A search may keep such a configuration, but only [`verdict`](Assessment::verdict) can call it a pass.
+    pub fn is_acceptable(&self) -> bool {
+        self.objections.is_empty() && self.checks.iter().all(AssessedCheck::is_acceptable)
+    }
+
+    /// Whether a ranking may recommend the system: it is [acceptable](Assessment::is_acceptable), apart from checks that
+    /// [expect harm](AssessedCheck::expects_harm).
+    pub fn is_eligible(&self) -> bool {
+        self.objections.is_empty() && self.checks.iter().all(|own| own.expects_harm || own.is_acceptable())
+    }
+
+    /// Whether the scenario has a check or a steady state.
+    pub fn has_criteria(&self) -> bool {
+        condition::has_criteria(&self.check_results(), &self.conditions)
+    }
+
+    /// Whether more replications would not change [`is_acceptable`](Assessment::is_acceptable).
+    pub fn is_certain(&self) -> bool {
+        match self.is_acceptable() {
+            true => self.checks.iter().all(|own| own.is_certain),
+            false => {
+                self.objections.iter().any(|(_, is_certain)| *is_certain)
+                    || self.checks.iter().any(|own| !own.is_acceptable() && own.is_certain)
+            }
+        }
+    }
+
+    /// Whether the verdict is inconclusive, and more replications could decide a check.
+    pub fn needs_replications(&self) -> bool {
+        let is_open = |own: &AssessedCheck| own.check.verdict == Verdict::Inconclusive && !own.is_certain;
+        let may_be_chance = |(condition, _, is_certain): (&Condition, f64, bool)| {
+            condition.kind == ConditionKind::Overload && !is_certain
+        };
+        self.verdict == Verdict::Inconclusive
+            && !self.checks.is_empty()
+            && (self.checks.iter().any(is_open) || self.objections().any(may_be_chance))
+    }
+
+    /// The smallest relative headroom of any check or condition, up to 1. It is negative unless the system is
+    /// [acceptable](Assessment::is_acceptable).
+    pub fn margin(&self) -> f64 {
+        let of_check = |own: &AssessedCheck| match own.margin {
+            Some(margin) if (margin >= 0.0) == own.is_acceptable() => margin,
+            _ if own.is_acceptable() => 0.0,
+            _ => -1.0,
+        };
+        self.checks.iter().map(of_check).chain(self.objections.iter().map(|(margin, _)| *margin)).fold(1.0, f64::min)
+    }
+}

@@ -1,0 +1,303 @@
+//! Measures each `expect` entry in one replication. The [assessment](crate::assessment) judges these samples.
+
+use gameday_engine::measure::Tally;
+use gameday_engine::measure::subject::Subject;
+use language::layout::Layout;
+use language::schema::{Bound, During, Expect};
+use serde::{Deserialize, Serialize};
+use sim_core::metric_value::{Better, Metric, MetricValue};
+use sim_core::results::Check;
+use sim_core::{SimDuration, metric};
+
+use super::alerts::AlertSample;
+use super::check_metrics::{catalogue_of, nameable, tallies};
+use super::confidence_intervals::latency::{self, PackedBatch, Statistic};
+use super::derived_values::{self, Totals};
+use super::{Catalogue, Replication, detect_incidents};
+
+/// A check on the mean latency of successful requests may leave out at most this fraction of the demand. A percentile
+/// may leave out the fraction above it.
+const LEFT_OUT_MAX: f64 = 0.01;
+
+/// What a check requires. It is the same in every replication.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Rule {
+    /// The identifier in [`Check::figure`].
+    pub(crate) figure: String,
+    /// The name in text, such as "users SLO within 500ms".
+    pub(crate) name: String,
+    pub(crate) demand: String,
+    pub(crate) during: During,
+    pub(crate) unit: String,
+    pub(crate) below: Option<f64>,
+    pub(crate) above: Option<f64>,
+    /// The target of an SLO, in percent.
+    pub(crate) at_least: Option<f64>,
+    /// The latency threshold of an SLO, in milliseconds.
+    pub(crate) within_ms: Option<f64>,
+    /// Whether the metric counts events.
+    pub(crate) is_count: bool,
+    /// Whether the check verifies that a failure is reproduced, such as "error_rate above 20%".
+    pub(crate) expects_harm: bool,
+    /// The statistic of [`CheckSample::latency`] that the check depends on.
+    pub(crate) statistic: Option<Statistic>,
+}
+
+/// The value of a check in one replication.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub(crate) enum Observation {
+    /// The metric has no observations.
+    #[default]
+    Missing,
+    /// The check's window contains no sampling interval.
+    EmptyWindow,
+    /// The metric is a latency, and no request succeeded.
+    NoSuccess,
+    Value(f64),
+}
+
+/// The measurements of one check in one replication.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub(crate) struct CheckSample {
+    pub(crate) rule: Rule,
+    pub(crate) observation: Observation,
+    /// The value in each batch of the replication, if it has one.
+    pub(crate) batches: Vec<Option<f64>>,
+    /// The latencies of each batch, if the check depends on them.
+    pub(crate) latency: Option<Vec<PackedBatch>>,
+    /// For a latency of successful requests: the fraction of the demand that it leaves out and that no other check
+    /// covers, and the largest acceptable fraction.
+    pub(crate) left_out: Option<(f64, f64)>,
+    /// Whether a fault or an incident may have affected the check's window.
+    pub(crate) is_disrupted: bool,
+    pub(crate) alerts: Option<AlertSample>,
+}
+
+impl Observation {
+    /// The value, which is infinite if no request succeeded.
+    pub(crate) fn value(self) -> Option<f64> {
+        match self {
+            Observation::Missing | Observation::EmptyWindow => None,
+            Observation::NoSuccess => Some(f64::INFINITY),
+            Observation::Value(value) => Some(value),
+        }
+    }
+}
+
+/// The metrics that checks can name in one window.
+struct Window {
+    during: During,
+    values: Vec<MetricValue>,
+    names: Catalogue,
+}
+
+/// Measures every check. `whole` holds the metrics of the whole run. Also returns the metric that each check names.
+pub(crate) fn samples(
+    layout: &Layout<'_>,
+    replication: &Replication,
+    whole: &[MetricValue],
+) -> Vec<(CheckSample, Option<MetricValue>)> {
+    let scenario = layout.scenario;
+    let windows = windows(layout, replication, whole);
+    let find = |expect: &Expect| {
+        let window = windows.iter().find(|window| window.during == expect.during)?;
+        Some((window, &window.values[window.names.position(expect.metric.as_deref()?).ok()?]))
+    };
+    let found: Vec<_> = scenario.expect.iter().map(find).collect();
+    let shares = scenario.expect.iter().zip(&found).filter_map(|(expect, found)| {
+        let subject = match (&expect.slo, found) {
+            (Some(workload), _) => Subject::find(scenario, "workload", workload),
+            (_, Some((_, own))) if limits_failures(expect, &own.metric) => subject(layout, &own.metric),
+            _ => None,
+        };
+        Some((expect.during, subject?))
+    });
+    let sampler = Sampler { layout, replication, limited_failures: shares.collect() };
+    let sample = |(expect, found): (&Expect, &Option<(&Window, &MetricValue)>)| {
+        let mut sample = match (&expect.slo, found) {
+            (Some(workload), _) => sampler.objective(expect, workload),
+            (None, Some((window, value))) => sampler.metric(expect, value, &window.values),
+            (None, None) => CheckSample { rule: metric_rule(expect, None), ..CheckSample::default() },
+        };
+        sample.rule.expects_harm |= scenario.task.is_some();
+        sample.is_disrupted = sampler.is_disrupted(expect.during);
+        // Nothing can fail in an empty window, so its value would pass the check without evidence.
+        if replication.measure.windows.covered(expect.during).is_some_and(|covered| covered.ends.is_empty()) {
+            sample.observation = Observation::EmptyWindow;
+        }
+        (sample, found.map(|(_, value)| value.clone()))
+    };
+    scenario.expect.iter().zip(&found).map(sample).collect()
+}
+
+/// Computes the metrics of each window that a check on a metric uses.
+fn windows(layout: &Layout<'_>, replication: &Replication, whole: &[MetricValue]) -> Vec<Window> {
+    let scenario = layout.scenario;
+    let totals = std::cell::LazyCell::new(|| Totals::new(layout, replication));
+    let mut windows: Vec<Window> = Vec::new();
+    for during in scenario.expect.iter().filter(|expect| expect.metric.is_some()).map(|expect| expect.during) {
+        if windows.iter().any(|window| window.during == during) {
+            continue;
+        }
+        let values = match replication.measure.windows.subjects(during) {
+            Some(subjects) => nameable(layout, (replication, &totals), during, subjects),
+            None => {
+                let derived = derived_values::metrics(layout, (replication, &totals), during, &Subject::all(scenario));
+                [whole, &derived].concat()
+            }
+        };
+        windows.push(Window { during, names: catalogue_of(scenario, &values), values });
+    }
+    windows
+}
+
+fn subject(layout: &Layout<'_>, metric: &Metric) -> Option<Subject> {
+    Subject::find(layout.scenario, &metric.kind, &metric.subject)
+}
+
+/// Whether the check says how many requests may or must fail.
+fn limits_failures(expect: &Expect, metric: &Metric) -> bool {
+    let shares = [metric::OK_SHARE, metric::GOOD_SHARE, metric::ERROR_RATE, metric::FAILED];
+    shares.contains(&metric.name.as_str()) && (expect.above.is_some() || expect.below.is_some())
+}
+
+struct Sampler<'a> {
+    layout: &'a Layout<'a>,
+    replication: &'a Replication,
+    /// The windows and subjects whose failures a check limits.
+    limited_failures: Vec<(During, Subject)>,
+}
+
+impl Sampler<'_> {
+    fn objective(&self, expect: &Expect, workload: &str) -> CheckSample {
+        let within = expect.within.map(|within| format!(" within {within}")).unwrap_or_default();
+        let good = expect.good.map(|good| good.fraction());
+        let has_tail = expect.within.is_some() && good.is_some_and(|good| good > 0.0 && good < 1.0);
+        let rule = Rule {
+            figure: Check::slo_id(workload, &within),
+            name: format!("{workload} SLO{within}"),
+            demand: expect.good.map(|good| format!("at least {good}")).unwrap_or_default(),
+            during: expect.during,
+            unit: "%".to_owned(),
+            at_least: good.map(|good| 100.0 * good),
+            within_ms: expect.within.map(|within| within.as_secs_f64() * 1e3),
+            statistic: good.filter(|_| has_tail).map(Statistic::Percentile),
+            ..Rule::default()
+        };
+        let subject = Subject::find(self.layout.scenario, "workload", workload);
+        let tallies = subject.map_or(&[][..], |subject| tallies(&self.replication.measure, subject, expect.during));
+        let share = |tally: &Tally| tally.success_ratio(expect.within).map(|share| 100.0 * share);
+        CheckSample {
+            observation: share(&Tally::total(tallies)).map_or(Observation::Missing, Observation::Value),
+            batches: tallies.iter().map(share).filter(Option::is_some).collect(),
+            latency: has_tail.then(|| tallies.iter().map(|tally| latency::Batch::of(tally, false).pack()).collect()),
+            rule,
+            ..CheckSample::default()
+        }
+    }
+
+    /// Measures a check on the metric `found`, which is one of the `values` of its window.
+    fn metric(&self, expect: &Expect, found: &MetricValue, values: &[MetricValue]) -> CheckSample {
+        let rule = metric_rule(expect, Some(&found.metric));
+        let batches = latency::batches(self.layout, self.replication, expect.during, &found.metric);
+        CheckSample {
+            observation: observe(found, values),
+            batches: found.sections.iter().map(|value| value.is_finite().then_some(*value)).collect(),
+            latency: batches.map(|batches| batches.iter().map(latency::Batch::pack).collect()),
+            left_out: self.left_out(&rule, &found.metric),
+            alerts: AlertSample::new(self.layout, self.replication, &found.metric, (rule.above, rule.below)),
+            is_disrupted: false,
+            rule,
+        }
+    }
+
+    /// For an upper limit on the latency of successful requests, measures the demand that the latency says nothing
+    /// about: the requests that failed, unless another check limits those, and the slow ones that were not sent.
+    fn left_out(&self, rule: &Rule, metric: &Metric) -> Option<(f64, f64)> {
+        let limit_ms = rule.below.filter(|_| metric.name.starts_with("latency."))?;
+        let subject = subject(self.layout, metric)?;
+        let total = Tally::total(tallies(&self.replication.measure, subject, rule.during));
+        let demand = (total.ended() + total.unsent()).max(1) as f64;
+        let failed = (1.0 - total.success_ratio(None)?).min(self.unlimited_failures(rule.during, subject) / demand);
+        let slow = total.unsent_slower_than(SimDuration::from_nanos_f64(1e6 * limit_ms)) / demand;
+        Some((failed + slow, if let Statistic::Percentile(q) = rule.statistic? { 1.0 - q } else { LEFT_OUT_MAX }))
+    }
+
+    /// An upper bound on the failures of `subject` in the window `during` that no check limits.
+    fn unlimited_failures(&self, during: During, subject: Subject) -> f64 {
+        let is_limited = |own: Subject| {
+            let mut limits =
+                self.limited_failures.iter().filter(|(window, _)| [during, During::Whole].contains(window));
+            limits.any(|(_, other)| [own, Subject::Run].contains(other))
+        };
+        let workloads =
+            Subject::all(self.layout.scenario).into_iter().filter(|own| matches!(own, Subject::Workload(_)));
+        let (limited, others): (Vec<Subject>, Vec<Subject>) = workloads.partition(|own| is_limited(*own));
+        let failures = |own: Subject| {
+            let total = Tally::total(tallies(&self.replication.measure, own, During::Whole));
+            (1.0 - total.success_ratio(None).unwrap_or(1.0)) * (total.ended() + total.unsent()) as f64
+        };
+        match subject {
+            _ if is_limited(subject) => 0.0,
+            // The failures of a service, a region or the run reach the workloads, whose checks then limit them.
+            Subject::Workload(_) => f64::INFINITY,
+            _ if limited.is_empty() => f64::INFINITY,
+            _ => others.into_iter().map(failures).sum(),
+        }
+    }
+
+    fn is_disrupted(&self, during: During) -> bool {
+        let windows = &self.replication.measure.windows;
+        let incidents = detect_incidents(self.layout, self.replication);
+        if during != During::BeforeFaults {
+            return windows.saw_fault() || !incidents.is_empty();
+        }
+        // No fault has been injected yet, so only an incident that starts within the window counts.
+        let end = windows.covered(during).and_then(|covered| covered.ends.last()).map_or(0.0, |end| end.as_secs_f64());
+        incidents.iter().any(|incident| incident.from_s.unwrap_or(0.0) < end)
+    }
+}
+
+/// The rule of a check on `metric`, which is `None` if the run did not report it.
+fn metric_rule(expect: &Expect, metric: Option<&Metric>) -> Rule {
+    let text = expect.metric.clone().unwrap_or_default();
+    let figure = match metric {
+        Some(metric) if Catalogue::is_cost_fallback(&text, metric) => format!("{text} ({})", metric.name),
+        _ => text,
+    };
+    let unit = metric.map(|metric| metric.unit.clone()).unwrap_or_default();
+    let read = |limit: &Option<Bound>| limit.as_ref()?.in_unit(&unit).ok();
+    let sides = [("above", &expect.above), ("below", &expect.below)];
+    let demands = sides.iter().filter_map(|(side, limit)| Some(format!("{side} {}", limit.as_ref()?.0.trim())));
+    Rule {
+        name: figure.clone(),
+        figure,
+        demand: demands.collect::<Vec<_>>().join(", "),
+        during: expect.during,
+        below: read(&expect.below),
+        above: read(&expect.above),
+        is_count: metric.is_some_and(|metric| metric.counted),
+        expects_harm: metric.is_some_and(|metric| match metric.better {
+            Better::Lower => expect.below.is_none(),
+            Better::Higher => expect.above.is_none(),
+            Better::Neither => false,
+        }),
+        statistic: metric.and_then(Statistic::of),
+        unit,
+        ..Rule::default()
+    }
+}
+
+fn observe(MetricValue { metric, value, .. }: &MetricValue, others: &[MetricValue]) -> Observation {
+    let none_served = |other: &MetricValue| {
+        let Metric { kind, subject, name, .. } = &other.metric;
+        (kind, subject, name.as_str()) == (&metric.kind, &metric.subject, metric::OK_SHARE) && other.value == 0.0
+    };
+    if value.is_finite() {
+        Observation::Value(*value)
+    } else if *value == f64::INFINITY || metric.name.starts_with("latency.") && others.iter().any(none_served) {
+        Observation::NoSuccess
+    } else {
+        Observation::Missing
+    }
+}

@@ -1,0 +1,97 @@
+//! The stored record of one replication, and the one function that simulates it.
+//!
+//! Sweeps, comparisons, advice, capacity plans, reviews and searches all run [`simulate`], store its record, and
+//! [assess](crate::assessment::assess) records after loading them.
+
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+
+use language::Loaded;
+use language::layout::Layout;
+use models::world::World;
+use sim_core::sim::Observer;
+
+use crate::assessment::Evidence;
+use crate::cell::{Cell, strip_checksum, with_checksum};
+use crate::run::{self, Finished};
+use crate::{Progress, metrics};
+
+/// The tag of the line that holds the evidence as JSON. It is the first line of a record.
+pub(crate) const EVIDENCE: &str = "evidence\t";
+
+/// The metrics and the evidence of one replication.
+#[derive(Clone, Debug, PartialEq)]
+#[non_exhaustive]
+pub struct RunRecord {
+    /// The metrics. They are empty if the replication exceeded the simulator's size limit.
+    pub cell: Cell,
+    /// `None` if an earlier release stored the replication.
+    pub evidence: Option<Arc<Evidence>>,
+}
+
+/// Simulates one replication, and reports its progress as part of a study. Returns `None` if `stop` ended it early.
+///
+/// `observer` also sees the events of the replication.
+pub fn simulate(
+    loaded: &Loaded,
+    replication: u32,
+    observer: Option<&mut dyn Observer<World>>,
+    progress: &dyn Progress,
+    stop: &AtomicBool,
+) -> Option<RunRecord> {
+    let finished = run::replicate(&loaded.scenario, &loaded.inputs, replication, observer, progress, stop)?;
+    Some(RunRecord::new(&Layout::of(&loaded.scenario), &loaded.inputs, &finished, replication))
+}
+
+impl RunRecord {
+    pub(crate) fn new(
+        layout: &Layout<'_>,
+        inputs: &language::inputs::Inputs,
+        finished: &Finished,
+        replication: u32,
+    ) -> RunRecord {
+        let (values, evidence) = match &finished.overload {
+            Some(message) => (Vec::new(), Evidence::incomplete(message.clone())),
+            None => {
+                let values = metrics::metrics(layout, &finished.replication);
+                let evidence = Evidence::new(layout, inputs, &finished.replication, &values);
+                (values, evidence)
+            }
+        };
+        RunRecord { cell: Cell::new(values, finished, replication), evidence: Some(Arc::new(evidence)) }
+    }
+
+    /// The record of a replication that produced nothing, for the given reason.
+    pub fn failed(reason: &str) -> RunRecord {
+        let cell = Cell { figures: Vec::new(), digest: 0, events: 0, requests: 0, timeline: Vec::new() };
+        RunRecord { cell, evidence: Some(Arc::new(Evidence::incomplete(reason.to_owned()))) }
+    }
+
+    /// Serialises the record as lines of text with a checksum. [`Cell`] reads the metrics from the same text.
+    pub fn to_text(&self) -> String {
+        let line = |evidence: &Evidence| format!("{EVIDENCE}{}\n", evidence.to_json());
+        with_checksum(self.evidence.as_deref().map(line).unwrap_or_default() + &self.cell.lines())
+    }
+
+    /// Parses the output of [`to_text`](RunRecord::to_text), or a stored [`Cell`]. Returns `None` if it is damaged.
+    pub fn from_text(text: &str) -> Option<RunRecord> {
+        let body = strip_checksum(text)?;
+        let evidence = match body.strip_prefix(EVIDENCE) {
+            Some(rest) => Some(Arc::new(Evidence::from_json(rest.split_once('\n')?.0)?)),
+            None => None,
+        };
+        Some(RunRecord { cell: Cell::from_lines(body)?, evidence })
+    }
+}
+
+impl Evidence {
+    /// Serialises the evidence as one line of JSON.
+    pub fn to_json(&self) -> String {
+        serde_json::to_string(self).expect("evidence has only text and numbers")
+    }
+
+    /// Parses the output of [`to_json`](Evidence::to_json).
+    pub fn from_json(text: &str) -> Option<Evidence> {
+        serde_json::from_str(text).ok()
+    }
+}

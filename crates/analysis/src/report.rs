@@ -1,0 +1,98 @@
+//! The typed report of a run. [`Results`] is derived from it, because that released struct cannot gain a field.
+
+use std::sync::atomic::AtomicBool;
+
+use language::Loaded;
+use language::text::Guess;
+use sim_core::condition::{Condition, ConditionKind};
+use sim_core::results::{Results, Table, Verdict};
+
+use crate::assessment::Assessment;
+use crate::record::RunRecord;
+use crate::run::{self, Progress, Run};
+
+/// The outcome of all replications of a scenario.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Report {
+    /// The measurements, with the checks, conditions and qualifications in the form of [`Results`].
+    pub run: Run,
+    /// The assessment of the replications that completed.
+    pub assessment: Assessment,
+    /// The record of each replication. Empty if the run was interrupted.
+    pub records: Vec<RunRecord>,
+}
+
+/// Runs all replications of a scenario on rayon's current threads. Setting `stop` ends the run early.
+pub fn report(loaded: &Loaded, progress: &dyn Progress, stop: &AtomicBool) -> Report {
+    let mut report = run::run_all(&loaded.scenario, &loaded.inputs, &|_| {}, progress, stop);
+    report.run.results.tables.extend(Qualifications::new(loaded, report.run.interrupted).tables());
+    report
+}
+
+/// What says how far the results of a run can be trusted.
+#[derive(Clone, Debug)]
+struct Qualifications {
+    /// The line number and the text of each value that is marked `// guess`.
+    guesses: Vec<(usize, String)>,
+    warnings: Vec<Warning>,
+    /// The verdict of calibration and its summary, if the scenario was calibrated.
+    calibration: Option<(&'static str, String)>,
+}
+
+#[derive(Clone, Debug)]
+struct Warning {
+    path: String,
+    message: String,
+    help: String,
+}
+
+impl Qualifications {
+    fn new(Loaded { scenario, inputs, guesses, .. }: &Loaded, is_interrupted: bool) -> Qualifications {
+        let interrupted = is_interrupted.then(|| Warning {
+            path: "interrupted".to_owned(),
+            message: INTERRUPTED.0.to_owned(),
+            help: INTERRUPTED.1.to_owned(),
+        });
+        let warnings = language::validate::caveats(scenario, inputs).into_iter().map(|problem| Warning {
+            path: problem.path,
+            message: problem.message,
+            help: problem.help.unwrap_or_default(),
+        });
+        Qualifications {
+            guesses: guesses.iter().map(|Guess { line, text, .. }| (*line, text.clone())).collect(),
+            warnings: interrupted.into_iter().chain(warnings).collect(),
+            calibration: scenario.calibration.as_ref().map(|own| (own.verdict.label(), own.summary.clone())),
+        }
+    }
+
+    fn tables(self) -> impl Iterator<Item = Table> {
+        let guesses = self.guesses.into_iter().map(|(line, text)| vec![line.to_string(), text]);
+        let warnings = self.warnings.into_iter().map(|Warning { path, message, help }| vec![path, message, help]);
+        let calibration = self.calibration.into_iter().map(|(verdict, summary)| vec![verdict.to_owned(), summary]);
+        let tables = [
+            Table::new("guesses", "line,text", guesses.collect()),
+            Table::new("caveats", "path,message,help", warnings.collect()),
+            Table::new("calibration", "verdict,summary", calibration.collect()),
+        ];
+        tables.into_iter().filter(|table| !table.rows.is_empty())
+    }
+}
+
+/// The message and the help for a run that did not reach its end.
+pub(crate) const INTERRUPTED: (&str, &str) =
+    ("the checks cover only the completed part of the run", "run it to its end for a verdict");
+
+/// Puts the checks and conditions of `assessment` into `results`.
+pub(crate) fn add_assessment(results: &mut Results, assessment: &Assessment, is_interrupted: bool) {
+    let mut conditions = assessment.conditions().to_vec();
+    if is_interrupted {
+        let (message, help) = INTERRUPTED;
+        conditions.retain(|condition| condition.kind != ConditionKind::Incomplete);
+        let condition =
+            Condition::new(ConditionKind::Incomplete, "", Verdict::Inconclusive, message.to_owned(), help.to_owned());
+        conditions.insert(conditions.partition_point(|other| other.verdict == Verdict::Fail), condition);
+    }
+    results.checks = assessment.check_results();
+    results.set_conditions(&conditions);
+}
