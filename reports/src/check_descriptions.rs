@@ -1,5 +1,6 @@
 //! Formats checks and scorecard results for display: the observed value, the result and the totals.
 
+use sim_core::condition::ConditionKind;
 use sim_core::results::{Check, Mark, Results, Score, Verdict};
 
 use crate::{failed_request_latency, format};
@@ -52,11 +53,20 @@ pub(crate) fn target(check: &Check) -> &str {
 
 /// A check's result, without its reason: "users SLO: 96.20% of requests succeeded within 500ms (target: at least 99%)".
 pub(crate) fn describe(results: &Results, check: &Check, margin: bool) -> String {
+    describe_value(check, &observed(results, check, margin))
+}
+
+/// A check's result, followed by its reason if it has one.
+pub(crate) fn with_reason(check: &Check) -> String {
+    let text = describe_value(check, &format_value(check, true));
+    if check.reason.is_empty() { text } else { format!("{text}; {}", check.reason) }
+}
+
+fn describe_value(check: &Check, value: &str) -> String {
     if is_violation(check) {
         return format!("{} were violated", name(check));
     }
     let during = if check.during == WHOLE_RUN { String::new() } else { format!(", {}", check.during) };
-    let value = observed(results, check, margin);
     let result = match (check.slo(), check.value) {
         (_, None) => format!("{}{during}: not measured", name(check)),
         (Some((workload, within)), _) => format!("{workload} SLO{during}: {value} of requests succeeded{within}"),
@@ -65,14 +75,26 @@ pub(crate) fn describe(results: &Results, check: &Check, margin: bool) -> String
     format!("{result} (target: {})", check.demand)
 }
 
-/// Returns a warning for each fault or action that matched no target.
+/// Returns a warning for each fault or action that matched no target, unless a condition reports it.
 pub(crate) fn misses(results: &Results) -> Vec<String> {
-    results.missed().iter().map(|missed| format!("Warning: {}.", missed.describe())).collect()
+    let conditions = crate::verdict::counted_conditions(results);
+    let is_reported =
+        |name: &str| conditions.iter().any(|own| own.kind == ConditionKind::NoEffect && own.subject == name);
+    results
+        .missed()
+        .iter()
+        .filter(|missed| !is_reported(&missed.name))
+        .map(|missed| format!("Warning: {}.", missed.describe()))
+        .collect()
 }
 
-/// Counts the faults and actions that matched no target, as in "1 fault hit nothing". Returns `None` if there are none.
+/// Counts the faults and actions that matched no target and were not allowed to, as in "1 fault hit nothing". Returns
+/// `None` if there are none.
 pub(crate) fn miss_count(results: &Results) -> Option<String> {
-    let missed = results.missed();
+    let allowed: Vec<_> = results.conditions().into_iter().filter(|own| own.verdict == Verdict::Pass).collect();
+    let mut missed = results.missed();
+    missed
+        .retain(|missed| !allowed.iter().any(|own| own.kind == ConditionKind::NoEffect && own.subject == missed.name));
     let count = |kind| {
         let count = missed.iter().filter(|missed| missed.kind == kind).count();
         (count > 0).then(|| format::plural(count as f64, kind))

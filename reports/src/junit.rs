@@ -1,15 +1,16 @@
-//! Writes checks as JUnit XML for CI systems: one suite per scenario and one test case per check.
+//! Writes checks as JUnit XML for CI systems: one suite per scenario and one test case per check or condition.
 //!
 //! The format is that of Jenkins (junit-10.xsd). An inconclusive check is a skipped case, because it neither failed nor
-//! passed, unless [`strict_text`] is used. A fault that matched no target is also a skipped case. The suite's output
-//! describes the worst incident. Durations are left out: simulated time is not test time, and the file must be the same
-//! on every run.
+//! passed, unless [`strict_text`] is used. The suite's output describes the worst incident. Durations are left out:
+//! simulated time is not test time, and the file must be the same on every run.
 
 use std::fmt::Write as _;
 
+use sim_core::condition::{Condition, ConditionKind, has_criteria};
 use sim_core::results::{Check, Results, Verdict};
 
-use crate::summary::{UNRELIABLE, contradicts_recording, summarise};
+use crate::summary::summarise;
+use crate::verdict::{NO_CHECKS, requirement};
 use crate::{check_descriptions, format};
 
 /// Formats the checks of `results` as JUnit XML. If `whole` is false, the run was interrupted, and the first test case
@@ -25,17 +26,13 @@ pub fn strict_text(results: &Results, whole: bool) -> String {
 
 fn document(results: &Results, whole: bool, is_strict: bool) -> String {
     let suite = attribute(&results.scenario);
-    let missed = results.missed();
-    let mismatches = usize::from(contradicts_recording(results));
-    let failed = results.checked(Verdict::Fail);
-    let inconclusive = results.checked(Verdict::Inconclusive) + mismatches;
+    let cases = cases(results);
+    let count = |verdict: Verdict| cases.iter().filter(|case| case.verdict == verdict).count();
+    let (failed, inconclusive) = (count(Verdict::Fail), count(Verdict::Inconclusive));
     let (failed, skipped) = if is_strict { (failed + inconclusive, 0) } else { (failed, inconclusive) };
-    let counts = format!(
-        "tests=\"{}\" failures=\"{failed}\" errors=\"{}\" skipped=\"{}\"",
-        results.checks.len() + missed.len() + mismatches + 1,
-        u32::from(!whole),
-        skipped + missed.len()
-    );
+    let errors = u32::from(!whole);
+    let counts =
+        format!("tests=\"{}\" failures=\"{failed}\" errors=\"{errors}\" skipped=\"{skipped}\"", cases.len() + 1);
     let mut xml = String::from("<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n");
     // Writing to a String cannot fail.
     let _ = writeln!(xml, "<testsuites name=\"gameday\" {counts}>\n  <testsuite name=\"{suite}\" {counts}>");
@@ -52,19 +49,8 @@ fn document(results: &Results, whole: bool, is_strict: bool) -> String {
     let error =
         (!whole).then(|| "      <error type=\"interrupted\" message=\"the run was interrupted\"/>\n".to_owned());
     case(&mut xml, &suite, "the run comes to its end", error);
-    if mismatches > 0 {
-        let element = if is_strict { "failure type=\"inconclusive\"" } else { "skipped" };
-        let outcome = format!("      <{element} message=\"{UNRELIABLE}\"/>\n");
-        case(&mut xml, &suite, "the scenario matches its recording", Some(outcome));
-    }
-    for check in &results.checks {
-        let name = attribute(&format!("{} {}, {}", check.figure, check.demand, check.during));
-        case(&mut xml, &suite, &name, outcome(results, check, is_strict));
-    }
-    for missed in &missed {
-        let name = attribute(&format!("the {} {} hits its target", missed.kind, missed.name));
-        let skipped = format!("      <skipped message=\"{}\"/>\n", attribute(&missed.describe()));
-        case(&mut xml, &suite, &name, Some(skipped));
+    for own in &cases {
+        case(&mut xml, &suite, &attribute(&own.name), outcome(own, is_strict));
     }
     // If there was an incident but no check failed, put the headline in `system-out`. CI would otherwise show no sign
     // of the incident.
@@ -73,6 +59,43 @@ fn document(results: &Results, whole: bool, is_strict: bool) -> String {
     }
     xml.push_str("  </testsuite>\n</testsuites>\n");
     xml
+}
+
+/// A check or a condition as a test case.
+struct Case {
+    name: String,
+    verdict: Verdict,
+    message: String,
+}
+
+fn cases(results: &Results) -> Vec<Case> {
+    let conditions = results.conditions();
+    let is_judged = has_criteria(&results.checks, &conditions);
+    let of_check = |check: &Check| {
+        let because = if check.reason.is_empty() { String::new() } else { format!("; {}", check.reason) };
+        Case {
+            name: format!("{} {}, {}", check.figure, check.demand, check.during),
+            verdict: check.verdict,
+            message: check_descriptions::describe(results, check, true) + &because,
+        }
+    };
+    let of_condition = |condition: &Condition| Case {
+        name: requirement(results, condition),
+        // A run without checks neither passes nor fails.
+        verdict: if condition.verdict == Verdict::Fail && !is_judged {
+            Verdict::Inconclusive
+        } else {
+            condition.verdict
+        },
+        message: condition.describe(),
+    };
+    let no_checks = (!is_judged).then(|| Case {
+        name: "the scenario has a check".to_owned(),
+        verdict: Verdict::Inconclusive,
+        message: NO_CHECKS.to_owned(),
+    });
+    let conditions = conditions.iter().filter(|condition| condition.kind != ConditionKind::Incomplete);
+    results.checks.iter().map(of_check).chain(conditions.map(of_condition)).chain(no_checks).collect()
 }
 
 fn case(xml: &mut String, suite: &str, name: &str, within: Option<String>) {
@@ -84,11 +107,10 @@ fn case(xml: &mut String, suite: &str, name: &str, within: Option<String>) {
     };
 }
 
-/// Returns the `<failure>` or `<skipped>` element for a check, or `None` if the check passed.
-fn outcome(results: &Results, check: &Check, is_strict: bool) -> Option<String> {
-    let because = if check.reason.is_empty() { String::new() } else { format!("; {}", check.reason) };
-    let message = attribute(&(check_descriptions::describe(results, check, true) + &because));
-    match check.verdict {
+/// Returns the `<failure>` or `<skipped>` element for a test case, or `None` if it passed.
+fn outcome(case: &Case, is_strict: bool) -> Option<String> {
+    let message = attribute(&case.message);
+    match case.verdict {
         Verdict::Pass => None,
         Verdict::Fail => Some(format!("      <failure type=\"check\" message=\"{message}\"/>\n")),
         Verdict::Inconclusive if is_strict => {

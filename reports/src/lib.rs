@@ -84,6 +84,7 @@ mod study_text;
 mod summary;
 pub mod terminal;
 pub mod trace;
+pub mod verdict;
 mod worst_incident_summary;
 
 #[cfg(test)]
@@ -92,6 +93,6 @@ mod run_fixtures;
 mod study_fixtures;
 
 pub use plot::{Plot, RunCharts, plots, png, study_plots};
-pub use study_text::{Constraint, describe_regression};
+pub use study_text::{Constraint, describe_regression, point_label as configuration_label};
 pub use summary::trigger::describe_trigger;
 pub use worst_incident_summary::describe_worst_incident;

@@ -92,7 +92,7 @@ pub(crate) fn group_label(results: &StudyResults, shared: &[Option<usize>]) -> S
 
 /// Labels a configuration with its parameter values: "web.replicas=4 orders.replicas=7". When scenario files are
 /// compared, uses the file's label.
-pub(crate) fn point_label(results: &StudyResults, point: usize) -> String {
+pub fn point_label(results: &StudyResults, point: usize) -> String {
     label_without(results, point, &[])
 }
 
@@ -267,7 +267,7 @@ mod tests {
         assert_eq!(
             headline(&tied()),
             "The best are web=3 orders=8 and web=4 orders=7, tied at node-hours 0.367 h; 1 of 4 configurations misses \
-             a constraint."
+             a constraint or a check."
         );
         let mut results = failing();
         results.points[1].estimates = results.points[0].estimates.clone();

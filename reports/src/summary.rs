@@ -13,6 +13,7 @@ pub(crate) mod requests;
 mod root_cause;
 pub(crate) mod trigger;
 
+use sim_core::condition::{Condition, ConditionKind};
 use sim_core::harm::Harm;
 use sim_core::metric_value::MetricValue;
 use sim_core::results::{Results, Series, Verdict};
@@ -24,16 +25,16 @@ use crate::{check_descriptions, format, metrics_by_subject};
 pub(crate) struct Summary {
     pub(crate) headline: String,
     pub(crate) details: Vec<String>,
-    /// Sets the headline's colour: `Fail` if a check failed, `Inconclusive` if the run has [`problems`].
+    /// Sets the headline's [`colour`].
     pub(crate) verdict: Verdict,
 }
 
 /// The summary describes at most this many incidents, failed checks or other items of one kind, and counts the rest.
 const LISTED_MAX: usize = 3;
 
-/// The text appended to the verdict if the scenario [disagrees with the production data](contradicts_recording) that it
+/// The text appended to the verdict if the scenario disagrees with the production data that it
 /// was calibrated against.
-pub(crate) const UNRELIABLE: &str = "unreliable: the scenario does not match its recording";
+const UNRELIABLE: &str = "unreliable: the scenario does not match its recording";
 
 /// The text appended to the verdict if the run [was stopped early](is_incomplete).
 pub(crate) const INCOMPLETE: &str = "incomplete: the run was stopped early";
@@ -41,11 +42,24 @@ pub(crate) const INCOMPLETE: &str = "incomplete: the run was stopped early";
 /// Describes `results` in sentences, the most serious finding first.
 pub(crate) fn summarise(results: &Results) -> Summary {
     let mut sentences: Vec<String> = violations(results).chain(failed_checks(results)).collect();
+    let conditions = crate::verdict::counted_conditions(results).into_iter();
+    let open = conditions.filter(|own| own.verdict != Verdict::Pass && own.kind != ConditionKind::Incomplete);
+    let (failed, undecided): (Vec<Condition>, Vec<Condition>) = open.partition(|own| own.verdict == Verdict::Fail);
+    let sentence = |label: &str, own: &Condition| format!("{label}: {}.", own.describe());
+    let has_failed_check = !sentences.is_empty();
+    let failed: Vec<String> = failed.iter().map(|own| sentence("Failed", own)).collect();
+    let undecided = undecided.iter().map(|own| sentence("Inconclusive", own));
+    // The incidents explain a failed check best, so the conditions then come after them.
+    let mut objections: Vec<String> = failed.into_iter().chain(undecided).collect();
+    if !has_failed_check {
+        sentences.append(&mut objections);
+    }
     let backlog = requests::backlog(results).map(|text| format!("{text}."));
     // Report a large backlog early in the summary, because it makes the metrics of completed requests misleading.
     let (large_backlog, small_backlog) = if requests::is_overrun(results) { (backlog, None) } else { (None, backlog) };
     sentences.extend(large_backlog);
     sentences.extend(incident::sentences(results));
+    sentences.extend(objections);
     sentences.extend(data_anomalies::lost(results));
     sentences.push(requests::sentence(results));
     sentences.extend(first_causes(results).map(|text| format!("{}.", format::capitalised(&text))));
@@ -62,21 +76,15 @@ pub(crate) fn summarise(results: &Results) -> Summary {
         is_incomplete(results).then_some(INCOMPLETE).into_iter().chain(unreliable(results)).collect();
     let headline =
         doubts.iter().map(|doubt| format::capitalised(doubt) + ". ").collect::<String>() + &sentences.remove(0);
-    let misses = check_descriptions::misses(results);
-    let verdict = match verdict(results) {
-        Verdict::Pass if !misses.is_empty() || results.checked(Verdict::Inconclusive) > 0 => Verdict::Inconclusive,
-        Verdict::Pass if !doubts.is_empty() => Verdict::Inconclusive,
-        verdict => verdict,
-    };
-    let warnings = misses.into_iter().chain(caveats(results)).chain(guesses(results));
-    Summary { headline, details: warnings.chain(sentences).collect(), verdict }
+    let warnings = check_descriptions::misses(results).into_iter().chain(caveats(results)).chain(guesses(results));
+    Summary { headline, details: warnings.chain(sentences).collect(), verdict: colour(results) }
 }
 
-fn verdict(results: &Results) -> Verdict {
-    match results.checked(Verdict::Fail) {
-        0 if problems(results).is_empty() => Verdict::Pass,
-        0 => Verdict::Inconclusive,
-        _ => Verdict::Fail,
+/// The verdict whose colour a headline gets. A pass with [`problems`] gets the colour of a warning.
+pub(crate) fn colour(results: &Results) -> Verdict {
+    match results.verdict() {
+        Verdict::Pass if !problems(results).is_empty() => Verdict::Inconclusive,
+        verdict => verdict,
     }
 }
 
@@ -95,17 +103,13 @@ pub(crate) fn problems(results: &Results) -> Vec<String> {
 pub(crate) fn first_causes(results: &Results) -> Option<String> {
     let mut of_requests = results.troubles.iter().filter(|incident| incident.harm() == Harm::Requests);
     let is_explained = of_requests.any(|incident| !incident.why.chain.is_empty());
-    let is_notable = verdict(results) != Verdict::Pass || requests::has_bad_requests(results);
+    let is_notable =
+        results.checked(Verdict::Fail) > 0 || !problems(results).is_empty() || requests::has_bad_requests(results);
     root_cause::first_causes(results).filter(|_| is_notable && !is_explained)
 }
 
 fn calibration_verdict(results: &Results) -> Option<&str> {
     Some(crate::cluster_lookup::log(results, "calibration")?.rows.first()?.first()?)
-}
-
-/// Whether calibration found that the scenario disagrees with the recorded production data.
-pub(crate) fn contradicts_recording(results: &Results) -> bool {
-    calibration_verdict(results) == Some("mismatch")
 }
 
 /// Returns the text to append to the verdict if calibration found a mismatch with the recorded data, or did not
@@ -120,13 +124,16 @@ pub(crate) fn unreliable(results: &Results) -> Option<&'static str> {
 
 /// Whether the run was stopped before its end.
 pub(crate) fn is_incomplete(results: &Results) -> bool {
-    let mut caveats = crate::cluster_lookup::log(results, "caveats").into_iter().flat_map(|table| &table.rows);
-    caveats.any(|row| row.first().is_some_and(|path| path == "interrupted"))
+    results.conditions().iter().any(|condition| condition.kind == ConditionKind::Incomplete)
 }
 
-/// One warning for each way in which the simulation may be more optimistic than the real system.
+/// One warning for each way in which the simulation may be more optimistic than the real system, unless a condition
+/// reports it.
 pub(crate) fn caveats(results: &Results) -> impl Iterator<Item = String> {
+    let conditions = crate::verdict::counted_conditions(results);
     let rows = crate::cluster_lookup::log(results, "caveats").into_iter().flat_map(|table| &table.rows);
+    let rows = rows
+        .filter(move |row| !conditions.iter().any(|own| row.get(1).is_some_and(|text| own.message.starts_with(text))));
     rows.filter_map(|row| {
         // Show a `calibration` row as a note, not a warning. Such a row only confirms that the run stays within the
         // conditions that calibration has validated.

@@ -115,7 +115,7 @@ pub(crate) fn infeasible(results: &StudyResults, winner: &Winner) -> Option<Stri
     };
     let all = results.points.iter().filter(is_in_group).count();
     let verb = if missed == 1 { "misses" } else { "miss" };
-    (missed > 0).then(|| format!("{missed} of {all} configurations {verb} a constraint"))
+    (missed > 0).then(|| format!("{missed} of {all} configurations {verb} a constraint or a check"))
 }
 
 /// Returns the winner's comparison with the configuration whose result is closest to its own.

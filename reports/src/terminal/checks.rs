@@ -1,30 +1,32 @@
-//! The checks of a run, one per line: the verdict, the observed value and the target.
+//! The checks and conditions of a run, one per line: the verdict, the observed value and the target.
 
 use sim_core::order::Order;
 use sim_core::results::{Results, Verdict};
 
 use super::{BOLD, DIM, GAP, Pen, ROWS_MAX, color_of, indented};
 use crate::check_descriptions;
+use crate::verdict::counted_conditions;
 
-/// Formats the CHECKS section, with failed checks first and inconclusive checks next.
+/// Formats the CHECKS section, with failures first and inconclusive results next.
 pub(super) fn section(results: &Results, width: usize, pen: Pen) -> Vec<String> {
-    if results.checks.is_empty() {
+    let checks = results.checks.iter();
+    let checks =
+        checks.map(|check| (check.verdict, check_descriptions::describe(results, check, true), check.reason.clone()));
+    let conditions = counted_conditions(results).into_iter().map(|own| (own.verdict, own.message, own.help));
+    let mut shown: Vec<(Verdict, String, String)> = checks.chain(conditions).collect();
+    if shown.is_empty() {
         return Vec::new();
     }
-    let mut shown: Vec<_> = results.checks.iter().collect();
     // The sort is stable, so checks with the same verdict keep the scenario's order.
-    shown.order_by_key(|check| (check.verdict == Verdict::Pass, check.verdict != Verdict::Fail));
-    shown.truncate(ROWS_MAX);
-    let indent = shown.iter().map(|check| check.verdict.label().len()).max().unwrap_or(0) + 2 * GAP;
+    shown.order_by_key(|(verdict, ..)| (*verdict == Verdict::Pass, *verdict != Verdict::Fail));
+    let omitted = shown.split_off(shown.len().min(ROWS_MAX)).len();
+    let indent = shown.iter().map(|(verdict, ..)| verdict.label().len()).max().unwrap_or(0) + 2 * GAP;
     let mut lines = vec![pen.paint(BOLD, "CHECKS")];
-    for check in &shown {
-        let label = format!("  {}", check.verdict.label().to_uppercase());
-        let text = check_descriptions::describe(results, check, true);
-        lines.extend(pen.labelled((color_of(check.verdict), &label), &text, indent, width));
-        lines.extend(indented(&check.reason, indent, width).iter().map(|line| pen.paint(DIM, line)));
+    for (verdict, text, reason) in &shown {
+        let label = format!("  {}", verdict.label().to_uppercase());
+        lines.extend(pen.labelled((color_of(*verdict), &label), text, indent, width));
+        lines.extend(indented(reason, indent, width).iter().map(|line| pen.paint(DIM, line)));
     }
-    if results.checks.len() > shown.len() {
-        lines.push(pen.paint(DIM, &format!("  … and {} more", results.checks.len() - shown.len())));
-    }
+    lines.extend((omitted > 0).then(|| pen.paint(DIM, &format!("  … and {omitted} more"))));
     lines
 }

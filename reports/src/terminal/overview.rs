@@ -1,10 +1,12 @@
 //! The first sections of a run summary: the verdict, incidents, other findings, requests and latency.
 
+use sim_core::condition::{Condition, ConditionKind, has_criteria};
 use sim_core::results::{Results, Verdict};
 
 use super::{BOLD, GAP, Pen, YELLOW, color_of, cut, display_width, indented, wrapped};
 use crate::summary::incident::{self, Incident};
 use crate::summary::{self, cluster, data_anomalies, monitoring, releases_and_dora, requests};
+use crate::verdict::{counted_conditions, label};
 use crate::{check_descriptions, format};
 
 /// The column at which the text beside a section heading starts.
@@ -12,18 +14,17 @@ const INDENT: usize = 10;
 
 /// The scenario's name and verdict, with the duration, seed and replications beside or below them.
 pub(super) fn title(results: &Results, width: usize, pen: Pen) -> Vec<String> {
-    let (mut verdict, mut text) = verdict(results);
+    let (verdict, mut text) = (summary::colour(results), verdict_text(results));
     if summary::is_incomplete(results) {
-        (verdict, text) = match verdict {
-            Verdict::Fail => (verdict, format!("{text}; {}", summary::INCOMPLETE)),
-            _ => (Verdict::Inconclusive, "INCOMPLETE (the run was stopped early)".to_owned()),
+        text = match verdict {
+            Verdict::Fail => format!("{text}; {}", summary::INCOMPLETE),
+            _ => "INCOMPLETE (the run was stopped early)".to_owned(),
         };
     }
     for doubt in
         check_descriptions::miss_count(results).into_iter().chain(summary::unreliable(results).map(str::to_owned))
     {
         text = format!("{text}; {doubt}");
-        verdict = if verdict == Verdict::Fail { verdict } else { Verdict::Inconclusive };
     }
     let title = format!("{}: {text}", cut(&results.scenario, width - 1));
     let paint = |line: &str| pen.paint(BOLD, &pen.paint(color_of(verdict), line));
@@ -39,25 +40,30 @@ pub(super) fn title(results: &Results, width: usize, pen: Pen) -> Vec<String> {
     wrapped(&title, width).iter().map(|line| paint(line)).chain(wrapped(&settings, width)).collect()
 }
 
-/// Returns the verdict that sets the title's colour, and its text: "FAILED (1 of 3 checks)".
+/// The verdict in words: "FAILED (1 of 3 checks)", or "FAILED (unrecovered incident)" if only a condition failed.
 ///
-/// If no check failed, the text also names any incidents, data loss or backlog, so that passing checks cannot hide
-/// them.
-fn verdict(results: &Results) -> (Verdict, String) {
-    let of_all = |verdict| format!("{} of {} checks", results.checked(verdict), results.checks.len());
-    if results.checked(Verdict::Fail) > 0 {
-        return (Verdict::Fail, format!("FAILED ({})", of_all(Verdict::Fail)));
-    }
+/// Unless the run failed, the text also names any incidents, data loss or backlog, so that a pass cannot hide them.
+fn verdict_text(results: &Results) -> String {
+    let verdict = results.verdict();
+    let conditions = counted_conditions(results);
     let problems = summary::problems(results);
-    let color = if problems.is_empty() { Verdict::Pass } else { Verdict::Inconclusive };
     let problems = format::list(&problems, problems.len());
     let with = if problems.is_empty() { String::new() } else { format!(", with {problems}") };
-    if results.checked(Verdict::Inconclusive) > 0 {
-        (Verdict::Inconclusive, format!("INCONCLUSIVE ({}){with}", of_all(Verdict::Inconclusive)))
-    } else if !results.checks.is_empty() {
-        (color, format!("PASSED ({}){with}", of_all(Verdict::Pass)))
+    let deciding = conditions.iter().find(|condition| condition.verdict == verdict);
+    let because = match (results.checked(verdict), deciding) {
+        (0, Some(_)) if verdict == Verdict::Pass => "steady state".to_owned(),
+        (0, Some(condition)) if is_in_title(results, condition) => check_descriptions::totals(results),
+        (0, Some(condition)) => label(condition).to_owned(),
+        (count, _) => format!("{count} of {} checks", results.checks.len()),
+    };
+    if verdict == Verdict::Fail {
+        format!("FAILED ({because})")
+    } else if verdict == Verdict::Pass {
+        format!("PASSED ({because}){with}")
+    } else if has_criteria(&results.checks, &conditions) {
+        format!("INCONCLUSIVE ({because}){with}")
     } else if !problems.is_empty() {
-        (color, format!("DEGRADED ({problems}; no checks)"))
+        format!("DEGRADED ({problems}; no checks)")
     } else {
         let errors = requests::error_rate(results).filter(|rate| *rate > 0.0);
         let errors = errors.map_or_else(String::new, |rate| format!("{} error rate; ", format::percent(rate)));
@@ -65,9 +71,14 @@ fn verdict(results: &Results) -> (Verdict, String) {
         // slowness that lasts the whole run, since it may be intended.
         let slow = requests::slow(results)
             .map(|share| format!("{} slower than {}; ", format::percent(share), format::duration(results.limit_s)));
-        let color = if slow.is_some() { Verdict::Inconclusive } else { color };
-        (color, format!("NO INCIDENTS ({errors}{}no checks)", slow.unwrap_or_default()))
+        format!("NO INCIDENTS ({errors}{}no checks)", slow.unwrap_or_default())
     }
+}
+
+/// Whether [`title`] appends `condition` to the verdict, after the totals of the checks.
+fn is_in_title(results: &Results, condition: &Condition) -> bool {
+    let is_missed = condition.kind == ConditionKind::NoEffect && check_descriptions::miss_count(results).is_some();
+    !results.checks.is_empty() && (is_missed || condition.kind == ConditionKind::Calibration)
 }
 
 /// Formats the warnings about faults that matched no target, behaviour that is not simulated, and guessed input values.
@@ -136,7 +147,7 @@ mod tests {
     use crate::run_fixtures;
 
     fn text(results: &Results) -> String {
-        verdict(results).1
+        verdict_text(results)
     }
 
     #[test]
@@ -146,9 +157,12 @@ mod tests {
         results.checks.remove(1);
         assert_eq!(text(&results), "INCONCLUSIVE (1 of 3 checks), with 1 incident");
         results.checks.remove(1);
-        assert_eq!(verdict(&results), (Verdict::Inconclusive, "PASSED (2 of 2 checks), with 1 incident".to_owned()));
+        assert_eq!(text(&results), "PASSED (2 of 2 checks), with 1 incident");
+        let mut failed = results.clone();
+        failed.set_conditions(&[Condition::new(ConditionKind::Abort, "", Verdict::Fail, String::new(), String::new())]);
+        assert_eq!(text(&failed), "FAILED (aborted by the guard)");
         results.troubles.clear();
-        assert_eq!(verdict(&results), (Verdict::Pass, "PASSED (2 of 2 checks)".to_owned()));
+        assert_eq!(text(&results), "PASSED (2 of 2 checks)");
     }
 
     #[test]

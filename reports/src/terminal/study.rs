@@ -272,7 +272,7 @@ mod tests {
         Does it matter?
 
         The best are web=3 orders=8 and web=4 orders=7, tied at node-hours 0.367 h; 1 of 4 configurations
-        misses a constraint.
+        misses a constraint or a check.
           web=4 orders=7 meets good_share > 99% with 99.490 ± 0.060%
           web=3 orders=8 meets good_share > 99% with 99.35 ± 0.38% (interval includes 99%)
 

@@ -1,0 +1,60 @@
+//! Explains a verdict: the checks and conditions that stand in the way of a pass.
+
+use sim_core::condition::{Condition, ConditionKind, has_criteria};
+use sim_core::order::Order;
+use sim_core::results::{Check, Results, Verdict};
+
+use crate::check_descriptions;
+
+/// Why a scenario without checks cannot pass.
+pub(crate) const NO_CHECKS: &str = "the scenario has no checks; add an SLO to `expect`";
+
+/// The reasons why `checks` and `conditions` are not a pass, as clauses. Failures come first.
+pub fn reasons(checks: &[Check], conditions: &[Condition]) -> Vec<String> {
+    let of_checks = checks.iter().map(|check| (check.verdict, check_descriptions::with_reason(check)));
+    let of_conditions = conditions.iter().map(|condition| (condition.verdict, condition.describe()));
+    let mut all: Vec<_> = of_checks.chain(of_conditions).filter(|(verdict, _)| *verdict != Verdict::Pass).collect();
+    all.order_by_key(|(verdict, _)| *verdict != Verdict::Fail);
+    let no_checks = (!has_criteria(checks, conditions)).then(|| NO_CHECKS.to_owned());
+    all.into_iter().map(|(_, text)| text).chain(no_checks).collect()
+}
+
+/// The conditions that count towards the verdict of a run. A run without checks has none.
+pub(crate) fn counted_conditions(results: &Results) -> Vec<Condition> {
+    Some(results.conditions()).filter(|conditions| has_criteria(&results.checks, conditions)).unwrap_or_default()
+}
+
+/// A few words for a condition that does not pass, for a title.
+pub(crate) fn label(condition: &Condition) -> &'static str {
+    match condition.kind {
+        ConditionKind::Unrecovered if condition.harm.is_some_and(|harm| harm.is_permanent()) => "permanent harm",
+        ConditionKind::Unrecovered if condition.verdict == Verdict::Fail => "unrecovered incident",
+        ConditionKind::Unrecovered => "too short to show a recovery",
+        ConditionKind::Overload => "requests pile up",
+        ConditionKind::SteadyState => "steady state violated",
+        ConditionKind::Abort => "aborted by the guard",
+        ConditionKind::NoEffect => "a fault or action did not act",
+        ConditionKind::Gap => "depends on something that is not modelled",
+        ConditionKind::Calibration => "the scenario does not match its recording",
+        _ => "the run was stopped early",
+    }
+}
+
+/// What a condition requires, as the name of a test case.
+pub(crate) fn requirement(results: &Results, Condition { kind, harm, subject, .. }: &Condition) -> String {
+    match kind {
+        ConditionKind::Unrecovered => {
+            format!("{subject} has no lasting harm: {}", harm.map(|harm| harm.label()).unwrap_or_default())
+        }
+        ConditionKind::Overload => "requests do not pile up".to_owned(),
+        ConditionKind::SteadyState => format!("the steady state {subject} holds"),
+        ConditionKind::Abort => "the guard does not abort the experiment".to_owned(),
+        ConditionKind::NoEffect => {
+            let missed = results.missed().into_iter().find(|missed| missed.name == *subject);
+            format!("the {} {subject} hits its target", missed.as_ref().map_or("fault", |missed| &missed.kind))
+        }
+        ConditionKind::Gap => format!("the result does not depend on {subject}"),
+        ConditionKind::Calibration => "the scenario matches its recording".to_owned(),
+        _ => "the run comes to its end".to_owned(),
+    }
+}
