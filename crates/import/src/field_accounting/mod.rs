@@ -3,6 +3,7 @@
 //! A setting counts as modelled only when a value in the generated scenario cites it as its source. A setting that is
 //! parsed but never reaches the scenario is therefore reported too.
 
+pub(crate) mod exposure;
 mod field_severity;
 mod redaction;
 
@@ -11,6 +12,7 @@ use std::fmt;
 
 use serde::Serialize;
 
+use self::exposure::Exposure;
 use self::field_severity::{Class, Classes};
 pub(crate) use self::redaction::node as shown_value;
 use crate::value_origin::{Location, Origin};
@@ -38,6 +40,9 @@ pub struct Omission {
     /// Whether this is a misconfiguration that is likely to cause an outage, rather than just an unmodelled field.
     #[serde(skip)]
     pub(crate) is_mistake: bool,
+    /// The events that expose the omission, if its reader knows them.
+    #[serde(skip)]
+    pub(crate) exposure: Option<Exposure>,
 }
 
 impl Omission {
@@ -46,7 +51,17 @@ impl Omission {
         let kind = kind.to_owned();
         let name = name.to_owned();
         let field = field.to_owned();
-        Omission { location, kind, name, field, value: None, reason: None, affects_traffic: true, is_mistake: false }
+        Omission {
+            location,
+            kind,
+            name,
+            field,
+            value: None,
+            reason: None,
+            affects_traffic: true,
+            is_mistake: false,
+            exposure: None,
+        }
     }
 
     /// Whether this is a misconfiguration that is likely to cause an outage, rather than just an unmodelled field.
@@ -58,6 +73,10 @@ impl Omission {
     pub(crate) fn value(self, text: &str) -> Omission {
         let words: Vec<&str> = text.split_whitespace().map(|word| redaction::word(word, &self.field)).collect();
         Omission { value: words.iter().any(|word| *word != redaction::HIDDEN).then(|| words.join(" ")), ..self }
+    }
+
+    pub(crate) fn exposed(self, exposure: Exposure) -> Omission {
+        Omission { exposure: Some(exposure), ..self }
     }
 
     pub(crate) fn reason(self, reason: impl Into<String>) -> Omission {

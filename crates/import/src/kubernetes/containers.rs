@@ -9,6 +9,8 @@ use super::field_values::choice;
 use super::probes::{Script, hooks, probes};
 use super::{KNATIVE_SERVICE, resources};
 use crate::Reading;
+use crate::field_accounting::Omission;
+use crate::field_accounting::exposure::Exposure;
 use crate::port_protocols::is_multiplexed;
 use crate::system::{Container, ContainerRole, Member, System, Workload};
 use crate::value_origin::Origins;
@@ -95,7 +97,7 @@ pub(super) fn members(
     if let Some(main) = find_main(template, &workload.name, &members[init.len()..], regular) {
         members[init.len() + main].role = ContainerRole::Main;
     }
-    note_injection(template, &workload.name, &members, &mut reading.system);
+    report_injection(template, workload, &members, &mut reading.system);
     Ok(members)
 }
 
@@ -167,8 +169,8 @@ fn find_main(template: &Node, workload: &str, members: &[Member], nodes: &[Node]
     (0..members.len()).max_by_key(rank)
 }
 
-/// Adds a note for each mesh sidecar that the cluster would inject but that is missing from the manifest.
-fn note_injection(template: &Node, workload: &str, members: &[Member], system: &mut System) {
+/// Reports each mesh sidecar that the cluster would inject but that is missing from the manifest.
+fn report_injection(template: &Node, workload: &Workload, members: &[Member], system: &mut System) {
     let has_setting = |key: &str, value: &str| {
         ["metadata.annotations", "metadata.labels"].iter().any(|at| template.at(at).key(key).text() == Some(value))
     };
@@ -178,7 +180,11 @@ fn note_injection(template: &Node, workload: &str, members: &[Member], system: &
     ] {
         if is_injected && !members.iter().any(|member| member.container.name == mesh) {
             let text = format!("the injected sidecar {mesh} is not in the files; import the output of `{command}`");
-            system.note(workload, text);
+            system.note(&workload.name, text);
+            let location = workload.origins.of("").find_map(|origin| origin.location()).cloned().unwrap_or_default();
+            let omission = Omission::new(location, &workload.kind, &workload.name, mesh);
+            let reason = "an injected sidecar can stop before the application, and cut its requests";
+            system.ledger.report(omission.reason(reason).exposed(Exposure::OF_SIDECAR));
         }
     }
 }

@@ -92,8 +92,8 @@ impl Walk<'_> {
             } else {
                 match self.disk.entries(&path) {
                     Ok(entries) => self.folder(&path, entries),
-                    // Build tools create such links, such as `bazel-out`. No commit has the files behind them.
-                    Err(reason @ DiskError::LeavesRepository) => {
+                    // Build tools create such links, such as `bazel-out`. If Git ignores one, no commit deploys it.
+                    Err(reason @ DiskError::LeavesRepository) if is_ignored_by_git(&path) => {
                         self.skip(&path, SkipKind::Ignored, &reason.to_string())
                     }
                     Err(reason) => self.skip(&path, SkipKind::Unreadable, &reason.to_string()),
@@ -172,4 +172,10 @@ impl Walk<'_> {
     fn skip(&mut self, path: &Path, kind: SkipKind, reason: &str) {
         self.skipped.push(Skipped::new(path, kind, reason));
     }
+}
+
+fn is_ignored_by_git(path: &Path) -> bool {
+    let mut git = std::process::Command::new("git");
+    git.arg("-C").arg(real(parent(path))).args(["check-ignore", "-q", "--", file_name(path)]);
+    git.output().is_ok_and(|output| output.status.success())
 }

@@ -1,13 +1,11 @@
-//! Writes the notes about the import into the scenario: the header comment and the `not_modelled` list.
+//! Writes the notes about the import into the scenario's header comment.
 
-use crate::ImportError;
 use crate::field_accounting::Omission;
-use crate::ron_output::{Entry, element, field, list, text};
 use crate::system::System;
 
 /// The maximum number of items in each list of import notes, because a scenario file has a size limit. With `--format
 /// json`, all items are listed.
-const ITEMS_MAX: usize = 200;
+pub(super) const ITEMS_MAX: usize = 200;
 const FILES_MAX: usize = 10;
 
 impl System {
@@ -41,14 +39,6 @@ impl System {
         }
         header
     }
-}
-
-/// Builds the `not_modelled` field, which lists unreadable input and omitted settings that affect traffic. Every run
-/// warns about its entries.
-pub(super) fn not_modelled(errors: &[ImportError], omissions: &[Omission]) -> Entry {
-    let omitted = omissions.iter().filter(|omission| omission.affects_traffic).map(ToString::to_string);
-    let items = bounded(errors.iter().map(ToString::to_string).chain(omitted).collect());
-    field("not_modelled", list(items.iter().map(|item| element(text(item))).collect())).optional()
 }
 
 fn bounded(mut items: Vec<String>) -> Vec<String> {

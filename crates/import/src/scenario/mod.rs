@@ -13,6 +13,7 @@ mod containers;
 mod data_stores;
 mod endpoints;
 mod faults;
+mod gaps;
 mod healthy_load_guesses;
 mod import_notes;
 mod monitoring;
@@ -56,8 +57,9 @@ impl System {
         }
         let mut citations = Citations::default();
         entries.iter().for_each(|entry| entry.citations(&mut citations));
-        let omissions = self.ledger.close(&citations);
-        entries.push(import_notes::not_modelled(&[&self.errors[..], &self.unread].concat(), &omissions));
+        let mut omissions = self.ledger.close(&citations);
+        omissions.extend(self.omitted_behaviour());
+        entries.push(self.not_modelled(&omissions));
         Draft { header: self.header(files, &omissions), root: element(fields("Scenario", entries)), omissions }
     }
 

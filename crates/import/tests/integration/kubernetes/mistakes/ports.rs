@@ -26,7 +26,9 @@ fn undeclared_port_is_not_reported_if_the_pod_may_listen_on_it() {
     let of_database = "env:\n        - { name: HOST, value: db }\n        - { name: PORT, value: '5432' }\n";
     assert_correct(&shop(&[("env:\n", of_database)], &[]));
     let probed = ("tcpSocket: { port: 8080 }", "tcpSocket: { port: 10254 }");
-    assert_correct(&shop(&[probed, ("example/api", "registry.k8s.io/ingress-nginx/controller:v1.12.0")], &[]));
+    let found =
+        super::mistakes(&shop(&[probed, ("example/api", "registry.k8s.io/ingress-nginx/controller:v1.12.0")], &[]));
+    assert!(found.iter().all(|omission| !omission.is_mistake()), "{found:?}");
     let metrics = "{ name: http, port: 8000, targetPort: 8080 }, { name: metrics, port: 9090 }";
     assert_correct(&shop(&[("{ port: 8000, targetPort: 8080 }", metrics)], &[]));
     let of_operator = object("v1", "Service", "other", "spec: { selector: { operator: x }, ports: [{ port: 80 }] }");

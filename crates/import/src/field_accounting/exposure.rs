@@ -1,0 +1,26 @@
+//! The events in which an omission can change the result of a run.
+
+/// The events that start or stop pods.
+pub(crate) const POD_CHANGES: &[&str] = &["Fault", "Release", "Scaling"];
+/// The events in which calls can fail.
+pub(crate) const ANY_EVENT: &[&str] = &["Fault", "DependencyFault", "Release", "Scaling"];
+
+/// The events that expose an omission, and what to add to the scenario, if the importer knows both.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Exposure {
+    pub(crate) events: &'static [&'static str],
+    pub(crate) add: &'static str,
+}
+
+impl Exposure {
+    pub(crate) const OF_SIDECAR: Exposure = Exposure {
+        events: POD_CHANGES,
+        add: "add the sidecar to the service's `pod`, or import the injected manifest",
+    };
+    pub(crate) const OF_PLATFORM: Exposure = Exposure {
+        events: &["Fault", "Release"],
+        add: "route the requests through this service, or set `cluster.dns`",
+    };
+    pub(crate) const OF_REPLICAS: Exposure =
+        Exposure { events: &["Release"], add: "remove `replicas` from the manifest, or add `gitops` to the service" };
+}
