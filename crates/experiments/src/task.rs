@@ -11,7 +11,7 @@ use language::text::{Code, Diagnostic, Diagnostics, Source};
 use language::{Loaded, outages};
 use serde::Serialize;
 use sim_core::metric;
-use sim_core::results::Results;
+use sim_core::results::{Results, Verdict};
 
 /// The random seeds with which a proposed fix for an outage exercise is simulated and scored.
 pub const SEEDS: [u64; 3] = [1, 2, 3];
@@ -34,7 +34,7 @@ pub struct Score {
     pub good_share: f64,
     /// The mean total replica count of all services.
     pub servers: f64,
-    /// Whether the target for good requests was met.
+    /// Whether the target for good requests was met, without a failed condition such as lost data.
     pub served: bool,
     /// Whether the replica count was within the budget.
     pub within_budget: bool,
@@ -91,7 +91,8 @@ impl Attempt {
         };
         let good_share = value("run", "", metric::GOOD_SHARE).unwrap_or(0.0) / 100.0;
         let servers = self.changed.scenario.services.iter().map(servers_of).sum();
-        let served = good_share >= self.task.good.fraction();
+        let is_sound = results.conditions().iter().all(|condition| condition.verdict != Verdict::Fail);
+        let served = good_share >= self.task.good.fraction() && is_sound;
         let within_budget = servers <= f64::from(self.task.servers);
         Score { seed: results.seed, good_share, servers, served, within_budget }
     }

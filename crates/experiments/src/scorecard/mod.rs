@@ -15,6 +15,7 @@ mod trial;
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use gameday_analysis::assessment::UNSCORED;
 use gameday_analysis::run::observe;
 use language::Loaded;
 use language::schema::During;
@@ -59,6 +60,8 @@ pub fn attach(loaded: &Loaded, results: &mut Results, scores: Vec<Score>) {
         results.figures.insert(position.unwrap_or(results.figures.len()), value);
     }
     results.checks.extend(loaded.scenario.min_resilience_score.map(|least| check(least, score)));
+    let conditions = results.conditions().into_iter().filter(|condition| condition.subject != UNSCORED);
+    results.set_conditions(&conditions.collect::<Vec<_>>());
     results.scorecard = scores;
 }
 

@@ -29,6 +29,7 @@ use std::cell::OnceCell;
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use gameday_analysis::report::{Report, report};
 use gameday_analysis::run::Run;
 use language::Loaded;
 use language::schema::Scenario;
@@ -38,7 +39,7 @@ use sim_core::results::Results;
 use self::candidate_search::CandidateSearch;
 pub use self::candidates::Candidates;
 use self::candidates::State;
-pub(super) use self::checks::{CHECK, check_values};
+pub(super) use self::checks::{CHECK, fill_check_values};
 use self::criteria::Criteria;
 use self::ranking::Ranking;
 pub use self::report::{
@@ -104,12 +105,12 @@ impl Request {
         let base = configs.baseline.clone();
         let Some(first) = simulate(&base, 1, work.stop) else { return Ok(None) };
         let points = 1 + offers.all.len() as u64;
-        let default = (EVENTS / first.results.events.max(1)).max(3 * points);
+        let default = (EVENTS / first.run.results.events.max(1)).max(3 * points);
         let planned = runs(default, 0);
         let each = (planned / (6 * points)).clamp(1, FIRST_MAX) as u32;
 
         let reported = configs.plan.metrics.len();
-        let mut criteria = Criteria::new(&mut configs.plan, &base.scenario, &first.results);
+        let mut criteria = Criteria::new(&mut configs.plan, &base.scenario, &first.assessment);
         let mut runner = Runner::new(configs, work);
         let own = base.scenario.replications;
         runner.extend(&[0], each.max(own.min((planned / 4).try_into().unwrap_or(u32::MAX))))?;
@@ -121,7 +122,9 @@ impl Request {
         }
         let needed = criteria.first_incident(&runner).map_or(own, |replication| replication + 1);
         let diagnosis = if needed > 1 { simulate(&base, needed, work.stop) } else { Some(first) };
-        let Some(Run { results: mut baseline, overload, .. }) = diagnosis else { return Ok(None) };
+        let Some(Run { results: mut baseline, overload, .. }) = diagnosis.map(|report| report.run) else {
+            return Ok(None);
+        };
         if overload.is_none() {
             // Ignore the result: if confirmation is interrupted, the triggers simply remain marked as inferred.
             crate::confirm::confirm(&base.scenario, &base.inputs, &mut baseline, work.progress, work.stop);
@@ -182,11 +185,9 @@ impl CandidateSearch<'_> {
     }
 }
 
-/// Runs a scenario's first replications with full results, because stored replications have no incidents or causes.
-/// `None` if the run was stopped.
-fn simulate(loaded: &Loaded, replications: u32, stop: &AtomicBool) -> Option<Run> {
-    let scenario = Scenario { replications, ..loaded.scenario.clone() };
-    let run =
-        (!stop.load(Ordering::Relaxed)).then(|| gameday_analysis::run::run(&scenario, &loaded.inputs, &(), stop))?;
-    (!run.interrupted || !stop.load(Ordering::Relaxed)).then_some(run)
+/// Runs a scenario's first replications with full results, which the diagnosis needs. `None` if the run was stopped.
+fn simulate(loaded: &Loaded, replications: u32, stop: &AtomicBool) -> Option<Report> {
+    let loaded = Loaded { scenario: Scenario { replications, ..loaded.scenario.clone() }, ..loaded.clone() };
+    let report = (!stop.load(Ordering::Relaxed)).then(|| report(&loaded, &(), stop))?;
+    (!report.run.interrupted || !stop.load(Ordering::Relaxed)).then_some(report)
 }

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use gameday_analysis::assessment::Assessment;
 use gameday_analysis::metrics::names::Catalogue;
 use gameday_analysis::metrics::{PROBABILITY, over_replications};
 use sim_core::digest::Digest;
@@ -11,7 +12,7 @@ use sim_core::order::Order;
 use sim_core::stats::{Interval, Welford, holm, student_p_value};
 use sim_core::study::{Comparison, Estimate, Factor, Point, StudyResults, Verdict, Winner};
 
-use super::execute::Sample;
+use super::execute::{Sample, assessment};
 use super::plan::Plan;
 use super::stored_mean_comparison::{LEVEL, Summary, unpaired};
 use super::varied_parameters::Level;
@@ -55,10 +56,13 @@ pub fn analyse_with_summaries(plan: &Plan, samples: &[Vec<Sample>], summaries: &
             comparisons.extend(comparator.family(metric, &pairs));
         }
     }
+    let assessed = plan.groups.iter().flatten().filter_map(|point| Some((*point, assessment(&samples[*point])?)));
+    let assessed: BTreeMap<usize, Assessment> = assessed.collect();
+    let feasible = |group: &[usize]| acceptable(plan, &points, group, &|point| assessed.get(&point));
     let goal = plan.goal.as_ref().map(|goal| (plan.index_of(&goal.metric), goal.least));
     let winners = match goal.or_else(|| comparator.default_goal(&plan.groups)) {
         Some((metric, least)) => {
-            let best = |group: &Vec<usize>| comparator.winner(metric, least, &feasible(plan, &points, group), group);
+            let best = |group: &Vec<usize>| comparator.winner(metric, least, &feasible(group), group);
             // Skip groups with a single configuration unless the study has a goal, because there is nothing to compare.
             plan.groups.iter().filter(|group| goal.is_some() || group.len() > 1).filter_map(best).collect()
         }
@@ -67,8 +71,10 @@ pub fn analyse_with_summaries(plan: &Plan, samples: &[Vec<Sample>], summaries: &
     // Omit the Pareto frontier if there are several groups, because they differ in conditions that the user cannot
     // choose, such as load.
     let frontier_metrics = if plan.groups.len() <= 1 { frontier_metrics(plan) } else { Vec::new() };
-    let is_infeasible = |group: &Vec<usize>| feasible(plan, &points, group).is_empty();
+    let is_infeasible = |group: &Vec<usize>| feasible(group).is_empty();
     let is_unmet = winners.is_empty() && (plan.goal.is_some() || plan.groups.iter().all(is_infeasible));
+    let limits = plan.limits.iter().map(|limit| limit.text.clone());
+    let required = limits.chain(assessed.values().any(is_rejected).then(|| "the conditions of a pass".to_owned()));
     StudyResults {
         study: plan.name.clone(),
         description: plan.description.clone(),
@@ -79,7 +85,7 @@ pub fn analyse_with_summaries(plan: &Plan, samples: &[Vec<Sample>], summaries: &
         frontier: frontier(&points, &metrics, &frontier_metrics),
         frontier_metrics,
         comparisons,
-        unmet: plan.limits.iter().filter(|_| is_unmet).map(|limit| limit.text.clone()).collect(),
+        unmet: required.filter(|_| is_unmet).collect(),
         winners,
         factors,
         metrics,
@@ -93,12 +99,34 @@ pub(super) fn against(plan: &Plan, results: &StudyResults, metric: usize, best: 
     comparator.over(metric, best, others, vec![None; results.factors.len()])
 }
 
-/// Returns the configurations in `group` whose mean metrics meet the study's limits (`subject_to`).
-fn feasible(plan: &Plan, points: &[Point], group: &[usize]) -> Vec<usize> {
-    let keeps = |point: &usize| {
-        plan.limits.iter().all(|limit| limit.excess(points[*point].estimates[plan.index_of(&limit.metric)].mean) <= 0.0)
-    };
-    group.iter().copied().filter(keeps).collect()
+/// The configurations in `group` that meet the study's limits, and that their assessment does not reject.
+///
+/// Without checks, nothing is rejected outright: configurations with lasting harm are left out only if there are others.
+pub(super) fn acceptable<'a>(
+    plan: &Plan,
+    points: &[Point],
+    group: &[usize],
+    assessment: &dyn Fn(usize) -> Option<&'a Assessment>,
+) -> Vec<usize> {
+    let is_allowed =
+        |point: &usize| meets_limits(plan, &points[*point]) && !assessment(*point).is_some_and(is_rejected);
+    let allowed: Vec<usize> = group.iter().copied().filter(is_allowed).collect();
+    let unharmed: Vec<usize> =
+        allowed.iter().copied().filter(|point| assessment(*point).is_none_or(Assessment::is_eligible)).collect();
+    if unharmed.is_empty() { allowed } else { unharmed }
+}
+
+/// Whether the scenario has checks, and a configuration with this `assessment` must not be recommended.
+pub(super) fn is_rejected(assessment: &Assessment) -> bool {
+    !assessment.is_eligible() && assessment.has_criteria()
+}
+
+/// Whether the metrics of `point` meet the study's limits (`subject_to`).
+fn meets_limits(plan: &Plan, point: &Point) -> bool {
+    plan.limits.iter().all(|limit| match &point.estimates[plan.index_of(&limit.metric)] {
+        Estimate { samples, mean, .. } if samples.is_empty() => limit.excess(*mean) <= 0.0,
+        Estimate { samples, .. } => limit.excess_over(samples) <= 0.0,
+    })
 }
 
 /// Compares each study with the first, pairing the points that have the same label. All studies must have the same

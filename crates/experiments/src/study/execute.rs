@@ -6,16 +6,19 @@
 use std::collections::BTreeSet;
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
-use gameday_analysis::cell::{Cell, CellName, Fingerprint, strip_checksum, with_checksum};
+use gameday_analysis::Progress;
+use gameday_analysis::assessment::{Assessment, Evidence, assess_stored};
+use gameday_analysis::cell::{CellName, Fingerprint, strip_checksum, with_checksum};
 use gameday_analysis::metrics::over_replications;
-use gameday_analysis::{Progress, run};
+use gameday_analysis::record::{self, RunRecord};
 use language::Loaded;
 use sim_core::order::Order;
 use sim_core::rng::{hash_name, mix};
 
-use super::advise::{CHECK, check_values};
+use super::advise::{CHECK, fill_check_values};
 use super::configurations::Configurations;
 use super::plan::{Plan, Repeat};
 use super::work_sharing::{ClaimResult, Record, Store, gather, once};
@@ -55,12 +58,19 @@ pub struct Work<'a> {
     pub share: Share,
 }
 
-/// The values of the plan's metrics in one replication of one configuration.
+/// The values of the plan's metrics, and the evidence, in one replication of one configuration.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Sample {
     pub(super) values: Vec<f64>,
     pub(super) digest: u64,
     pub(super) events: u64,
+    /// `None` if an earlier release stored the replication.
+    pub(super) evidence: Option<Arc<Evidence>>,
+}
+
+/// Assesses the replications of one configuration. `None` if there are none, or if they have no evidence.
+pub(super) fn assessment(samples: &[Sample]) -> Option<Assessment> {
+    assess_stored(samples.iter().map(|sample| &sample.evidence))
 }
 
 /// The outcome of executing a study's plan.
@@ -74,21 +84,31 @@ pub enum Finished {
     Stopped,
 }
 
-/// A batch is stored as one line per run, with only the plan's metrics.
+/// A batch is stored as one line per run, with only the plan's metrics. The evidence follows a tab.
 impl Record for Vec<Sample> {
     fn text(&self) -> String {
-        let line = |Sample { values, digest, events }: &Sample| {
-            values.iter().fold(format!("{digest:016x} {events}"), |line, value| format!("{line} {value}")) + "\n"
+        let line = |Sample { values, digest, events, evidence }: &Sample| {
+            let line = values.iter().fold(format!("{digest:016x} {events}"), |line, value| format!("{line} {value}"));
+            evidence.iter().fold(line, |line, evidence| format!("{line}\t{}", evidence.to_json())) + "\n"
         };
         with_checksum(self.iter().map(line).collect())
     }
 
     fn parse(text: &str) -> Option<Vec<Sample>> {
         let sample = |line: &str| {
+            let (line, evidence) = match line.split_once('\t') {
+                Some((line, json)) => (line, Some(Arc::new(Evidence::from_json(json)?))),
+                None => (line, None),
+            };
             let mut words = line.split(' ');
             let digest = u64::from_str_radix(words.next()?, 16).ok()?;
             let events = words.next()?.parse().ok()?;
-            Some(Sample { values: words.map(|word| word.parse().ok()).collect::<Option<_>>()?, digest, events })
+            Some(Sample {
+                values: words.map(|word| word.parse().ok()).collect::<Option<_>>()?,
+                digest,
+                events,
+                evidence,
+            })
         };
         strip_checksum(text)?.lines().map(sample).collect()
     }
@@ -137,7 +157,8 @@ impl Work<'_> {
                     interval.half_width() <= precision.ci_width.fraction() * interval.value.abs()
                 })
         };
-        samples.len() as u32 >= precision.cap || metrics.iter().all(narrow)
+        let is_decided = || assessment(samples).is_none_or(|assessment| !assessment.needs_replications());
+        samples.len() as u32 >= precision.cap || metrics.iter().all(narrow) && is_decided()
     }
 
     /// Runs each configuration in `points` until it has `replications` results, and returns the number of missing
@@ -200,57 +221,51 @@ impl Work<'_> {
             self.progress.advanced(cells.len() as f64, 0);
         };
         if let [cell] = cells {
-            let mut got = once(shared, name(cell), reused, is_mine.then_some(|| self.cell(configurations, *cell)))?;
+            let mut got = once(shared, name(cell), reused, is_mine.then_some(|| self.record(configurations, *cell)))?;
             // If a replication reused from another study lacks replica counts, add and store them now. `gameday merge`
             // cannot derive them later, because it does not load the scenarios.
             if let ClaimResult::Done(found) = &mut got
                 && is_reused.get()
                 && !configurations.is_empty()
                 && self.plan.counts_replicas()
-                && found.add_fixed_replicas(&configurations.get(cell.0).scenario)
+                && found.cell.add_fixed_replicas(&configurations.get(cell.0).scenario)
                 && let Some(_claim) = self.store.claim(name(cell))?
             {
                 self.store.save(name(cell), &*found)?;
             }
-            return Ok(got.map(|cell| vec![self.sample(&cell)]));
+            return Ok(got.map(|record| vec![self.sample(&record)]));
         }
         let metrics = self.plan.metrics.iter().flat_map(|metric| [&metric.kind, &metric.subject, &metric.name]);
         let runs = cells.iter().map(name).flat_map(|name| [name.point.0, u64::from(name.replication)]);
         let all = metrics.map(|word| hash_name(word)).chain(runs).fold(0, |hash, word| mix(hash ^ word));
-        let run = || cells.iter().map(|cell| Some(self.sample(&self.cell(configurations, *cell)?))).collect();
+        let run = || cells.iter().map(|cell| Some(self.sample(&self.record(configurations, *cell)?))).collect();
         once(shared, CellName { point: Fingerprint(all), replication: cells[0].1 }, reused, is_mine.then_some(run))
     }
 
     /// Simulates one replication of the configuration with index `point`. Returns `None` if the run was interrupted.
-    fn cell(&self, configurations: &Configurations, (point, replication): (usize, u32)) -> Option<Cell> {
+    fn record(&self, configurations: &Configurations, (point, replication): (usize, u32)) -> Option<RunRecord> {
         let loaded = &configurations.get(point);
         if self.plan.metrics.iter().all(|metric| metric.kind != CHECK) {
-            return self.simulate(loaded, replication, false);
+            return self.simulate(loaded, replication);
         }
-        // Catch panics, so that a candidate that `advise` generated cannot abort the search. Such a run is recorded
-        // without metrics or events.
-        let panicked = |_| Some(Cell { figures: Vec::new(), digest: 0, events: 0, requests: 0, timeline: Vec::new() });
-        catch_unwind(AssertUnwindSafe(|| self.simulate(loaded, replication, true))).unwrap_or_else(panicked)
+        // Catch panics, so that a candidate that `advise` generated cannot abort the search.
+        let panicked = |_| Some(RunRecord::failed("the simulation panicked"));
+        catch_unwind(AssertUnwindSafe(|| self.simulate(loaded, replication))).unwrap_or_else(panicked)
     }
 
-    fn simulate(&self, loaded: &Loaded, replication: u32, with_checks: bool) -> Option<Cell> {
-        let before = std::cell::Cell::new((0.0, 0));
-        let advanced = |share: f64, events: u64| {
-            let (share_before, events_before) = before.replace((share, events));
-            self.progress.advanced(share - share_before, events - events_before);
-        };
-        let (metrics, run) = run::single(&loaded.scenario, &loaded.inputs, replication, self.stop, &advanced)?;
-        let mut cell = Cell::new(metrics, &run, replication);
-        if with_checks && !cell.figures.is_empty() {
-            cell.figures.extend(check_values(&loaded.scenario, &run.replication));
-        }
+    fn simulate(&self, loaded: &Loaded, replication: u32) -> Option<RunRecord> {
+        let mut record = record::simulate(loaded, replication, None, self.progress, self.stop)?;
         if self.plan.counts_replicas() {
-            cell.add_fixed_replicas(&loaded.scenario);
+            record.cell.add_fixed_replicas(&loaded.scenario);
         }
-        Some(cell)
+        Some(record)
     }
 
-    fn sample(&self, cell: &Cell) -> Sample {
-        Sample { values: cell.values(&self.plan.metrics), digest: cell.digest, events: cell.events }
+    fn sample(&self, RunRecord { cell, evidence, .. }: &RunRecord) -> Sample {
+        let mut values = cell.values(&self.plan.metrics);
+        if let Some(evidence) = evidence {
+            fill_check_values(&self.plan.metrics, evidence, &mut values);
+        }
+        Sample { values, digest: cell.digest, events: cell.events, evidence: evidence.clone() }
     }
 }

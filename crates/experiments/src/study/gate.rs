@@ -5,17 +5,18 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::AtomicBool;
 
+use gameday_analysis::assessment::assess_stored;
 use gameday_analysis::cell::{Cell, CellName, Fingerprint};
+use gameday_analysis::metrics;
 use gameday_analysis::metrics::harm::SUBJECT_KIND;
-use gameday_analysis::{metrics, run};
+use gameday_analysis::record::{self, RunRecord};
 use language::Loaded;
 use language::inputs::Inputs;
-use language::layout::Layout;
 use language::schema::{Expect, Scenario};
-use rayon::iter::{IntoParallelIterator, ParallelIterator};
 use serde::Serialize;
+use sim_core::condition::Condition;
 use sim_core::harm::Harm;
 use sim_core::metric;
 use sim_core::miss::Missed;
@@ -25,7 +26,7 @@ use sim_core::stats::Interval;
 use super::Progress;
 use super::configurations::Configurations;
 use super::stored_mean_comparison::LEVEL;
-use super::work_sharing::{Record, Store};
+use super::work_sharing::{ClaimResult, Store, gather, once};
 
 /// The maximum number of replications used to compare checks and harm. It is limited because all are in memory at once.
 pub const REPLICATIONS_MAX: u32 = 200;
@@ -78,12 +79,25 @@ pub struct Observed {
     pub checks: Vec<Check>,
     /// The metrics of each of the variant's replications, in order. Empty if they were not kept.
     pub cells: Vec<Cell>,
+    /// The variant's conditions. `None` if an earlier release recorded it.
+    pub conditions: Option<Vec<Condition>>,
 }
 
 impl Observed {
     /// Creates a variant's results from its recorded checks and per-replication metrics (`cells`).
     pub fn new(checks: Vec<Check>, cells: Vec<Cell>) -> Observed {
-        Observed { checks, cells }
+        Observed { checks, cells, conditions: None }
+    }
+
+    /// Assesses the `records` of a variant. It has no checks if an earlier release stored them.
+    #[doc(hidden)]
+    pub fn of_records(records: Vec<RunRecord>) -> Observed {
+        let assessment = assess_stored(records.iter().map(|record| &record.evidence));
+        Observed {
+            checks: assessment.as_ref().map(|found| found.check_results()).unwrap_or_default(),
+            conditions: assessment.map(|found| found.conditions().to_vec()),
+            cells: records.into_iter().map(|record| record.cell).collect(),
+        }
     }
 
     /// Simulates the scenario `loaded`, replacing its checks with `checks`. `point` is the scenario's fingerprint.
@@ -103,49 +117,17 @@ impl Observed {
         progress: &dyn Progress,
         stop: &AtomicBool,
     ) -> io::Result<Option<Observed>> {
-        let scenario =
-            Scenario { expect: applicable_with(&loaded.scenario, &loaded.inputs, checks), ..loaded.scenario.clone() };
-        let layout = Layout::of(&scenario);
-        let store = if scenario.expect == loaded.scenario.expect { store } else { &() };
-        // Stored replications lack the data that checks need, so reuse them only if the scenario has no checks. The
-        // automatic checks of consensus guarantees count as checks too.
-        let has_consensus = scenario.components.values().any(|component| component.group().is_some());
-        let has_checks = !scenario.expect.is_empty() || has_consensus || scenario.raft_group().is_some();
-        let replications = replications.min(REPLICATIONS_MAX);
-        progress.planned(replications as usize);
-        let replicate = |replication| {
-            if stop.load(Ordering::Relaxed) {
-                return Ok(None);
-            }
-            let name = CellName { point, replication };
-            let stored = store.load(name).and_then(|text| Cell::parse(&text));
-            if !has_checks && stored.is_some() {
-                progress.advanced(1.0, 0);
-                return Ok(stored.map(|cell| (cell, None)));
-            }
-            let before = std::cell::Cell::new((0.0, 0));
-            let advanced = |share: f64, events: u64| {
-                let (share_before, events_before) = before.replace((share, events));
-                progress.advanced(share - share_before, events - events_before);
-            };
-            let Some((metrics, run)) = run::single(&scenario, &loaded.inputs, replication, stop, &advanced) else {
-                return Ok(None);
-            };
-            let cell = Cell::new(metrics, &run, replication);
-            if stored.is_none() {
-                store.save(name, &cell)?;
-            }
-            Ok(Some((cell, has_checks.then_some(run.replication))))
-        };
-        let all: Vec<io::Result<Option<_>>> = (0..replications).into_par_iter().map(replicate).collect();
-        let mut cells = Vec::new();
-        let mut kept = Vec::new();
-        for result in all {
-            let Some((cell, replication)) = result? else { return Ok(None) };
-            cells.push(cell);
-            kept.extend(replication);
-        }
-        Ok(Some(Observed { checks: metrics::checks(&layout, &kept), cells }))
+        let mut judged = loaded.clone();
+        judged.scenario.expect = applicable_with(&loaded.scenario, &loaded.inputs, checks);
+        let store = if judged.scenario.expect == loaded.scenario.expect { store } else { &() };
+        let replications = Vec::from_iter(0..replications.min(REPLICATIONS_MAX));
+        progress.planned(replications.len());
+        let all = gather(&replications, |&replication| {
+            let simulate = || record::simulate(&judged, replication, None, progress, stop);
+            once((store, stop), CellName { point, replication }, || progress.advanced(1.0, 0), Some(simulate))
+        })?;
+        let record = |claim| if let ClaimResult::Done(record) = claim { Some(record) } else { None };
+        Ok(all.into_iter().map(record).collect::<Option<_>>().map(Observed::of_records))
     }
 
     /// Returns the faults and operator actions that had no effect in any replication.
@@ -262,6 +244,24 @@ pub fn checks(baseline: &Observed, other: &Observed) -> Vec<CheckChange> {
         CheckChange { baseline, other, change }
     };
     baseline.checks.iter().chain(added).map(compare).collect()
+}
+
+/// Compares each condition that does not pass in `other` with the baseline.
+///
+/// A condition is a regression if it fails only in `other`. Otherwise it makes the comparison inconclusive: a variant
+/// that is as broken as the baseline is no worse, but that is no evidence that it works.
+#[doc(hidden)]
+pub fn conditions<'a>(baseline: &Observed, other: &'a Observed) -> Vec<(&'a Condition, Change)> {
+    let is_new = |condition: &Condition| {
+        let fails_too = |known: &Condition| known.is_like(condition) && known.verdict == Verdict::Fail;
+        baseline.conditions.as_ref().is_some_and(|known| !known.iter().any(fails_too))
+    };
+    let compare = |condition: &'a Condition| match condition.verdict {
+        Verdict::Pass => None,
+        Verdict::Fail if is_new(condition) => Some((condition, Change::Regression)),
+        _ => Some((condition, Change::Inconclusive)),
+    };
+    other.conditions.iter().flatten().filter_map(compare).collect()
 }
 
 /// Compares each kind of harm between `baseline` and `other`, using the replications in which both measured it. Ignores

@@ -25,6 +25,7 @@ mod prepare;
 mod quantity;
 mod sobol;
 mod stored_mean_comparison;
+mod study_assessment;
 mod timelines;
 mod tune;
 mod varied_parameters;
@@ -45,8 +46,10 @@ pub use objectives::{Goal, Limit};
 pub use plan::{Plan, PlannedPoint, Repeat};
 pub use prepare::{Prepared, Study};
 pub use stored_mean_comparison::Summary;
+#[doc(hidden)]
+pub use study_assessment::{Answer, StudyAssessment};
 pub use timelines::variants;
-pub use tune::{Search, Tuned, tune, tune_on};
+pub use tune::{Search, Tuned, tune, tune_and_assess, tune_on};
 pub use varied_parameters::{Factor, Level, split_outside};
 pub use work_sharing::{Claim, ClaimResult, Record, Store, gather, once};
 

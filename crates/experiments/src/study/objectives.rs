@@ -70,6 +70,15 @@ impl Limit {
         Ok(Limit { metric, below: text[at..].starts_with('<'), value, text: text.trim().to_owned() })
     }
 
+    /// The [`excess`](Self::excess) of a metric with these `values` in its replications. NaN if it has none.
+    ///
+    /// As for a check, a count that must be below 1 must be zero in every replication.
+    pub(super) fn excess_over(&self, values: &[f64]) -> f64 {
+        let known = values.iter().copied().filter(|value| !value.is_nan());
+        let means_never = self.metric.counted && self.below && self.value == 1.0 && !self.text.contains("<=");
+        self.excess(if means_never { known.fold(f64::NAN, f64::max) } else { sim_core::stats::mean(known) })
+    }
+
     /// How far `value` is beyond the limit, as a fraction of the limit. Zero or negative if the limit is met.
     ///
     /// A value of exactly 1 meets `<= 1`, but misses `< 1` by the smallest possible amount.

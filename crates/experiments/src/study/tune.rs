@@ -7,6 +7,7 @@
 //!
 //! That probability does not cover candidates dropped during halving, which were judged on few replications.
 
+use std::collections::BTreeMap;
 use std::io;
 
 use sim_core::order::Order;
@@ -15,7 +16,8 @@ use sim_core::study::StudyResults;
 
 use super::analyse::{self, analyse};
 use super::configurations::Configurations;
-use super::execute::{Sample, Work};
+use super::execute::{Sample, Work, assessment};
+use super::study_assessment::StudyAssessment;
 
 /// The settings of a tuning search.
 #[derive(Clone, Debug, PartialEq)]
@@ -84,6 +86,24 @@ pub fn tune(work: &Work<'_>, search: &Search) -> io::Result<Option<Tuned>> {
 ///
 /// If the plan has no goal.
 pub fn tune_on(work: &Work<'_>, configurations: &Configurations, search: &Search) -> io::Result<Option<Tuned>> {
+    Ok(tune_and_assess(work, configurations, search)?.map(|(tuned, _)| tuned))
+}
+
+/// Finds the best point like [`tune_on`], and also returns the verdict on it.
+///
+/// # Errors
+///
+/// If the store cannot be written.
+///
+/// # Panics
+///
+/// If the plan has no goal.
+#[doc(hidden)]
+pub fn tune_and_assess(
+    work: &Work<'_>,
+    configurations: &Configurations,
+    search: &Search,
+) -> io::Result<Option<(Tuned, StudyAssessment)>> {
     let mut race = Race { work, configurations, samples: vec![Vec::new(); work.plan.points.len()] };
     let mut candidates: Vec<usize> = (0..race.samples.len()).collect();
     let mut rounds = Vec::new();
@@ -93,7 +113,8 @@ pub fn tune_on(work: &Work<'_>, configurations: &Configurations, search: &Search
             return Ok(None);
         }
         rounds.push((candidates.len(), replications));
-        candidates.order_by(|a, b| race.rank(*a).total_cmp(&race.rank(*b)).then(a.cmp(b)));
+        let ranks: BTreeMap<usize, f64> = candidates.iter().map(|&point| (point, race.rank(point))).collect();
+        candidates.order_by(|a, b| ranks[a].total_cmp(&ranks[b]).then(a.cmp(b)));
         if candidates.len() <= search.finalists {
             break;
         }
@@ -104,6 +125,9 @@ pub fn tune_on(work: &Work<'_>, configurations: &Configurations, search: &Search
         return Ok(None);
     }
     candidates.retain(|&point| race.violation(point) == 0.0);
+    if candidates.iter().any(|&point| !race.is_harmed(point)) {
+        candidates.retain(|&point| !race.is_harmed(point));
+    }
     candidates.order_by(Ord::cmp);
     let selected = if candidates.is_empty() { Some((None, Vec::new())) } else { race.select(&candidates, search)? };
     let Some((best, mut rivals)) = selected else { return Ok(None) };
@@ -114,7 +138,8 @@ pub fn tune_on(work: &Work<'_>, configurations: &Configurations, search: &Search
     rivals.retain(|rival| best.is_some_and(|best| !race.is_clearly_better(best, *rival, level)));
     let runs = race.samples.iter().map(|samples| samples.len() as u64).sum();
     let results = race.results(best, &candidates);
-    Ok(Some(Tuned { results, best, rivals, rounds, runs }))
+    let assessed = StudyAssessment::of_choice(work.plan, &race.samples, &results, best);
+    Ok(Some((Tuned { results, best, rivals, rounds, runs }, assessed)))
 }
 
 /// The competing candidates and their samples so far.
@@ -142,15 +167,18 @@ impl Race<'_> {
         Interval::paired(&own, &others, level).is_some_and(|interval| interval.low > 0.0)
     }
 
-    pub(super) fn mean(&self, point: usize, metric: usize) -> f64 {
-        let samples = &self.samples[point];
-        samples.iter().map(|sample| sample.values[metric]).sum::<f64>() / samples.len() as f64
+    fn values(&self, point: usize, metric: usize) -> Vec<f64> {
+        self.samples[point].iter().map(|sample| sample.values[metric]).collect()
     }
 
-    /// The sum of the relative amounts by which `point` exceeds the limits. Infinite if a metric is undefined.
+    /// The sum of the relative amounts by which `point` exceeds the limits and misses its checks. Infinite if a metric
+    /// is undefined.
     pub(super) fn violation(&self, point: usize) -> f64 {
         let plan = self.work.plan;
-        let beyond = plan.limits.iter().map(|limit| limit.excess(self.mean(point, plan.index_of(&limit.metric))));
+        let beyond =
+            plan.limits.iter().map(|limit| limit.excess_over(&self.values(point, plan.index_of(&limit.metric))));
+        let rejected = assessment(&self.samples[point]).filter(analyse::is_rejected);
+        let beyond = beyond.chain(rejected.map(|found| (-found.margin()).max(f64::MIN_POSITIVE)));
         let unknown = self.scores(point).iter().any(|score| score.is_nan());
         let sum: f64 = beyond.map(|excess| if excess.is_nan() { f64::INFINITY } else { excess.max(0.0) }).sum();
         if unknown { f64::INFINITY } else { sum }
@@ -162,9 +190,14 @@ impl Race<'_> {
         let scores = self.scores(point);
         let score = scores.iter().sum::<f64>() / scores.len() as f64;
         let violation = self.violation(point);
-        // Map scores to (-1, 1) and violations to values above 1, so that a candidate that exceeds a limit ranks behind
-        // all that do not.
-        if violation > 0.0 { 1.0 + violation } else { -score / (1.0 + score.abs()) }
+        // Map scores to (-1, 1), add 2 for lasting harm, and put violations above 3, so that these classes stay apart.
+        let harm = if self.is_harmed(point) { 2.0 } else { 0.0 };
+        if violation > 0.0 { 3.0 + violation } else { harm - score / (1.0 + score.abs()) }
+    }
+
+    /// Whether `point` would be rejected if the scenario had checks.
+    fn is_harmed(&self, point: usize) -> bool {
+        assessment(&self.samples[point]).is_some_and(|found| !found.is_eligible())
     }
 
     /// Selects the best of `candidates` with the requested probability. Also returns the other candidates that were not

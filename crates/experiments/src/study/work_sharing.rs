@@ -10,6 +10,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use gameday_analysis::cell::{Cell, CellName};
+use gameday_analysis::record::RunRecord;
 use rayon::iter::{IndexedParallelIterator, IntoParallelIterator, ParallelIterator};
 
 /// The polling interval for records that another process has claimed.
@@ -74,6 +75,16 @@ impl Record for Cell {
     }
 }
 
+impl Record for RunRecord {
+    fn text(&self) -> String {
+        self.to_text()
+    }
+
+    fn parse(text: &str) -> Option<RunRecord> {
+        RunRecord::from_text(text)
+    }
+}
+
 /// The result of trying to load or compute a record.
 pub enum ClaimResult<T> {
     /// The record was loaded or computed.
@@ -87,7 +98,9 @@ pub enum ClaimResult<T> {
 }
 
 impl<T> ClaimResult<T> {
-    pub(super) fn map<U>(self, to: impl FnOnce(T) -> U) -> ClaimResult<U> {
+    /// Converts the record, if there is one.
+    #[doc(hidden)]
+    pub fn map<U>(self, to: impl FnOnce(T) -> U) -> ClaimResult<U> {
         match self {
             ClaimResult::Done(record) => ClaimResult::Done(to(record)),
             ClaimResult::Claimed => ClaimResult::Claimed,

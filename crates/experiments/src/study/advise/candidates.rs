@@ -15,7 +15,7 @@ use sim_core::metric_value::Metric;
 use sim_core::strategy::CandidateChange;
 use sim_core::{Distribution, SimDuration};
 
-use super::configurations::{Applied, ConfigurationSet, for_advice};
+use super::configurations::{Applied, ConfigurationSet};
 use super::report::{Reason, Rejection};
 use super::{goal, ranking};
 use crate::study::configurations::in_parallel;
@@ -101,7 +101,6 @@ impl Request {
         self.goal.get_or_insert_with(|| goal::DEFAULT.to_owned());
         let mut study = self.whole_study(stop)?;
         study.plan.points[0].label = "without change".to_owned();
-        study.plan.points[0].fingerprint = for_advice(study.plan.points[0].fingerprint);
         let mut candidates = Candidates::new(study, self);
         let Candidates { configs, offers } = &mut candidates;
         let mut changes = Vec::new();

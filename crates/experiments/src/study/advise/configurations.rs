@@ -8,7 +8,6 @@ use language::schema::{Release, Scenario, Service};
 use language::text::Diagnostics;
 use models::component::Component;
 use models::rollout::Rollout;
-use sim_core::rng::{hash_name, mix};
 
 use crate::study::{Configurations, Fingerprint, Level, Plan, PlannedPoint, Study};
 
@@ -68,7 +67,7 @@ impl ConfigurationSet {
     pub(super) fn apply(&self, change: Level) -> Result<Applied, Diagnostics> {
         let template = self.template.clone()?;
         let loaded = template.load(&change.settings)?;
-        let fingerprint = for_advice(template.fingerprint(&loaded, &change.settings));
+        let fingerprint = template.fingerprint(&loaded, &change.settings);
         Ok(Applied {
             differences: Differences::between(self.base(), &loaded.scenario),
             change,
@@ -92,12 +91,6 @@ impl ConfigurationSet {
         points.push(PlannedPoint { label: change.label.clone(), levels: vec![change], fingerprint });
         (points.len() - 1, true)
     }
-}
-
-/// Derives the key under which `advise` stores a configuration's replications. It differs from a sweep's key, because
-/// sweeps do not store check values.
-pub(super) fn for_advice(fingerprint: Fingerprint) -> Fingerprint {
-    Fingerprint(mix(fingerprint.0 ^ hash_name("advice")))
 }
 
 /// How a configuration differs from the baseline. It is computed once, because the scenario may be dropped from memory.

@@ -2,14 +2,18 @@
 //!
 //! All comparisons are paired by replication.
 
+use std::rc::Rc;
+
+use gameday_analysis::assessment::Assessment;
 use language::schema::Scenario;
+use sim_core::condition::Condition;
 use sim_core::harm::Harm;
 use sim_core::metric;
 use sim_core::metric_value::{Attention, Metric};
-use sim_core::results::{Results, Verdict};
+use sim_core::results::Verdict;
 use sim_core::stats::Welford;
 
-use super::checks::{CheckRule, severity};
+use super::checks::{CheckRule, Status};
 use super::report::{CheckResult, Reason, Shift};
 use super::runner::{Runner, mean};
 use super::{INDIFFERENCE, evaded_faults, release_promotion_check};
@@ -42,7 +46,7 @@ pub(super) struct Criteria {
     is_default_goal: bool,
 }
 
-/// Ranks a configuration by its failed checks, and then by its remaining harm. Lower is better.
+/// Ranks a configuration by its failed checks and conditions, and then by its remaining harm. Lower is better.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Tier {
     failed_checks: usize,
@@ -87,10 +91,9 @@ pub(super) fn record(plan: &mut Plan, metric: Metric) -> usize {
 
 impl Criteria {
     /// Adds the metrics that the criteria need to `plan`. `baseline` is a run of `scenario`.
-    pub(super) fn new(plan: &mut Plan, scenario: &Scenario, baseline: &Results) -> Criteria {
-        let explicit = baseline.checks.iter().filter(|check| check.guarantees_of().is_none());
-        let mut checks: Vec<CheckRule> =
-            scenario.expect.iter().zip(explicit).map(|(expect, check)| CheckRule::new(plan, expect, check)).collect();
+    pub(super) fn new(plan: &mut Plan, scenario: &Scenario, baseline: &Assessment) -> Criteria {
+        let rule = |entry: (usize, _)| Some(CheckRule::new(plan, entry, baseline.expectation(entry.0)?));
+        let mut checks: Vec<CheckRule> = scenario.expect.iter().enumerate().filter_map(rule).collect();
         checks.push(CheckRule::guarantees(plan));
 
         let known = gameday_analysis::known_metrics(scenario);
@@ -144,10 +147,19 @@ impl Criteria {
         runner.mean(point, self.incidents) > 0.0
     }
 
+    /// Assesses the first `replications` of `point`.
+    ///
+    /// `gameday run` sees only as many replications as the scenario asks for. If those fail but the whole set does not,
+    /// their assessment is returned, because that is what the user gets after applying the change.
+    pub(super) fn assess(&self, runner: &Runner<'_>, point: usize, replications: usize) -> Rc<Assessment> {
+        let [all, first] = [replications, replications.min(self.own)].map(|count| runner.assess(point, count));
+        if all.is_acceptable() && first.verdict() == Verdict::Fail { first } else { all }
+    }
+
     /// The metric of the first check that the baseline fails.
     pub(super) fn failed_check(&self, runner: &Runner<'_>) -> Option<usize> {
-        let fails = |rule: &&CheckRule| rule.judge(&runner.values(0, rule.metric), self.own).1 == Verdict::Fail;
-        self.checks.iter().find(fails).map(|rule| rule.metric)
+        let assessment = self.assess(runner, 0, usize::MAX);
+        self.checks.iter().find(|rule| rule.status(&assessment) == Status::Missed).map(|rule| rule.metric)
     }
 
     /// Returns the reason, a panic or the size limit, if a replication of the candidate at `point` produced no metrics.
@@ -162,7 +174,7 @@ impl Criteria {
         let goal = plan.goal.as_ref().expect("the goal is set");
         let (before, after) = runner.paired(point, plan.index_of(&goal.metric));
         let gain = goal.score(mean(&after) - mean(&before));
-        let excess = |limit: &Limit| limit.excess(runner.mean(point, plan.index_of(&limit.metric)));
+        let excess = |limit: &Limit| limit.excess_over(&runner.values(point, plan.index_of(&limit.metric)));
         let failure = self.failure(runner, point);
         let is_within_limits =
             failure.is_none() && !gain.is_nan() && plan.limits.iter().all(|limit| excess(limit) <= 0.0);
@@ -185,7 +197,8 @@ impl Criteria {
     /// Counts the failed checks and the remaining harm of the configuration at `point`, over its first `replications`.
     fn tier(&self, runner: &Runner<'_>, point: usize, replications: usize) -> Tier {
         let values = |point: usize, metric: usize| runner.values(point, metric)[..replications].to_vec();
-        let fails = |rule: &&CheckRule| rule.judge(&values(point, rule.metric), self.own).1 == Verdict::Fail;
+        let assessment = self.assess(runner, point, replications);
+        let missed = self.checks.iter().filter(|rule| rule.status(&assessment) == Status::Missed).count();
         let remaining = |harm: &Harm| {
             let [before, after] = [0, point].map(|point| mean(&values(point, self.metric_of(*harm))));
             // The weighted penalty applies if over half of this harm remains, and only if the baseline has several
@@ -197,7 +210,7 @@ impl Criteria {
             weight * u32::from(mostly_remains) + u32::from(*harm != Harm::Requests && after > 0.0)
         };
         let harm = if self.is_default_goal { self.present.iter().map(remaining).sum() } else { 0 };
-        Tier { failed_checks: self.checks.iter().filter(fails).count(), harm }
+        Tier { failed_checks: missed + failed_conditions(&assessment).count(), harm }
     }
 
     /// Lists the checks and kinds of harm that the candidate with index `point` makes worse than the baseline.
@@ -213,11 +226,14 @@ impl Criteria {
         for rule in &self.checks {
             let (before, after) = runner.paired(point, rule.metric);
             let of_first = |n: usize| shift(metrics[rule.metric].label(), rule.metric, &before[..n], &after[..n]);
-            let breaks = |n: &usize| severity(rule.verdict(&after[..*n])) > severity(rule.verdict(&before[..*n]));
+            let status = |point: usize, n: usize| rule.status(&runner.assess(point, n));
+            let breaks = |n: &usize| status(point, *n) > status(0, *n);
             let shortfalls = |values: &[f64]| values.iter().map(|value| rule.shortfall(*value)).collect::<Vec<_>>();
             if let Some(n) = [after.len(), after.len().min(self.own)].into_iter().find(breaks) {
                 reasons.push(Reason::BreaksCheck(of_first(n)));
-            } else if rule.verdict(&after) == Verdict::Fail && increases(&shortfalls(&before), &shortfalls(&after)) {
+            } else if status(point, after.len()) == Status::Missed
+                && increases(&shortfalls(&before), &shortfalls(&after))
+            {
                 reasons.push(Reason::WorsensCheck(of_first(after.len())));
             }
         }
@@ -237,6 +253,14 @@ impl Criteria {
             };
             reasons.extend(worse.map(|n| Reason::IncreasesHarm(shift(name, metric, &before[..n], &after[..n]))));
         }
+        let paired = runner.samples[0].len().min(runner.samples[point].len());
+        let [before, after] = [0, point].map(|point| runner.assess(point, paired));
+        let is_new = |own: &&Condition| {
+            let is_alike = |known: &Condition| known.is_like(own) || known.harm.is_some() && own.harm.is_some();
+            !failed_conditions(&before).any(is_alike)
+        };
+        reasons
+            .extend(failed_conditions(&after).filter(is_new).map(|own| Reason::BreaksCondition(own.message.clone())));
         reasons
     }
 
@@ -277,22 +301,29 @@ impl Criteria {
     pub(super) fn check_results(&self, runner: &Runner<'_>, point: usize) -> Vec<CheckResult> {
         let (implicit, explicit) = self.checks.split_last().expect("there is an implicit check");
         let is_violated = [0, point].iter().any(|point| runner.mean(*point, implicit.metric) > 0.0);
+        let assessment = self.assess(runner, point, usize::MAX);
         let result = |rule: &CheckRule| {
             let metric = &runner.configs.plan.metrics[rule.metric];
             let values = runner.values(point, rule.metric);
-            let (value, verdict) = rule.judge(&values, self.own);
+            let found = rule.result(&assessment).map(|own| &own.check);
+            let value = found.and_then(|check| check.value).filter(|value| value.is_finite());
             CheckResult {
                 name: metric.label(),
                 demand: rule.demand.clone(),
                 is_slo: rule.is_slo,
                 unit: metric.unit.clone(),
-                value: Some(value).filter(|value| !value.is_nan()),
-                verdict,
-                met_in: values.iter().filter(|value| rule.verdict(&[**value]) == Verdict::Pass).count() as u32,
+                value: value.or(Some(mean(&values))).filter(|value| !value.is_nan()),
+                verdict: found.map_or(Verdict::Pass, |check| check.verdict),
+                reason: found.map(|check| check.reason.clone()).unwrap_or_default(),
+                met_in: values.iter().filter(|value| !value.is_nan() && rule.shortfall(**value) == 0.0).count() as u32,
             }
         };
         explicit.iter().chain(is_violated.then_some(implicit)).map(result).collect()
     }
+}
+
+fn failed_conditions(assessment: &Assessment) -> impl Iterator<Item = &Condition> {
+    assessment.conditions().iter().filter(|condition| condition.verdict == Verdict::Fail)
 }
 
 /// Whether `metric` measures a component's unprocessed messages or records: those that are waiting, buffered or

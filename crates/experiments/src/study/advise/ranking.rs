@@ -3,17 +3,18 @@
 use std::collections::BTreeMap;
 use std::io;
 
+use gameday_analysis::safeguards::given_up;
 use sim_core::harm::Harm;
 use sim_core::metric;
 use sim_core::metric_value::{Metric, MetricValue};
 use sim_core::order::Order;
-use sim_core::results::Results;
+use sim_core::results::{Results, Verdict};
 use sim_core::study::{Comparison, StudyResults};
 
 use super::INDIFFERENCE;
 use super::candidate_search::CandidateSearch;
 use super::configurations::Size;
-use super::criteria::Score;
+use super::criteria::{Score, Tier};
 use super::report::{ExtraCost, Mitigation, Outcome};
 use super::runner::same_paths;
 use crate::study::analyse::{against, analyse};
@@ -28,6 +29,8 @@ const REPLICATIONS_MIN: u32 = 3;
 /// The maximum number of rounds of choosing and verifying the best changes. Each round replaces those that further
 /// replications showed to be unsafe or ineffective.
 const PASSES: usize = 3;
+/// The maximum number of replications with which the checks of a recommended change are decided.
+const DECIDING_MAX: u32 = 80;
 
 /// The recommended changes and their measurements.
 pub(super) struct Ranking {
@@ -45,10 +48,19 @@ struct Entry {
     mitigation: Mitigation,
     score: Score,
     gain: f64,
+    /// Whether the verdict on the candidate is not a pass. A shortlist ignores that, because it has few replications.
+    is_unproven: bool,
     has_extra_costs: bool,
     has_incidents: bool,
     /// The candidate's rank by relevance to the root cause.
     position: usize,
+}
+
+impl Entry {
+    /// The rank before the gain counts. Lower is better.
+    fn class(&self) -> (bool, Tier) {
+        (self.is_unproven, self.score.tier)
+    }
 }
 
 /// Returns the replica-hours metric of `service`, which measures its size when its replica count varies.
@@ -84,12 +96,29 @@ impl CandidateSearch<'_> {
             verified.retain(|point| has_fix && !listed.contains(point));
             verified.extend(listed);
         }
+        self.decide(&verified)?;
         // Drop changes with only one replication, which is too little evidence.
         verified.retain(|point| self.runner.samples[*point].len() > 1 && self.score(*point).helps());
         let counts = verified.iter().chain([&0]).map(|point| self.runner.samples[*point].len());
         let (results, metric, mitigations) = self.compare(&verified, counts.min(), baseline, reported);
         let outcomes = mitigations.iter().map(|mitigation| self.outcome(mitigation.point, baseline)).collect();
         Ok(Ranking { results, metric, mitigations, outcomes, without_change: self.outcome(0, baseline) })
+    }
+
+    /// Adds replications to each acceptable change in `points` whose checks are undecided, as far as the budget allows.
+    fn decide(&mut self, points: &[usize]) -> io::Result<()> {
+        for &point in points {
+            loop {
+                let assessment = self.runner.assess(point, usize::MAX);
+                let more = (2 * assessment.replications()).min(DECIDING_MAX);
+                let is_open = assessment.is_acceptable() && assessment.needs_replications();
+                let is_affordable = (1..=self.left()).contains(&self.runner.missing(&[point], more));
+                if !(is_open && is_affordable && self.runner.extend(&[point], more)?) {
+                    break;
+                }
+            }
+        }
+        Ok(())
     }
 
     /// Compares the candidates at `points` over their first `replications`. Returns the results, the index of the
@@ -110,8 +139,11 @@ impl CandidateSearch<'_> {
         let kept: Vec<usize> = (0..reported).chain((target >= reported).then_some(target)).collect();
         let metrics = kept.iter().map(|index| whole.metrics[*index].clone()).collect();
         let plan = Plan { metrics, groups: Vec::new(), ..whole.clone() };
-        let project =
-            |sample: &Sample| Sample { values: kept.iter().map(|index| sample.values[*index]).collect(), ..*sample };
+        let project = |sample: &Sample| Sample {
+            values: kept.iter().map(|index| sample.values[*index]).collect(),
+            evidence: None,
+            ..*sample
+        };
         let is_final = replications.is_some();
         let count = replications.unwrap_or(usize::MAX);
         let first = |samples: &Vec<Sample>| samples.iter().take(count).map(project).collect();
@@ -137,6 +169,8 @@ impl CandidateSearch<'_> {
                 },
                 score,
                 gain,
+                is_unproven: is_final
+                    && self.criteria.assess(&self.runner, point, usize::MAX).verdict() != Verdict::Pass,
                 has_extra_costs: !self.extra_costs(point, baseline).is_empty(),
                 has_incidents: self.criteria.has_incidents(&self.runner, point),
                 position: self.order.iter().position(|other| *other == point).unwrap_or(point),
@@ -152,7 +186,7 @@ impl CandidateSearch<'_> {
                 |gap: &Comparison| (is_final && !is_significant(gap)) || goal.score(gap.difference) >= -margin;
             few.set.len() < many.set.len()
                 && few.set.iter().all(|set| many.set.contains(set))
-                && part.score.tier <= whole.score.tier
+                && part.class() <= whole.class()
                 && compared(many.point, &[few.point]).iter().all(is_close)
         };
         let needed = all.iter().filter(|whole| !all.iter().any(|part| is_as_good(part, whole))).cloned().collect();
@@ -162,7 +196,16 @@ impl CandidateSearch<'_> {
 
     fn outcome(&self, point: usize, baseline: &Results) -> Outcome {
         let sizes = Harm::ALL.iter().map(|harm| (*harm, self.runner.mean(point, self.criteria.metric_of(*harm))));
+        let assessment = self.criteria.assess(&self.runner, point, usize::MAX);
+        let base = self.runner.configs.base();
+        let as_written = self.runner.assess(point, base.replications as usize);
+        let is_enough = as_written.replications() == base.replications && as_written.verdict() == assessment.verdict();
         Outcome {
+            verdict: assessment.verdict(),
+            run_replications: (!is_enough && assessment.has_criteria()).then_some(assessment.replications()),
+            conditions: assessment.conditions().to_vec(),
+            is_acceptable: assessment.is_acceptable(),
+            gives_up: given_up(base, &self.runner.configs.configurations.get(point).scenario),
             checks: self.criteria.check_results(&self.runner, point),
             harm: sizes.filter(|(_, size)| *size > 0.0).collect(),
             extra_costs: self.extra_costs(point, baseline),
@@ -219,11 +262,10 @@ fn is_significant(comparison: &Comparison) -> bool {
 /// Selects the changes to recommend, best first. Among changes with the same score tier and gains within `margin` of
 /// each other, the cheapest and simplest comes first.
 fn cheapest_first(mut entries: Vec<Entry>, margin: f64) -> Vec<Mitigation> {
-    entries.order_by(|a, b| a.score.tier.cmp(&b.score.tier).then(b.gain.total_cmp(&a.gain)));
+    entries.order_by(|a, b| a.class().cmp(&b.class()).then(b.gain.total_cmp(&a.gain)));
     let mut listed: Vec<Mitigation> = Vec::new();
     while let Some(best) = entries.first().filter(|_| listed.len() < LISTED) {
-        let alike =
-            entries.iter().filter(|entry| entry.score.tier == best.score.tier && entry.gain >= best.gain - margin);
+        let alike = entries.iter().filter(|entry| entry.class() == best.class() && entry.gain >= best.gain - margin);
         let cheaper = |a: &&Entry, b: &&Entry| {
             let hours = |entry: &Entry| entry.mitigation.server_hours.max(0.0);
             let rest = |entry: &Entry| (entry.mitigation.set.len(), entry.has_incidents, entry.position);

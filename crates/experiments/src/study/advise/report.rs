@@ -1,6 +1,7 @@
 //! The results of `gameday advise`, as plain data.
 
 use sim_core::SimDuration;
+use sim_core::condition::Condition;
 use sim_core::harm::Harm;
 use sim_core::miss::Missed;
 use sim_core::results::{DegradedPeriod, Results, Verdict};
@@ -32,6 +33,13 @@ pub struct Recommendation {
     pub plan: Plan,
     /// Whether the work was stopped before it was complete. A change that helps may then be missing from the ranking.
     pub was_stopped: bool,
+}
+
+impl Recommendation {
+    /// The outcome with the top change or, if no change helps, without any.
+    pub fn outcome(&self) -> &Outcome {
+        self.outcomes.first().unwrap_or(&self.without_change)
+    }
 }
 
 /// The ranking of the candidate changes.
@@ -89,6 +97,16 @@ pub struct Mitigation {
 #[derive(Clone, Debug, PartialEq)]
 #[non_exhaustive]
 pub struct Outcome {
+    /// The verdict of `gameday run` with [`run_replications`](Outcome::run_replications).
+    pub verdict: Verdict,
+    /// The number of replications that give this verdict, unless the scenario's own number does.
+    pub run_replications: Option<u32>,
+    /// The conditions that count towards the verdict besides the checks.
+    pub conditions: Vec<Condition>,
+    /// Whether no check or condition speaks against the configuration, even if its verdict is inconclusive.
+    pub is_acceptable: bool,
+    /// What the configuration gives up compared with the baseline, such as redundancy, as clauses.
+    pub gives_up: Vec<String>,
     /// The scenario's checks.
     pub checks: Vec<CheckResult>,
     /// Each kind of harm that occurs, with its mean size per replication.
@@ -124,13 +142,15 @@ pub struct CheckResult {
     pub is_slo: bool,
     /// The unit of the value.
     pub unit: String,
-    /// The check's mean over all replications, or `None` if the metric has no observations.
+    /// The check's value over all replications, or `None` if the metric has no observations.
     ///
     /// `gameday run` may use only the first few of these replications. If the check fails on those but not on all, this
-    /// is the mean of those first replications.
+    /// is the value in those first replications.
     pub value: Option<f64>,
-    /// Whether the value meets the limit. It is inconclusive only if there is no value.
+    /// The check's verdict.
     pub verdict: Verdict,
+    /// Why the check has that verdict, if the value alone does not show it.
+    pub reason: String,
     /// The number of replications that meet the limit on their own.
     pub met_in: u32,
 }
@@ -188,6 +208,8 @@ pub enum Reason {
     TooLarge,
     /// A check has a worse verdict than in the baseline.
     BreaksCheck(Shift),
+    /// A condition fails that does not fail in the baseline, such as a steady state. Holds what happened.
+    BreaksCondition(String),
     /// A check that already fails misses its limit by more.
     WorsensCheck(Shift),
     /// The candidate introduces or increases a kind of harm.
@@ -217,6 +239,7 @@ impl Reason {
             Reason::Panicked => "panicked",
             Reason::TooLarge => "too_large",
             Reason::BreaksCheck(_) => "breaks_check",
+            Reason::BreaksCondition(_) => "breaks_condition",
             Reason::WorsensCheck(_) => "worsens_check",
             Reason::IncreasesHarm(_) => "increases_harm",
             Reason::PostponesHarm(_) | Reason::PostponesLeak(_) => "postpones_harm",

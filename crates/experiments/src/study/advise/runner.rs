@@ -1,9 +1,15 @@
 //! Runs replications of a growing set of configurations, and keeps their samples.
 
+use std::cell::RefCell;
+use std::collections::BTreeMap;
 use std::io;
+use std::rc::Rc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use gameday_analysis::assessment::{Assessment, Evidence, assess};
+
 use super::configurations::ConfigurationSet;
+use crate::study::execute::assessment;
 use crate::study::tune::Race;
 use crate::study::{Level, Sample, Work};
 
@@ -11,6 +17,8 @@ use crate::study::{Level, Sample, Work};
 pub(super) struct Runner<'a> {
     pub(super) configs: ConfigurationSet,
     pub(super) samples: Vec<Vec<Sample>>,
+    /// The assessments so far, by configuration and number of replications.
+    assessments: RefCell<BTreeMap<(usize, usize), Rc<Assessment>>>,
     /// Supplies the result store, the progress receiver and the stop flag. The plan and scenarios in `work` are
     /// ignored.
     work: &'a Work<'a>,
@@ -18,7 +26,7 @@ pub(super) struct Runner<'a> {
 
 impl<'a> Runner<'a> {
     pub(super) fn new(configs: ConfigurationSet, work: &'a Work<'a>) -> Runner<'a> {
-        Runner { samples: vec![Vec::new(); configs.plan.points.len()], configs, work }
+        Runner { samples: vec![Vec::new(); configs.plan.points.len()], assessments: RefCell::default(), configs, work }
     }
 
     /// A runner that records the same metrics, and has no configurations yet.
@@ -70,6 +78,16 @@ impl<'a> Runner<'a> {
 
     pub(super) fn runs(&self) -> u64 {
         self.samples.iter().map(|samples| samples.len() as u64).sum()
+    }
+
+    /// Assesses the first `replications` of the configuration `point`, or all of them if it has fewer.
+    pub(super) fn assess(&self, point: usize, replications: usize) -> Rc<Assessment> {
+        let samples = &self.samples[point][..replications.min(self.samples[point].len())];
+        let not_run = || assess(&[&Evidence::incomplete("it was not simulated".to_owned())]);
+        let mut known = self.assessments.borrow_mut();
+        Rc::clone(
+            known.entry((point, samples.len())).or_insert_with(|| Rc::new(assessment(samples).unwrap_or_else(not_run))),
+        )
     }
 
     /// Returns a metric's value in each replication of the configuration with index `point`.

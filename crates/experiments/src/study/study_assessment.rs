@@ -1,0 +1,103 @@
+//! The verdict of a study: the assessment of each configuration, and of the ones that the study recommends.
+
+use gameday_analysis::assessment::Assessment;
+use sim_core::results::Verdict;
+use sim_core::study::{Point, StudyResults};
+
+use super::analyse::acceptable;
+use super::execute::{Sample, assessment};
+use super::objectives::Limit;
+use super::plan::Plan;
+
+/// The assessments of a study's configurations.
+#[derive(Clone, Debug, PartialEq)]
+#[non_exhaustive]
+pub struct StudyAssessment {
+    /// The assessment of each configuration. `None` if an earlier release stored its runs.
+    pub points: Vec<Option<Assessment>>,
+    /// What decides the verdict.
+    pub answer: Answer,
+}
+
+/// The finding that decides the verdict of a study.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Answer {
+    /// Every configuration misses a limit or is rejected by its assessment.
+    NoneAcceptable,
+    /// No configuration of the group that starts with this point is acceptable, but other groups have one.
+    GroupUnacceptable(usize),
+    /// The confidence interval of this recommended point includes the limit with this text.
+    NearLimit(usize, String),
+    /// This is the recommended point with the worst verdict.
+    Recommended(usize),
+}
+
+impl StudyAssessment {
+    /// Assesses a sweep whose `samples` gave these `results`.
+    pub fn new(plan: &Plan, samples: &[Vec<Sample>], results: &StudyResults) -> StudyAssessment {
+        let points: Vec<_> = samples.iter().map(|samples| assessment(samples)).collect();
+        let all = [Vec::from_iter(0..points.len())];
+        let groups = if plan.groups.is_empty() { &all[..] } else { &plan.groups };
+        let choice = |group: &Vec<usize>| {
+            let winner = results.winners.iter().map(|winner| winner.best).find(|best| group.contains(best));
+            let acceptable = acceptable(plan, &results.points, group, &|point| points[point].as_ref());
+            let passing = acceptable.iter().copied().find(|point| passes(&points[*point]));
+            winner.or(passing).or(acceptable.first().copied()).ok_or(group[0])
+        };
+        let choices: Vec<_> = groups.iter().map(choice).collect();
+        StudyAssessment::of_choices(plan, points, results, &choices)
+    }
+
+    /// Assesses a search that chose the point `best`, or none.
+    pub(super) fn of_choice(
+        plan: &Plan,
+        samples: &[Vec<Sample>],
+        results: &StudyResults,
+        best: Option<usize>,
+    ) -> StudyAssessment {
+        let points = samples.iter().map(|samples| assessment(samples)).collect();
+        StudyAssessment::of_choices(plan, points, results, &[best.ok_or(0)])
+    }
+
+    /// Each of `choices` is the recommended point of a group, or the first point of a group that has none.
+    fn of_choices(
+        plan: &Plan,
+        points: Vec<Option<Assessment>>,
+        results: &StudyResults,
+        choices: &[Result<usize, usize>],
+    ) -> StudyAssessment {
+        let chosen = || choices.iter().filter_map(|choice| choice.ok());
+        let near = |point: usize| {
+            let limit = plan.limits.iter().find(|limit| is_near(plan, &results.points[point], limit))?;
+            Some(Answer::NearLimit(point, limit.text.clone()))
+        };
+        let answer = match chosen().next() {
+            None => Answer::NoneAcceptable,
+            Some(first) => (choices.iter().find_map(|choice| choice.err()).map(Answer::GroupUnacceptable))
+                .or_else(|| chosen().find(|point| !passes(&points[*point])).map(Answer::Recommended))
+                .or_else(|| chosen().find_map(near))
+                .unwrap_or(Answer::Recommended(first)),
+        };
+        StudyAssessment { points, answer }
+    }
+
+    /// The verdict. A study fails if a group has no acceptable configuration, and passes if all that it recommends pass.
+    pub fn verdict(&self) -> Verdict {
+        match self.answer {
+            Answer::NoneAcceptable | Answer::GroupUnacceptable(_) => Verdict::Fail,
+            Answer::Recommended(point) if passes(&self.points[point]) => Verdict::Pass,
+            _ => Verdict::Inconclusive,
+        }
+    }
+}
+
+fn passes(assessment: &Option<Assessment>) -> bool {
+    assessment.as_ref().is_some_and(|assessment| assessment.verdict() == Verdict::Pass)
+}
+
+/// Whether the confidence interval of a limited metric includes the limit.
+fn is_near(plan: &Plan, point: &Point, limit: &Limit) -> bool {
+    let estimate = &point.estimates[plan.index_of(&limit.metric)];
+    estimate.half_width.is_some_and(|half| (estimate.mean - limit.value).abs() < half)
+}
