@@ -45,7 +45,7 @@ impl Question {
         };
         let mut capacity = Capacity {
             scenario: scenario.name.clone(),
-            default_checks: self.has_default_checks,
+            default_checks: self.default_checks.is_some(),
             ..Capacity::default()
         };
         drop_invalid_losses(&mut system, &mut capacity.notes)?;
@@ -149,6 +149,11 @@ impl<'a> CapacityAnalysis<'a> {
             _ => None,
         };
         if let Some(limit) = &limit {
+            if let Some(low) = limit.low.filter(|_| system.question.target.is_none()) {
+                let outcome = system.test(&Point::new(low, &[]), limit.replications)?;
+                capacity.conditions = outcome.trial.assessment.doubts().cloned().collect();
+                capacity.recommended = Some(system.recommend(&outcome, low * self.unit_rate(&limit.below)));
+            }
             self.bottlenecks(limit, capacity)?;
         }
         if let Some(target) = system.question.target {
@@ -156,7 +161,10 @@ impl<'a> CapacityAnalysis<'a> {
                 Target::Times(factor) => factor,
                 Target::Rate(rate) => rate.as_per_second() / today,
             };
-            let sizing = capacity.sizing.insert(sizing::size(system, &self.knobs, factor, (today, &self.today))?);
+            let (sizing, tested) = sizing::size(system, &self.knobs, factor, (today, &self.today))?;
+            capacity.conditions = tested.trial.assessment.doubts().cloned().collect();
+            capacity.recommended = sizing.is_confirmed.then(|| system.recommend(&tested, sizing.rate));
+            let sizing = capacity.sizing.insert(sizing);
             if sizing.is_confirmed {
                 self.guesses(&Point::new(factor, &sizing.set.clone()), None, capacity)?;
             }
@@ -185,7 +193,8 @@ impl<'a> CapacityAnalysis<'a> {
             Found::Passes(highest, _) => (Status::PassesAtEveryLoad, highest),
         };
         let rate = rounded(last.factor * self.unit_rate(last));
-        (capacity.status, capacity.checks) = (status, last.trial.checks.clone());
+        (capacity.status, capacity.checks) = (status, last.trial.checks());
+        capacity.conditions = last.trial.assessment.doubts().cloned().collect();
         capacity.tried = (capacity.rate.min(rate), capacity.rate.max(rate));
         capacity.worst_losses = Vec::from_iter(last.loss.describe());
         match found {

@@ -9,7 +9,6 @@ use gameday_analysis::Template;
 use language::Loaded;
 use language::schema::Scenario;
 use language::text::{Diagnostics, Outline, key};
-use models::component::Component;
 use sim_core::{Rate, Ratio};
 
 /// The default relative precision with which the search determines the maximum sustainable load.
@@ -37,7 +36,8 @@ pub struct Question {
     /// The folder of the scenario's data files.
     pub(crate) folder: PathBuf,
     pub(crate) loaded: Loaded,
-    pub(crate) has_default_checks: bool,
+    /// The override that adds the default checks, if the scenario has none of its own.
+    pub(crate) default_checks: Option<String>,
     /// The services that set `pod.cpu` explicitly in the file, instead of using the default CPU request.
     pub(crate) with_requests: BTreeSet<String>,
 }
@@ -89,9 +89,9 @@ impl Question {
         let folder = Path::new(path).parent().unwrap_or(Path::new("")).to_owned();
         let mut template = Template::read(path, overrides)?;
         let mut loaded = template.load(&[])?;
-        let has_default_checks = loaded.scenario.expect.is_empty();
-        if has_default_checks {
-            template = Template::new(template.source().clone().set(&default_checks(&loaded.scenario))?, &folder)?;
+        let default_checks = loaded.scenario.expect.is_empty().then(|| default_checks(&loaded.scenario));
+        if let Some(checks) = &default_checks {
+            template = Template::new(template.source().clone().set(checks)?, &folder)?;
             loaded = template.load(&[])?;
         }
         Ok(Question {
@@ -105,7 +105,7 @@ impl Question {
             template: Arc::new(template),
             folder,
             loaded,
-            has_default_checks,
+            default_checks,
         })
     }
 
@@ -121,13 +121,9 @@ fn with_requests(loaded: &Loaded) -> BTreeSet<String> {
     loaded.scenario.services.keys().filter(has_request).cloned().collect()
 }
 
-/// Builds the `--set` override that adds the default checks: an SLO per workload and, if there are queues or streams,
-/// no backlog or dead letters.
+/// Builds the `--set` override that adds the default checks: an SLO per workload.
 fn default_checks(scenario: &Scenario) -> String {
     let slo = |name: &String| format!("(slo: {name:?}, good: \"99%\", within: \"1s\")");
-    let mut checks: Vec<String> = scenario.workloads.keys().map(slo).collect();
-    if scenario.components.values().any(|component| matches!(component, Component::Queue(_) | Component::Stream(_))) {
-        checks.extend(["backlog", "dead_letters"].map(|harm| format!("(metric: \"run.harm.{harm}\", below: 1)")));
-    }
+    let checks: Vec<String> = scenario.workloads.keys().map(slo).collect();
     format!("expect=[{}]", checks.join(", "))
 }

@@ -44,6 +44,7 @@ mod variant_runner;
 pub use assumptions::{Assumed, Assumptions};
 pub use capacity_settings::{Question, Survive, Target};
 pub use results::{
-    Bottleneck, Capacity, Change, CheckValue, Cost, CurvePoint, GuessEffect, Guesses, Recovery, Sizing, Status,
+    Bottleneck, Capacity, Change, CheckValue, Cost, CurvePoint, GuessEffect, Guesses, Recommended, Recovery, Sizing,
+    Status,
 };
 pub use variant_runner::{Error, Runner};

@@ -96,14 +96,6 @@ impl<'a> Load<'a> {
     }
 }
 
-/// Whether all workloads have a constant rate.
-pub(crate) fn is_constant(scenario: &Scenario) -> bool {
-    scenario.workloads.values().all(|workload| {
-        matches!(workload.rate, Some(Profile::Constant(_)))
-            && matches!(workload.arrivals, Arrivals::Poisson(_) | Arrivals::Deterministic(_))
-    })
-}
-
 /// `value` with four significant digits.
 pub(crate) fn rounded(value: f64) -> f64 {
     format!("{value:.3e}").parse().unwrap_or(value)

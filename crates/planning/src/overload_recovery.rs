@@ -104,7 +104,8 @@ fn drill(start: SimDuration) -> Vec<String> {
 }
 
 fn has_recovered(trial: &Trial) -> bool {
-    let values: Vec<Option<f64>> = trial.checks.iter().map(|check| check.value).collect();
+    let values: Vec<Option<f64>> =
+        trial.assessment.checks().iter().map(|own| own.check.value.filter(|value| value.is_finite())).collect();
     let [.., Some(errors), Some(latency), _, halfway, Some(last_errors), Some(last)] = values[..] else { return false };
     let is_draining = halfway.is_some_and(|halfway| last < DRAINING * halfway);
     last_errors <= errors + ERROR_POINTS_MAX && (last <= LATENCY_FACTOR_MAX * latency || is_draining)

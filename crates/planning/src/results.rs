@@ -4,6 +4,8 @@
 //! Rates are in requests per second, at the peak of the load.
 
 use serde::{Deserialize, Serialize};
+use sim_core::condition::Condition;
+use sim_core::results::Verdict;
 
 /// The capacity of a scenario.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
@@ -11,6 +13,10 @@ use serde::{Deserialize, Serialize};
 pub struct Capacity {
     /// The name of the scenario.
     pub scenario: String,
+    /// The highest load that is shown to pass or, for a target load, the recommended sizes.
+    pub recommended: Option<Recommended>,
+    /// The gaps of the scenario and the faults without an effect, which make the answer inconclusive.
+    pub conditions: Vec<Condition>,
     /// Whether a maximum load was found, or the checks pass or fail at every load.
     pub status: Status,
     /// The highest rate at which the checks pass. It is 0 if they fail even at the lowest load, and absent if no limit
@@ -55,6 +61,36 @@ pub struct Capacity {
     pub runs: u64,
     /// Whether the analysis was interrupted, so that these results are incomplete.
     pub stopped_early: bool,
+}
+
+impl Capacity {
+    /// Whether the system is shown to take today's load or, with the recommended sizes, the target load.
+    pub fn verdict(&self) -> Verdict {
+        let is_metastable =
+            self.recovery.as_ref().is_some_and(|found| found.is_metastable && found.max_rate < self.rate);
+        match (&self.sizing, &self.recommended) {
+            (Some(sizing), _) if !sizing.is_confirmed => Verdict::Fail,
+            (None, _) if self.headroom.is_some_and(|headroom| headroom < 0.0) => Verdict::Fail,
+            _ if self.stopped_early || is_metastable => Verdict::Inconclusive,
+            (Some(_), Some(run)) => run.verdict,
+            (None, Some(run)) if run.rate >= self.rate => run.verdict,
+            _ => Verdict::Inconclusive,
+        }
+    }
+}
+
+/// A run that supports the answer, and that `gameday run` can repeat.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+#[non_exhaustive]
+pub struct Recommended {
+    /// The request rate of the run.
+    pub rate: f64,
+    /// The arguments of `--set` that give the run its checks, load, sizes and worst loss.
+    pub set: Vec<String>,
+    /// The number of replications.
+    pub replications: u32,
+    /// The verdict of the run.
+    pub verdict: Verdict,
 }
 
 /// The outcome of the search for the highest load at which the checks pass.
@@ -147,6 +183,8 @@ pub struct Sizing {
     pub set: Vec<String>,
     /// The arguments of `--set` that raise the load to the target.
     pub load: Vec<String>,
+    /// What the changes give up, such as the redundancy of a service.
+    pub gives_up: Vec<String>,
     /// The cost before and after the changes. Absent if no configuration passes the checks.
     pub cost: Option<Cost>,
     /// The check results on seeds that the search did not use or, if no configuration passes, for the largest one

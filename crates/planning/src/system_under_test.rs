@@ -9,16 +9,18 @@ use std::rc::Rc;
 
 use gameday_analysis::Template;
 use language::schema::Scenario;
+use sim_core::condition::ConditionKind;
 
 use crate::capacity_loss::{self, Loss};
 use crate::capacity_settings::Question;
-use crate::load_scaling::Load;
+use crate::load_scaling::{Load, rounded};
+use crate::results::Recommended;
 use crate::variant_results::Trial;
 use crate::variant_runner::{Halt, TrialRunner};
 
 /// The number of replications with which each load and configuration is first tested.
 pub(crate) const INITIAL_REPLICATIONS: u32 = 2;
-/// The limit on replications × (services + workloads), because all replications of a trial are in memory together.
+/// The limit on replications × (services + workloads), which bounds the memory of a trial.
 const SIZE_MAX: usize = 2_000;
 /// Replications are added to a test only until they total this many requests.
 const REQUESTS_MAX: f64 = 3e6;
@@ -45,6 +47,8 @@ pub(crate) struct PointOutcome {
     pub(crate) factor: f64,
     pub(crate) trial: Rc<Trial>,
     pub(crate) loss: Loss,
+    /// The overrides of the trial.
+    pub(crate) overrides: Vec<String>,
 }
 
 #[derive(Clone)]
@@ -105,12 +109,13 @@ impl<'a> System<'a> {
         let cases = || points.iter().flat_map(|point| losses.iter().map(move |loss| (point, loss)));
         let variants: Vec<Vec<String>> = cases().map(|(point, loss)| self.overrides(point, loss)).collect();
         let trials = self.runner.run(self.template, &variants, self.question.replications.unwrap_or(replications))?;
-        let outcome = |((point, loss), trial): ((&Point, &Loss), _)| PointOutcome {
+        let outcome = |(((point, loss), trial), overrides): (((&Point, &Loss), _), _)| PointOutcome {
+            overrides,
             factor: point.factor,
             trial,
             loss: loss.clone(),
         };
-        Ok(cases().zip(trials).map(outcome).collect())
+        Ok(cases().zip(trials).zip(variants).map(outcome).collect())
     }
 
     /// Simulates each configuration in `points` under the active pod, node or zone losses, and returns its worst
@@ -138,6 +143,17 @@ impl<'a> System<'a> {
         }
     }
 
+    /// Describes `outcome` as a run that the user can repeat. `rate` is its request rate.
+    pub(crate) fn recommend(&self, outcome: &PointOutcome, rate: f64) -> Recommended {
+        let assessment = &outcome.trial.assessment;
+        Recommended {
+            rate: rounded(rate),
+            set: self.question.default_checks.iter().chain(&outcome.overrides).cloned().collect(),
+            replications: assessment.replications(),
+            verdict: assessment.verdict(),
+        }
+    }
+
     /// Tests `point` under the pod, node or zone losses that are not yet in `active`. The worst of these is added to
     /// `active` if the checks fail under it, or if `active` is empty. Returns whether a loss was added.
     pub(crate) fn add_worst_loss(&self, point: &Point, replications: u32) -> Result<bool, Halt> {
@@ -153,10 +169,13 @@ impl<'a> System<'a> {
     }
 }
 
-/// Returns the worst outcome: a statistically significant failure, then any failure, then an uncertain pass. Ties go to
-/// the smallest margin.
+/// Returns the worst outcome: a statistically significant failure, then any failure, then an uncertain pass. Ties go to a
+/// loss that acted fully, and then to the smallest margin.
 fn worst(outcomes: &[PointOutcome]) -> PointOutcome {
-    let rank = |PointOutcome { trial, .. }: &PointOutcome| (trial.passes(), trial.passes() == trial.is_certain());
+    let rank = |PointOutcome { trial, .. }: &PointOutcome| {
+        let is_partial = trial.assessment.doubts().any(|doubt| doubt.kind == ConditionKind::NoEffect);
+        (trial.passes(), trial.passes() == trial.is_certain(), is_partial)
+    };
     let order = |a: &&PointOutcome, b: &&PointOutcome| {
         rank(a).cmp(&rank(b)).then(a.trial.margin().total_cmp(&b.trial.margin()))
     };

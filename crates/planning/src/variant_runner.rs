@@ -1,19 +1,17 @@
 //! Runs variants of a scenario, caching the results in a study's store so that each is simulated at most once.
 
-use std::cell::{Cell, RefCell};
+use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Mutex, PoisonError};
 use std::{fmt, io};
 
-use gameday_analysis::{Template, run};
+use gameday_analysis::{Template, record};
 use gameday_experiments::study::{CellName, ClaimResult, Fingerprint, Progress, Store, gather, once};
 use language::Loaded;
 use language::text::Diagnostics;
-use sim_core::rng::{hash_name, mix};
 
-use crate::variant_results::Trial;
+use crate::variant_results::{Replication, Trial};
 
 /// At most this many variants are loaded at once.
 const BATCH_SIZE: usize = 32;
@@ -72,18 +70,19 @@ pub(crate) enum Halt {
 
 pub(crate) struct TrialRunner<'a> {
     runner: Runner<'a>,
-    known: RefCell<BTreeMap<CellName, Rc<Trial>>>,
-    runs: Cell<u64>,
+    replications: RefCell<BTreeMap<CellName, Rc<Replication>>>,
+    /// The trials so far, by variant and number of replications.
+    trials: RefCell<BTreeMap<(Fingerprint, u32), Rc<Trial>>>,
 }
 
 impl<'a> TrialRunner<'a> {
     pub(crate) fn new(runner: Runner<'a>) -> TrialRunner<'a> {
-        TrialRunner { runner, known: RefCell::default(), runs: Cell::new(0) }
+        TrialRunner { runner, replications: RefCell::default(), trials: RefCell::default() }
     }
 
     /// The total number of replications so far over all scenario variants, whether simulated or read from the store.
     pub(crate) fn runs(&self) -> u64 {
-        self.runs.get()
+        self.replications.borrow().len() as u64
     }
 
     /// Returns `Halt::Stopped` if the stop flag is set.
@@ -100,57 +99,50 @@ impl<'a> TrialRunner<'a> {
     ) -> Result<Vec<Rc<Trial>>, Halt> {
         let mut trials = Vec::new();
         for batch in variants.chunks(BATCH_SIZE) {
-            let mut names = Vec::new();
-            let mut new = BTreeMap::new();
+            let mut points = Vec::new();
+            let mut variants = BTreeMap::new();
             for overrides in batch {
                 self.check_stop()?;
-                names.push(template.load(overrides).map(|mut loaded| {
-                    let point = Fingerprint(mix(template.fingerprint(&loaded, overrides).0 ^ hash_name("trial")));
-                    let name = CellName { point, replication: replications };
-                    loaded.scenario.replications = replications;
-                    new.extend((!self.known.borrow().contains_key(&name)).then_some((name, loaded)));
-                    name
+                points.push(template.load(overrides).map(|loaded| {
+                    let point = template.fingerprint(&loaded, overrides);
+                    variants.insert(point, loaded);
+                    point
                 }));
             }
-            self.add(&Vec::from_iter(new))?;
-            trials.extend(names.into_iter().map(|name| match name {
-                Ok(name) => Rc::clone(&self.known.borrow()[&name]),
+            self.simulate(&variants, replications)?;
+            trials.extend(points.into_iter().map(|point| match point {
+                Ok(point) => self.trial(point, replications),
                 Err(errors) => Rc::new(Trial::failed(errors.0[0].message.clone())),
             }));
         }
         Ok(trials)
     }
 
-    fn add(&self, new: &[(CellName, Loaded)]) -> Result<(), Halt> {
+    /// Loads or simulates the first `replications` of each variant, unless they are in memory.
+    fn simulate(&self, variants: &BTreeMap<Fingerprint, Loaded>, replications: u32) -> Result<(), Halt> {
         let Runner { store, progress, stop } = self.runner;
-        progress.planned(new.iter().map(|(name, _)| name.replication as usize).sum());
-        let get = |(name, loaded): &(CellName, Loaded)| {
-            let simulate = || {
-                let relay = Relay { progress, reported: Mutex::default() };
-                let run = run::run(&loaded.scenario, &loaded.inputs, &relay, stop);
-                (!run.interrupted || !stop.load(Ordering::Relaxed)).then(|| Trial::from_run(&loaded.scenario, run))
-            };
-            once((store, stop), *name, || progress.advanced(name.replication.into(), 0), Some(simulate))
+        let all = variants.keys().flat_map(|point| names(*point, replications));
+        let new: Vec<CellName> = all.filter(|name| !self.replications.borrow().contains_key(name)).collect();
+        progress.planned(new.len());
+        let get = |name: &CellName| {
+            let simulate = || record::simulate(&variants[&name.point], name.replication, None, progress, stop);
+            Ok(once((store, stop), *name, || progress.advanced(1.0, 0), Some(simulate))?.map(Replication::new))
         };
-        for (result, (name, _)) in gather(new, get).map_err(Halt::Store)?.into_iter().zip(new) {
-            let ClaimResult::Done(trial) = result else { return Err(Halt::Stopped) };
-            self.runs.set(self.runs.get() + u64::from(name.replication));
-            self.known.borrow_mut().insert(*name, Rc::new(trial));
+        for (result, name) in gather(&new, get).map_err(Halt::Store)?.into_iter().zip(new) {
+            let ClaimResult::Done(replication) = result else { return Err(Halt::Stopped) };
+            self.replications.borrow_mut().insert(name, Rc::new(replication));
         }
         Ok(())
     }
-}
 
-/// Turns the cumulative progress of each replication into the increments that a study reports.
-struct Relay<'a> {
-    progress: &'a dyn Progress,
-    reported: Mutex<BTreeMap<u32, (f64, u64)>>,
-}
-
-impl run::Progress for Relay<'_> {
-    fn advanced(&self, replication: u32, share: f64, events: u64) {
-        let mut reported = self.reported.lock().unwrap_or_else(PoisonError::into_inner);
-        let before = reported.insert(replication, (share, events)).unwrap_or_default();
-        self.progress.advanced(share - before.0, events.saturating_sub(before.1));
+    fn trial(&self, point: Fingerprint, replications: u32) -> Rc<Trial> {
+        let known = self.replications.borrow();
+        let assess =
+            || Rc::new(Trial::new(&Vec::from_iter(names(point, replications).map(|name| Rc::clone(&known[&name])))));
+        Rc::clone(self.trials.borrow_mut().entry((point, replications)).or_insert_with(assess))
     }
+}
+
+fn names(point: Fingerprint, replications: u32) -> impl Iterator<Item = CellName> {
+    (0..replications).map(move |replication| CellName { point, replication })
 }

@@ -3,6 +3,8 @@
 
 use std::rc::Rc;
 
+use gameday_analysis::assessment::{Assessment, assess};
+use sim_core::harm::Harm;
 use sim_core::rng::mix;
 use sim_core::stats::mean;
 
@@ -27,9 +29,18 @@ impl Runs {
         &self.0[0][0]
     }
 
+    fn trials(&self) -> impl Iterator<Item = &Trial> {
+        self.0.iter().flatten().map(|trial| &**trial)
+    }
+
+    /// Assesses all runs as the replications of one scenario.
+    pub(super) fn assessment(&self) -> Assessment {
+        assess(&Vec::from_iter(self.trials().flat_map(|trial| &trial.evidence).map(|evidence| &**evidence)))
+    }
+
     /// Returns the error of the first simulation run that could not be completed, if any.
     pub(super) fn error(&self) -> Option<&str> {
-        self.0.iter().flatten().find_map(|trial| trial.error.as_deref())
+        self.trials().find_map(|trial| trial.error.as_deref())
     }
 
     /// For each seed, the mean of `value` over the variants of the fault drill, such as each lost zone.
@@ -104,8 +115,10 @@ impl DrillComparison<'_> {
 
     /// The mean number of requests per run, and the mean number that failed or were too slow.
     pub(super) fn traffic(&self, runs: &Runs) -> (f64, f64) {
-        let all =
-            |trial: &Trial| self.workloads.iter().filter_map(|name| trial.metric("workload", name, "requests")).sum();
+        let all = |trial: &Trial| {
+            let counts = self.workloads.iter().flat_map(|name| ["requests", "unsent"].map(|count| (name, count)));
+            counts.filter_map(|(name, count)| trial.metric("workload", name, count)).sum()
+        };
         (mean(runs.values(&all)), mean(self.values(runs, &Measure::Requests)))
     }
 
@@ -128,11 +141,13 @@ impl DrillComparison<'_> {
             let is_first = seeds < CONFIRMING.min(self.cap);
             let background =
                 if matches!(drill.kind, Kind::NoFault | Kind::AsWritten) { 0.0 } else { self.background * traffic.0 };
+            let fewer_bad = traffic.1 - self.traffic(&head).1;
             let traffic = (traffic.0 * reach(base.first(), drill), traffic.1);
             let mut measures = open.take().unwrap_or_else(|| Measure::all(drill, base.first()));
             measures.retain(|measure| {
                 let [base, head] = [&base, &head].map(|runs| self.values(runs, measure));
-                let effect = match judge(&base, &head, measure.floor(drill, traffic, background), is_first) {
+                let floor = measure.floor(drill, traffic, background) + measure.excused(fewer_bad);
+                let effect = match judge(&base, &head, floor, is_first) {
                     Judgement::Open(_) if seeds < self.cap => return true,
                     Judgement::Open(true) => Effect::Undecided,
                     Judgement::Open(false) | Judgement::Same => return false,
@@ -142,13 +157,7 @@ impl DrillComparison<'_> {
                 false
             });
             if measures.is_empty() {
-                // Drop improvements if the new version blocks a drain or rollout: it harms fewer requests only because
-                // the operation never completes.
-                if found.iter().any(|difference| difference.effect == Effect::Worse && difference.measure.is_blockage())
-                {
-                    found.retain(|difference| difference.effect != Effect::Better);
-                }
-                return Ok(Ok(found));
+                return Ok(Ok(without_side_effects(found)));
             }
             (open, seeds) = (
                 Some(measures),
@@ -192,6 +201,21 @@ impl DrillComparison<'_> {
             scenarios,
         })
     }
+}
+
+/// Drops the differences of one drill that only follow from others.
+fn without_side_effects(mut found: Vec<Difference>) -> Vec<Difference> {
+    // A version that blocks a rollout, or answers from a fallback, harms fewer requests only because it does less.
+    let does_less =
+        |own: &Difference| own.measure.is_blockage() || own.measure == Measure::Harm(Harm::DegradedResponses);
+    if found.iter().any(|own| own.effect == Effect::Worse && does_less(own)) {
+        found.retain(|own| own.effect != Effect::Better);
+    }
+    // The size of the harm says more than the condition that it fails.
+    let is_condition = |own: &Difference| matches!(own.measure, Measure::Condition(_));
+    let measured: Vec<Effect> = found.iter().filter(|own| !is_condition(own)).map(|own| own.effect).collect();
+    found.retain(|own| !is_condition(own) || !measured.contains(&own.effect));
+    found
 }
 
 /// The fraction of all requests that reach the service targeted by a fault drill.

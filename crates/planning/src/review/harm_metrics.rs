@@ -1,23 +1,16 @@
 //! The metrics of harm that a review measures under each injected fault, and the statistical test for whether a metric
 //! differs between two versions.
 
+use gameday_analysis::assessment::{AssessedCheck, CheckId};
+use sim_core::condition::{Condition, ConditionKind};
 use sim_core::harm::Harm;
+use sim_core::results::Verdict;
 use sim_core::stats::{Interval, mean};
 
 use super::drill::{Drill, FAULT, Kind};
 use super::results::Effect;
-use crate::variant_results::Trial;
+use crate::variant_results::{Trial, check_name};
 
-/// The kinds of harm that a review compares, in addition to failed or slow requests.
-const HARMS: [Harm; 7] = [
-    Harm::Backlog,
-    Harm::DeadLetters,
-    Harm::RepeatedOperations,
-    Harm::LostWrites,
-    Harm::StaleReads,
-    Harm::BlockedDrain,
-    Harm::BlockedRollout,
-];
 /// Two versions count as different only if the harm in one exceeds that in the other by at least this fraction. For
 /// scale, adding a third replica reduces the impact of a crash by a third.
 const MARGIN: f64 = 0.25;
@@ -44,13 +37,17 @@ const FIRST_ROUND_FACTOR: f64 = 3.0;
 
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Measure {
-    /// Requests that fail, miss their latency threshold or get no response.
+    /// Requests that fail, miss their latency threshold, get no response, or that blocked users do not send.
     Requests,
     /// Requests that still wait for a response at the end.
     Hanging,
     Harm(Harm),
     /// Whether the scenario check with this description fails.
     Check(String),
+    /// Whether a store violates its consistency guarantees.
+    Guarantees,
+    /// Whether a condition of this kind fails, as in `gameday run`.
+    Condition(ConditionKind),
 }
 
 /// The result of comparing one harm metric between two versions on the seeds run so far.
@@ -68,10 +65,17 @@ impl Measure {
         let mut all = vec![Measure::Requests];
         all.extend((drill.kind == Kind::LostDependency).then_some(Measure::Hanging));
         // Ignore blocked rollouts when testing a bad release, because such a release is supposed to stall.
-        let counts = |harm: &Harm| *harm != Harm::BlockedRollout || !drill.is_bad_release();
-        all.extend(HARMS.into_iter().filter(counts).map(Measure::Harm));
-        let has_checks = matches!(drill.kind, Kind::AsWritten | Kind::NoFault);
-        all.extend(trial.checks.iter().filter(|_| has_checks).map(|check| Measure::Check(check.check.clone())));
+        let counts =
+            |harm: &Harm| *harm != Harm::Requests && (*harm != Harm::BlockedRollout || !drill.is_bad_release());
+        all.extend(Harm::ALL.iter().copied().filter(counts).map(Measure::Harm));
+        all.push(Measure::Guarantees);
+        if matches!(drill.kind, Kind::AsWritten | Kind::NoFault) {
+            let checks = trial.assessment.checks().iter().filter(|own| !is_violation(own));
+            all.extend(checks.map(|own| Measure::Check(check_name(own))));
+            all.extend(
+                ConditionKind::ALL.iter().filter(|kind| !kind.concerns_scenario()).copied().map(Measure::Condition),
+            );
+        }
         all
     }
 
@@ -84,12 +88,17 @@ impl Measure {
             Measure::Harm(Harm::BlockedRollout) => "the rollout is blocked".to_owned(),
             Measure::Harm(harm) => harm.label(),
             Measure::Check(check) => format!("the check {check} fails"),
+            Measure::Guarantees => "a store violates its consistency guarantees".to_owned(),
+            Measure::Condition(ConditionKind::SteadyState) => "a steady state is violated".to_owned(),
+            Measure::Condition(ConditionKind::Abort) => "the guard aborts the experiment".to_owned(),
+            Measure::Condition(ConditionKind::Overload) => "requests pile up".to_owned(),
+            Measure::Condition(_) => "the system does not recover".to_owned(),
         }
     }
 
     /// Whether this metric is 0 or 1 in each run, so that its mean is a fraction of the runs.
     pub(super) fn is_share(&self) -> bool {
-        matches!(self, Measure::Check(_)) || self.is_blockage()
+        matches!(self, Measure::Check(_) | Measure::Guarantees | Measure::Condition(_)) || self.is_blockage()
     }
 
     pub(super) fn is_blockage(&self) -> bool {
@@ -98,14 +107,20 @@ impl Measure {
 
     /// The value of the measure in one run. Only the requests of `workloads` count.
     pub(super) fn value_in(&self, trial: &Trial, workloads: &[String]) -> f64 {
+        // A count is absent if it is zero. Without a percentage of good requests, all requests count as bad.
         let of = |name: &str, metric| trial.metric("workload", name, metric).unwrap_or(0.0);
+        let bad = |name: &String| (of(name, "requests") + of(name, "unsent")) * (1.0 - of(name, "good_share") / 100.0);
+        let mut checks = trial.assessment.checks().iter();
         let value = match self {
-            Measure::Requests => {
-                workloads.iter().map(|name| of(name, "requests") * (1.0 - of(name, "good_share") / 100.0)).sum()
-            }
+            Measure::Requests => workloads.iter().map(bad).sum(),
             Measure::Hanging => workloads.iter().map(|name| of(name, "unfinished")).sum(),
             Measure::Harm(harm) => trial.metric("run", "", harm.metric()).unwrap_or(0.0),
-            Measure::Check(name) => f64::from(trial.checks.iter().any(|check| check.check == *name && !check.passes)),
+            Measure::Check(name) => f64::from(!checks.any(|own| check_name(own) == *name && own.is_acceptable())),
+            Measure::Guarantees => f64::from(checks.any(is_violation)),
+            Measure::Condition(kind) => {
+                let fails = |own: &Condition| own.kind == *kind && own.verdict == Verdict::Fail;
+                f64::from(trial.assessment.conditions().iter().any(fails))
+            }
         };
         if self.is_share() { value.min(1.0) } else { value }
     }
@@ -119,10 +134,21 @@ impl Measure {
         match self {
             Measure::Requests => REQUESTS_MIN.0.max(share * reached) - MARGIN * background.min(bad),
             Measure::Hanging => (bad * HANGING_MIN / FAULT.as_secs_f64()).max(1.0),
-            Measure::Harm(Harm::Backlog) => BACKLOG_MIN,
-            Measure::Harm(_) | Measure::Check(_) => HARM_MIN,
+            Measure::Harm(Harm::DegradedResponses) => REQUESTS_MIN.0.max(share * reached),
+            Measure::Harm(Harm::Backlog | Harm::Redelivery) => BACKLOG_MIN,
+            _ => HARM_MIN,
         }
     }
+
+    /// The increase in this metric that is no harm, because `fewer_bad` requests fail or are too slow. A fallback that
+    /// answers them is an improvement.
+    pub(super) fn excused(&self, fewer_bad: f64) -> f64 {
+        if *self == Measure::Harm(Harm::DegradedResponses) { (1.0 + MARGIN) * fewer_bad.max(0.0) } else { 0.0 }
+    }
+}
+
+fn is_violation(check: &AssessedCheck) -> bool {
+    matches!(check.id, CheckId::Guarantees(_))
 }
 
 /// Compares a metric's per-seed values in the old and new versions. In the first round (`is_first`), only a large

@@ -90,6 +90,8 @@ pub(super) struct Conditions<'a> {
     /// The checks of the old version, and then those that only the new one has.
     checks: Vec<Expect>,
     nodes: u32,
+    /// The gaps that the new version declares.
+    not_modelled: Option<Item>,
 }
 
 impl<'a> Conditions<'a> {
@@ -103,10 +105,18 @@ impl<'a> Conditions<'a> {
         [base, head]: [&Version; 2],
         is_assumed: bool,
     ) -> Result<Conditions<'a>, Diagnostics> {
-        let mut conditions =
-            Conditions { proposal, is_assumed, base: Item::default(), regions: None, checks: Vec::new(), nodes: 0 };
+        let mut conditions = Conditions {
+            proposal,
+            is_assumed,
+            base: Item::default(),
+            regions: None,
+            checks: Vec::new(),
+            nodes: 0,
+            not_modelled: None,
+        };
         conditions.base = conditions.assumed(base, "the old version")?.0;
         let mut new = conditions.assumed(head, "the new version")?.0;
+        conditions.not_modelled = new.get("not_modelled").cloned();
         let names = match_workloads(new.all("workloads"), conditions.base.all("workloads"));
         rename_workloads(&mut new, &names);
         let sides = [("the old version", &conditions.base, &proposal.base), ("the new version", &new, &proposal.head)];
@@ -137,7 +147,7 @@ impl<'a> Conditions<'a> {
     /// assumptions added, and the assumptions that had no effect.
     fn assumed(&self, version: &Version, name: &str) -> Result<(Item, Vec<String>, Vec<String>), Diagnostics> {
         let mut scenario = version.scenario.clone();
-        ["description", "not_modelled", "task", "search", "scorecard"].iter().for_each(|name| scenario.remove(name));
+        ["description", "task", "search", "scorecard"].iter().for_each(|name| scenario.remove(name));
         scenario.set("name", Item::string("review"));
         let mut source = Source::new(name, scenario.file());
         let mut added = Vec::new();
@@ -166,8 +176,10 @@ impl<'a> Conditions<'a> {
         self.same_guesses(&mut scenario);
         self.spacious_cluster(&mut scenario);
         scenario.set("expect", Item::new("[]"));
+        scenario.remove("not_modelled");
+        self.not_modelled.iter().for_each(|gaps| scenario.set("not_modelled", gaps.clone()));
         let own = scenario.clone();
-        ["duration", "warm_up", "seed", "faults"].iter().for_each(|name| scenario.copy(name, &self.base));
+        ["duration", "warm_up", "seed", "faults", "allow"].iter().for_each(|name| scenario.copy(name, &self.base));
         let mut candidate = Candidate::new(name, scenario.file(), folder)?;
         // Fall back to this version's own run settings if the old version's are invalid here, for example if a fault
         // targets a removed service.

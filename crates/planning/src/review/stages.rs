@@ -2,7 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use gameday_analysis::assessment::UNSCORED;
 use language::schema::Scenario;
+use sim_core::condition::{Condition, ConditionKind};
+use sim_core::harm::Harm;
 use sim_core::order::Order;
 
 use super::Proposal;
@@ -17,7 +20,7 @@ use super::shared_conditions::Candidate;
 use super::traffic_surge_size::Surge;
 use crate::load_scaling::rounded;
 use crate::ron_tree::Item;
-use crate::variant_results::Trial;
+use crate::variant_results::{Trial, check_name};
 use crate::variant_runner::{Halt, TrialRunner};
 
 /// The number of seeds in the first round of a fault drill. The first value applies if the drill targets a changed
@@ -165,6 +168,7 @@ impl<'a> ReviewStages<'a> {
     /// findings.
     fn search(&self, drills: &[Drill], differences: &mut Vec<Difference>, review: &mut Review) -> Result<(), Halt> {
         let seeds = |drill: &Drill| if drill.is_of_caller { FIRST_SEEDS.1 } else { FIRST_SEEDS.0 };
+        let changed = Scope::between(self.sides[0], self.sides[1]).changed;
         for batch in drills.chunks(BATCH) {
             let batch: Vec<(&Drill, u32)> = batch.iter().map(|drill| (drill, seeds(drill))).collect();
             self.sides.iter().try_for_each(|side| self.comparison.warm(side, &batch))?;
@@ -179,6 +183,7 @@ impl<'a> ReviewStages<'a> {
                     }
                 };
                 review.drills.push(drill.name());
+                self.add_doubts(drill, seeds, &changed, review)?;
                 let is_broken =
                     drill.kind == Kind::NoFault && found.iter().any(|difference| self.is_outage(difference));
                 for difference in found {
@@ -196,13 +201,40 @@ impl<'a> ReviewStages<'a> {
         Ok(())
     }
 
+    /// Adds what keeps the new version's runs of `drill` from being evidence.
+    ///
+    /// The scenario as written must meet all conditions of a pass. In a drill, only a gap of a `changed` service counts,
+    /// because the drill is meant to do harm and may find no target.
+    fn add_doubts(&self, drill: &Drill, seeds: u32, changed: &[String], review: &mut Review) -> Result<(), Halt> {
+        let assessment = self.comparison.run(self.sides[1], drill, seeds)?.assessment();
+        let is_as_written = drill.kind == Kind::AsWritten;
+        let counts = |own: &&Condition| match &own.service {
+            _ if is_as_written => true,
+            _ if own.subject == UNSCORED => false,
+            Some(service) => changed.contains(service),
+            None => own.kind == ConditionKind::Gap && !self.comparison.is_imported,
+        };
+        let doubts = assessment.doubts().filter(counts);
+        let mut doubts: Vec<String> = doubts.map(|own| format!("In the new version, {}.", own.describe())).collect();
+        if is_as_written && assessment.has_criteria() {
+            let checks = assessment.checks().iter().filter(|own| !own.is_acceptable());
+            let checks = checks.map(|own| format!("{} is not met", check_name(own)));
+            let reason = checks.chain(assessment.objections().map(|(own, ..)| own.message.clone())).next();
+            doubts.extend(reason.map(|reason| format!("The new version does not pass as written: {reason}.")));
+        }
+        for doubt in doubts {
+            review.doubts.extend((!review.doubts.contains(&doubt)).then_some(doubt));
+        }
+        Ok(())
+    }
+
     /// Whether the new version already fails many more requests than the old one without a fault. Every fault drill
     /// would then show the same regression.
     fn is_outage(&self, difference: &Difference) -> bool {
         let runs = self.comparison.run(self.sides[0], &difference.drill, 1).ok();
         let requests = runs.map_or(f64::MAX, |runs| self.comparison.traffic(&runs).0);
         difference.effect == Effect::Worse
-            && difference.measure == Measure::Requests
+            && matches!(difference.measure, Measure::Requests | Measure::Harm(Harm::DegradedResponses))
             && difference.size() > BROKEN * requests
     }
 

@@ -9,6 +9,8 @@ mod cpu_requests;
 mod optimise;
 pub(crate) mod size_settings;
 
+use gameday_analysis::safeguards::given_up;
+
 use self::optimise::{Optimiser, REPLICATIONS_MAX, Tried};
 use self::size_settings::Knobs;
 use crate::load_scaling::rounded;
@@ -28,13 +30,13 @@ const PENDING_MAX: f64 = 0.5;
 const NODE_HEADROOM: f64 = 2.0;
 
 /// Sizes a system for `factor` times its current request `rate`. `today` is the baseline run, with no pod, node or zone
-/// lost.
+/// lost. Also returns the last test of the sizes.
 pub(crate) fn size(
     system: &System<'_>,
     knobs: &Knobs,
     factor: f64,
     (rate, today): (f64, &Trial),
-) -> Result<Sizing, Halt> {
+) -> Result<(Sizing, PointOutcome), Halt> {
     let question = system.question;
     let indices = |of_nodes: bool| (0..knobs.0.len()).filter(|at| knobs.is_of_nodes(*at) == of_nodes).collect();
     let pods = Optimiser {
@@ -51,15 +53,17 @@ pub(crate) fn size(
         changes: Vec::new(),
         set: Vec::new(),
         load: system.load.scaled(factor),
+        gives_up: Vec::new(),
         cost: None,
         checks: Vec::new(),
         obstacle: None,
     };
     let (generous, sized) = match size_pods(&pods)? {
         Ok(found) => found,
-        Err(PointOutcome { trial, .. }) => {
+        Err(largest) => {
+            let trial = &largest.trial;
             let obstacle = trial.error.clone().or_else(|| trial.causes.first().map(|(_, claim)| claim.clone()));
-            return Ok(Sizing { checks: trial.checks.clone(), obstacle, ..sizing });
+            return Ok((Sizing { checks: trial.checks(), obstacle, ..sizing }, largest));
         }
     };
     let mut requests = cpu_requests::fit(system, knobs, &sized.values, &pods.point(&sized.values))?;
@@ -84,7 +88,10 @@ pub(crate) fn size(
     sizing.changes.extend(requests.into_iter().filter(|change| change.from != change.to));
     sizing.set = sizing.changes.iter().map(Change::as_override).collect();
     sizing.cost = cost(system, factor, &sizing, today)?;
-    Ok(Sizing { is_confirmed, checks: confirmed.outcome.trial.checks.clone(), ..sizing })
+    if let Ok(sized) = system.template.load(&sizing.set) {
+        sizing.gives_up = given_up(system.scenario(), &sized.scenario);
+    }
+    Ok((Sizing { is_confirmed, checks: confirmed.outcome.trial.checks(), ..sizing }, confirmed.outcome))
 }
 
 /// Whether the nodes have room for all pods. After a node or zone loss, pending pods are acceptable.
@@ -141,12 +148,32 @@ fn confirm(mut all: Optimiser<'_>, mut values: Vec<u32>, generous: &[u32]) -> Re
         fresh.outcome = all
             .system
             .test(&all.point(&fresh.values), REPLICATIONS_MAX.min(all.system.replications_max(&fresh.outcome.trial)))?;
-        if all.passes(&fresh) || round == CONFIRMATIONS_MAX {
-            let is_confirmed = all.passes(&fresh);
-            return Ok((fresh, is_confirmed));
+        if all.passes(&fresh) {
+            return Ok((with_certainty(&all, fresh, generous)?, true));
+        } else if round == CONFIRMATIONS_MAX {
+            return Ok((fresh, false));
         }
         values = all.raise(fresh, generous)?.values;
     }
+}
+
+/// Adds replications to sizes that pass only narrowly, and then raises them, until they pass with certainty. Returns
+/// `narrow` itself if no sizes do.
+fn with_certainty(all: &Optimiser<'_>, narrow: Tried, generous: &[u32]) -> Result<Tried, Halt> {
+    let is_certain = |outcome: &PointOutcome| (all.is_acceptable)(outcome) && outcome.trial.is_certain();
+    let strict = Optimiser { is_acceptable: &is_certain, free: all.free.clone(), point: all.point.clone(), ..*all };
+    if !strict.passes(&narrow) {
+        let outcome = all.system.decide(&all.point(&narrow.values), u32::MAX)?;
+        let decided = Tried { outcome, values: narrow.values.clone() };
+        if strict.passes(&decided) {
+            return Ok(decided);
+        }
+    }
+    if strict.passes(&narrow) || !strict.passes(&strict.decide(generous.to_vec())?) {
+        return Ok(narrow);
+    }
+    let raised = strict.raise(narrow.clone(), generous)?;
+    Ok(if strict.passes(&raised) { raised } else { narrow })
 }
 
 /// Returns the current cost, and the cost of the resized system at the target load with no pod, node or zone lost.
