@@ -10,8 +10,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use gameday_analysis::assessment::assess_stored;
+use gameday_analysis::record;
 use gameday_experiments::study::{ClaimResult, Progress, Store, gather};
+use sim_core::condition::{Condition, ConditionKind};
 use sim_core::order::Order;
+use sim_core::results::Verdict;
 use sim_core::rng::{hash_name, mix};
 use sim_core::search::{Coverage, Explorer};
 use sim_core::{Seed, SimDuration, Time};
@@ -135,12 +139,25 @@ pub fn explore(
             search.is_exhausted = schedules.is_empty();
             finding = search.round(&schedules, false);
         }
+        if finding.is_none() {
+            search.scope.gaps.extend(own_failure(search.subject, limits));
+        }
         search.outcome.finding = finding;
     }
     match search.store_error {
         Some(error) => Err(error),
         None => Ok((Outcome { states: search.states.len(), ..search.outcome }, search.scope.finish(search.subject))),
     }
+}
+
+/// The search leaves out the scenario's own faults. If the scenario fails with them, finding nothing is no pass.
+fn own_failure(subject: &Subject, limits: &Limits<'_>) -> Option<Condition> {
+    let is_left_out = !subject.given.scenario.faults.is_empty() && !subject.keeps_faults;
+    let record = is_left_out.then(|| record::simulate(&subject.given, 0, None, &(), limits.stop))??;
+    let assessment = assess_stored([&record.evidence]).filter(|found| !found.is_eligible())?;
+    let what = assessment.objections().next().map_or("a check is not met".to_owned(), |(own, ..)| own.message.clone());
+    let message = format!("the scenario does not pass with its own faults, which the search left out: {what}");
+    Some(Condition::new(ConditionKind::Gap, "faults", Verdict::Inconclusive, message, "see `gameday run`".to_owned()))
 }
 
 fn key((edits, replication): &Job) -> (u64, u32) {

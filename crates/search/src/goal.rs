@@ -68,6 +68,8 @@ enum Kind {
     Recovers(SimDuration),
     /// The consistency guarantees of stores.
     Consistency,
+    /// The scenario's steady states.
+    SteadyStates,
     /// A goal for one kind of harm: it must not occur if it is permanent, and otherwise it must end in time.
     Harm(HarmGoal),
 }
@@ -76,7 +78,7 @@ enum Kind {
 #[derive(Clone, Debug, PartialEq)]
 pub struct Goal {
     kind: Kind,
-    /// The `expect` entry that checks this goal. `None` for goals on harm or on Raft's guarantees, which every run
+    /// The `expect` entry that checks this goal. `None` for goals on harm, steady states or Raft's guarantees, which every run
     /// reports without a check.
     pub(crate) expect: Option<Expect>,
 }
@@ -144,7 +146,7 @@ impl Goal {
         has_store.then_some(Goal { kind: Kind::Consistency, expect: None })
     }
 
-    /// The default goals: the scenario's own checks, no permanent harm, and recovery from all other harm.
+    /// The default goals: the scenario's own checks and steady states, no permanent harm, and recovery from all other harm.
     pub(crate) fn defaults(scenario: &Scenario) -> Vec<Goal> {
         // Skip checks on the period before the faults, which no fault can affect.
         let own = scenario.expect.iter().filter(|expect| expect.during != During::BeforeFaults);
@@ -164,6 +166,7 @@ impl Goal {
         let unchecked: Vec<HarmGoal> =
             harm.filter(|candidate| !goals.iter().any(|goal| goal.checks(candidate.harm))).collect();
         goals.extend(unchecked.into_iter().map(Goal::from_harm));
+        goals.extend((!scenario.steady_state.is_empty()).then_some(Goal { kind: Kind::SteadyStates, expect: None }));
         goals
     }
 
@@ -237,6 +240,7 @@ impl Goal {
     pub(crate) fn is_never(&self) -> bool {
         match (self.kind, &self.expect) {
             (Kind::Harm(goal), _) => goal.within.is_none(),
+            (Kind::SteadyStates, _) => false,
             (_, expect) => {
                 expect.as_ref().is_none_or(|expect| expect.below.as_ref().is_some_and(|limit| limit.0 == "1"))
             }
@@ -254,7 +258,13 @@ impl Goal {
 
     /// Whether the goal can still be met if every request fails while a fault is active.
     pub(crate) fn tolerates_outage(&self) -> bool {
-        self.kind != Kind::Limit || self.recovery_time().is_some() || self.harm().is_some_and(Harm::is_permanent)
+        !matches!(self.kind, Kind::Limit | Kind::SteadyStates)
+            || self.recovery_time().is_some()
+            || self.harm().is_some_and(Harm::is_permanent)
+    }
+
+    pub(crate) fn is_of_steady_states(&self) -> bool {
+        self.kind == Kind::SteadyStates
     }
 
     pub(crate) fn harm_goal(&self) -> Option<HarmGoal> {
@@ -307,6 +317,7 @@ impl Goal {
             Kind::Never(effect) => NAMED.iter().find(|named| named.0 == effect).map(|named| named.1[0].to_owned()),
             Kind::Recovers(within) => Some(format!("{} {within}", RECOVERS[0])),
             Kind::Consistency => Some("stores keep their consistency guarantees".to_owned()),
+            Kind::SteadyStates => Some("the steady states hold".to_owned()),
             Kind::Harm(goal) => Some(Goal::describe_harm(goal.within, &[goal.harm])),
         }
     }

@@ -2,10 +2,10 @@
 //!
 //! Harm is defined by [`sim_core::harm`] and detected by the run. This module only compares incidents with a deadline.
 
+use gameday_analysis::assessment::IncidentRecord;
 use language::schema::{Bound, During, Expect};
 use sim_core::SimDuration;
 use sim_core::harm::Harm;
-use sim_core::results::DegradedPeriod;
 
 use crate::goal::{CLEARLY, Measured};
 
@@ -30,9 +30,8 @@ pub struct Incident {
 }
 
 impl Incident {
-    pub(crate) fn from_period(period: &DegradedPeriod) -> Incident {
-        let DegradedPeriod { subject, from_s, to_s, .. } = period;
-        Incident { harm: period.harm(), subject: subject.clone(), from_s: *from_s, to_s: *to_s, size: period.size() }
+    pub(crate) fn from_record(IncidentRecord { harm, subject, from_s, to_s, size, .. }: &IncidentRecord) -> Incident {
+        Incident { harm: *harm, subject: subject.clone(), from_s: *from_s, to_s: *to_s, size: *size }
     }
 
     /// Whether the harm remains at the end of the run.

@@ -2,11 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use sim_core::results::DegradedPeriod;
+use sim_core::results::{DegradedPeriod, Verdict};
 
 use crate::fault::ScheduledFault;
 use crate::goal::{Goal, Measured};
 use crate::searched_scenario::{Case, Subject};
+use crate::tested_scope::Scope;
 
 /// A goal that is violated without any fault.
 #[derive(Clone, Debug)]
@@ -90,4 +91,20 @@ pub struct Outcome {
     pub runs: u64,
     /// The confirmed violation, if there is one.
     pub finding: Option<Finding>,
+}
+
+impl Outcome {
+    /// The verdict of a search that covered `scope`. It passes only if faults acted, and every run met the goals
+    /// without other lasting harm and without exposing a gap.
+    pub fn verdict(&self, scope: &Scope) -> Verdict {
+        let has_tested_faults = self.tried.values().sum::<u64>() > scope.without_effect;
+        let is_clean = self.doubtful + self.open + self.unjudged == 0 && scope.other_harm.is_empty();
+        if self.finding.is_some() || !self.missed.is_empty() {
+            Verdict::Fail
+        } else if has_tested_faults && is_clean && scope.gaps.is_empty() {
+            Verdict::Pass
+        } else {
+            Verdict::Inconclusive
+        }
+    }
 }

@@ -1,24 +1,28 @@
-//! One run of a search: its checks, incidents and abstract states, stored so that processes can share the work.
+//! One run of a search. Its record and its abstract states are stored, so that processes can share the work, and its goals
+//! are measured after loading.
 
 use std::io;
 use std::sync::atomic::Ordering;
 
+use gameday_analysis::assessment::{CheckId, assess};
+use gameday_analysis::record::{self, RunRecord};
 use gameday_experiments::study::{CellName, ClaimResult, Fingerprint, Record, once};
 use language::Loaded;
 use sim_core::Time;
-use sim_core::harm::Harm;
+use sim_core::condition::{Condition, ConditionKind};
+use sim_core::results::Verdict;
 use sim_core::rng::{hash_name, mix};
 use sim_core::search::Coverage;
 
 use crate::explore::Limits;
-use crate::goal::{self, Goal, Measured};
+use crate::goal::Measured;
 use crate::incident_goals::Incident;
 use crate::run_comparison::{RunSummary, RunSummaryCollector};
 use crate::searched_scenario::{Edits, Subject};
 use crate::state_coverage::States;
 
-/// The marker that ends a stored search run, to show that it was written completely.
-const END: &str = "end\n";
+/// The line that separates what only a search records from the record that all commands store.
+const SEPARATOR: &str = "\nrecord\n";
 
 /// What a completed run yields.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -27,6 +31,10 @@ pub(crate) struct CompletedRun {
     pub(crate) checks: Vec<Measured>,
     /// The number of stores that violated their consistency guarantees.
     pub(crate) inconsistent: u64,
+    /// The number of steady states that were violated, although the scenario does not allow that.
+    pub(crate) violated: u64,
+    /// The gaps that the run exposed, and a mismatch with the scenario's recording.
+    pub(crate) gaps: Vec<Condition>,
     pub(crate) incidents: Vec<Incident>,
     pub(crate) summary: RunSummary,
 }
@@ -37,7 +45,7 @@ pub(crate) enum SearchTrial {
     Completed(CompletedRun, Coverage),
     /// The run exceeded the simulation size limit.
     Oversized,
-    /// The variant is not a valid scenario. This result is never stored.
+    /// The variant is not a valid scenario.
     Invalid,
 }
 
@@ -55,88 +63,81 @@ impl SearchTrial {
         let Ok((loaded, fingerprint)) = subject.variant(edits) else {
             return Ok(ClaimResult::Done(SearchTrial::Invalid));
         };
-        let identity = |goal: &Goal| hash_name(&goal.expect.as_ref().map(goal::written).unwrap_or_default());
-        let all = subject.goals.iter().fold(fingerprint.0, |hash, goal| mix(hash ^ identity(goal)));
-        let make = || {
-            let oversized = || (!limits.stop.load(Ordering::Relaxed)).then_some(SearchTrial::Oversized);
-            run(subject, &loaded, replication, limits).or_else(oversized)
-        };
-        let name = CellName { point: Fingerprint(all), replication };
-        once((limits.store, limits.stop), name, || limits.progress.advanced(1.0, 0), Some(make))
+        let name = CellName { point: Fingerprint(mix(fingerprint.0 ^ hash_name("search"))), replication };
+        let simulate = || StoredRun::simulate(&loaded, replication, limits);
+        let stored = once((limits.store, limits.stop), name, || limits.progress.advanced(1.0, 0), Some(simulate))?;
+        Ok(stored.map(|stored| stored.assess(subject)))
     }
 }
 
-fn run(subject: &Subject, loaded: &Loaded, replication: u32, limits: &Limits<'_>) -> Option<SearchTrial> {
-    let Loaded { scenario, inputs, .. } = loaded;
-    let mut observers = (States::new(scenario), RunSummaryCollector::new(scenario));
-    let found = gameday_analysis::run::assess((scenario, inputs), replication, &|_| {}, &mut observers, limits.stop)?;
-    limits.progress.advanced(1.0, found.events);
-    // Take the goals' results from the end of the checks. Violated store guarantees and the other `expect` entries
-    // precede them.
-    let goals: Vec<&Goal> = subject.goals.iter().filter(|goal| goal.expect.is_some()).collect();
-    let checks = &found.checks[found.checks.len() - goals.len()..];
-    let run = CompletedRun {
-        checks: goals.iter().zip(checks).map(|(goal, check)| goal.measured(check)).collect(),
-        inconsistent: (found.checks.len() - scenario.expect.len()) as u64,
-        incidents: found.incidents.iter().map(Incident::from_period).collect(),
-        summary: observers.1.finish(),
-    };
-    Some(SearchTrial::Completed(run, observers.0.coverage))
+#[derive(Debug, PartialEq)]
+struct StoredRun {
+    record: RunRecord,
+    summary: RunSummary,
+    states: Coverage,
 }
 
-/// One record per line, with tab-separated fields. The first field names the record.
-impl Record for SearchTrial {
+impl StoredRun {
+    fn simulate(loaded: &Loaded, replication: u32, limits: &Limits<'_>) -> Option<StoredRun> {
+        let mut observers = (States::new(&loaded.scenario), RunSummaryCollector::new(&loaded.scenario));
+        let record = record::simulate(loaded, replication, Some(&mut observers), &(), limits.stop)?;
+        limits.progress.advanced(1.0, record.cell.events);
+        Some(StoredRun { record, summary: observers.1.finish(), states: observers.0.coverage })
+    }
+
+    fn assess(self, subject: &Subject) -> SearchTrial {
+        let Some(evidence) = self.record.evidence.filter(|evidence| evidence.incomplete.is_none()) else {
+            return SearchTrial::Oversized;
+        };
+        let assessment = assess(&[&evidence]);
+        // The goals are the last entries of `expect`.
+        let goals = subject.goals.iter().filter(|goal| goal.expect.is_some()).rev();
+        let mut checks =
+            Vec::from_iter(goals.zip(assessment.checks().iter().rev()).map(|(goal, own)| goal.measured(&own.check)));
+        checks.reverse();
+        let is_violated = |own: &&Condition| own.kind == ConditionKind::SteadyState && own.verdict == Verdict::Fail;
+        let run = CompletedRun {
+            checks,
+            inconsistent: assessment.checks().iter().filter(|own| matches!(own.id, CheckId::Guarantees(_))).count()
+                as u64,
+            violated: assessment.conditions().iter().filter(is_violated).count() as u64,
+            // A drawn fault may find no target, which the scope of the search reports.
+            gaps: assessment.doubts().filter(|own| own.kind != ConditionKind::NoEffect).cloned().collect(),
+            incidents: evidence.incidents.iter().map(Incident::from_record).collect(),
+            summary: self.summary,
+        };
+        SearchTrial::Completed(run, self.states)
+    }
+}
+
+/// Lines with tab-separated fields, whose first field names the line, followed by the record.
+impl Record for StoredRun {
     fn text(&self) -> String {
-        let SearchTrial::Completed(CompletedRun { checks, inconsistent, incidents, summary }, states) = self else {
-            return END.to_owned();
-        };
-        let RunSummary { behaviour, bad_share, latency_s, unready, without_victims } = summary;
-        let time = |seconds: &Option<f64>| seconds.map(|seconds| seconds.to_string()).unwrap_or_default();
-        let mut text = format!("run\t{inconsistent}\t{behaviour}\t{bad_share}\t{latency_s}\t{unready}\n");
-        for Measured { value, unit, used, fails, .. } in checks {
-            text += &format!("check\t{value}\t{unit}\t{used}\t{fails}\n");
-        }
-        for Incident { harm, subject, from_s, to_s, size } in incidents {
-            text += &format!("incident\t{}\t{subject}\t{}\t{}\t{size}\n", harm.id(), time(from_s), time(to_s));
-        }
-        text.extend(without_victims.iter().map(|fault| format!("no victim\t{fault}\n")));
-        text.extend(states.0.iter().map(|(state, at)| format!("state\t{state}\t{}\n", at.as_nanos())));
-        text + END
+        let RunSummary { behaviour, bad_share, latency_s, unready, without_victims } = &self.summary;
+        let mut text = format!("run\t{behaviour}\t{bad_share}\t{latency_s}\t{unready}");
+        text.extend(without_victims.iter().map(|fault| format!("\nno victim\t{fault}")));
+        text.extend(self.states.0.iter().map(|(state, at)| format!("\nstate\t{state}\t{}", at.as_nanos())));
+        text + SEPARATOR + &self.record.to_text()
     }
 
-    fn parse(text: &str) -> Option<SearchTrial> {
-        let mut run = CompletedRun::default();
+    fn parse(text: &str) -> Option<StoredRun> {
+        let (own, record) = text.split_once(SEPARATOR)?;
+        let mut summary = RunSummary::default();
         let mut states = Coverage::default();
-        let time = |text: &str| if text.is_empty() { Some(None) } else { text.parse::<f64>().ok().map(Some) };
-        for line in text.strip_suffix(END)?.lines() {
+        for line in own.lines() {
             match line.split('\t').collect::<Vec<_>>()[..] {
-                ["run", inconsistent, behaviour, bad_share, latency_s, unready] => {
-                    run.inconsistent = inconsistent.parse().ok()?;
-                    run.summary.behaviour = behaviour.parse().ok()?;
-                    run.summary.bad_share = bad_share.parse().ok()?;
-                    run.summary.latency_s = latency_s.parse().ok()?;
-                    run.summary.unready = unready.parse().ok()?;
+                ["run", behaviour, bad_share, latency_s, unready] => {
+                    summary.behaviour = behaviour.parse().ok()?;
+                    summary.bad_share = bad_share.parse().ok()?;
+                    summary.latency_s = latency_s.parse().ok()?;
+                    summary.unready = unready.parse().ok()?;
                 }
-                ["check", value, unit, used, fails] => run.checks.push(Measured {
-                    value: value.parse().ok()?,
-                    unit: unit.to_owned(),
-                    used: used.parse().ok()?,
-                    fails: fails.parse().ok()?,
-                    is_ongoing: false,
-                }),
-                ["incident", harm, subject, from_s, to_s, size] => run.incidents.push(Incident {
-                    harm: *Harm::ALL.iter().find(|known| known.id() == harm)?,
-                    subject: subject.to_owned(),
-                    from_s: time(from_s)?,
-                    to_s: time(to_s)?,
-                    size: size.parse().ok()?,
-                }),
-                ["no victim", fault] => run.summary.without_victims.push(fault.parse().ok()?),
+                ["no victim", fault] => summary.without_victims.push(fault.parse().ok()?),
                 ["state", state, at] => _ = states.0.insert(state.parse().ok()?, Time::from_nanos(at.parse().ok()?)),
                 _ => return None,
             }
         }
-        Some(if text == END { SearchTrial::Oversized } else { SearchTrial::Completed(run, states) })
+        Some(StoredRun { record: RunRecord::from_text(record)?, summary, states })
     }
 }
 
@@ -145,21 +146,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_stored_trial_is_read_back_exactly() {
-        let incident =
-            Incident { harm: Harm::Backlog, subject: "jobs".to_owned(), from_s: Some(0.5), to_s: None, size: 7 };
+    fn a_stored_run_is_read_back_exactly_and_a_truncated_one_is_rejected() {
         let summary =
             RunSummary { behaviour: u64::MAX, bad_share: 0.1, latency_s: 0.3, unready: 2, without_victims: vec![1] };
-        let run = CompletedRun {
-            checks: vec![Measured::count(3, "writes")],
-            inconsistent: 1,
-            incidents: vec![incident],
-            summary,
-        };
         let mut states = Coverage::default();
         states.reach(Time::from_nanos(5), &[1]);
-        for trial in [SearchTrial::Completed(run, states), SearchTrial::Oversized] {
-            assert_eq!(SearchTrial::parse(&trial.text()), Some(trial));
-        }
+        let stored = StoredRun { record: RunRecord::failed("too large"), summary, states };
+        let text = stored.text();
+        assert_eq!(StoredRun::parse(&text[..text.len() - 3]), None);
+        assert_eq!(StoredRun::parse(&text), Some(stored));
     }
 }

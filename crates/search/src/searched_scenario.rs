@@ -16,7 +16,7 @@ use sim_core::SimDuration;
 
 use crate::fault::{Kind, ScheduledFault};
 use crate::goal::{self, Goal, Measured};
-use crate::incident_goals::Timing;
+use crate::incident_goals::{Incident, Timing};
 use crate::run_record::CompletedRun;
 use crate::schedule_space::{BoundsError, Faults};
 
@@ -55,6 +55,7 @@ pub struct Subject {
     pub keeps_faults: bool,
     /// The goals that the search tries to violate.
     pub goals: Vec<Goal>,
+    has_default_goals: bool,
     /// The scenario's SLOs that the search does not try to violate.
     objectives: Vec<Expect>,
     /// The duration of each run. It is longer than the scenario's own if that would leave no time to recover after the
@@ -173,8 +174,18 @@ impl Subject {
         let duration = scenario.duration;
         let template = Arc::new(template);
         let own = OnceLock::new();
-        let mut subject =
-            Subject { template, folder, own, given, keeps_faults: false, goals, objectives, duration, faults };
+        let mut subject = Subject {
+            template,
+            folder,
+            own,
+            given,
+            keeps_faults: false,
+            goals,
+            has_default_goals: asked.is_empty(),
+            objectives,
+            duration,
+            faults,
+        };
         subject.duration = duration.max(subject.duration_least(subject.faults.between.1));
         let control = |subject: &Subject| subject.control(&subject.case(Vec::new()));
         subject.keeps_faults = subject.template.load(&control(&subject)).is_err();
@@ -295,12 +306,22 @@ impl Subject {
     /// Evaluates each goal against `run`, which is a run of `case` with or without its faults.
     pub(crate) fn evaluate(&self, case: &Case, run: &CompletedRun) -> Vec<Measured> {
         let mut checks = run.checks.iter();
+        let incidents = Vec::from_iter(run.incidents.iter().filter(|incident| !self.allows(incident)).cloned());
         let measure = |goal: &Goal| match (goal.harm_goal(), goal.expect.as_ref().and_then(|_| checks.next())) {
-            (Some(goal), _) => goal.measure(&run.incidents, self.timing(case)),
+            (Some(goal), _) => goal.measure(&incidents, self.timing(case)),
             (None, Some(check)) => check.clone(),
+            (None, None) if goal.is_of_steady_states() => Measured::count(run.violated, "violated"),
             (None, None) => Measured::count(run.inconsistent, "broken"),
         };
         self.goals.iter().map(measure).collect()
+    }
+
+    /// Whether the scenario's `allow` accepts `incident`, and `--expect` does not forbid it.
+    ///
+    /// That applies only to permanent harm. The search's faults all end, so the system must recover from other harm.
+    pub(crate) fn allows(&self, Incident { harm, subject, .. }: &Incident) -> bool {
+        let is_allowed = self.given.inputs.allowances().iter().any(|allowance| allowance.covers(*harm, subject));
+        is_allowed && harm.is_permanent() && self.has_default_goals
     }
 
     /// Returns when the faults of `case` end and when its run ends. Without faults, recovery is counted from the latest

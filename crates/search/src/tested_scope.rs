@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use models::chaos::Disruption;
 use sim_core::SimDuration;
+use sim_core::condition::Condition;
 use sim_core::harm::Harm;
 
 use crate::fault::{KINDS, ScheduledFault};
@@ -61,6 +62,8 @@ pub struct Scope {
     pub oversized: Vec<Vec<ScheduledFault>>,
     /// The number of schedules that caused permanent or unrecovered harm that no goal covers, by kind of harm.
     pub other_harm: BTreeMap<Harm, u64>,
+    /// The gaps of the scenario that a run exposed, and a failure under the scenario's own faults.
+    pub gaps: Vec<Condition>,
     /// The kinds of fault that were not tested, by reason.
     pub untested: BTreeMap<Untested, Vec<String>>,
     /// The services that no fault targeted, or that were targeted only by faults without an effect.
@@ -98,11 +101,17 @@ impl Scope {
             has_effect |= hits;
         }
         self.without_effect += u64::from(!has_effect);
+        for gap in &run.gaps {
+            // The path of a limitation is that of a drawn fault, so it differs between runs.
+            self.gaps.extend(self.gaps.iter().all(|known| known.message != gap.message).then(|| gap.clone()));
+        }
         let has = |run: &CompletedRun, harm: Harm| {
-            run.incidents.iter().any(|incident| incident.harm == harm && incident.is_lasting())
+            run.incidents
+                .iter()
+                .any(|incident| incident.harm == harm && incident.is_lasting() && !subject.allows(incident))
         };
         for &harm in Harm::ALL {
-            if has(run, harm) && !has(baseline, harm) && !subject.goals.iter().any(|goal| goal.harm() == Some(harm)) {
+            if has(run, harm) && !subject.goals.iter().any(|goal| goal.harm() == Some(harm)) {
                 *self.other_harm.entry(harm).or_default() += 1;
             }
         }
