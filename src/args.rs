@@ -18,7 +18,7 @@ use clap_complete::Shell;
 pub(crate) use review::{ReviewArgs, ReviewFormat};
 use sim_core::{Ratio, SimDuration};
 pub(crate) use study::{
-    AdviseArgs, CompareArgs, MergeArgs, Repetitions, SearchArgs, Shard, StudyArgs, SweepArgs, TuneArgs,
+    AdviseArgs, CompareArgs, MergeArgs, Repetitions, SearchArgs, Shard, StudyArgs, SweepArgs, SweepGate, TuneArgs,
 };
 
 /// A deterministic discrete-event simulator for capacity planning and chaos engineering
@@ -163,9 +163,12 @@ pub(crate) struct RunArgs {
     /// Random seed (overrides the scenario)
     #[arg(help_heading = RUNS, long, value_name = "N")]
     pub(crate) seed: Option<u64>,
-    /// Number of independent replications (overrides the scenario)
-    #[arg(help_heading = RUNS, long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
-    pub(crate) reps: Option<u32>,
+    /// Number of independent replications (overrides the scenario); `auto` adds them until the checks are decided
+    #[arg(help_heading = RUNS, long, value_name = "N|auto")]
+    pub(crate) reps: Option<Repetitions>,
+    /// With --reps auto: maximum number of replications [default: 200]
+    #[arg(help_heading = RUNS, long, value_name = "N", requires = "reps", value_parser = clap::value_parser!(u32).range(2..))]
+    pub(crate) cap: Option<u32>,
     /// Simulated time, such as 90s or 1h30min (overrides the scenario)
     #[arg(help_heading = RUNS, long, value_name = "DURATION")]
     pub(crate) duration: Option<SimDuration>,
@@ -215,10 +218,10 @@ pub(crate) struct RunArgs {
     #[arg(help_heading = CHECKS, long)]
     #[arg(conflicts_with_all = ["seed", "reps", "duration", "rules", "out", "open", "export", "trace_every", "otlp_start", "junit", "github_summary"])]
     pub(crate) task: bool,
-    /// Exit with code 0 even if checks fail
+    /// Exit with code 0 even if the run fails
     #[arg(help_heading = CHECKS, long)]
     pub(crate) no_fail: bool,
-    /// Exit with code 99 also if a check is inconclusive, or calibration found a mismatch
+    /// Exit with code 99 also if the verdict is inconclusive
     #[arg(help_heading = CHECKS, long, conflicts_with_all = ["no_fail", "task"])]
     pub(crate) fail_on_inconclusive: bool,
 }
@@ -263,7 +266,7 @@ impl RunArgs {
     pub(crate) fn all_overrides(&self) -> Vec<String> {
         let own = [
             self.seed.map(|seed| format!("seed={seed}")),
-            self.reps.map(|reps| format!("replications={reps}")),
+            self.reps.and_then(Repetitions::times).map(|reps| format!("replications={reps}")),
             self.duration.map(|duration| format!("duration=\"{duration}\"")),
             (!self.rules.is_empty()).then(|| {
                 // Make the `--rules` paths absolute, because paths in a scenario are resolved against its folder, not
@@ -336,6 +339,12 @@ pub(crate) struct SnapshotArgs {
     /// Allowed relative difference per metric, such as 5%
     #[arg(long, value_name = "PERCENT", default_value = "0%")]
     pub(crate) tolerance: Ratio,
+    /// Exit with code 4 also if the metrics match, but a scenario does not pass
+    #[arg(long, conflicts_with = "update")]
+    pub(crate) fail_on_inconclusive: bool,
+    /// Output format
+    #[arg(long, default_value = "human")]
+    pub(crate) format: Format,
     /// Number of threads that run replications [default: one per CPU]
     #[arg(long, value_name = "N", value_parser = threads)]
     pub(crate) threads: Option<NonZeroUsize>,

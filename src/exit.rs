@@ -2,6 +2,8 @@
 
 use std::process::ExitCode;
 
+use sim_core::results::Verdict;
+
 /// The outcome of a subcommand.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Exit {
@@ -18,6 +20,29 @@ pub(crate) enum Exit {
     CheckFailed = 99,
     /// The command was interrupted with Ctrl-C. Completed work is kept.
     Interrupted = 130,
+}
+
+/// The verdicts that give a non-zero exit code.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum FailOn {
+    Nothing,
+    Failure,
+    AnythingButPass,
+}
+
+impl FailOn {
+    /// Applies `--fail-on-inconclusive` to a command that otherwise fails on `self`.
+    pub(crate) fn or_strict(self, is_strict: bool) -> FailOn {
+        if is_strict { FailOn::AnythingButPass } else { self }
+    }
+
+    /// The exit code for `verdict`. `failure` is the command's code for a failure.
+    pub(crate) fn exit(self, verdict: Verdict, failure: Exit) -> Exit {
+        match (self, verdict) {
+            (FailOn::Nothing, _) | (_, Verdict::Pass) | (FailOn::Failure, Verdict::Inconclusive) => Exit::Pass,
+            _ => failure,
+        }
+    }
 }
 
 impl From<Exit> for ExitCode {

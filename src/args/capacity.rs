@@ -8,7 +8,7 @@ use planning::Target;
 use sim_core::{Ratio, SimDuration};
 
 use super::study::{Repetitions, STATISTICS, budget};
-use super::{Format, Overrides, ProgressStyle, RESULTS, RUNS, WORK, threads};
+use super::{CHECKS, Format, Overrides, ProgressStyle, RESULTS, RUNS, WORK, threads};
 
 const QUESTION: &str = "Question";
 
@@ -40,6 +40,9 @@ pub(crate) struct CapacityArgs {
     /// With --reps auto: maximum replications per load
     #[arg(help_heading = STATISTICS, long, value_name = "N", default_value = "200", value_parser = clap::value_parser!(u32).range(2..))]
     pub(crate) cap: u32,
+    /// Exit with code 99 also if the verdict is inconclusive
+    #[arg(help_heading = CHECKS, long)]
+    pub(crate) fail_on_inconclusive: bool,
     /// Folder for completed runs and results; an interrupted command resumes from it [default: results/NAME-capacity]
     #[arg(help_heading = RESULTS, long, value_name = "DIR")]
     pub(crate) out: Option<PathBuf>,

@@ -26,7 +26,7 @@ pub(crate) struct ReviewArgs {
     pub(crate) seed: Option<u64>,
     #[command(flatten)]
     pub(crate) overrides: Overrides,
-    /// Maximum number of seeds per drill; they are added until its result is clear
+    /// Maximum number of seeds per drill, at least 10; they are added until its result is clear
     #[arg(help_heading = RUNS, long, value_name = "N", default_value = "90", value_parser = clap::value_parser!(u32).range(10..=10_000))]
     pub(crate) cap: u32,
     /// Folder for completed runs and results; an interrupted command resumes from it [default: results/review]

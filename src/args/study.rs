@@ -17,6 +17,7 @@ pub(super) const STATISTICS: &str = "Statistics";
 #[derive(Debug, Args)]
 pub(crate) struct StudyArgs {
     /// Replications per configuration; `auto` adds replications until the confidence intervals meet --ci-width
+    /// and the checks are decided
     #[arg(help_heading = STATISTICS, long, value_name = "N|auto")]
     pub(crate) reps: Option<Repetitions>,
     /// With --reps auto: target half-width of the confidence interval, relative to the mean [default: 2%]
@@ -83,6 +84,19 @@ pub(crate) struct SweepArgs {
     pub(crate) dry_run: bool,
     #[command(flatten)]
     pub(crate) study: StudyArgs,
+    #[command(flatten)]
+    pub(crate) gate: SweepGate,
+}
+
+/// The options that decide the exit code of `sweep` and `merge`.
+#[derive(Debug, Args)]
+pub(crate) struct SweepGate {
+    /// Exit with code 0 even if a group has no acceptable configuration
+    #[arg(help_heading = CHECKS, long)]
+    pub(crate) no_fail: bool,
+    /// Exit with code 99 unless every recommended configuration passes
+    #[arg(help_heading = CHECKS, long, conflicts_with = "no_fail")]
+    pub(crate) fail_on_inconclusive: bool,
 }
 
 #[derive(Debug, Args)]
@@ -96,6 +110,8 @@ pub(crate) struct MergeArgs {
     /// Output format
     #[arg(long, default_value = "human")]
     pub(crate) format: Format,
+    #[command(flatten)]
+    pub(crate) gate: SweepGate,
 }
 
 #[derive(Debug, Args)]
@@ -113,8 +129,7 @@ pub(crate) struct CompareArgs {
     /// than in the baseline by at least this percentage
     #[arg(help_heading = CHECKS, long, value_name = "PERCENT")]
     pub(crate) fail_on_regression: Option<Ratio>,
-    /// Exit with code 4 if a check or harm regresses, and also if a check that passed is inconclusive or
-    /// calibration found a mismatch
+    /// Exit with code 4 if a check or harm regresses, and also if a variant does not pass
     #[arg(help_heading = CHECKS, long)]
     pub(crate) fail_on_inconclusive: bool,
     #[command(flatten)]
@@ -143,6 +158,9 @@ pub(crate) struct AdviseArgs {
     /// other metrics also work; repeatable
     #[arg(long, value_name = "LIMIT")]
     pub(crate) subject_to: Vec<String>,
+    /// Exit with code 99 unless the scenario passes with the top change, or needs none
+    #[arg(long)]
+    pub(crate) fail_on_inconclusive: bool,
     #[command(flatten)]
     pub(crate) overrides: Overrides,
     /// Folder for completed runs and results; an interrupted command resumes from it [default: none]
@@ -186,6 +204,9 @@ pub(crate) struct SearchArgs {
     pub(crate) seed: Option<u64>,
     #[command(flatten)]
     pub(crate) overrides: Overrides,
+    /// Exit with code 99 also if the verdict is inconclusive
+    #[arg(help_heading = CHECKS, long)]
+    pub(crate) fail_on_inconclusive: bool,
     /// Folder for findings; the next search tries them first [default: results/NAME-search]
     #[arg(help_heading = RESULTS, long, value_name = "DIR")]
     pub(crate) out: Option<PathBuf>,
@@ -234,6 +255,9 @@ pub(crate) struct TuneArgs {
     /// Indifference zone: a relative difference in the goal metric that is too small to matter
     #[arg(help_heading = STATISTICS, long, value_name = "PERCENT", default_value = "1%", value_parser = positive)]
     pub(crate) indifference: Ratio,
+    /// Exit with code 99 unless the best candidate passes
+    #[arg(help_heading = CHECKS, long)]
+    pub(crate) fail_on_inconclusive: bool,
     #[command(flatten)]
     pub(crate) overrides: Overrides,
     #[command(flatten)]
@@ -253,6 +277,13 @@ impl TuneArgs {
 pub(crate) enum Repetitions {
     Times(u32),
     Auto,
+}
+
+impl Repetitions {
+    /// The number, unless it is chosen automatically.
+    pub(crate) fn times(self) -> Option<u32> {
+        if let Repetitions::Times(times) = self { Some(times) } else { None }
+    }
 }
 
 impl FromStr for Repetitions {

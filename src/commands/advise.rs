@@ -16,7 +16,7 @@ use rayon::ThreadPool;
 
 use crate::args::{AdviseArgs, Format};
 use crate::console::Console;
-use crate::exit::Exit;
+use crate::exit::{Exit, FailOn};
 use crate::interrupt::{self, Budget};
 use crate::progress::StudyReporter;
 use crate::results_folder::{self, Kind};
@@ -80,10 +80,16 @@ fn advise_until(
         Format::Json => console.result(&format!("{:#}\n", json::data(&recommendation))),
         Format::Human => console.result(&console.fit(|width, _| text::describe(&recommendation, width))),
     })?;
-    if let Some(best) = advice.cures.first() {
-        console.next(&shell_command::suggested("run", &args.file, &[&args.overrides.set[..], &best.set].concat()));
+    let outcome = recommendation.outcome();
+    if let Some(best) = advice.cures.first().filter(|_| outcome.is_acceptable) {
+        let command = shell_command::suggested("run", &args.file, &[&args.overrides.set[..], &best.set].concat());
+        console
+            .next(&outcome.run_replications.iter().fold(command, |command, reps| format!("{command} --reps {reps}")));
     }
-    Ok(exit)
+    Ok(match exit {
+        Exit::Pass => FailOn::Nothing.or_strict(args.fail_on_inconclusive).exit(outcome.verdict, Exit::CheckFailed),
+        interrupted => interrupted,
+    })
 }
 
 /// Reports that Ctrl-C or the time budget stopped `advise` before it had simulated the baseline, and returns the exit

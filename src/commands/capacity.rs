@@ -11,9 +11,9 @@ use anyhow::Context;
 use planning::{Capacity, Error, Question, Runner, Status, Survive};
 use serde_json::json;
 
-use crate::args::{CapacityArgs, Format, Lost, Repetitions};
+use crate::args::{CapacityArgs, Format, Lost};
 use crate::console::Console;
-use crate::exit::Exit;
+use crate::exit::{Exit, FailOn};
 use crate::interrupt::{self, Budget};
 use crate::progress::StudyReporter;
 use crate::results_folder::{self, Folder, Kind};
@@ -55,6 +55,7 @@ pub(crate) fn capacity(args: &CapacityArgs, console: &Console) -> anyhow::Result
     let caveats = caveats(&question, &capacity);
     let summary = text::CapacitySummary::new(&capacity, &caveats);
     let mut data = marked(json!(capacity));
+    data["verdict"] = json!(capacity.verdict());
     data["caveats"] = json!(caveats);
     let data = format!("{data:#}\n");
     let place = cells.folder.place().to_owned();
@@ -78,7 +79,7 @@ fn with_options(mut question: Question, args: &CapacityArgs) -> Question {
         Lost::Node => Survive::Node,
         Lost::Zone => Survive::Zone,
     });
-    question.replications = if let Repetitions::Times(times) = args.reps { Some(times) } else { None };
+    question.replications = args.reps.times();
     (question.target, question.precision, question.cap) = (args.target, args.ci_width, args.cap);
     question
 }
@@ -91,7 +92,7 @@ fn begin(args: &CapacityArgs) -> anyhow::Result<Cells> {
     let plan = marked(json!({ "gameday": env!("CARGO_PKG_VERSION"), "capacity": true }));
     let written = folder.write_now(results_folder::PLAN, format!("{plan:#}\n"));
     written.with_context(|| format!("cannot write to {}", place.display()))?;
-    Ok(Cells { folder, simulator: Simulator::current_with_verdicts() })
+    Ok(Cells { folder, simulator: Simulator::current() })
 }
 
 /// Collects the scenario's usual warnings, and adds one if the capacity result extrapolates beyond the calibrated load.
@@ -103,9 +104,7 @@ fn caveats(question: &Question, capacity: &Capacity) -> Vec<String> {
     if scenario.calibration.is_some() && highest > capacity.rate {
         caveats.insert(0, "the answer extrapolates from the calibrated load; confirm it with a load test".to_owned());
     }
-    if scenario.min_resilience_score.is_some() {
-        caveats.push("`min_resilience_score` was not checked; use `gameday run` for that".to_owned());
-    }
+    caveats.extend(scenario.min_resilience_score.map(|_| "`min_resilience_score` was not checked".to_owned()));
     caveats
 }
 
@@ -120,25 +119,15 @@ fn conclude(
         let cause = if interrupt::is_requested() { "interrupted" } else { "the budget ended" };
         console.note(&format!("{cause}: completed runs are in {}; repeat the command to resume", place.display()));
     }
-    match &capacity.sizing {
-        Some(sizing) if sizing.cost.is_some() => {
-            console.next(&shell_command::suggested(
-                "run",
-                &args.file,
-                &[overrides, &sizing.load, &sizing.set].concat(),
-            ));
-        }
-        None if capacity.status == Status::FailsAtAnyLoad && args.survive.is_none() => {
-            console.next(&shell_command::suggested("advise", &args.file, overrides));
-        }
-        _ => {}
+    if let Some(run) = &capacity.recommended {
+        let command = shell_command::suggested("run", &args.file, &[overrides, &run.set].concat());
+        console.next(&format!("{command} --reps {}", run.replications));
+    } else if capacity.status == Status::FailsAtAnyLoad && args.survive.is_none() && capacity.sizing.is_none() {
+        console.next(&shell_command::suggested("advise", &args.file, overrides));
     }
-    match (&capacity.sizing, capacity.status) {
+    match capacity.sizing {
         _ if interrupt::is_requested() => Exit::Interrupted,
-        (Some(sizing), _) if sizing.is_confirmed => Exit::Pass,
-        (Some(_), _) => Exit::CheckFailed,
-        (None, status) if status == Status::Unknown || args.target.is_some() => Exit::Failure,
-        _ if capacity.headroom.is_some_and(|headroom| headroom < 0.0) => Exit::CheckFailed,
-        _ => Exit::Pass,
+        None if capacity.status == Status::Unknown || args.target.is_some() => Exit::Failure,
+        _ => FailOn::Failure.or_strict(args.fail_on_inconclusive).exit(capacity.verdict(), Exit::CheckFailed),
     }
 }

@@ -11,9 +11,10 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use anyhow::bail;
+use gameday_analysis::record::RunRecord;
 use gameday_experiments::study::gate::{Change, Observed, REPLICATIONS_MAX};
 use gameday_experiments::study::{
-    Cell, CellName, Limit, MARGIN, Record, Replications, Request, Variant, across_metrics, split_outside,
+    CellName, Limit, MARGIN, Record, Replications, Request, Variant, across_metrics, split_outside,
 };
 use gate::Gate;
 use language::text::Diagnostics;
@@ -25,10 +26,10 @@ use stored_results::Recordings;
 
 use crate::args::{CompareArgs, Format, StudyArgs};
 use crate::console::Console;
-use crate::exit::Exit;
+use crate::exit::{Exit, FailOn};
 use crate::results_folder::{self, Kind};
 use crate::stored_results::sweep::{self, StoredPlan};
-use crate::stored_results::{Simulator, marked};
+use crate::stored_results::{Simulator, marked, merged};
 use crate::study::{Addition, Ended, Session, StudyFolder, cell_files, save_and_print, summary};
 use crate::{import_hints, shell_command};
 
@@ -67,21 +68,20 @@ pub(crate) fn compare(args: &CompareArgs, console: &Console) -> anyhow::Result<E
     };
     warn_not_compared(studies.iter().flat_map(|(_, study)| &study.metrics).filter(is_dropped), console);
     let gate = sweep_gate(&places, margin)?;
-    show(&results, &[], &gate, args.study.format, console)?;
-    Ok(verdict(args, &results, &gate, console))
+    show(&results, &[], &gate, args, console)?;
+    Ok(exit(args, &results, &gate, console))
 }
 
-/// Compares the harm (such as failed requests or lost writes) in each sweep folder with the harm in the first folder.
+/// Compares the checks, conditions and harm in each sweep folder with those in the first folder.
 /// Only configurations that are in both folders are compared.
 fn sweep_gate(places: &[PathBuf], margin: f64) -> anyhow::Result<Gate> {
     let mut gate = Gate::default();
-    gate.warn("sweep folders do not record checks, so none were compared".to_owned());
     let baselines = sweep_points(&places[0])?;
     for place in &places[1..] {
         for (label, other) in sweep_points(place)? {
             if let Some(baseline) = baselines.get(&label) {
                 let [base, name] = [&places[0], place].map(|place| format!("{} ({label})", place.display()));
-                gate.compare((&base, baseline), (&name, &other), margin);
+                gate.compare_stored((&base, baseline), (&name, &other), margin);
             }
         }
     }
@@ -94,7 +94,7 @@ fn sweep_points(place: &Path) -> anyhow::Result<BTreeMap<String, Observed>> {
     let stored = StoredPlan::find(place)?;
     let cell = |name: CellName| {
         let (_, body) = Simulator::decode(&fs::read_to_string(files.get(&name)?).ok()?).ok()??;
-        Cell::parse(&body)
+        RunRecord::parse(&body)
     };
     let points = stored.iter().flat_map(|stored| &stored.plan.points);
     let by_label: BTreeMap<_, _> = points.rev().map(|point| (point.label.clone(), point)).collect();
@@ -102,8 +102,8 @@ fn sweep_points(place: &Path) -> anyhow::Result<BTreeMap<String, Observed>> {
         let planned = by_label.get(&label);
         let most = stored.as_ref().map_or(0, |stored| stored.plan.repeat.most().min(REPLICATIONS_MAX));
         let cells = (0..most).map_while(|replication| cell(CellName { point: planned?.fingerprint, replication }));
-        let cells = cells.collect();
-        (label, Observed::new(Vec::new(), cells))
+        let records = cells.collect();
+        (label, Observed::of_records(records))
     };
     Ok(sweep::results(place)?.points.into_iter().map(|point| observed(point.label)).collect())
 }
@@ -112,15 +112,11 @@ fn show(
     results: &StudyResults,
     limits: &[Limit],
     gate: &Gate,
-    format: Format,
+    args: &CompareArgs,
     console: &Console,
 ) -> anyhow::Result<()> {
-    console.result(&match format {
-        Format::Json => {
-            let mut object = json!(results);
-            object["gate"] = gate.json();
-            format!("{:#}\n", marked(object))
-        }
+    console.result(&match args.study.format {
+        Format::Json => format!("{:#}\n", marked(merged(json!(results), gate_json(args, results, gate)))),
         Format::Human => console.fit(|width, color| gate.terminal(&summary(results, limits, width, color), width)),
     })
 }
@@ -179,7 +175,7 @@ fn compare_runs(args: &CompareArgs, console: &Console) -> anyhow::Result<Exit> {
     let plan = &prepared.plan;
     let mut place = args.study.out.as_ref().map(|path| StudyFolder::begin(path, plan, false, console)).transpose()?;
     let (results, observed) = match recordings.run(&session, &prepared, place.as_ref())? {
-        (Ended::Results(results), observed) => (results, observed),
+        (Ended::Results(results, _), observed) => (results, observed),
         (Ended::Missing(missing), _) => bail!("{missing} runs are missing"),
         (Ended::Stopped, _) => return Ok(session.stopped(place.as_ref())),
     };
@@ -189,22 +185,15 @@ fn compare_runs(args: &CompareArgs, console: &Console) -> anyhow::Result<Exit> {
     gate.check_disruption(&sides, &prepared.configurations);
     sides[1..].iter().for_each(|other| gate.compare(sides[0], *other, plan.margin));
     if let Some(place) = &mut place {
-        let is_regression = !gate.with(Change::Regression).is_empty();
-        let colour = if is_regression { results::Verdict::Fail } else { results::Verdict::Inconclusive };
-        let headline = gate.headline().map(|text| (text, colour));
-        place.addition = Some(Addition { json: gate.json(), headline, sentences: gate.sentences() });
+        let headline = gate.headline().map(|text| (text, gate.verdict()));
+        place.addition =
+            Some(Addition { json: gate_json(args, &results, &gate), headline, sentences: gate.sentences() });
     }
-    let print = || show(&results, &plan.limits, &gate, args.study.format, console);
+    let print = || show(&results, &plan.limits, &gate, args, console);
     if let exit @ Exit::Interrupted = save_and_print(&results, plan, place, console, print)? {
         return Ok(exit);
     }
-    let exit = verdict(args, &results, &gate, console);
-    if args.fail_on_inconclusive && prepared.configurations.iter().any(|loaded| loaded.scenario.contradicts_recording())
-    {
-        console.note("inconclusive: a scenario does not match its recording");
-        return Ok(Exit::Regression);
-    }
-    Ok(exit)
+    Ok(exit(args, &results, &gate, console))
 }
 
 /// The variants to compare: each file, followed by the `--set` variants of the first.
@@ -246,24 +235,34 @@ fn label(set: &[String]) -> String {
     set.iter().map(short).collect::<Vec<_>>().join(", ")
 }
 
+/// Describes each metric that is significantly worse by at least the threshold of `--fail-on-regression`.
+fn worse_metrics(args: &CompareArgs, results: &StudyResults) -> Vec<String> {
+    let Some(threshold) = args.fail_on_regression else { return Vec::new() };
+    let regressed = results.comparisons.iter().filter(|comparison| {
+        let by = comparison.relative.map_or(f64::INFINITY, |(share, ..)| share.abs());
+        comparison.verdict == Verdict::Worse && by >= threshold.fraction()
+    });
+    regressed.map(|comparison| reports::describe_regression(results, comparison)).collect()
+}
+
+fn verdict(args: &CompareArgs, results: &StudyResults, gate: &Gate) -> results::Verdict {
+    if worse_metrics(args, results).is_empty() { gate.verdict() } else { results::Verdict::Fail }
+}
+
+fn gate_json(args: &CompareArgs, results: &StudyResults, gate: &Gate) -> serde_json::Value {
+    json!({ "verdict": verdict(args, results, gate), "gate": gate.json() })
+}
+
 /// Reports everything that makes the comparison fail under the `--fail-on-*` options, and returns the exit code.
-fn verdict(args: &CompareArgs, results: &StudyResults, gate: &Gate, console: &Console) -> Exit {
-    let mut reasons = Vec::new();
-    if args.fail_on_regression.is_some() || args.fail_on_inconclusive {
-        reasons.extend(gate.with(Change::Regression).iter().map(|text| format!("regression: {text}")));
+fn exit(args: &CompareArgs, results: &StudyResults, gate: &Gate, console: &Console) -> Exit {
+    let fail_on = if args.fail_on_regression.is_some() { FailOn::Failure } else { FailOn::Nothing };
+    let fail_on = fail_on.or_strict(args.fail_on_inconclusive);
+    if fail_on != FailOn::Nothing {
+        gate.with(Change::Regression).iter().for_each(|text| console.note(&format!("regression: {text}")));
     }
-    if args.fail_on_inconclusive {
-        reasons.extend(gate.with(Change::Inconclusive).iter().map(|text| format!("inconclusive: {text}")));
+    if fail_on == FailOn::AnythingButPass {
+        gate.with(Change::Inconclusive).iter().for_each(|text| console.note(&format!("inconclusive: {text}")));
     }
-    if let Some(threshold) = args.fail_on_regression {
-        let regressed = results.comparisons.iter().filter(|comparison| {
-            let by = comparison.relative.map_or(f64::INFINITY, |(share, ..)| share.abs());
-            comparison.verdict == Verdict::Worse && by >= threshold.fraction()
-        });
-        reasons.extend(
-            regressed.map(|comparison| format!("regression: {}", reports::describe_regression(results, comparison))),
-        );
-    }
-    reasons.iter().for_each(|reason| console.note(reason));
-    if reasons.is_empty() { Exit::Pass } else { Exit::Regression }
+    worse_metrics(args, results).iter().for_each(|text| console.note(&format!("regression: {text}")));
+    fail_on.exit(verdict(args, results, gate), Exit::Regression)
 }

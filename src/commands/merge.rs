@@ -14,7 +14,7 @@ use crate::exit::Exit;
 use crate::results_folder::{self, PLAN};
 use crate::stored_results::Simulator;
 use crate::stored_results::sweep::{self, StoredPlan};
-use crate::study::{StudyFolder, cell_files, save_and_print, show};
+use crate::study::{StudyFolder, cell_files, conclude_sweep};
 
 pub(crate) fn merge(args: &MergeArgs, console: &Console) -> anyhow::Result<Exit> {
     let first = &args.folders[0];
@@ -34,12 +34,12 @@ pub(crate) fn merge(args: &MergeArgs, console: &Console) -> anyhow::Result<Exit>
     args.folders.iter().filter(|folder| *folder != to.path()).try_for_each(|folder| to.cells.take_from(folder))?;
     let stop = AtomicBool::new(false);
     let work = Work { plan, scenarios: &[], store: &to.cells, progress: &(), stop: &stop, share: Share::ALL };
-    let results = match work.run()? {
-        Finished::Whole(samples) => analyse(plan, &samples),
+    let (results, samples) = match work.run()? {
+        Finished::Whole(samples) => (analyse(plan, &samples), samples),
         // Fall back to the stored summary, because a finished sweep may have been archived without its individual runs.
         Finished::Missing(_) if cell_files(first)?.is_empty() && first.join(sweep::STUDY).exists() => {
             console.note(&format!("{} has no individual runs; using its {}", first.display(), sweep::STUDY));
-            sweep::results(first)?
+            (sweep::results(first)?, vec![Vec::new(); plan.points.len()])
         }
         Finished::Missing(missing) => bail!(
             "{missing} runs are missing; merge the folders of the other shards too, or run the rest with: {} --out {}",
@@ -48,7 +48,7 @@ pub(crate) fn merge(args: &MergeArgs, console: &Console) -> anyhow::Result<Exit>
         ),
         Finished::Stopped => bail!("the merge stopped unexpectedly"),
     };
-    save_and_print(&results, plan, Some(to), console, || show(&results, &plan.limits, args.format, console))
+    conclude_sweep((plan, &samples, &results), to, (args.format, &args.gate), console)
 }
 
 fn read_plan(path: &Path) -> anyhow::Result<StoredPlan> {

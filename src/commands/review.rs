@@ -12,11 +12,12 @@ use anyhow::Context;
 use planning::review::{Proposal, Review, Side, Verdict};
 use planning::{Error, Runner};
 use serde_json::json;
+use sim_core::results;
 
 use super::run::ci;
 use crate::args::{ReviewArgs, ReviewFormat};
 use crate::console::Console;
-use crate::exit::Exit;
+use crate::exit::{Exit, FailOn};
 use crate::interrupt::{self, Budget};
 use crate::progress::StudyReporter;
 use crate::results_folder::{self, Folder, Kind};
@@ -67,12 +68,15 @@ pub(crate) fn review(args: &ReviewArgs, console: &Console) -> anyhow::Result<Exi
         let cause = if interrupt::is_requested() { "interrupted" } else { "the budget ended" };
         console.note(&format!("{cause}: completed runs are in {}; repeat the command to resume", place.display()));
     }
-    Ok(match review.verdict {
+    let verdict = match review.verdict {
+        Verdict::Regression => results::Verdict::Fail,
+        Verdict::NoRegression => results::Verdict::Pass,
+        _ => results::Verdict::Inconclusive,
+    };
+    Ok(match FailOn::Failure.or_strict(args.fail_on_inconclusive).exit(verdict, Exit::Regression) {
         _ if interrupt::is_requested() => Exit::Interrupted,
-        Verdict::Regression => Exit::Regression,
-        Verdict::Inconclusive if args.fail_on_inconclusive => Exit::Regression,
-        _ if review.stopped_early => Exit::Failure,
-        _ => Exit::Pass,
+        Exit::Pass if review.stopped_early => Exit::Failure,
+        exit => exit,
     })
 }
 
@@ -82,7 +86,7 @@ fn begin(place: &Path) -> anyhow::Result<Cells> {
     let plan = marked(json!({ "gameday": env!("CARGO_PKG_VERSION"), "review": true }));
     let written = folder.write_now(results_folder::PLAN, format!("{plan:#}\n"));
     written.with_context(|| format!("cannot write to {}", place.display()))?;
-    Ok(Cells { folder, simulator: Simulator::current_with_verdicts() })
+    Ok(Cells { folder, simulator: Simulator::current() })
 }
 
 /// Returns the file names of the old and new scenarios that reproduce the finding at `index`.

@@ -13,21 +13,27 @@ use std::time::Instant;
 use std::{io, slice};
 
 use gameday_analysis::built_in;
+use gameday_analysis::report::{self, Report};
 use gameday_analysis::run::Run;
-use gameday_api::{qualifications, summary};
+use gameday_api::summary;
 use language::Loaded;
 use language::text::Diagnostics;
 use reports::terminal;
 use sim_core::results::{Results, Score, Verdict};
 
 use self::files::{Finished, Written};
-use crate::args::{Format, ProgressStyle, RunArgs};
+use crate::args::{Format, ProgressStyle, Repetitions, RunArgs};
 use crate::console::Console;
-use crate::exit::Exit;
+use crate::exit::{Exit, FailOn};
 use crate::progress::{Reporter, StudyReporter};
 use crate::results_folder::{Folder, Kind};
 use crate::stored_results::data_files;
 use crate::{browser, export, interrupt, shell_command, threads};
+
+/// The default for `--cap`.
+const DEFAULT_CAP: u32 = 200;
+/// With `--reps auto`, an undecided run is repeated with this many times the replications.
+const REPLICATION_GROWTH: u32 = 4;
 
 pub(crate) fn run(args: &RunArgs, console: &Console) -> anyhow::Result<Exit> {
     ci::invalidate_junit(args.junit.as_deref())?;
@@ -35,7 +41,8 @@ pub(crate) fn run(args: &RunArgs, console: &Console) -> anyhow::Result<Exit> {
         args.otlp_start.is_none() || args.export.contains(&crate::args::Export::Otlp),
         "--otlp-start needs --export otlp"
     );
-    let loaded = match load(&args.file, &args.all_overrides()) {
+    anyhow::ensure!(args.cap.is_none() || args.reps == Some(Repetitions::Auto), "--cap needs --reps auto");
+    let mut loaded = match load(&args.file, &args.all_overrides()) {
         Ok(loaded) => loaded,
         Err(diagnostics) => {
             console.diagnostics(&diagnostics);
@@ -44,9 +51,6 @@ pub(crate) fn run(args: &RunArgs, console: &Console) -> anyhow::Result<Exit> {
     };
     if args.task {
         return outage_exercise::judge(loaded, args, console);
-    }
-    for unmeasured in language::validate::unmeasured(&loaded.inputs) {
-        console.note(&unmeasured.message);
     }
     note_local_files(&args.file, &loaded, console);
     // Read the scenario's data files before simulating, because they may be edited during a long run.
@@ -57,7 +61,7 @@ pub(crate) fn run(args: &RunArgs, console: &Console) -> anyhow::Result<Exit> {
     let folder = Folder::begin(&place, Kind::Run)?;
     ci::check(args, &place)?;
     let begun = Instant::now();
-    let mut run = simulate(&loaded, args.threads, args.progress, console, stop)?;
+    let Report { mut run, records, assessment, .. } = simulate_until_decided(&mut loaded, args, console, stop)?;
     let seconds = begun.elapsed().as_secs_f64();
     console.detail(&format!("{seconds:.2} s, {:.1} million events/s", run.results.events as f64 / seconds / 1e6));
     let is_unconfirmed = args.confirm_cause && (run.interrupted || !confirm(&loaded, &mut run, args, console, stop)?);
@@ -65,15 +69,17 @@ pub(crate) fn run(args: &RunArgs, console: &Console) -> anyhow::Result<Exit> {
         let scores = score(&loaded, &run, args, console, stop)?;
         gameday_experiments::scorecard::attach(&loaded, &mut run.results, scores);
     }
-    run.results.tables.extend(qualifications(&loaded, run.interrupted));
-    let finished = Finished { loaded: Arc::new(loaded), data, run: Arc::new(run), seconds };
-    let Finished { loaded, run, .. } = &finished;
+    let finished = Finished { loaded: Arc::new(loaded), data, run: Arc::new(run), records, seconds };
+    let run = &finished.run;
     // The summary is printed even if the files cannot be written.
     let written = files::write(folder, args, &finished, stop);
     let written_for_ci = ci::write(args, run);
     match args.format {
         Format::Json => console.result(&format!("{}\n", summary::object(run)))?,
         Format::Human => console.result(&console.fit(|width, color| terminal::summary(&run.results, width, color)))?,
+    }
+    if assessment.needs_replications() && args.reps != Some(Repetitions::Auto) && !run.interrupted {
+        console.note("more replications may decide the verdict: add --reps auto");
     }
     conclude(args, &finished, (&written?, &place), is_unconfirmed, console);
     written_for_ci?;
@@ -85,7 +91,7 @@ pub(crate) fn run(args: &RunArgs, console: &Console) -> anyhow::Result<Exit> {
     } else if stop.load(Ordering::Relaxed) {
         console.note("interrupted after the simulation: the metrics cover the whole run");
     } else if !is_unconfirmed {
-        return Ok(verdict(args, loaded, &run.results, console));
+        return Ok(exit(args, &run.results, console));
     }
     Ok(Exit::Interrupted)
 }
@@ -134,22 +140,16 @@ fn conclude(
     }
 }
 
-/// Returns the exit code of a completed run. With `--fail-on-inconclusive`, it also prints the inconclusive results
-/// that make the run fail.
-fn verdict(args: &RunArgs, loaded: &Loaded, results: &Results, console: &Console) -> Exit {
-    let mut has_failed = results.checked(Verdict::Fail) > 0;
-    if args.fail_on_inconclusive {
-        let checks = results.checks.iter().filter(|check| check.verdict == Verdict::Inconclusive);
-        let doubts = checks
-            .map(|check| format!("the check `{} {}` is inconclusive: {}", check.figure, check.demand, check.reason));
-        let mismatch =
-            loaded.scenario.contradicts_recording().then(|| "the scenario does not match its recording".to_owned());
-        for doubt in doubts.chain(mismatch) {
-            console.error(&anyhow::anyhow!("{doubt} (--fail-on-inconclusive)"));
-            has_failed = true;
+/// Returns the exit code of a completed run. With `--fail-on-inconclusive`, it also prints why an inconclusive run fails.
+fn exit(args: &RunArgs, results: &Results, console: &Console) -> Exit {
+    let verdict = results.verdict();
+    if args.fail_on_inconclusive && verdict == Verdict::Inconclusive {
+        for reason in reports::verdict::reasons(&results.checks, &results.conditions()) {
+            console.error(&anyhow::anyhow!("the run is inconclusive: {reason} (--fail-on-inconclusive)"));
         }
     }
-    if has_failed && !args.no_fail { Exit::CheckFailed } else { Exit::Pass }
+    let fail_on = if args.no_fail { FailOn::Nothing } else { FailOn::Failure };
+    fail_on.or_strict(args.fail_on_inconclusive).exit(verdict, Exit::CheckFailed)
 }
 
 /// Suggests how to fix the incidents of a run, if it had any, and how to confirm their triggers.
@@ -207,6 +207,25 @@ fn default_folder(file: &str) -> PathBuf {
     Path::new("results").join(name)
 }
 
+/// Runs the scenario. With `--reps auto`, raises its `replications` until more would not change the verdict.
+fn simulate_until_decided(
+    loaded: &mut Loaded,
+    args: &RunArgs,
+    console: &Console,
+    stop: &AtomicBool,
+) -> anyhow::Result<Report> {
+    let cap = if args.reps == Some(Repetitions::Auto) { args.cap.unwrap_or(DEFAULT_CAP) } else { 0 };
+    loop {
+        let report = simulate(loaded, args.threads, args.progress, console, stop)?;
+        let replications = &mut loaded.scenario.replications;
+        if report.run.interrupted || *replications >= cap || !report.assessment.needs_replications() {
+            return Ok(report);
+        }
+        *replications = cap.min(REPLICATION_GROWTH * *replications);
+        console.note(&format!("a check is undecided; running {replications} replications"));
+    }
+}
+
 /// Runs the scenario on `threads` threads (one per CPU by default), and shows its progress.
 pub(super) fn simulate(
     loaded: &Loaded,
@@ -214,12 +233,12 @@ pub(super) fn simulate(
     progress: ProgressStyle,
     console: &Console,
     stop: &AtomicBool,
-) -> anyhow::Result<Run> {
+) -> anyhow::Result<Report> {
     let threads = threads::pool(threads)?;
     let reporter = Reporter::new(progress, console.is_quiet(), loaded.scenario.replications);
-    let run = threads.install(|| gameday_analysis::run::run(&loaded.scenario, &loaded.inputs, &reporter, stop));
+    let report = threads.install(|| report::report(loaded, &reporter, stop));
     reporter.finish();
-    Ok(run)
+    Ok(report)
 }
 
 /// Runs the resilience scorecard. If it does not complete, prints a note and returns no scores.

@@ -20,7 +20,7 @@ use sim_core::SimDuration;
 
 use crate::args::{Format, SearchArgs};
 use crate::console::Console;
-use crate::exit::Exit;
+use crate::exit::{Exit, FailOn};
 use crate::interrupt::{self, Budget};
 use crate::progress::StudyReporter;
 use crate::results_folder::{self, Folder, Kind};
@@ -54,7 +54,7 @@ pub(crate) fn search(args: &SearchArgs, console: &Console) -> anyhow::Result<Exi
     let place = args.out.clone().unwrap_or_else(|| Path::new("results").join(format!("{stem}-search")));
     let folder = Folder::begin(&place, Kind::Search)?;
     let known = known(&folder, &subject, args)?;
-    let cells = Cells { folder, simulator: Simulator::current_with_verdicts() };
+    let cells = Cells { folder, simulator: Simulator::current() };
     let (runs, limit) = match (args.runs, args.budget) {
         (None, None) => (Some(DEFAULT_LIMITS.0), Some(DEFAULT_LIMITS.1)),
         given => given,
@@ -120,12 +120,13 @@ fn conclude(
     } else if outcome.tried.is_empty() && outcome.unjudged > 0 {
         console.next(&shell_command::suggested("run", &args.file, overrides));
     }
+    let is_unfinished = !report.has_tested_faults() || outcome.unjudged + outcome.open > 0;
     match &outcome.finding {
         _ if interrupt::is_requested() => Exit::Interrupted,
-        Some(_) => Exit::CheckFailed,
-        None if !outcome.missed.is_empty() => Exit::CheckFailed,
-        None if !report.has_tested_faults() || outcome.unjudged + outcome.open > 0 => Exit::Failure,
-        None => Exit::Pass,
+        None if outcome.missed.is_empty() && is_unfinished => Exit::Failure,
+        _ => {
+            FailOn::Failure.or_strict(args.fail_on_inconclusive).exit(outcome.verdict(report.scope), Exit::CheckFailed)
+        }
     }
 }
 

@@ -7,36 +7,66 @@ use std::sync::atomic::AtomicBool;
 
 use anyhow::Context;
 use reports::snapshot;
+use serde::Serialize;
+use serde_json::json;
 use sim_core::format::FormatError;
 use sim_core::metric_value::Metric;
+use sim_core::results::Verdict;
 
 use super::run::simulate;
-use crate::args::{ProgressStyle, SnapshotArgs};
+use crate::args::{Format, ProgressStyle, SnapshotArgs};
 use crate::console::Console;
-use crate::exit::Exit;
+use crate::exit::{Exit, FailOn};
 use crate::interrupt;
+use crate::stored_results::marked;
+
+/// The result of comparing one scenario with its snapshot.
+#[derive(Serialize)]
+struct Compared<'a> {
+    file: &'a str,
+    /// A mismatch fails. A match passes only if the run does, because a snapshot can record an outage too.
+    verdict: Verdict,
+    /// The verdict of the run itself.
+    run_verdict: Verdict,
+    message: String,
+}
 
 pub(crate) fn snapshot(args: &SnapshotArgs, console: &Console) -> anyhow::Result<Exit> {
     let stop = interrupt::listen()?;
-    let mut exit = Exit::Pass;
+    let mut all = Vec::new();
+    let mut is_invalid = false;
     for file in &args.files {
         match check_file(file, args, console, stop)? {
-            Exit::Pass => {}
-            Exit::Interrupted => return Ok(Exit::Interrupted),
-            // When choosing the exit code, an invalid scenario takes precedence over a snapshot mismatch.
-            worse if exit != Exit::Invalid => exit = worse,
-            _ => {}
+            Ok(compared) if args.format == Format::Json => all.push(compared),
+            Ok(compared) => {
+                console.result(&format!("{}\n", compared.message))?;
+                all.push(compared);
+            }
+            Err(Exit::Invalid) => is_invalid = true,
+            Err(exit) => return Ok(exit),
         }
     }
-    Ok(exit)
+    let verdicts = all.iter().map(|compared| compared.verdict).chain(is_invalid.then_some(Verdict::Inconclusive));
+    let verdict = verdicts.fold(Verdict::Pass, Verdict::worse);
+    if args.format == Format::Json {
+        console.result(&format!("{:#}\n", marked(json!({ "verdict": verdict, "files": all }))))?;
+    }
+    let exit = FailOn::Failure.or_strict(args.fail_on_inconclusive).exit(verdict, Exit::Regression);
+    Ok(if is_invalid { Exit::Invalid } else { exit })
 }
 
-fn check_file(file: &str, args: &SnapshotArgs, console: &Console, stop: &AtomicBool) -> anyhow::Result<Exit> {
+/// Compares a scenario with its snapshot, or updates it. Returns the exit code if the scenario could not be run.
+fn check_file<'a>(
+    file: &'a str,
+    args: &SnapshotArgs,
+    console: &Console,
+    stop: &AtomicBool,
+) -> anyhow::Result<Result<Compared<'a>, Exit>> {
     let loaded = match gameday_analysis::load(file, &[]) {
         Ok(loaded) => loaded,
         Err(diagnostics) => {
             console.diagnostics(&diagnostics);
-            return Ok(Exit::Invalid);
+            return Ok(Err(Exit::Invalid));
         }
     };
     let place = snapshot_path(file);
@@ -48,17 +78,17 @@ fn check_file(file: &str, args: &SnapshotArgs, console: &Console, stop: &AtomicB
     if let Some(Err(newer @ FormatError::Newer(_))) = golden.as_deref().map(snapshot::check_format) {
         return Err(newer).context(place.display().to_string());
     }
-    let run = simulate(&loaded, args.threads, ProgressStyle::Auto, console, stop)?;
+    let run = simulate(&loaded, args.threads, ProgressStyle::Auto, console, stop)?.run;
     if let Some(overload) = &run.overload {
         anyhow::bail!("{file}: {overload}");
     }
     if run.interrupted {
         console.note(&format!("{file}: interrupted; the snapshot was not compared or updated"));
-        return Ok(Exit::Interrupted);
+        return Ok(Err(Exit::Interrupted));
     }
     let possible = gameday_analysis::known_metrics(&loaded.scenario);
     let now = snapshot::file_text(&run.results, &possible);
-    let (holds, message) = match &golden {
+    let (mut holds, mut message) = match &golden {
         None => (false, format!("{file}: no snapshot at {}", place.display())),
         Some(golden) => match compare(file, golden, &now, &possible, args) {
             Err(_) if args.update => (false, format!("{file}: the snapshot could not be read")),
@@ -67,12 +97,20 @@ fn check_file(file: &str, args: &SnapshotArgs, console: &Console, stop: &AtomicB
     };
     if args.update && golden.as_deref() != Some(&now) {
         write(&place, &now).with_context(|| format!("cannot write {}", place.display()))?;
-        console.result(&format!("{message}\nwrote {}\n", place.display()))?;
-        return Ok(Exit::Pass);
+        (holds, message) = (true, format!("{message}\nwrote {}", place.display()));
+    } else if golden.is_none() {
+        message += "; create it with --update";
     }
-    let help = if golden.is_none() { "; create it with --update" } else { "" };
-    console.result(&format!("{message}{help}\n"))?;
-    Ok(if holds { Exit::Pass } else { Exit::Regression })
+    let run_verdict = run.results.verdict();
+    if let Some(reason) = reports::verdict::reasons(&run.results.checks, &run.results.conditions()).first() {
+        console.note(&format!("{file}: the run does not pass: {reason}"));
+    }
+    let verdict = match (holds, run_verdict) {
+        (false, _) => Verdict::Fail,
+        (true, Verdict::Fail) => Verdict::Inconclusive,
+        (true, verdict) => verdict,
+    };
+    Ok(Ok(Compared { file, verdict, run_verdict, message }))
 }
 
 /// Whether the metrics match the snapshot, and the text to print.

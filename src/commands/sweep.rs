@@ -1,13 +1,13 @@
 //! `gameday sweep`: runs replications of a scenario for each combination of parameters. See docs/guides/sweeps.md.
 
-use gameday_experiments::study::{Request, Share};
+use gameday_experiments::study::{Request, Share, analyse};
 use serde_json::json;
 
 use crate::args::{Format, Shard, SweepArgs};
 use crate::console::Console;
 use crate::exit::Exit;
 use crate::results_folder::{self, Kind};
-use crate::study::{Ended, Session, StudyFolder, default_folder, describe, save_and_print, show};
+use crate::study::{Ended, Session, StudyFolder, conclude_sweep, default_folder, describe};
 use crate::{interrupt, shell_command};
 
 pub(crate) fn sweep(args: &SweepArgs, console: &Console) -> anyhow::Result<Exit> {
@@ -40,10 +40,9 @@ pub(crate) fn sweep(args: &SweepArgs, console: &Console) -> anyhow::Result<Exit>
         Some(Shard::Part(share)) => share,
         Some(Shard::Auto) | None => Share::ALL,
     };
-    match session.run(&prepared, &place.cells, share)? {
-        Ended::Results(results) => {
-            let print = || show(&results, &prepared.plan.limits, args.study.format, console);
-            save_and_print(&results, &prepared.plan, Some(place), console, print)
+    match session.run(&prepared, &place.cells, share, |samples| analyse(&prepared.plan, samples))? {
+        Ended::Results(results, samples) => {
+            conclude_sweep((&prepared.plan, &samples, &results), place, (args.study.format, &args.gate), console)
         }
         Ended::Missing(missing) => {
             console.note(&format!(

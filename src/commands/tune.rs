@@ -4,16 +4,17 @@ use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
 use anyhow::{Context, bail};
-use gameday_experiments::study::{Request, Search, Share, Store, Study, Tuned, Work, tune_on};
+use gameday_experiments::study::{Request, Search, Share, Store, Study, Tuned, Work, tune_and_assess};
 use serde_json::json;
 
 use crate::args::{Format, TuneArgs};
 use crate::console::Console;
-use crate::exit::Exit;
+use crate::exit::{Exit, FailOn};
 use crate::progress::StudyReporter;
 use crate::results_folder::{self, Kind};
 use crate::shell_command::quoted;
-use crate::study::{Session, StudyFolder, save_and_print, show};
+use crate::stored_results::merged;
+use crate::study::{Session, StudyFolder, StudyVerdict, save_and_print, summary};
 
 pub(crate) fn tune(args: &TuneArgs, console: &Console) -> anyhow::Result<Exit> {
     args.study.out.iter().try_for_each(|path| results_folder::check(path, Kind::Study))?;
@@ -28,7 +29,7 @@ pub(crate) fn tune(args: &TuneArgs, console: &Console) -> anyhow::Result<Exit> {
         bail!("a goal is required, such as --goal \"min cost\"");
     }
     remove_duplicates(&mut prepared);
-    let place =
+    let mut place =
         args.study.out.as_ref().map(|path| StudyFolder::begin(path, &prepared.plan, false, console)).transpose()?;
     let reporter = StudyReporter::new(args.study.progress, console.is_quiet());
     let nowhere = ();
@@ -46,20 +47,30 @@ pub(crate) fn tune(args: &TuneArgs, console: &Console) -> anyhow::Result<Exit> {
         cap: args.study.cap.unwrap_or(Search::default().cap),
         ..Search::default()
     };
-    let tuned = session.threads.install(|| tune_on(&work, &prepared.configurations, &search));
+    let tuned = session.threads.install(|| tune_and_assess(&work, &prepared.configurations, &search));
     reporter.finish();
-    let Some(tuned) = tuned.context("cannot save a completed run")? else { return Ok(session.stopped(place.as_ref())) };
+    let Some((tuned, assessed)) = tuned.context("cannot save a completed run")? else {
+        return Ok(session.stopped(place.as_ref()));
+    };
+    let verdict = StudyVerdict::new(&tuned.results, assessed);
+    place.iter_mut().for_each(|place| place.addition = Some(verdict.addition()));
     let exit = save_and_print(&tuned.results, &prepared.plan, place, console, || match args.study.format {
         Format::Json => {
             let object = json!({ "best": tuned.best, "rivals": tuned.rivals, "rounds": tuned.rounds, "runs": tuned.runs, "results": tuned.results });
-            console.result(&format!("{object:#}\n"))
+            console.result(&format!("{:#}\n", merged(object, verdict.json())))
         }
         Format::Human => {
-            show(&tuned.results, &prepared.plan.limits, Format::Human, console)?;
+            let text =
+                |width, color| summary(&tuned.results, &prepared.plan.limits, width, color) + &verdict.text(width);
+            console.result(&console.fit(text))?;
             console.result(&answer(&tuned, &prepared.plan, &search))
         }
     })?;
-    Ok(if tuned.best.is_some() || matches!(exit, Exit::Interrupted) { exit } else { Exit::Failure })
+    Ok(match exit {
+        Exit::Pass if tuned.best.is_none() => Exit::Failure,
+        Exit::Pass => FailOn::Failure.or_strict(args.fail_on_inconclusive).exit(verdict.verdict, Exit::CheckFailed),
+        interrupted => interrupted,
+    })
 }
 
 /// Removes duplicate configurations, because they could crowd other candidates out of the final tuning round.
@@ -93,7 +104,7 @@ fn answer(tuned: &Tuned, plan: &gameday_experiments::study::Plan, search: &Searc
     // Writing to a String cannot fail.
     let _ = writeln!(text, "rounds (candidates × replications): {}; {} runs in total", rounds.join(", "), tuned.runs);
     let Some(best) = tuned.best else {
-        let limits: Vec<&str> = plan.limits.iter().map(|limit| limit.text.as_str()).collect();
+        let limits: Vec<&str> = plan.limits.iter().map(|limit| limit.text.as_str()).chain(["the checks"]).collect();
         let _ = writeln!(text, "no candidate meets the constraints: {}", limits.join(", "));
         return text;
     };

@@ -22,6 +22,14 @@ pub(crate) fn marked(mut object: Value) -> Value {
     object
 }
 
+/// Adds the keys of the JSON object `more` to `object`.
+pub(crate) fn merged(mut object: Value, more: Value) -> Value {
+    if let (Value::Object(object), Value::Object(more)) = (&mut object, more) {
+        object.extend(more);
+    }
+    object
+}
+
 /// Adds the current format version to the scenario `text`, which must be laid out as `Scenario::written` prints it.
 pub(crate) fn marked_scenario(text: &str) -> String {
     text.replacen("Scenario(\n", &format!("Scenario(\n    format: {},\n", format::CURRENT), 1)

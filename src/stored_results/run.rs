@@ -6,7 +6,9 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Context;
 use gameday_analysis::derived_metrics;
-use gameday_experiments::study::{Cell, CellName, Fingerprint, Record, Summary};
+use gameday_analysis::record::RunRecord;
+use gameday_experiments::study::gate::Observed;
+use gameday_experiments::study::{CellName, Fingerprint, Record, Summary};
 use language::Loaded;
 use language::inputs::Inputs;
 use language::schema::Scenario;
@@ -24,7 +26,7 @@ pub(crate) struct RecordedRun {
     /// The number of recorded replications, or zero if the run was interrupted.
     pub(crate) replications: u32,
     /// The stored results of each replication. Empty in format 1, or if any of them is missing or damaged.
-    pub(crate) cells: Vec<Cell>,
+    pub(crate) cells: Vec<RunRecord>,
     /// The gameday build and the scenario fingerprint that produced the stored replications.
     origin: Option<(Simulator, Fingerprint)>,
     pub(crate) is_format1: bool,
@@ -55,11 +57,11 @@ impl RecordedRun {
             let text = fs::read(&path).with_context(|| format!("cannot read {}", path.display()))?;
             let decoded = Simulator::decode(&String::from_utf8_lossy(&text));
             if let Some((simulator, body)) = decoded.with_context(|| path.display().to_string())? {
-                run.cells.extend(Cell::parse(&body));
+                run.cells.extend(RunRecord::parse(&body));
                 run.origin = Some((simulator, point));
             }
         }
-        if sim_core::digest::Digest::combine(run.cells.iter().map(|cell| cell.digest)) != digest {
+        if sim_core::digest::Digest::combine(run.cells.iter().map(|record| record.cell.digest)) != digest {
             (run.cells, run.origin) = (Vec::new(), None);
         }
         Ok(run)
@@ -87,7 +89,7 @@ impl RecordedRun {
     pub(crate) fn has(&self, metric: &Metric) -> bool {
         let is_harm = Harm::ALL.iter().any(|harm| harm.metric() == metric.name);
         if is_harm || [INCIDENTS, INCIDENTS_UNRECOVERED].contains(&metric.name.as_str()) {
-            return self.cells.iter().any(|cell| !cell.value(metric).is_nan());
+            return self.cells.iter().any(|record| !record.cell.value(metric).is_nan());
         }
         !self.is_format1
             || derived_metrics::is_derived(metric)
@@ -101,8 +103,8 @@ impl RecordedRun {
         Ok(rows.get(&["run", "", RESILIENCE_SCORE].map(str::to_owned)).map(|(score, _)| *score))
     }
 
-    /// The recorded results of the checks, from `summary.json`.
-    pub(crate) fn checks(&self) -> anyhow::Result<Vec<Check>> {
+    /// The recorded checks and conditions, from `summary.json`, with the metrics of the first `count` replications.
+    pub(crate) fn observed(&self, count: u32) -> anyhow::Result<Observed> {
         let path = self.folder.join("summary.json");
         let check = |entry: &serde_json::Value| {
             let text = |key: &str| entry[key].as_str().map(str::to_owned);
@@ -121,7 +123,11 @@ impl RecordedRun {
         };
         let summary = super::read_json(&path)?;
         let checks: Option<_> = summary["checks"].as_array().into_iter().flatten().map(check).collect();
-        checks.with_context(|| format!("{} is damaged", path.display()))
+        let damaged = || format!("{} is damaged", path.display());
+        let cells = self.cells.iter().take(count as usize).map(|record| record.cell.clone()).collect();
+        let mut observed = Observed::new(checks.with_context(damaged)?, cells);
+        observed.conditions = serde_json::from_value(summary["conditions"].clone()).with_context(damaged)?;
+        Ok(observed)
     }
 
     /// The means and intervals of `metrics`, from `summary.csv`.

@@ -16,12 +16,6 @@ impl Simulator {
         Simulator(format!("{hash:016x}"))
     }
 
-    /// Returns the version ID for stored runs that include pass or fail verdicts, such as those of a fault search. They
-    /// need their own ID, because verdicts can differ between gameday versions that simulate identically.
-    pub(crate) fn current_with_verdicts() -> Simulator {
-        Simulator(Simulator::current().0 + "-verdicts")
-    }
-
     /// A fixed ID for the gameday release that wrote format 1, whose files record no ID.
     pub(crate) fn format1() -> Simulator {
         Simulator("format-1".to_owned())

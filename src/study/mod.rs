@@ -3,6 +3,7 @@
 mod dry_run_estimate;
 mod run_store;
 mod study_folder;
+mod verdict;
 
 use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicBool;
@@ -10,7 +11,7 @@ use std::sync::atomic::AtomicBool;
 use anyhow::Context;
 pub(crate) use dry_run_estimate::describe;
 use gameday_experiments::study::{
-    Finished, Limit, Plan, Replications, Request, Sample, Share, Store, Study, Work, analyse,
+    Finished, Limit, Plan, Replications, Request, Sample, Share, Store, Study, StudyAssessment, Work,
 };
 use language::text::Diagnostics;
 use rayon::ThreadPool;
@@ -19,12 +20,13 @@ pub(crate) use run_store::{Cells, cell_files, of_run};
 use serde_json::json;
 use sim_core::study::{Point, StudyResults};
 pub(crate) use study_folder::{Addition, StudyFolder};
+pub(crate) use verdict::StudyVerdict;
 
-use crate::args::{Format, StudyArgs};
+use crate::args::{Format, StudyArgs, SweepGate};
 use crate::console::Console;
-use crate::exit::Exit;
+use crate::exit::{Exit, FailOn};
 use crate::progress::StudyReporter;
-use crate::stored_results::marked;
+use crate::stored_results::{marked, merged};
 use crate::{interrupt, shell_command};
 
 /// The options and resources of a running study.
@@ -37,7 +39,8 @@ pub(crate) struct Session<'a> {
 
 /// How a study ended.
 pub(crate) enum Ended {
-    Results(Box<StudyResults>),
+    /// The study is complete. Holds its results, and the samples of each configuration.
+    Results(Box<StudyResults>, Vec<Vec<Sample>>),
     /// The study is incomplete. Holds the number of runs that remain for other shards.
     Missing(usize),
     Stopped,
@@ -80,28 +83,23 @@ impl<'a> Session<'a> {
         request
     }
 
-    /// Runs this process's shard of the plan, reusing stored runs.
-    pub(crate) fn run(&self, prepared: &Study, store: &dyn Store, share: Share) -> anyhow::Result<Ended> {
-        self.run_and_analyse(prepared, store, share, |samples| analyse(&prepared.plan, &samples))
-    }
-
-    /// Runs this process's shard like [`Session::run`], but builds the results with the given `analyse` function.
-    pub(crate) fn run_and_analyse(
+    /// Runs this process's shard of the plan, reusing stored runs, and builds the results with `analyse`.
+    pub(crate) fn run(
         &self,
         prepared: &Study,
         store: &dyn Store,
         share: Share,
-        analyse: impl FnOnce(Vec<Vec<Sample>>) -> StudyResults,
+        analyse: impl FnOnce(&mut Vec<Vec<Sample>>) -> StudyResults,
     ) -> anyhow::Result<Ended> {
         let reporter = StudyReporter::new(self.args.progress, self.console.is_quiet());
         let work = Work { plan: &prepared.plan, scenarios: &[], store, progress: &reporter, stop: self.stop, share };
         let finished = self.threads.install(|| work.run_on(&prepared.configurations));
         reporter.finish();
         Ok(match finished.context("cannot continue the study")? {
-            Finished::Whole(samples) => {
-                let results = analyse(samples);
+            Finished::Whole(mut samples) => {
+                let results = analyse(&mut samples);
                 self.note_empty(&results);
-                Ended::Results(Box::new(results))
+                Ended::Results(Box::new(results), samples)
             }
             Finished::Missing(missing) => Ended::Missing(missing),
             Finished::Stopped => Ended::Stopped,
@@ -181,11 +179,27 @@ pub(crate) fn save_and_print(
     Ok(Exit::Pass)
 }
 
-/// Prints the results of a study. `limits` are its `--subject-to` constraints.
-pub(crate) fn show(results: &StudyResults, limits: &[Limit], format: Format, console: &Console) -> anyhow::Result<()> {
-    console.result(&match format {
-        Format::Json => format!("{:#}\n", marked(json!(results))),
-        Format::Human => console.fit(|width, color| summary(results, limits, width, color)),
+/// Saves and prints a complete sweep with its verdict, and returns the exit code.
+pub(crate) fn conclude_sweep(
+    (plan, samples, results): (&Plan, &[Vec<Sample>], &StudyResults),
+    mut place: StudyFolder,
+    (format, gate): (Format, &SweepGate),
+    console: &Console,
+) -> anyhow::Result<Exit> {
+    let verdict = StudyVerdict::new(results, StudyAssessment::new(plan, samples, results));
+    place.addition = Some(verdict.addition());
+    let print = || {
+        console.result(&match format {
+            Format::Json => format!("{:#}\n", marked(merged(json!(results), verdict.json()))),
+            Format::Human => {
+                console.fit(|width, color| summary(results, &plan.limits, width, color) + &verdict.text(width))
+            }
+        })
+    };
+    let fail_on = if gate.no_fail { FailOn::Nothing } else { FailOn::Failure }.or_strict(gate.fail_on_inconclusive);
+    Ok(match save_and_print(results, plan, Some(place), console, print)? {
+        Exit::Pass => fail_on.exit(verdict.verdict, Exit::CheckFailed),
+        interrupted => interrupted,
     })
 }
 

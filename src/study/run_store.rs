@@ -10,7 +10,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use anyhow::Context;
-use gameday_analysis::run::Run;
+use gameday_analysis::record::RunRecord;
 use gameday_experiments::study::{CellName, Claim, ClaimResult, Fingerprint, Record, Store, gather};
 use language::Loaded;
 
@@ -72,12 +72,12 @@ pub(super) fn remove_stale_claims(place: &Path) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Returns the path and text of a `.cell` file for each replication of `run`, in the format that studies store.
-pub(crate) fn of_run(loaded: &Loaded, run: &Run) -> impl Iterator<Item = (String, String)> {
+/// Returns the path and text of a `.cell` file for each of the `records` of a run, in the format that studies store.
+pub(crate) fn of_run(loaded: &Loaded, records: &[RunRecord]) -> impl Iterator<Item = (String, String)> {
     let point = Fingerprint::of(loaded);
-    run.cells.iter().zip(0..).map(move |(cell, replication)| {
+    records.iter().zip(0..).map(move |(record, replication)| {
         let name = CellName { point, replication };
-        (format!("{FOLDER}/{name}.{CELL}"), Simulator::current().encode(&cell.text()))
+        (format!("{FOLDER}/{name}.{CELL}"), Simulator::current().encode(&record.text()))
     })
 }
 

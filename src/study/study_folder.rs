@@ -19,21 +19,21 @@ use crate::console::Console;
 use crate::interrupt::is_requested;
 use crate::results_folder::{self, Folder, Kind, PLAN};
 use crate::stored_results::sweep::{STUDY, StoredPlan};
-use crate::stored_results::{Simulator, marked};
+use crate::stored_results::{Simulator, marked, merged};
 
 /// A study's results folder, opened for writing.
 #[derive(Debug)]
 pub(crate) struct StudyFolder {
     pub(crate) cells: Cells,
     shared: bool,
-    /// Extra content for the report and `study.json`, which `gameday compare` supplies.
+    /// Extra content for the report and `study.json`.
     pub(crate) addition: Option<Addition>,
 }
 
-/// The changes in check results and harm that `gameday compare` adds to a study's report.
+/// The verdict of a study and the findings behind it, for its report.
 #[derive(Debug)]
 pub(crate) struct Addition {
-    /// The value of the `gate` key in `study.json`.
+    /// An object with further keys of `study.json`.
     pub(crate) json: serde_json::Value,
     pub(crate) headline: Option<(String, Verdict)>,
     pub(crate) sentences: Vec<String>,
@@ -99,11 +99,8 @@ impl StudyFolder {
             return Ok(Err(self));
         }
         let _turn = self.shared.then(|| self.cells.lock_results()).transpose()?;
-        let mut study = json!(results);
         let addition = self.addition.take();
-        if let Some(addition) = &addition {
-            study["gate"] = addition.json.clone();
-        }
+        let study = addition.iter().fold(json!(results), |study, addition| merged(study, addition.json.clone()));
         let study = format!("{:#}\n", marked(study));
         // Of the processes that share a folder, only the first to finish writes the results.
         if self.shared && self.cells.folder.has_already(STUDY, &study) {

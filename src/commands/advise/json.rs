@@ -38,6 +38,7 @@ pub(super) fn data(recommendation: &Recommendation) -> Value {
     });
     json!({
         "scenario": advice.results.scenario,
+        "verdict": recommendation.outcome().verdict,
         "metric": metric.label(),
         "unit": metric.unit,
         "without_change": value(0),
@@ -69,6 +70,10 @@ fn outcome(outcome: &Outcome) -> Map<String, Value> {
     let harm: Map<String, Value> =
         outcome.harm.iter().map(|(harm, size)| (harm.id().to_owned(), json!(size))).collect();
     fields(json!({
+        "verdict": outcome.verdict,
+        "conditions": outcome.conditions,
+        "run_replications": outcome.run_replications,
+        "gives_up": outcome.gives_up,
         "meets_slo": outcome.meets_slo(),
         "meets_checks": outcome.meets_checks(),
         "checks": outcome.checks.iter().map(check).collect::<Vec<_>>(),

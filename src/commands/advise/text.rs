@@ -42,12 +42,23 @@ pub(super) fn describe(recommendation: &Recommendation, columns: usize) -> Strin
 /// scenario if no change helps.
 fn shortcomings(recommendation: &Recommendation) -> Vec<String> {
     let best = recommendation.outcomes.first();
-    let outcome = best.unwrap_or(&recommendation.without_change);
-    let unmet: Vec<&CheckResult> = outcome.checks.iter().filter(|check| check.verdict != Verdict::Pass).collect();
-    let count = unmet.len();
+    let outcome = recommendation.outcome();
+    let conditions = outcome.conditions.iter().filter(|condition| condition.verdict != Verdict::Pass);
+    // A fault that hit nothing already has a warning.
+    let conditions =
+        conditions.filter(|condition| recommendation.missed.iter().all(|own| own.name != condition.subject));
+    let conditions: Vec<String> = conditions.map(|condition| format!("Condition: {}.", condition.describe())).collect();
+    let with = |verdict: Verdict| outcome.checks.iter().filter(move |check| check.verdict == verdict);
+    let unmet: Vec<&CheckResult> = with(Verdict::Fail).chain(with(Verdict::Inconclusive)).collect();
+    // Undecided checks are listed, but are not counted beside failed ones.
+    let count = Some(with(Verdict::Fail).count()).filter(|failed| *failed > 0).unwrap_or(unmet.len());
     let all = outcome.checks.len();
     let heading = match best {
-        _ if unmet.is_empty() => return Vec::new(),
+        _ if unmet.is_empty() && conditions.is_empty() => return Vec::new(),
+        Some(_) if outcome.is_acceptable => "INCONCLUSIVE: the top change is not shown to pass.".to_owned(),
+        None if outcome.is_acceptable => "INCONCLUSIVE: the scenario is not shown to pass.".to_owned(),
+        Some(_) if unmet.is_empty() => "NOT ENOUGH: even with the top change, a condition is not met.".to_owned(),
+        None if unmet.is_empty() => "NOT FIXED: a condition is not met, and no safe change was found.".to_owned(),
         Some(_) => format!("NOT ENOUGH: even with the top change, {count} of {all} checks {} not met.", are(count)),
         None if unmet.iter().all(|check| check.value.is_none()) => format!("{count} of {all} checks had no data."),
         None if recommendation.advice.tried.0 == 0 => {
@@ -63,9 +74,10 @@ fn shortcomings(recommendation: &Recommendation) -> Vec<String> {
     };
     let detail = |check: &CheckResult| {
         let value = check.value.map_or("no data".to_owned(), |value| quantity(value, &check.unit));
-        format!("{}: {value}, target {}.", check.name, check.demand)
+        let because = if check.reason.is_empty() { String::new() } else { format!("; {}", check.reason) };
+        format!("{}: {value}, target {}{because}.", check.name, check.demand)
     };
-    [heading].into_iter().chain(unmet.into_iter().map(detail)).collect()
+    [heading].into_iter().chain(unmet.into_iter().map(detail)).chain(conditions).collect()
 }
 
 fn are(count: usize) -> &'static str {
@@ -106,6 +118,7 @@ fn achievements(recommendation: &Recommendation) -> Vec<String> {
         true => "With it, no incident occurs.".to_owned(),
         false => format!("Harm that remains with it, per run: {}.", remaining.join(", ")),
     });
+    sentences.extend((!best.gives_up.is_empty()).then(|| format!("It gives up {}.", best.gives_up.join(" and "))));
     sentences
 }
 
@@ -147,11 +160,11 @@ fn table(recommendation: &Recommendation, columns: usize) -> String {
         true => "n/a (failed requests)".to_owned(),
         false => goal_value(metric, estimate(point).mean),
     };
-    let checks = |outcome: &Outcome| match outcome.meets_checks() {
-        None => String::new(),
-        Some(true) => "pass".to_owned(),
-        Some(false) if outcome.checks.iter().any(|check| check.verdict == Verdict::Fail) => "FAIL".to_owned(),
-        Some(false) => "no data".to_owned(),
+    let checks = |outcome: &Outcome| match outcome.verdict {
+        _ if without_change.checks.is_empty() => String::new(),
+        Verdict::Pass => "pass".to_owned(),
+        Verdict::Fail => "FAIL".to_owned(),
+        Verdict::Inconclusive => "inconclusive".to_owned(),
     };
     let row = |(fix, outcome): (&Mitigation, &Outcome)| {
         let difference = if is_complement { -fix.effect.difference } else { fix.effect.difference };
@@ -228,6 +241,7 @@ pub(super) fn explain(reason: &Reason) -> String {
         Reason::Panicked => "its simulation panicked, which is a bug in gameday".to_owned(),
         Reason::TooLarge => "its simulation exceeded the size limit".to_owned(),
         Reason::BreaksCheck(shift) => format!("it breaks the check {}", moved(shift)),
+        Reason::BreaksCondition(what) => format!("with it, {what}"),
         Reason::WorsensCheck(shift) => format!("it worsens the failing check {}", moved(shift)),
         Reason::IncreasesHarm(shift) => format!("it increases {}", moved(shift)),
         Reason::PostponesHarm(_) => "it only postpones the dead letters, as the messages stay in the queue".to_owned(),

@@ -1,6 +1,6 @@
 //! Describes the result of `gameday capacity` in sentences, for the terminal and the report.
 
-use planning::{Bottleneck, Capacity, CheckValue, Cost, GuessEffect, Guesses, Recovery, Sizing, Status};
+use planning::{Bottleneck, Capacity, CheckValue, Cost, GuessEffect, Guesses, Recommended, Recovery, Sizing, Status};
 use reports::terminal::{paragraph, quantity};
 use sim_core::SimDuration;
 use sim_core::results::Verdict;
@@ -26,7 +26,7 @@ pub(super) struct CapacitySummary {
 
 impl CapacitySummary {
     pub(super) fn new(capacity: &Capacity, caveats: &[String]) -> CapacitySummary {
-        let (mut headline, mut verdict) = limit(capacity);
+        let mut headline = limit(capacity);
         let mut facts = Vec::new();
         let mut options = Vec::new();
         if let Some(sizing) = &capacity.sizing {
@@ -38,10 +38,16 @@ impl CapacitySummary {
             );
             facts.extend(checks(if sizing.cost.is_some() { "On fresh seeds" } else { "Largest size" }, &sizing.checks));
             facts.extend(sizing.obstacle.iter().map(|obstacle| ("Root cause", obstacle.clone())));
+            facts.extend(
+                sizing.gives_up.iter().map(|what| ("Gives up", format!("{what}; --survive pod keeps a spare"))),
+            );
             facts.push(("Today's sizes", headline));
-            (headline, verdict) = sized(sizing);
+            headline = sized(sizing);
             options.extend(sizing.set.iter().map(|set| format!("--set {}", quoted(set))));
         } else {
+            let recommended =
+                |run: &Recommended| format!("at most {}, the highest load that clearly passes", rate(run.rate));
+            facts.extend(capacity.recommended.iter().map(|run| ("Recommended", recommended(run))));
             let label = if capacity.status == Status::Limited { "Fails first" } else { "Check" };
             let shown =
                 capacity.checks.iter().filter(|check| !check.passes || capacity.status == Status::PassesAtEveryLoad);
@@ -60,16 +66,25 @@ impl CapacitySummary {
         notes.extend(
             capacity.stopped_early.then(|| "The work was stopped early, so this answer is incomplete.".to_owned()),
         );
-        notes.extend(caveats.iter().map(|caveat| format!("Warning: {caveat}.")));
+        notes.extend(capacity.conditions.iter().map(|condition| format!("Inconclusive: {}.", condition.describe())));
+        let is_new = |caveat: &&String| capacity.conditions.iter().all(|condition| condition.message != **caveat);
+        notes.extend(caveats.iter().filter(is_new).map(|caveat| format!("Warning: {caveat}.")));
         let is_metastable_today =
             capacity.recovery.as_ref().is_some_and(|found| found.is_metastable && found.max_rate < capacity.rate);
         if is_metastable_today {
             headline += " At today's load, it does not recover from a short overload.";
         }
-        if verdict == Verdict::Pass && (capacity.stopped_early || is_metastable_today) {
-            verdict = Verdict::Inconclusive;
+        if !capacity.conditions.is_empty() && capacity.verdict() == Verdict::Inconclusive {
+            headline += " The answer is inconclusive; see below.";
         }
-        CapacitySummary { scenario: capacity.scenario.clone(), headline, verdict, facts, options, notes }
+        CapacitySummary {
+            scenario: capacity.scenario.clone(),
+            headline,
+            verdict: capacity.verdict(),
+            facts,
+            options,
+            notes,
+        }
     }
 
     pub(super) fn text(&self, width: usize) -> String {
@@ -111,8 +126,8 @@ fn listed(mut items: Vec<String>) -> Vec<String> {
     items
 }
 
-/// Returns the headline and verdict about the highest load that the system can take at its current size.
-fn limit(capacity: &Capacity) -> (String, Verdict) {
+/// Returns the headline about the highest load that the system can take at its current size.
+fn limit(capacity: &Capacity) -> String {
     let without = match &capacity.worst_losses[..] {
         [] => String::new(),
         losses => format!("Without {}, the", listed(losses.to_vec()).join(" or ")),
@@ -128,48 +143,39 @@ fn limit(capacity: &Capacity) -> (String, Verdict) {
                 (Some(low), None) => (format!("at least {}", number(low)), low >= capacity.rate),
                 _ => ("no interval: too few replications or requests".to_owned(), false),
             };
-            let (room, verdict) = match headroom {
-                ..0.0 => (
-                    format!("Today's {today} is too much by {:.0}%", -100.0 * headroom / (1.0 + headroom)),
-                    Verdict::Fail,
-                ),
-                _ if is_certain => (format!("That is {:.0}% above today's {today}", 100.0 * headroom), Verdict::Pass),
-                _ => (format!("Today's {today} may already be too much"), Verdict::Inconclusive),
+            let room = match headroom {
+                ..0.0 => format!("Today's {today} is too much by {:.0}%", -100.0 * headroom / (1.0 + headroom)),
+                _ if is_certain => format!("That is {:.0}% above today's {today}", 100.0 * headroom),
+                _ => format!("Today's {today} may already be too much"),
             };
-            (format!("{subject} checks pass up to {} ({interval}). {room}.", rate(limit)), verdict)
+            format!("{subject} checks pass up to {} ({interval}). {room}.", rate(limit))
         }
-        Status::FailsAtAnyLoad => {
-            (format!("{subject} checks fail at any load, down to {}.", rate(capacity.tried.0)), Verdict::Fail)
-        }
+        Status::FailsAtAnyLoad => format!("{subject} checks fail at any load, down to {}.", rate(capacity.tried.0)),
         Status::PassesAtEveryLoad => {
             let doubt = "The scenario may lack a limit that the real system has, such as `workers`, `cores` or a pool";
-            let text = format!("{subject} checks pass at every load tried, up to {}. {doubt}.", rate(capacity.tried.1));
-            (text, Verdict::Inconclusive)
+            format!("{subject} checks pass at every load tried, up to {}. {doubt}.", rate(capacity.tried.1))
         }
-        _ => ("No limit was found before the work was stopped.".to_owned(), Verdict::Inconclusive),
+        _ => "No limit was found before the work was stopped.".to_owned(),
     }
 }
 
-fn sized(sizing: &Sizing) -> (String, Verdict) {
+fn sized(sizing: &Sizing) -> String {
     let target = rate(sizing.rate);
     let Some(Cost { unit, today, sized, .. }) = sizing.cost else {
-        return (format!("No number of replicas, connections or nodes passes the checks at {target}."), Verdict::Fail);
+        return format!("No number of replicas, connections or nodes passes the checks at {target}.");
     };
     let amount =
         |value: f64| if unit == "$/h" { format!("{} per hour", quantity(value, "$")) } else { quantity(value, unit) };
     let cost = format!("{} (today {})", amount(sized), amount(today));
     match (sizing.is_confirmed, sizing.checks.iter().all(|check| check.is_certain)) {
         (false, _) => {
-            (format!("Sizes were found for {target}, but they fail on fresh seeds. They take {cost}."), Verdict::Fail)
+            format!("Sizes were found for {target}, but they fail on fresh seeds. They take {cost}.")
         }
         (true, is_certain) => {
             let which = if sizing.changes.is_empty() { "Today's sizes are the cheapest" } else { "The cheapest sizes" };
             let verb = if sizing.changes.is_empty() { ", and take" } else { " take" };
             let doubt = if is_certain { "" } else { " They pass narrowly, so a single run can fail." };
-            (
-                format!("{which} for {target}{verb} {cost}.{doubt}"),
-                if is_certain { Verdict::Pass } else { Verdict::Inconclusive },
-            )
+            format!("{which} for {target}{verb} {cost}.{doubt}")
         }
     }
 }

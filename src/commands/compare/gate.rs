@@ -8,12 +8,14 @@ use reports::terminal::paragraph;
 use serde_json::{Value, json};
 use sim_core::harm::Harm;
 use sim_core::metric::INCIDENTS;
-use sim_core::results::Check;
+use sim_core::results::{Check, Verdict};
 
 /// The changes in check results and harm between the baseline and each variant, with related warnings.
 #[derive(Default)]
 pub(super) struct Gate {
     checks: Vec<Finding>,
+    /// The conditions and unchanged checks that keep a variant from passing.
+    conditions: Vec<Finding>,
     harm: Vec<Finding>,
     /// Whether harm, such as lost writes, could be compared for at least one pair of variants.
     has_harm: bool,
@@ -46,7 +48,21 @@ impl Gate {
             let CheckChange { baseline, other, change, .. } = &compared;
             let Some(check) = baseline.as_ref().or(other.as_ref()) else { continue };
             let results = [baseline, other].map(|side| result(check, side.as_ref()));
+            let is_doubt = matches!(change, Change::Unchanged | Change::Improved);
+            if let Some(own) = other.as_ref().filter(|own| is_doubt && own.verdict != Verdict::Pass) {
+                let reason = reports::verdict::reasons(std::slice::from_ref(own), &[]).concat();
+                let json = json!({ "check": own, "change": Change::Inconclusive, "variant": label });
+                self.conditions.push(Finding {
+                    change: Change::Inconclusive,
+                    text: format!("in {label}, {reason}"),
+                    json,
+                });
+            }
             self.checks.push(finding(*change, name(check), results, json!(compared)));
+        }
+        for (condition, change) in gate::conditions(baseline, other) {
+            let json = json!({ "condition": condition, "change": change, "variant": label });
+            self.conditions.push(Finding { change, text: format!("in {label}, {}", condition.describe()), json });
         }
         if other.is_overloaded() && !baseline.is_overloaded() {
             let results = ["kept", "exceeded"].map(str::to_owned);
@@ -71,6 +87,23 @@ impl Gate {
             if !side.has_harm() && !side.is_overloaded() {
                 self.warn(format!("the results of {label} have no harm metrics, so harm is not compared"));
             }
+        }
+    }
+
+    /// Compares two configurations of sweep folders, which have no checks if an earlier release wrote them.
+    pub(super) fn compare_stored(&mut self, (base, baseline): Side<'_>, (label, other): Side<'_>, margin: f64) {
+        if baseline.conditions.is_some() && other.conditions.is_some() {
+            return self.compare((base, baseline), (label, other), margin);
+        }
+        self.warn("a sweep folder does not record checks, so they were not compared".to_owned());
+        // With the variant's checks on both sides, none has changed, and those that do not pass are inconclusive.
+        let mut baseline = baseline.clone();
+        baseline.checks.clone_from(&other.checks);
+        self.compare((base, &baseline), (label, other), margin);
+        if other.conditions.is_none() {
+            let text = format!("{label} does not record whether it passes; run the sweep again");
+            let json = json!({ "change": Change::Inconclusive, "variant": label });
+            self.conditions.push(Finding { change: Change::Inconclusive, text, json });
         }
     }
 
@@ -108,9 +141,23 @@ impl Gate {
         }
     }
 
+    fn findings(&self) -> impl Iterator<Item = &Finding> {
+        self.checks.iter().chain(&self.harm).chain(&self.conditions)
+    }
+
+    /// The verdict on the checks, conditions and harm of all variants.
+    pub(super) fn verdict(&self) -> Verdict {
+        let verdicts = self.findings().map(|finding| match finding.change {
+            Change::Regression => Verdict::Fail,
+            Change::Inconclusive => Verdict::Inconclusive,
+            _ => Verdict::Pass,
+        });
+        verdicts.fold(Verdict::Pass, Verdict::worse)
+    }
+
     /// Returns the descriptions of the checks and kinds of harm whose outcome is `change`, such as a regression.
     pub(super) fn with(&self, change: Change) -> Vec<&str> {
-        let all = self.checks.iter().chain(&self.harm);
+        let all = self.findings();
         all.filter(|finding| finding.change == change).map(|finding| finding.text.as_str()).collect()
     }
 
@@ -126,8 +173,7 @@ impl Gate {
 
     /// The warnings, followed by every finding as a sentence.
     pub(super) fn sentences(&self) -> Vec<String> {
-        let findings =
-            self.checks.iter().chain(&self.harm).map(|finding| format!("{}: {}.", label(finding.change), finding.text));
+        let findings = self.findings().map(|finding| format!("{}: {}.", label(finding.change), finding.text));
         self.warnings.iter().cloned().chain(findings).collect()
     }
 
@@ -148,7 +194,8 @@ impl Gate {
         };
         let no_harm = self.has_harm && self.harm.is_empty();
         let harm = if no_harm { "Harm: no incidents.\n".to_owned() } else { section("Harm", &self.harm) };
-        let parts = [opening, study.to_owned(), section("Checks", &self.checks), harm];
+        let parts =
+            [opening, study.to_owned(), section("Checks", &self.checks), harm, section("Conditions", &self.conditions)];
         Vec::from_iter(parts.into_iter().filter(|part| !part.is_empty())).join("\n")
     }
 
@@ -157,6 +204,7 @@ impl Gate {
         json!({
             "checks": list(&self.checks),
             "harm": (self.has_harm || !self.harm.is_empty()).then(|| list(&self.harm)),
+            "conditions": list(&self.conditions),
             "missed": self.missed,
             "disrupted": self.disrupted,
         })

@@ -2,6 +2,7 @@
 
 use std::sync::atomic::AtomicBool;
 
+use gameday_analysis::assessment::UNSCORED;
 use gameday_analysis::run;
 use gameday_experiments::scorecard;
 use gameday_experiments::study::gate::Observed;
@@ -36,5 +37,6 @@ pub(super) fn score(loaded: &Loaded, progress: &dyn Progress, stop: &AtomicBool)
 /// Replaces the resilience score checks in `observed` with new ones that compare `score` with each of `minimums`.
 pub(super) fn judge(observed: &mut Observed, minimums: &[Ratio], score: Option<f64>) {
     observed.checks.retain(|check| check.figure != RESILIENCE_SCORE);
+    observed.conditions.iter_mut().for_each(|all| all.retain(|condition| condition.subject != UNSCORED));
     observed.checks.extend(minimums.iter().map(|least| scorecard::check(*least, score)));
 }

@@ -206,11 +206,11 @@ impl<'a> Recordings<'a> {
                 return Ok((Ended::Stopped, Vec::new()));
             }
         }
-        let ended = session.run_and_analyse(&rest, store, Share::ALL, |mut samples| {
+        let ended = session.run(&rest, store, Share::ALL, |samples| {
             summaries.iter().for_each(|(index, _)| samples.insert(*index, Vec::new()));
-            analyse_with_summaries(plan, &samples, &summaries)
+            analyse_with_summaries(plan, samples, &summaries)
         })?;
-        if let (None, Ended::Results(results)) = (&observed, &ended) {
+        if let (None, Ended::Results(results, _)) = (&observed, &ended) {
             let count = results.points.iter().map(|point| point.replications).min().unwrap_or(1);
             observed = self.observe(session, prepared, count, store)?;
         }
@@ -238,8 +238,7 @@ impl<'a> Recordings<'a> {
                         .any(|check| !own.contains(check));
                 let is_enough = !lacks_checks && (!can_extend || run.replications == count);
                 if is_enough || missing_data.is_some() {
-                    let cells = run.cells.iter().take(count as usize).cloned().collect();
-                    return Ok(Some(Observed::new(run.checks()?, cells)));
+                    return run.observed(count).map(Some);
                 }
                 if lacks_checks {
                     let file = &self.args.files[index];

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
+use gameday_analysis::record::RunRecord;
 use gameday_analysis::run::Run;
 use gameday_api::summary;
 use language::Loaded;
@@ -32,6 +33,7 @@ pub(super) struct Finished {
     pub(super) loaded: Arc<Loaded>,
     pub(super) data: Vec<DataFile>,
     pub(super) run: Arc<Run>,
+    pub(super) records: Vec<RunRecord>,
     /// The wall-clock time of the simulation.
     pub(super) seconds: f64,
 }
@@ -51,7 +53,7 @@ pub(super) struct Written {
 pub(super) fn write(
     folder: Folder,
     args: &RunArgs,
-    Finished { loaded, data, run, seconds }: &Finished,
+    Finished { loaded, data, run, records, seconds }: &Finished,
     stop: &'static AtomicBool,
 ) -> anyhow::Result<Written> {
     let results = &run.results;
@@ -60,7 +62,7 @@ pub(super) fn write(
     let is_large = loaded.scenario.services.len() + loaded.scenario.components.len() > QUICK_PARTS_MAX;
     let has_report = !(args.no_report || is_large && interrupt::is_requested());
     let report = || if has_report { report(args, loaded, run, &scenario) } else { (Files::new(), 0) };
-    let ((report, skipped_images), data_files) = rayon::join(report, || data_files(loaded, run));
+    let ((report, skipped_images), data_files) = rayon::join(report, || data_files(loaded, run, records));
     for (name, bytes) in data_files.into_iter().chain(report) {
         folder.write(&name, bytes)?;
     }
@@ -89,7 +91,7 @@ pub(super) fn write(
 }
 
 /// Builds the machine-readable result files, including those that `gameday compare` reads.
-fn data_files(loaded: &Loaded, run: &Run) -> Files {
+fn data_files(loaded: &Loaded, run: &Run, records: &[RunRecord]) -> Files {
     let mut texts = vec![
         ("summary.json".to_owned(), format!("{:#}\n", summary::object(run))),
         ("summary.csv".to_owned(), reports::csv::summary(&run.results)),
@@ -98,7 +100,7 @@ fn data_files(loaded: &Loaded, run: &Run) -> Files {
         reports::csv::all_series(&run.results).into_iter().map(|(name, text)| (format!("series/{name}"), text)),
     );
     texts.extend(reports::csv::all_tables(&run.results));
-    texts.extend(study::of_run(loaded, run));
+    texts.extend(study::of_run(loaded, records));
     texts.into_iter().map(|(name, text)| (name, text.into_bytes())).collect()
 }
 

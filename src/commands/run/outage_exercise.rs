@@ -6,10 +6,11 @@ use gameday_experiments::task::{Attempt, SEEDS, Score};
 use language::Loaded;
 use language::schema::Task;
 use serde_json::json;
+use sim_core::results::Verdict;
 
 use crate::args::{Format, RunArgs};
 use crate::console::Console;
-use crate::exit::Exit;
+use crate::exit::{Exit, FailOn};
 use crate::{interrupt, shell_command};
 
 pub(super) fn judge(loaded: Loaded, args: &RunArgs, console: &Console) -> anyhow::Result<Exit> {
@@ -23,7 +24,7 @@ pub(super) fn judge(loaded: Loaded, args: &RunArgs, console: &Console) -> anyhow
     let stop = interrupt::listen()?;
     let mut scores = Vec::new();
     for seed in SEEDS {
-        let run = super::simulate(&attempt.on(seed), args.threads, args.progress, console, stop)?;
+        let run = super::simulate(&attempt.on(seed), args.threads, args.progress, console, stop)?.run;
         if let Some(overload) = &run.overload {
             anyhow::bail!("{overload}; the task was not evaluated");
         }
@@ -31,14 +32,17 @@ pub(super) fn judge(loaded: Loaded, args: &RunArgs, console: &Console) -> anyhow
             console.note("interrupted: the task was not evaluated");
             return Ok(Exit::Interrupted);
         }
+        let failed = run.results.conditions().into_iter().filter(|condition| condition.verdict == Verdict::Fail);
+        failed.for_each(|condition| console.note(&format!("seed {seed}: {}", condition.message)));
         scores.push(attempt.score(&run.results));
     }
     let task = &attempt.task;
     let is_fixed = scores.iter().all(Score::is_fixed);
+    let verdict = if is_fixed { Verdict::Pass } else { Verdict::Fail };
     console.result(&match args.format {
         Format::Json => {
             let task = json!({ "of": task.of, "good_share": task.good.fraction(), "servers": task.servers });
-            format!("{}\n", json!({ "task": task, "seeds": scores, "mended": is_fixed }))
+            format!("{}\n", json!({ "task": task, "seeds": scores, "mended": is_fixed, "verdict": verdict }))
         }
         Format::Human => format!("{}\n{}\n", table(task, &scores), if is_fixed { "Fixed." } else { "Not fixed." }),
     })?;
@@ -50,7 +54,7 @@ pub(super) fn judge(loaded: Loaded, args: &RunArgs, console: &Console) -> anyhow
             console.next(&shell_command::suggested("run", &args.file, &args.all_overrides()));
         }
     }
-    Ok(if is_fixed || args.no_fail { Exit::Pass } else { Exit::CheckFailed })
+    Ok(if args.no_fail { FailOn::Nothing } else { FailOn::Failure }.exit(verdict, Exit::CheckFailed))
 }
 
 fn table(Task { of, good, servers }: &Task, scores: &[Score]) -> String {
@@ -60,6 +64,7 @@ fn table(Task { of, good, servers }: &Task, scores: &[Score]) -> String {
         let verdict = match (score.served, score.within_budget) {
             (true, true) => "pass",
             (true, false) => "too many replicas",
+            (false, _) if score.good_share >= good.fraction() => "lasting harm",
             (false, true) => "too few good requests",
             (false, false) => "too few good requests, too many replicas",
         };

@@ -6,7 +6,7 @@ use reports::finding::{period, quantity, timeline, why};
 use reports::terminal::wrapped;
 use search::{CounterexampleTrace, Finding, Goal, Incident, Measured, Missed, Outcome, ScheduledFault, Scope, Subject};
 use serde_json::{Value, json};
-use sim_core::results::Results;
+use sim_core::results::{Results, Verdict};
 use sim_core::{SimDuration, Time};
 
 use super::scope;
@@ -167,7 +167,8 @@ impl SearchReport<'_> {
         let verdict = match doubtful + unjudged {
             _ if !self.has_tested_faults() => "Undecided, because no fault had an effect",
             1.. => "No confirmed violation",
-            0 if missed.is_empty() => "Goals met",
+            0 if self.outcome.verdict(self.scope) == Verdict::Pass => "Goals met",
+            0 if missed.is_empty() => "Inconclusive, although no goal was violated",
             0 => "Remaining goals met",
         };
         let mut text = wrap(format!("{verdict}: {}.", Goal::summary(&self.subject.goals).join("; ")));
@@ -197,8 +198,12 @@ impl SearchReport<'_> {
         }
         for (harm, count) in &self.scope.other_harm {
             let schedules = counted(*count, "schedule");
-            text += &wrap(format!("{schedules} caused lasting harm that no goal covers: {}.", harm.label()));
+            text += &wrap(format!(
+                "{schedules} caused lasting harm that no goal covers: {}. Add a goal for it.",
+                harm.label()
+            ));
         }
+        text.extend(self.scope.gaps.iter().map(|gap| wrap(format!("Inconclusive: {}.", gap.describe()))));
         text + &match closest {
             Some((schedule, goal, measured)) => {
                 wrap(format!("Closest to violating {} (measured {}):", goal.words(), format_measured(measured)))
@@ -276,6 +281,8 @@ impl SearchReport<'_> {
         let closest = |(schedule, goal, measured): &(Vec<ScheduledFault>, Goal, Measured)| json!({ "faults": faults(schedule), "goal": goal.words(), "value": measured.value, "unit": measured.unit });
         json!({
             "scenario": self.subject.given.scenario.name,
+            "verdict": outcome.verdict(self.scope),
+            "conditions": self.scope.gaps,
             "seed": self.subject.given.scenario.seed,
             "goals": self.subject.goals.iter().map(Goal::words).collect::<Vec<_>>(),
             "missed_without_faults": outcome.missed.iter().map(missed).collect::<Vec<_>>(),
