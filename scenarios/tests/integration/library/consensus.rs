@@ -64,7 +64,11 @@ fn a_minority_partition_serves_stale_reads_but_no_linearizable_ones() {
     assert!(violations(&broken) >= 1.0, "each wrong answer counts");
     assert_eq!(guarantees, ["linearizability"]);
     // A violated guarantee fails the run, even though the scenario has no check for it.
-    let failed = |results: &Results| results.checks.iter().map(|check| check.figure.clone()).collect::<Vec<_>>();
+    let failed = |results: &Results| {
+        Vec::from_iter(
+            results.checks.iter().filter(|check| check.verdict.label() == "fail").map(|check| check.figure.clone()),
+        )
+    };
     assert_eq!((failed(&results), failed(&broken)), (vec![], vec!["promises of config".to_owned()]));
 }
 
