@@ -33,7 +33,7 @@ const SCENARIO: &str = r#"Scenario(
     },
     workloads: { "crowd": (to: "shop/buy", rate: "300/s"), "robots": (to: "shop/buy", rate: "20/s") },
     faults: [(name: "slow stock", what: BrownOut(slow: 3.0), target: (service: "stock"), when: At("15s"), lasts: "10s")],
-    expect: [(metric: "crowd.latency.p99", below: "5s")],
+    expect: [(metric: "crowd.latency.p99", below: "5s"), (metric: "error_rate", below: "20%")],
 )"#;
 
 /// Runs gameday with `arguments`, and opens its report in a browser.
@@ -161,7 +161,7 @@ fn a_study_report_is_accessible() {
         "--param",
         "workloads.crowd.rate=100/s..300/s:3",
     ];
-    let rest = ["--goal", "min latency.p99", "--reps", "3", "--set", "duration=30s"];
+    let rest = ["--goal", "min latency.p99", "--reps", "3", "--set", "duration=30s", "--no-fail"];
     let arguments = [&["sweep", "shop.ron"][..], &factors, &rest].concat();
     let Some((browser, scratch)) = opened("study", &arguments) else { return };
     check_page(&browser, &scratch);

@@ -44,11 +44,14 @@ fn strings(list: &Value) -> Vec<&str> {
     list.as_array().unwrap().iter().map(|item| item.as_str().unwrap()).collect()
 }
 
-/// Whether `gameday run` finds no failed check with these overrides.
+/// Whether a strict `gameday run` passes with these overrides.
 fn passes(scratch: &Scratch, overrides: &[&str]) -> bool {
     let options = overrides.iter().flat_map(|set| ["--set", set]);
     let arguments: Vec<&str> =
-        ["run", "s.ron", "--no-report", "--reps", "32", "--seed", "77"].into_iter().chain(options).collect();
+        ["run", "s.ron", "--no-report", "--reps", "128", "--seed", "77", "--fail-on-inconclusive"]
+            .into_iter()
+            .chain(options)
+            .collect();
     let (code, message) = scratch.code_and_output(&arguments);
     assert!([0, 99].contains(&code), "{message}");
     code == 0

@@ -232,7 +232,7 @@ fn comparing_sweep_folders_applies_each_option_or_warns_that_it_has_no_effect() 
     assert_eq!(compared["metrics"][0]["name"], "ok_share");
     assert!(scratch.expect(1, "compare sweep sweep --metric web.cpu").contains("that all of them recorded"));
     assert!(scratch.expect(0, "compare sweep sweep --reps 9").contains("--reps has no effect"));
-    let output = scratch.expect(0, "sweep shop.ron --param services.web.workers=1,2 --reps 2 --subject-to p99<1us");
+    let output = scratch.expect(99, "sweep shop.ron --param services.web.workers=1,2 --reps 2 --subject-to p99<1us");
     assert!(output.contains("No configuration meets"), "{output}");
 }
 

@@ -31,4 +31,5 @@ mod run_files;
 mod studies;
 mod support;
 mod unusual_names;
+mod verdicts;
 mod warnings;

@@ -35,7 +35,7 @@ fn a_run_warns_about_a_fault_that_cannot_affect_its_target() {
     let scratch = Scratch::new("caveat-fault", "s.ron", &text);
     let fault = r#"faults=[(what: DiskStress(5.0), target: (service: "worker"), when: At("20s"), lasts: "20s")]"#;
     let (_, output) = scratch.code_and_output(&["run", "s.ron", "--duration", "1min", "--set", fault]);
-    assert!(output.contains("Warning: DiskStress has no effect"), "{output}");
+    assert!(output.contains("INCONCLUSIVE  DiskStress has no effect"), "{output}");
     let summary: serde_json::Value = serde_json::from_str(&scratch.read("results/s/summary.json")).unwrap();
     assert_eq!(summary["caveats"][0]["path"], "faults[0].what");
     for command in [

@@ -41,7 +41,8 @@ fn run_reports_the_calibrated_load_and_unknown_limits_of_a_matching_scenario() {
         text.contains("For c, its CPU limit is unknown: set `cores`. 2 more are in `calibration.unknowns`"),
         "{text}"
     );
-    assert!(!output(&scratch, &["check", "s.ron"]).1.contains("recording"));
+    let (_, checked) = output(&scratch, &["check", "s.ron"]);
+    assert!(checked.contains("does not show 5 limits") && !checked.contains("matches its recording"), "{checked}");
 }
 
 #[test]
@@ -70,7 +71,10 @@ fn a_calibration_mismatch_marks_a_passing_run_as_unreliable() {
     let scratch = calibrated("calibrated-mismatch", "Mismatch");
     let (code, text) = output(&scratch, &["run", "s.ron"]);
     assert_eq!(code, 0, "{text}");
-    assert!(text.contains("PASSED (1 of 1 checks); unreliable: the scenario does not match its recording"), "{text}");
+    assert!(
+        text.contains("INCONCLUSIVE (the check passed); unreliable: the scenario does not match its recording"),
+        "{text}"
+    );
     assert!(scratch.read("results/s/report.html").contains("Unreliable: the scenario does not match its recording"));
     let summary: Value = serde_json::from_str(&scratch.read("results/s/summary.json")).unwrap();
     assert_eq!(summary["calibration"]["verdict"], "mismatch");
@@ -96,7 +100,8 @@ fn every_command_warns_about_a_failed_calibration() {
         ] {
             let (_, text) = output(&scratch, command);
             let expected = format!("the scenario {warning} recording, so do not trust its results");
-            assert_eq!(text.matches(&expected).count(), 1, "{command:?}: {text}");
+            // A command that judges can repeat the warning as the reason for its verdict.
+            assert!((1..=3).contains(&text.matches(&expected).count()), "{command:?}: {text}");
         }
     }
 }

@@ -197,9 +197,12 @@ fn a_change_that_meets_the_slo_ranks_above_cheaper_ones() {
 
 #[test]
 fn advise_first_reports_the_checks_that_fail_even_with_its_fix() {
-    let checks = r#"expect=[(slo: "users", good: "99.9%", within: "1s"), (metric: "users.latency.p50", below: "1ms")]"#;
+    let checks = r#"expect=[(slo: "users", good: "95%", within: "1s"), (metric: "users.latency.p50", below: "1ms")]"#;
     let text = Subject::new("not-enough", SPIKE).text(60, &["--set", checks]);
-    assert!(text.starts_with("NOT ENOUGH: even with the top change, 1 of 2 checks is not met. users.latency.p50: "));
+    assert!(
+        text.starts_with("NOT ENOUGH: even with the top change, 1 of 2 checks is not met. users.latency.p50: "),
+        "{text}"
+    );
     assert!(text.contains("The top change meets the SLO, but not all checks."), "{text}");
 }
 

@@ -56,7 +56,7 @@ fn an_outage_fails_its_slo_check() {
 fn fail_on_inconclusive_fails_an_inconclusive_check() {
     let scratch = pull_request("inconclusive", &[("\"0%\"", "\"0.1%\"")]);
     let output = scratch.expect(99, "run pr.ron --quiet --fail-on-inconclusive --junit out.xml");
-    assert!(output.contains("is inconclusive: the confidence interval includes the limit"), "{output}");
+    assert!(output.contains("error: the run is inconclusive: users SLO"), "{output}");
     let junit = scratch.read("out.xml");
     assert!(junit.contains("failures=\"1\" errors=\"0\" skipped=\"0\"") && junit.contains("<failure"), "{junit}");
     assert!(scratch.read("results/pr/report.html").contains("headline inconclusive"));
@@ -212,7 +212,7 @@ fn a_fault_whose_target_received_no_requests_is_reported_in_every_output_format(
         &[("faults: []", r#"faults: [(what: Crash, target: (service: "idle"), when: At("1min"))]"#)],
     );
     let output = scratch.expect(0, "run pr.ron --junit out.xml --github-summary out.md");
-    assert!(output.starts_with("Shop: PASSED (1 of 1 checks); 1 fault hit nothing"), "{output}");
+    assert!(output.starts_with("Shop: INCONCLUSIVE (the check passed); 1 fault hit nothing"), "{output}");
     let page = scratch.read("results/pr/report.html");
     assert!(page.contains("headline inconclusive"));
     for text in [unwrapped(&output), scratch.read("out.xml"), scratch.read("out.md"), page] {

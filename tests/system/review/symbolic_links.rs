@@ -74,11 +74,13 @@ fn a_link_to_a_manifest_outside_the_repository_is_refused_in_both_versions() {
 }
 
 #[test]
-fn a_link_to_a_folder_outside_the_repository_is_refused_if_named_and_otherwise_skipped() {
+fn a_link_to_a_folder_outside_the_repository_is_refused_unless_git_ignores_it() {
     let repository = Repository::new("folder");
     repository.link_out("linked", "");
     ["linked", "linked/", "linked/other.yaml"].iter().for_each(|path| repository.assert_refused(path));
     repository.link_out("deploy/bazel-out", "");
+    repository.assert_refused("deploy");
+    repository.scratch.write(".gitignore", "bazel-*\n");
     assert!(!repository.scratch.expect(0, "review --base main deploy --fail-on-inconclusive").contains("classified"));
 }
 

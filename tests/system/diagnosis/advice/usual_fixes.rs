@@ -72,9 +72,9 @@ fn advise_accepts_a_redelivery_fix_that_reveals_a_smaller_backlog() {
         workloads: { "users": (to: "web", rate: Steps([("0s", "0.5/s"), ("1min", "2/s"), ("90s", "0.5/s")])) },
     )"#;
     let scratch = Scratch::new("advice-prefetch", "prefetch.ron", text);
-    let (code, output) = scratch.code_and_output(&["advise", "prefetch.ron", "--runs", "60", "--format", "json", "-q"]);
-    assert_eq!(code, 0, "{output}");
-    let advice: Value = serde_json::from_str(&output).unwrap();
+    let output = scratch.run(&["advise", "prefetch.ron", "--runs", "60", "--format", "json"]);
+    assert!(output.status.success(), "{output:?}");
+    let advice: Value = serde_json::from_slice(&output.stdout).unwrap();
     for fix in ["components.jobs.visibility_timeout=5min", "components.jobs.prefetch=1"] {
         assert!(advice["cures"].as_array().unwrap().iter().any(|change| change["set"][0] == fix), "{fix}: {advice:#}");
     }
