@@ -300,5 +300,10 @@ pub fn harm(baseline: &Observed, other: &Observed, margin: f64) -> Vec<HarmChang
         let each = subjects.filter_map(|[_, subject, _]| compare(metric, Some(subject)));
         changes.extend(each.filter(|harm| harm.change == Change::Regression));
     }
+    let has_improved = |harm: &Harm| compare(harm.metric(), None).is_some_and(|own| own.change == Change::Improved);
+    for harm in Harm::ALL.iter().filter(|harm| harm.outweighed_by().iter().any(has_improved)) {
+        let rises = changes.iter_mut().filter(|own| own.metric == harm.metric() && own.change != Change::Improved);
+        rises.for_each(|own| own.change = Change::Unchanged);
+    }
     changes
 }

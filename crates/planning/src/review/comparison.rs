@@ -211,6 +211,14 @@ fn without_side_effects(mut found: Vec<Difference>) -> Vec<Difference> {
     if found.iter().any(|own| own.effect == Effect::Worse && does_less(own)) {
         found.retain(|own| own.effect != Effect::Better);
     }
+    let better: Vec<Measure> =
+        found.iter().filter(|own| own.effect == Effect::Better).map(|own| own.measure.clone()).collect();
+    found.retain(|own| match own.measure {
+        Measure::Harm(harm) if own.effect != Effect::Better => {
+            !harm.outweighed_by().iter().any(|other| better.contains(&Measure::Harm(*other)))
+        }
+        _ => true,
+    });
     // The size of the harm says more than the condition that it fails.
     let is_condition = |own: &Difference| matches!(own.measure, Measure::Condition(_));
     let measured: Vec<Effect> = found.iter().filter(|own| !is_condition(own)).map(|own| own.effect).collect();

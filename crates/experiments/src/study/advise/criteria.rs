@@ -240,6 +240,11 @@ impl Criteria {
         // If the goal metric improved, skip the regression test for the kind of harm that the goal measures. The goal
         // metric is more precise than the incident sizes compared here.
         let guarded = Harm::ALL.iter().filter(|harm| gain <= 0.0 || Some(**harm) != self.target);
+        let is_halved = |harm: &Harm| {
+            let (before, after) = runner.paired(point, self.metric_of(*harm));
+            2.0 * mean(&after) < mean(&before)
+        };
+        let guarded = guarded.filter(|harm| !harm.outweighed_by().iter().any(is_halved));
         let harms = guarded.map(|harm| (harm.label(), self.metric_of(*harm), harm.is_permanent()));
         let invariants = self.invariants.iter().map(|metric| (metrics[*metric].label(), *metric, true));
         for (name, metric, is_permanent) in harms.chain(invariants) {
