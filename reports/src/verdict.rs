@@ -28,9 +28,11 @@ pub(crate) fn counted_conditions(results: &Results) -> Vec<Condition> {
 pub(crate) fn label(condition: &Condition) -> &'static str {
     match condition.kind {
         ConditionKind::Unrecovered if condition.harm.is_some_and(|harm| harm.is_permanent()) => "permanent harm",
+        ConditionKind::Unrecovered if condition.harm.is_none() => "pods keep restarting",
         ConditionKind::Unrecovered if condition.verdict == Verdict::Fail => "unrecovered incident",
-        ConditionKind::Unrecovered => "too short to show a recovery",
-        ConditionKind::Overload => "requests pile up",
+        ConditionKind::Unrecovered => "possibly lasting harm",
+        ConditionKind::Overload if condition.subject.is_empty() => "requests pile up",
+        ConditionKind::Overload => "messages pile up",
         ConditionKind::SteadyState => "steady state violated",
         ConditionKind::Abort => "aborted by the guard",
         ConditionKind::NoEffect => "a fault or action did not act",
@@ -43,10 +45,12 @@ pub(crate) fn label(condition: &Condition) -> &'static str {
 /// What a condition requires, as the name of a test case.
 pub(crate) fn requirement(results: &Results, Condition { kind, harm, subject, .. }: &Condition) -> String {
     match kind {
-        ConditionKind::Unrecovered => {
-            format!("{subject} has no lasting harm: {}", harm.map(|harm| harm.label()).unwrap_or_default())
-        }
-        ConditionKind::Overload => "requests do not pile up".to_owned(),
+        ConditionKind::Unrecovered => match harm {
+            Some(harm) => format!("{subject} has no lasting harm: {}", harm.label()),
+            None => format!("the pods of {subject} do not keep restarting"),
+        },
+        ConditionKind::Overload if subject.is_empty() => "requests do not pile up".to_owned(),
+        ConditionKind::Overload => format!("the messages of {subject} do not pile up"),
         ConditionKind::SteadyState => format!("the steady state {subject} holds"),
         ConditionKind::Abort => "the guard does not abort the experiment".to_owned(),
         ConditionKind::NoEffect => {

@@ -16,9 +16,9 @@ const TABLE: &str = "conditions";
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum ConditionKind {
-    /// An incident has not ended, or its harm cannot be undone.
+    /// An incident has not ended, its harm cannot be undone, or pods keep restarting.
     Unrecovered,
-    /// Requests arrive faster than they complete.
+    /// Requests or messages arrive faster than they complete.
     Overload,
     /// A steady-state hypothesis held, or was violated.
     SteadyState,

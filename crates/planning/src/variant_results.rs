@@ -143,7 +143,8 @@ impl Trial {
             reason: own.check.reason.clone(),
         };
         let of_condition = |(condition, margin, is_certain): (&Condition, f64, bool)| {
-            let value = self.metric("run", "", "unfinished").filter(|_| condition.kind == ConditionKind::Overload);
+            let is_of_requests = condition.kind == ConditionKind::Overload && condition.subject.is_empty();
+            let value = self.metric("run", "", "unfinished").filter(|_| is_of_requests);
             CheckValue {
                 check: requirement(condition.kind).to_owned(),
                 unit: value.map(|_| "requests".to_owned()).unwrap_or_default(),

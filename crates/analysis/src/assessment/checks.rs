@@ -22,9 +22,10 @@
 use indexmap::IndexMap;
 use language::schema::During;
 use sim_core::results::{Check, Verdict};
-use sim_core::stats::mean;
+use sim_core::stats::{Interval, mean};
 
 use super::{AssessedCheck, CheckId, Evidence};
+use crate::metrics::LEVEL;
 use crate::metrics::alerts::AlertSample;
 use crate::metrics::check_samples::{CheckSample, Observation, Rule};
 use crate::metrics::confidence_intervals::latency::PackedBatch;
@@ -32,6 +33,8 @@ use crate::metrics::confidence_intervals::{self, Estimate, Support};
 
 const FEW_BUSY_PERIODS_FOR_SLO: &str = "latency is near the threshold, and the run has too few independent busy periods \
                                         to show how often it is exceeded; use a longer run or more replications";
+const FEW_TRIALS: &str = "errors are random here, and too few requests were measured to show that they are this rare; use a \
+                          longer run or more replications";
 
 pub(super) fn assess(replications: &[&Evidence]) -> Vec<AssessedCheck> {
     let mut checks = violated_guarantees(replications);
@@ -79,7 +82,14 @@ fn check(index: usize, samples: &[&CheckSample], is_steady: bool) -> AssessedChe
     let (verdict, reason) = match estimate {
         Some(estimate) => judge(samples, &values, estimate, is_steady),
         None if samples.iter().all(|sample| sample.observation == Observation::EmptyWindow) => {
-            (Verdict::Inconclusive, format!("the window ({}) contains no measured sampling interval", rule.during))
+            let help = match rule.during {
+                During::Recovered(_) => "give the faults a `lasts` that ends early enough, or lengthen the run",
+                _ => "move the window or the faults into the measured part of the run",
+            };
+            (
+                Verdict::Inconclusive,
+                format!("the window ({}) contains no measured sampling interval; {help}", rule.during),
+            )
         }
         None => (Verdict::Inconclusive, "the metric has no observations".to_owned()),
     };
@@ -149,6 +159,7 @@ fn judge(samples: &[&CheckSample], values: &[f64], estimate: Estimate, is_steady
         Verdict::Pass if (!is_disrupted || is_steady) && may_be_lucky(samples) => {
             (Verdict::Inconclusive, FEW_BUSY_PERIODS_FOR_SLO.to_owned())
         }
+        Verdict::Pass if has_few_trials(samples, estimate.value) => (Verdict::Inconclusive, FEW_TRIALS.to_owned()),
         verdict if estimate.value.is_infinite() => (verdict, "no request succeeded".to_owned()),
         verdict => (verdict, String::new()),
     }
@@ -192,6 +203,15 @@ fn doubt(support: Support) -> &'static str {
 fn may_be_lucky(samples: &[&CheckSample]) -> bool {
     let Some(limit_ms) = samples[0].rule.within_ms else { return false };
     pooled_latency(samples).is_some_and(|tail| tail.support == Support::FewBusyPeriods && tail.range.1 > limit_ms)
+}
+
+/// Whether the percentage `value` comes from too few requests to rule out a miss of the limit. A run without errors has
+/// no variance, so its confidence interval cannot show that.
+fn has_few_trials(samples: &[&CheckSample], value: f64) -> bool {
+    let trials: u64 = samples.iter().filter_map(|sample| sample.trials).sum();
+    let hits = (value / 100.0 * trials as f64).round() as u64;
+    let range = Interval::share(hits.min(trials), trials, LEVEL);
+    range.is_some_and(|range| samples[0].rule.verdict(100.0 * range.low, 100.0 * range.high) != Verdict::Pass)
 }
 
 impl Rule {

@@ -11,8 +11,9 @@ use sim_core::results::Verdict;
 use sim_core::stats::mean;
 
 use super::evidence::{Evidence, IncidentRecord, whole_seconds};
+use super::hidden_outages::HiddenOutage;
 use super::incident_endings::Ending;
-use super::pile_up::CERTAIN;
+use super::pile_up::{CERTAIN, MESSAGE_SENSITIVITY, PileUp};
 
 /// A condition, with what a search needs to move towards a pass.
 pub(super) struct AssessedCondition {
@@ -38,12 +39,13 @@ pub(super) fn assess(replications: &[&Evidence]) -> Vec<AssessedCondition> {
     }
     let mut found = Vec::from_iter(abort(replications));
     found.extend(incidents(replications));
-    let has_outage = found.iter().any(|condition| condition.harm == Some(Harm::Requests));
+    found.extend(hidden_outages(replications, &found));
+    let pile_ups = pile_ups(replications, &found);
     found.extend(steady_states(replications));
     found.extend(missed(replications));
     found.extend(gaps(replications, &found));
     let mut found: Vec<AssessedCondition> = found.into_iter().map(AssessedCondition::from).collect();
-    found.extend(overload(replications).filter(|_| !has_outage));
+    found.extend(pile_ups);
     found.order_by_key(|own| (own.condition.verdict == Verdict::Pass, own.condition.verdict != Verdict::Fail));
     found
 }
@@ -99,21 +101,61 @@ fn incident(incident: &IncidentRecord, count: usize, replications: usize) -> Con
     unless_allowed(incident.is_allowed, condition)
 }
 
-fn overload(replications: &[&Evidence]) -> Option<AssessedCondition> {
-    let samples = || replications.iter().filter_map(|evidence| evidence.pile_up);
-    let excess = mean(samples().map(|own| own.excess));
-    let noise = mean(samples().map(|own| own.noise));
-    if !(samples().any(|own| own.is_plausible) && excess > noise) {
-        return None;
+/// The hidden outages of any replication, unless a `known` incident of another replication has reported them.
+fn hidden_outages(replications: &[&Evidence], known: &[Condition]) -> Vec<Condition> {
+    let mut found: IndexMap<_, Vec<(usize, &HiddenOutage)>> = IndexMap::new();
+    for (index, evidence) in replications.iter().enumerate() {
+        for outage in &evidence.hidden_outages {
+            found.entry((outage.harm, &outage.subject)).or_default().push((index, outage));
+        }
     }
-    let is_certain = excess > CERTAIN * noise;
-    let (verdict, help) = match is_certain {
-        true => (Verdict::Fail, "add capacity or, if that is intended, `allow: [Harm(\"requests\")]`"),
-        false => (Verdict::Inconclusive, "use a longer run or more replications"),
+    let condition = |all: Vec<(usize, &HiddenOutage)>| {
+        let (_, worst) = all.iter().min_by_key(|(_, own)| own.missing.is_some())?;
+        let HiddenOutage { harm, subject, message, .. } = worst;
+        let allowance = match harm {
+            Some(harm) => format!("Harm({:?})", format!("{subject}.{}", harm.id())),
+            None => format!("Restarts({subject:?})"),
+        };
+        let help = worst.missing.clone().unwrap_or_else(|| format!("if that is intended, add `allow: [{allowance}]`"));
+        let count = all.chunk_by(|a, b| a.0 == b.0).count();
+        let message = format!("{message}{}", in_replications(count, replications.len()));
+        let mut condition = Condition::new(ConditionKind::Unrecovered, subject, worst.verdict(), message, help);
+        condition.harm = *harm;
+        let condition = unless_allowed(worst.is_allowed, condition);
+        let covers = |own: &Condition| own.is_like(&condition) && own.verdict.worse(condition.verdict) == own.verdict;
+        (!known.iter().any(covers)).then_some(condition)
     };
-    let message = format!("requests pile up, so a longer run would fail: {excess:.0} more than usual wait at the end");
-    let mut condition = Condition::new(ConditionKind::Overload, "", verdict, message, help.to_owned());
-    condition.harm = Some(Harm::Requests);
+    found.into_values().filter_map(condition).collect()
+}
+
+/// The requests and messages that pile up, unless a `known` incident has reported them.
+fn pile_ups(replications: &[&Evidence], known: &[Condition]) -> Vec<AssessedCondition> {
+    let mut found: IndexMap<_, Vec<&PileUp>> = IndexMap::new();
+    for pile_up in replications.iter().flat_map(|evidence| &evidence.pile_ups) {
+        found.entry((pile_up.harm, &pile_up.subject)).or_default().push(pile_up);
+    }
+    found.retain(|(harm, subject), _| {
+        !known.iter().any(|own| own.harm == Some(*harm) && (subject.is_empty() || own.subject == **subject))
+    });
+    found.values().filter_map(|samples| overload(samples)).collect()
+}
+
+fn overload(samples: &[&PileUp]) -> Option<AssessedCondition> {
+    let excess = mean(samples.iter().map(|own| own.excess));
+    let noise = mean(samples.iter().map(|own| own.noise));
+    let PileUp { harm, subject, .. } = samples.iter().find(|own| own.is_plausible && excess > noise)?;
+    let (what, named) = match subject.as_str() {
+        "" => ("requests".to_owned(), harm.id().to_owned()),
+        _ => (format!("the messages of {subject}"), format!("{subject}.{}", harm.id())),
+    };
+    let is_certain = excess > noise * if subject.is_empty() { CERTAIN } else { CERTAIN * MESSAGE_SENSITIVITY };
+    let (verdict, help) = match is_certain {
+        true => (Verdict::Fail, format!("add capacity or, if that is intended, `allow: [Harm({named:?})]`")),
+        false => (Verdict::Inconclusive, "use a longer run or more replications".to_owned()),
+    };
+    let message = format!("{what} pile up, so a longer run would fail: {excess:.0} more than usual wait at the end");
+    let mut condition = Condition::new(ConditionKind::Overload, subject, verdict, message, help);
+    condition.harm = Some(*harm);
     Some(AssessedCondition { condition, margin: 1.0 - excess / noise, is_certain })
 }
 

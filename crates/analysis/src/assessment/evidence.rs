@@ -17,6 +17,7 @@ use sim_core::stats::mean;
 use sim_core::{SimDuration, metric};
 
 use super::gap_exposure::{self, ExposedGap};
+use super::hidden_outages::{self, HiddenOutage};
 use super::incident_endings::{Ending, Endings};
 use super::pile_up::PileUp;
 use crate::metrics::check_samples::{self, CheckSample};
@@ -48,7 +49,8 @@ pub struct Evidence {
     pub(super) abort: Option<AbortRecord>,
     pub(super) missed: Vec<MissRecord>,
     pub(super) gaps: Vec<ExposedGap>,
-    pub(super) pile_up: Option<PileUp>,
+    pub(super) hidden_outages: Vec<HiddenOutage>,
+    pub(super) pile_ups: Vec<PileUp>,
 }
 
 /// An incident of one replication.
@@ -127,6 +129,15 @@ impl Evidence {
         };
         let worst = metrics::explain(layout, replication, incidents.iter().take(1).cloned().collect());
         let chain = worst.into_iter().flat_map(|incident| incident.why.chain.into_iter().rev());
+        let mut hidden_outages = hidden_outages::detect(layout, replication, values, &checks);
+        for outage in &mut hidden_outages {
+            outage.is_allowed = match outage.harm {
+                Some(harm) => collector.allows(harm, &outage.subject),
+                None => inputs.allowances().contains(&Allowance::Restarts(outage.subject.clone())),
+            };
+        }
+        let mut pile_ups = PileUp::measure(layout, replication, values);
+        pile_ups.retain(|own| !collector.allows(own.harm, &own.subject));
         Evidence {
             incomplete: None,
             incidents: incidents.iter().map(record).collect(),
@@ -139,7 +150,8 @@ impl Evidence {
             abort: collector.abort(replication),
             missed: collector.missed(values),
             gaps: gap_exposure::exposed(layout, inputs, replication),
-            pile_up: PileUp::measure(layout, replication, values).filter(|_| !collector.allows(Harm::Requests, "")),
+            hidden_outages,
+            pile_ups,
         }
     }
 }

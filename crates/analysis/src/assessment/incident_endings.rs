@@ -18,6 +18,11 @@ const GRACE: (f64, f64) = (30.0, 0.25);
 /// An earlier incident is comparable only if its peak was at least this fraction of the open incident's.
 const COMPARABLE_PEAK: f64 = 0.5;
 
+/// The seconds that the system gets to recover in this replication.
+pub(super) fn grace_s(replication: &Replication) -> f64 {
+    GRACE.0.min(GRACE.1 * replication.measure.measured(replication.end).as_secs_f64())
+}
+
 /// How an incident ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(super) enum Ending {
@@ -39,13 +44,7 @@ pub(super) struct Endings<'a> {
 
 impl<'a> Endings<'a> {
     pub(super) fn new(layout: &'a Layout<'a>, replication: &'a Replication) -> Endings<'a> {
-        let measured_s = replication.measure.measured(replication.end).as_secs_f64();
-        Endings {
-            layout,
-            replication,
-            end_s: replication.end.as_secs_f64(),
-            grace_s: GRACE.0.min(GRACE.1 * measured_s),
-        }
+        Endings { layout, replication, end_s: replication.end.as_secs_f64(), grace_s: grace_s(replication) }
     }
 
     pub(super) fn of(&self, incident: &DegradedPeriod) -> Ending {

@@ -11,6 +11,7 @@ mod checks;
 mod conditions;
 mod evidence;
 mod gap_exposure;
+mod hidden_outages;
 mod incident_endings;
 mod pile_up;
 

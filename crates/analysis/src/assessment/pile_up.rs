@@ -1,30 +1,43 @@
-//! Detects requests that arrive faster than they complete. A short run can end before that overload violates any check.
+//! Detects requests and messages that arrive faster than they complete. A short run can end before that overload
+//! violates any check.
 
 use gameday_engine::measure::Readings;
 use language::layout::Layout;
 use language::schema::Scenario;
+use models::component::{ComponentId, HarmSignal};
 use models::traffic::{Arrivals, Profile};
 use serde::{Deserialize, Serialize};
+use sim_core::harm::Harm;
 use sim_core::metric;
 use sim_core::metric_value::MetricValue;
 use sim_core::stats::mean;
 
 use crate::metrics::Replication;
+use crate::metrics::incidents::component_signals;
 
 /// The utilisation, in percent, at which a service counts as saturated.
 const SATURATED: f64 = 90.0;
+/// The same for the consumer of a queue, which often runs closer to its capacity.
+const CONSUMER_SATURATED: f64 = 97.0;
 /// Requests count as accumulating if their number grows by more than this factor from the second quarter of the run to
 /// the last.
 const GROWTH: f64 = 1.5;
 /// A run may end with some extra requests in flight by chance: the square root of all requests, divided by this value.
 const NOISE_DIVISOR: f64 = 2.0;
+/// A backlog raises a doubt at an excess that is smaller by this factor. No latency check reveals a consumer that has
+/// exactly as much capacity as it needs, and its backlog grows only with the square root of the arrivals.
+pub(super) const MESSAGE_SENSITIVITY: f64 = 2.0;
 /// An overload is certain if the extra requests exceed this multiple of the number that chance explains.
 pub(super) const CERTAIN: f64 = 2.0;
 
-/// The requests in flight at the end of a replication under constant load.
-#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+/// The work that waits at the end of a replication under constant load.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(super) struct PileUp {
-    /// The requests in flight beyond the number of a steady system.
+    /// `Requests`, or `Backlog` for the messages of a component.
+    pub(super) harm: Harm,
+    /// The component. Empty for requests.
+    pub(super) subject: String,
+    /// The waiting work beyond that of a steady system.
     pub(super) excess: f64,
     /// The excess that chance can explain.
     pub(super) noise: f64,
@@ -33,25 +46,57 @@ pub(super) struct PileUp {
 }
 
 impl PileUp {
-    /// Measures a replication whose metrics are `values`. `None` if its load varies, or no request succeeded.
-    pub(super) fn measure(layout: &Layout<'_>, replication: &Replication, values: &[MetricValue]) -> Option<PileUp> {
+    /// Measures a replication whose metrics are `values`. Returns nothing if its load varies.
+    pub(super) fn measure(layout: &Layout<'_>, replication: &Replication, values: &[MetricValue]) -> Vec<PileUp> {
         if !has_constant_load(layout.scenario) {
-            return None;
+            return Vec::new();
         }
+        let mut found = Vec::from_iter(PileUp::of_requests(replication, values));
+        for (id, (name, component)) in (0..).map(ComponentId).zip(&layout.scenario.components) {
+            let Some(consumer) = component_signals::consumer(layout, id) else { continue };
+            let readings = component_signals::Readings { measure: &replication.measure, id };
+            let consumer = layout.scenario.services.get_index(usize::from(consumer.0)).map(|(name, _)| name);
+            let is_plausible = saturated(values, CONSUMER_SATURATED).any(|service| Some(service) == consumer);
+            for signal in component.harms() {
+                let HarmSignal::Backlog { level, arrivals, .. } = signal else { continue };
+                let levels = readings.series(level);
+                // A steady backlog is as large at the end as in the first half of the run.
+                let usual = mean(levels[..levels.len().div_ceil(2)].iter().copied());
+                let noise =
+                    readings.series(arrivals).iter().sum::<f64>().max(1.0).sqrt() / NOISE_DIVISOR / MESSAGE_SENSITIVITY;
+                let pile_up = |last: &f64| PileUp {
+                    harm: Harm::Backlog,
+                    subject: name.clone(),
+                    excess: last - usual,
+                    noise,
+                    is_plausible,
+                };
+                found.extend(levels.last().map(pile_up));
+            }
+        }
+        found
+    }
+
+    /// `None` if no request succeeded.
+    fn of_requests(replication: &Replication, values: &[MetricValue]) -> Option<PileUp> {
         let of_run = |name: &str| {
             let found = values.iter().find(|own| own.metric.kind == "run" && own.metric.name == name);
             found.map(|own| own.value).filter(|value| value.is_finite())
         };
         // By Little's law, a steady system has about rate × mean latency requests in flight.
         let excess = of_run(metric::UNFINISHED)? - of_run(metric::RATE)? * of_run(metric::LATENCY_MEAN)? / 1e3;
-        let is_saturated = values.iter().any(|MetricValue { metric, value, .. }| {
-            metric.kind == "service"
-                && [metric::UTILISATION, metric::CPU].contains(&&*metric.name)
-                && *value >= SATURATED
-        });
         let noise = of_run(metric::REQUESTS)?.sqrt() / NOISE_DIVISOR;
-        Some(PileUp { excess, noise, is_plausible: is_saturated || accumulates(replication) })
+        let is_plausible = saturated(values, SATURATED).next().is_some() || accumulates(replication);
+        Some(PileUp { harm: Harm::Requests, subject: String::new(), excess, noise, is_plausible })
     }
+}
+
+/// The services whose workers or CPU are at least `percent` busy.
+pub(super) fn saturated(values: &[MetricValue], percent: f64) -> impl Iterator<Item = &String> {
+    let is_saturated = move |MetricValue { metric, value, .. }: &&MetricValue| {
+        metric.kind == "service" && [metric::UTILISATION, metric::CPU].contains(&&*metric.name) && *value >= percent
+    };
+    values.iter().filter(is_saturated).map(|own| &own.metric.subject)
 }
 
 /// Whether every workload has a constant rate without bursts.

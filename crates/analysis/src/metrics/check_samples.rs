@@ -3,7 +3,7 @@
 use gameday_engine::measure::Tally;
 use gameday_engine::measure::subject::Subject;
 use language::layout::Layout;
-use language::schema::{Bound, During, Expect};
+use language::schema::{Bound, During, Expect, Scenario, Step, walk};
 use serde::{Deserialize, Serialize};
 use sim_core::metric_value::{Better, Metric, MetricValue};
 use sim_core::results::Check;
@@ -68,6 +68,8 @@ pub(crate) struct CheckSample {
     /// For a latency of successful requests: the fraction of the demand that it leaves out and that no other check
     /// covers, and the largest acceptable fraction.
     pub(crate) left_out: Option<(f64, f64)>,
+    /// For a percentage of requests in a scenario with random errors: the number of those requests.
+    pub(crate) trials: Option<u64>,
     /// Whether a fault or an incident may have affected the check's window.
     pub(crate) is_disrupted: bool,
     pub(crate) alerts: Option<AlertSample>,
@@ -112,7 +114,8 @@ pub(crate) fn samples(
         };
         Some((expect.during, subject?))
     });
-    let sampler = Sampler { layout, replication, limited_failures: shares.collect() };
+    let has_random_errors = has_random_errors(scenario);
+    let sampler = Sampler { layout, replication, limited_failures: shares.collect(), has_random_errors };
     let sample = |(expect, found): (&Expect, &Option<(&Window, &MetricValue)>)| {
         let mut sample = match (&expect.slo, found) {
             (Some(workload), _) => sampler.objective(expect, workload),
@@ -161,11 +164,30 @@ fn limits_failures(expect: &Expect, metric: &Metric) -> bool {
     shares.contains(&metric.name.as_str()) && (expect.above.is_some() || expect.below.is_some())
 }
 
+/// Whether the scenario makes some responses fail by chance, so that a short run may see none of them.
+fn has_random_errors(scenario: &Scenario) -> bool {
+    let of_services = scenario
+        .services
+        .values()
+        .flat_map(|service| service.groups.iter().filter_map(|group| group.error_rate).chain([service.error_rate]));
+    let of_versions = scenario.releases.iter().flat_map(|own| [own.version.error_rate, own.version.bad_keys]);
+    let mut has_failing_step = false;
+    for steps in scenario.services.values().flat_map(|service| service.endpoints.values()) {
+        walk("", steps, &mut |_, step| {
+            has_failing_step |= matches!(step, Step::Fail(_)) || matches!(step, Step::Answer(own) if !own.is_served());
+        });
+    }
+    has_failing_step
+        || of_services.chain(of_versions).any(|share| share.fraction() > 0.0)
+        || scenario.injections().any(|spec| ["Errors", "BrownOut"].contains(&spec.kind))
+}
+
 struct Sampler<'a> {
     layout: &'a Layout<'a>,
     replication: &'a Replication,
     /// The windows and subjects whose failures a check limits.
     limited_failures: Vec<(During, Subject)>,
+    has_random_errors: bool,
 }
 
 impl Sampler<'_> {
@@ -191,6 +213,7 @@ impl Sampler<'_> {
             observation: share(&Tally::total(tallies)).map_or(Observation::Missing, Observation::Value),
             batches: tallies.iter().map(share).filter(Option::is_some).collect(),
             latency: has_tail.then(|| tallies.iter().map(|tally| latency::Batch::of(tally, false).pack()).collect()),
+            trials: subject.filter(|_| good != Some(1.0)).and_then(|subject| self.trials(subject, expect.during)),
             rule,
             ..CheckSample::default()
         }
@@ -200,7 +223,10 @@ impl Sampler<'_> {
     fn metric(&self, expect: &Expect, found: &MetricValue, values: &[MetricValue]) -> CheckSample {
         let rule = metric_rule(expect, Some(&found.metric));
         let batches = latency::batches(self.layout, self.replication, expect.during, &found.metric);
+        let shares = [metric::OK_SHARE, metric::GOOD_SHARE, metric::ERROR_RATE, metric::AVAILABILITY];
+        let of_share = subject(self.layout, &found.metric).filter(|_| shares.contains(&&*found.metric.name));
         CheckSample {
+            trials: of_share.and_then(|subject| self.trials(subject, expect.during)),
             observation: observe(found, values),
             batches: found.sections.iter().map(|value| value.is_finite().then_some(*value)).collect(),
             latency: batches.map(|batches| batches.iter().map(latency::Batch::pack).collect()),
@@ -209,6 +235,11 @@ impl Sampler<'_> {
             is_disrupted: false,
             rule,
         }
+    }
+
+    fn trials(&self, subject: Subject, during: During) -> Option<u64> {
+        let tallies = tallies(&self.replication.measure, subject, during);
+        self.has_random_errors.then(|| tallies.iter().map(|tally| tally.ended() + tally.unsent()).sum())
     }
 
     /// For an upper limit on the latency of successful requests, measures the demand that the latency says nothing

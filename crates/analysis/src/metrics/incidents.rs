@@ -4,7 +4,7 @@ mod backlog;
 pub(super) mod blocked_operations;
 pub(super) mod call_paths;
 mod cold_starts;
-pub(super) mod component_signals;
+pub(crate) mod component_signals;
 mod harmful_event_counts;
 pub(super) mod queues;
 pub(super) mod replication_lag;

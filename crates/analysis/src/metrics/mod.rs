@@ -21,7 +21,7 @@ mod faults_without_effect;
 mod gitops;
 pub mod harm;
 mod health;
-mod incidents;
+pub(crate) mod incidents;
 pub mod names;
 mod release;
 mod replication_spread;
@@ -55,7 +55,7 @@ use sim_core::stats::{Histogram, mean};
 use sim_core::{SimDuration, Time, metric};
 
 /// The confidence level of all intervals.
-const LEVEL: f64 = 0.95;
+pub(crate) const LEVEL: f64 = 0.95;
 
 /// The unit of a yes-or-no outcome, which is 1 or 0 in each replication.
 pub const PROBABILITY: &str = "of 1";

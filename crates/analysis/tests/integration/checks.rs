@@ -104,7 +104,7 @@ fn a_window_without_samples_is_inconclusive() {
     let checks = checks(&expect, 1);
     for check in &checks[..2] {
         assert_eq!((check.verdict, check.value), (Verdict::Inconclusive, None));
-        assert_eq!(check.reason, "the window (6min to 6min1s) contains no measured sampling interval");
+        assert!(check.reason.starts_with("the window (6min to 6min1s) contains no measured sampling interval; move"));
     }
     // This window lies beyond the end of the run, as when a run is shortened.
     let late = self::checks(r#"(metric: "crowd.ok_share", above: "1%", during: Between("20min", "25min"))"#, 1);

@@ -42,7 +42,7 @@ pub mod windows;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
-use language::layout::{Layout, each_call};
+use language::layout::{Caller, Layout, each_call};
 use language::schema::{LIMIT_DEFAULT, Scenario, Workload};
 use models::outcome::Outcome;
 use models::place::RegionId;
@@ -104,6 +104,9 @@ pub struct Measure {
     /// Call counts, indexed by call site.
     #[doc(hidden)]
     pub sites: Vec<Calls>,
+    /// For each call site of a workload that has several, its cumulative counts at the end of each sampling interval.
+    #[doc(hidden)]
+    pub mix_entries: BTreeMap<usize, Vec<Calls>>,
     #[doc(hidden)]
     pub cluster: ClusterMeter,
     #[doc(hidden)]
@@ -467,6 +470,14 @@ fn clients(workload: &Workload) -> Vec<ReadingMeter> {
     workload.clients.iter().flat_map(|_| &Clients::READINGS).map(ReadingMeter::new).collect()
 }
 
+/// Creates an empty series for each call site of a workload that has several.
+fn mix_entries(layout: &Layout<'_>) -> BTreeMap<usize, Vec<Calls>> {
+    let sites: Vec<_> = layout.sites.iter().enumerate().collect();
+    let callers = sites.chunk_by(|a, b| a.1.caller == b.1.caller);
+    let mixes = callers.filter(|sites| sites.len() > 1 && matches!(sites[0].1.caller, Caller::Workload(_)));
+    mixes.flatten().map(|(index, _)| (*index, Vec::new())).collect()
+}
+
 /// Creates a meter for each policy that reports metrics, named after the call that the policy wraps.
 fn policies(layout: &Layout<'_>) -> BTreeMap<PolicyId, PolicyMeter> {
     let mut meters = BTreeMap::<PolicyId, PolicyMeter>::new();
@@ -513,6 +524,7 @@ impl Measure {
             regions: vec![Meter::default(); regions],
             services: Objective::of_services(layout, &objectives).into_iter().map(ServiceMeter::new).collect(),
             sites: vec![Calls::default(); layout.sites.len()],
+            mix_entries: mix_entries(layout),
             cluster: ClusterMeter { members: MemberLog::new(duration / 100), ..ClusterMeter::default() },
             windows: Windows::new(scenario),
             releases: ReleasesMeter::default(),
@@ -638,6 +650,7 @@ impl Measure {
         for service in &mut self.services {
             service.calls.close_step(step, &service.now);
         }
+        self.mix_entries.iter_mut().for_each(|(site, steps)| steps.push(self.sites[*site]));
         let attempts =
             |service: &ServiceMeter| Attempts { sent: service.attempts, started: service.waits.count(), busy: 0 };
         self.causes.push(StepCauses {

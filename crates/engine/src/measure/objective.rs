@@ -24,7 +24,7 @@ const ABOVE_TYPICAL: u64 = 4;
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Objective {
     /// A request is slow once it has waited this long.
-    pub(crate) threshold: SimDuration,
+    pub threshold: SimDuration,
     /// The fraction of requests that may fail, if the scenario states one.
     pub failure_budget: Option<f64>,
     pub slow_budget: SlowBudget,

@@ -28,6 +28,8 @@ pub enum Allowance {
     Abort,
     /// The fault or operator action with this name has no effect, or only a part of its effect.
     NoEffect(String),
+    /// The pods of the service with this name keep restarting.
+    Restarts(String),
 }
 
 impl Allowance {

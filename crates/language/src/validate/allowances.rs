@@ -13,6 +13,7 @@ impl Check<'_> {
             match allowance {
                 Allowance::Harm(text) => self.allowed_harm(&path, text),
                 Allowance::SteadyState(name) => self.named(&path, "steady state", name, &scenario.steady_state),
+                Allowance::Restarts(name) => self.named(&path, "service", name, &scenario.services),
                 Allowance::Abort => {}
                 // Commands that inject their own faults remove those of the scenario, and keep `allow`.
                 Allowance::NoEffect(_) if self.layout.faults.is_empty() => {}

@@ -91,7 +91,7 @@ impl Measure {
             Measure::Guarantees => "a store violates its consistency guarantees".to_owned(),
             Measure::Condition(ConditionKind::SteadyState) => "a steady state is violated".to_owned(),
             Measure::Condition(ConditionKind::Abort) => "the guard aborts the experiment".to_owned(),
-            Measure::Condition(ConditionKind::Overload) => "requests pile up".to_owned(),
+            Measure::Condition(ConditionKind::Overload) => "requests or messages pile up".to_owned(),
             Measure::Condition(_) => "the system does not recover".to_owned(),
         }
     }

@@ -22,9 +22,9 @@ use super::requests::pooled_workloads::Pool;
 
 /// Gives access to the recorded metrics of one component.
 #[derive(Clone, Copy)]
-pub(in crate::metrics) struct Readings<'a> {
-    pub(in crate::metrics) measure: &'a Measure,
-    pub(in crate::metrics) id: ComponentId,
+pub(crate) struct Readings<'a> {
+    pub(crate) measure: &'a Measure,
+    pub(crate) id: ComponentId,
 }
 
 impl<'a> Readings<'a> {
@@ -41,7 +41,7 @@ impl<'a> Readings<'a> {
 
     /// Sums the metrics in `names` for each sampling interval. A counter contributes its increase, a gauge its mean,
     /// and any other metric its number of samples.
-    pub(in crate::metrics) fn series(self, names: &[&str]) -> Vec<f64> {
+    pub(crate) fn series(self, names: &[&str]) -> Vec<f64> {
         let mut values = vec![0.0; self.measure.run.steps.len()];
         for meter in names.iter().flat_map(|name| self.meters(name)) {
             for (value, (_, step)) in values.iter_mut().zip(&meter.steps) {
@@ -68,7 +68,7 @@ impl<'a> Readings<'a> {
 }
 
 /// The service to which a component delivers its work, if there is one.
-pub(in crate::metrics) fn consumer(layout: &Layout<'_>, id: ComponentId) -> Option<ServiceId> {
+pub(crate) fn consumer(layout: &Layout<'_>, id: ComponentId) -> Option<ServiceId> {
     // A binary search works because the call sites of components come last, in component order.
     let first = layout.sites.partition_point(|site| !matches!(site.caller, Caller::Component(other) if other >= id));
     layout.sites.get(first).filter(|site| site.caller == Caller::Component(id)).map(|site| site.callee)

@@ -1,0 +1,209 @@
+//! Detects what is still broken at the end of a run, although it is not an incident.
+//!
+//! For example, checkout is 0.5% of a workload and fails for good, clients never try to reconnect, or retries hide pods
+//! that keep crashing.
+
+use gameday_engine::measure::Calls;
+use gameday_engine::measure::chaos::InjectionRecord;
+use language::layout::{Layout, each_call};
+use models::cluster::ReleaseId;
+use models::rollout::Phase;
+use models::self_healing::Affected;
+use serde::{Deserialize, Serialize};
+use sim_core::Time;
+use sim_core::harm::Harm;
+use sim_core::metric_value::MetricValue;
+use sim_core::results::Verdict;
+
+use super::evidence::whole_seconds;
+use super::incident_endings::grace_s;
+use super::pile_up::saturated;
+use crate::metrics::check_samples::CheckSample;
+use crate::metrics::{Replication, detect_incidents};
+
+/// An endpoint is down if most of its last requests did not succeed. That takes at least this many of them.
+const UNSERVED_MIN: u64 = 10;
+/// The fraction of a workload's long-lived clients that may be disconnected at the end.
+const DISCONNECTED_MAX: f64 = 0.01;
+/// This many restarts of one replica set are a crash loop, if no fault explains them.
+const RESTARTS_MIN: usize = 3;
+/// A crash loop has not ended if a pod restarted in this last fraction of the run.
+const RECENT: f64 = 1.0 / 3.0;
+/// The utilisation, in percent, at which slow responses are more likely to be queueing than design.
+const SATURATED: f64 = 95.0;
+const LONGER_RUN: &str = "lengthen the run";
+
+/// Something that is, or may be, broken at the end of a replication.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(super) struct HiddenOutage {
+    /// `None` for a crash loop.
+    pub(super) harm: Option<Harm>,
+    /// The workload, the release, or the service whose pods restart.
+    pub(super) subject: String,
+    /// What is broken, as a clause.
+    pub(super) message: String,
+    /// What would show whether it is broken. `None` if the run has shown it.
+    pub(super) missing: Option<String>,
+    pub(super) is_allowed: bool,
+}
+
+impl HiddenOutage {
+    fn new(harm: Option<Harm>, subject: &str, message: String, missing: Option<&str>) -> HiddenOutage {
+        let missing = missing.map(str::to_owned);
+        HiddenOutage { harm, subject: subject.to_owned(), message, missing, is_allowed: false }
+    }
+
+    pub(super) fn verdict(&self) -> Verdict {
+        if self.missing.is_some() { Verdict::Inconclusive } else { Verdict::Fail }
+    }
+}
+
+/// Finds the hidden outages of a replication, whose metrics are `values`. None of them is allowed yet.
+pub(super) fn detect(
+    layout: &Layout<'_>,
+    replication: &Replication,
+    values: &[MetricValue],
+    checks: &[CheckSample],
+) -> Vec<HiddenOutage> {
+    let mut found = dead_endpoints(layout, replication);
+    found.extend(absent_clients(layout, replication));
+    if !checks.iter().any(|check| check.rule.unit == "ms" && check.rule.below.is_some()) {
+        found.extend(slow_throughout(layout, replication, values));
+    }
+    found.extend(crash_loops(layout, replication));
+    found.extend(releases_without_pods(layout, replication));
+    // An open incident already reports its symptoms, and `allow` accepts them with it.
+    let open = || detect_incidents(layout, replication).iter().filter(|own| own.to_s.is_none());
+    let is_reported = |outage: &HiddenOutage| match outage.harm {
+        Some(harm) => open().any(|own| own.harm() == harm && (own.subject == outage.subject || own.kind == "run")),
+        None => open().any(|own| matches!(own.harm(), Harm::Requests | Harm::BlockedRollout)),
+    };
+    found.retain(|outage| !is_reported(outage));
+    found
+}
+
+/// The entries of a workload's mix whose requests mostly fail or hang, since the last fault ended.
+fn dead_endpoints(layout: &Layout<'_>, replication: &Replication) -> Vec<HiddenOutage> {
+    let measure = &replication.measure;
+    let cleared = measure.chaos.injections.iter().filter(|_| !has_active_fault(replication));
+    let cleared = cleared.filter_map(|record| record.ended).max().unwrap_or(Time::ZERO);
+    let mut sites = 0..;
+    let mut found = Vec::new();
+    each_call(layout.scenario, &mut |caller, to, _| {
+        let Some(counts) = sites.next().and_then(|site| measure.mix_entries.get(&site)) else { return };
+        let Some(last) = counts.last() else { return };
+        let ok = |calls: &Calls| calls.ended - calls.failed;
+        // The shortest end of the run that has enough time and enough requests to tell.
+        let ends = measure.run.steps.iter().zip(counts).rev().take_while(|(step, _)| step.end >= cleared);
+        let mut ends = ends.filter(|(step, _)| replication.end.since(step.end).as_secs_f64() >= grace_s(replication));
+        let end = ends.find_map(|(_, then)| {
+            let sent = last.begun - then.begun;
+            let unserved = sent.saturating_sub(ok(last) - ok(then));
+            (sent >= 2 * UNSERVED_MIN || unserved >= UNSERVED_MIN).then_some((sent, unserved))
+        });
+        if let Some((sent, unserved)) = end.filter(|(sent, unserved)| 2 * unserved > *sent) {
+            let workload = layout.caller(caller);
+            let message = format!("{unserved} of the last {sent} requests of {workload} to {to} failed or hang");
+            found.push(HiddenOutage::new(Some(Harm::Requests), workload, message, None));
+        }
+    });
+    found
+}
+
+fn has_active_fault(replication: &Replication) -> bool {
+    replication.measure.chaos.injections.iter().any(|record| record.ended.is_none())
+}
+
+/// The workloads whose long-lived clients have not reconnected.
+fn absent_clients(layout: &Layout<'_>, replication: &Replication) -> Vec<HiddenOutage> {
+    let workloads = layout.scenario.workloads.iter().zip(&replication.measure.clients);
+    let absent = workloads.filter_map(|((name, workload), meters)| {
+        let count = f64::from(workload.clients.as_ref()?.count);
+        let meter = |name: &str| meters.iter().find(|meter| meter.reading.name == name);
+        let absent = (count - meter("connected")?.steps.last()?.1.mean()).round();
+        let is_recent = meter("away")?.longest_open as f64 / 1e9 < grace_s(replication);
+        // Repeated faults always leave a few clients on their way back. If all earlier ones arrived, so will these.
+        let first_cut = meter("cut")?.steps.iter().find(|(_, cut)| cut.sum > 0).map(|(at, _)| *at);
+        let has_precedent =
+            is_recent && first_cut.is_some_and(|at| replication.end.since(at).as_secs_f64() > grace_s(replication));
+        let message = format!("{absent} of the {count} clients of {name} are disconnected at the end");
+        (absent > DISCONNECTED_MAX * count && !has_precedent)
+            .then(|| HiddenOutage::new(Some(Harm::Requests), name, message, is_recent.then_some(LONGER_RUN)))
+    });
+    absent.collect()
+}
+
+/// The workloads that are slow from start to end, beside a saturated service or a fault. Incident detection takes such a
+/// workload to be slow by design, because the run has no healthy part to compare with.
+fn slow_throughout(layout: &Layout<'_>, replication: &Replication, values: &[MetricValue]) -> Vec<HiddenOutage> {
+    let measure = &replication.measure;
+    let start = measure.run.steps.first().map_or(Time::ZERO, |step| step.end);
+    let is_long = |record: &&InjectionRecord| {
+        let late_s = (1.0 - RECENT) * replication.end.as_secs_f64();
+        record.begun <= start && record.ended.is_none_or(|ended| ended.as_secs_f64() >= late_s)
+    };
+    let fault = measure.chaos.injections.iter().find(is_long);
+    let fault = fault.map(|record| format!("the fault {} is active", layout.faults[usize::from(record.fault.0)]));
+    let service = saturated(values, SATURATED).next().map(|service| format!("{service} is saturated"));
+    let Some(suspect) = fault.or(service) else { return Vec::new() };
+    let workloads = layout.scenario.workloads.keys().zip(&measure.workloads).zip(&measure.slow);
+    let slow = workloads.filter(|((_, meter), log)| meter.threshold > log.objective.threshold);
+    let outage = slow.map(|((name, _), log)| {
+        let threshold = log.objective.threshold;
+        let message = format!("requests of {name} take over {threshold} throughout the run, while {suspect}");
+        let missing = "say how long they may take, with an SLO that has `within`";
+        HiddenOutage::new(Some(Harm::Requests), name, message, Some(missing))
+    });
+    outage.collect()
+}
+
+/// The services whose pods keep restarting without a fault.
+fn crash_loops(layout: &Layout<'_>, replication: &Replication) -> Vec<HiddenOutage> {
+    let measure = &replication.measure;
+    let follows_fault = |at: Time| {
+        let is_over = |ended: Time| at > ended && at.since(ended).as_secs_f64() > grace_s(replication);
+        let explains = |record: &InjectionRecord| record.begun <= at && !record.ended.is_some_and(is_over);
+        measure.chaos.injections.iter().any(explains)
+    };
+    let mut restarts = vec![Vec::new(); layout.pods.len()];
+    for incident in measure.cluster.recoveries.0.iter().map(|(_, (recovery, _))| recovery.incident) {
+        if let Affected::Pod(set, _) = incident.affected
+            && incident.cause.is_own()
+            && !follows_fault(incident.since)
+        {
+            restarts[usize::from(set.0)].push(incident);
+        }
+    }
+    let recent_s = (1.0 - RECENT) * replication.end.as_secs_f64();
+    let sets = layout.pods.iter().zip(&measure.cluster.replica_sets).zip(restarts);
+    let loops = sets.filter_map(|((pods, meter), restarts)| {
+        let last = restarts.iter().max_by_key(|incident| incident.since)?;
+        let is_wanted = meter.counts.last().is_some_and(|(_, desired, _)| *desired > 0);
+        let service = layout.scenario.services.get_index(usize::from(pods.service.0))?.0;
+        let message = format!(
+            "the pods of {service} keep restarting without a fault: {} times, last at {} ({})",
+            restarts.len(),
+            whole_seconds(last.since.as_secs_f64()),
+            last.cause.label().replace('_', " ")
+        );
+        let is_loop = restarts.len() >= RESTARTS_MIN && last.since.as_secs_f64() >= recent_s;
+        (is_wanted && is_loop).then(|| HiddenOutage::new(None, service, message, None))
+    });
+    loops.collect()
+}
+
+/// The releases that are still in progress, and whose new version has never had a ready pod.
+fn releases_without_pods(layout: &Layout<'_>, replication: &Replication) -> Vec<HiddenOutage> {
+    let measure = &replication.measure.releases;
+    let releases = (0..).map(ReleaseId).zip(&layout.scenario.releases).zip(&layout.releases);
+    let waiting = releases.filter_map(|((id, release), name)| {
+        let (.., last) = measure.log.iter().rfind(|(_, own, _)| *own == id)?;
+        let sets = layout.pods_of(layout.service(&release.service));
+        let new = sets.filter(|set| layout.pods[usize::from(set.0)].version == release.version.name);
+        let was_ready = new.filter_map(|set| measure.versions.get(&set.0)).flatten().any(|count| count.ready > 0);
+        let message = format!("the run ends before any pod of the release {name} is ready");
+        (last.phase == Phase::Progressing && !was_ready)
+            .then(|| HiddenOutage::new(Some(Harm::BlockedRollout), name, message, Some(LONGER_RUN)))
+    });
+    waiting.collect()
+}
