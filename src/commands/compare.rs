@@ -33,6 +33,9 @@ use crate::stored_results::{Simulator, marked, merged};
 use crate::study::{Addition, Ended, Session, StudyFolder, cell_files, save_and_print, summary};
 use crate::{import_hints, shell_command};
 
+/// A comparison cannot pass if a metric is worse by this fraction, unless `--fail-on-regression` allows more.
+const FAR_WORSE: f64 = 0.5;
+
 pub(crate) fn compare(args: &CompareArgs, console: &Console) -> anyhow::Result<Exit> {
     let places: Vec<PathBuf> = args.files.iter().map(PathBuf::from).collect();
     places.iter().try_for_each(|path| results_folder::check_format(path))?;
@@ -235,18 +238,23 @@ fn label(set: &[String]) -> String {
     set.iter().map(short).collect::<Vec<_>>().join(", ")
 }
 
-/// Describes each metric that is significantly worse by at least the threshold of `--fail-on-regression`.
+/// Describes each metric that is significantly worse by at least the threshold of `--fail-on-regression`, or by
+/// [`FAR_WORSE`] without that option.
 fn worse_metrics(args: &CompareArgs, results: &StudyResults) -> Vec<String> {
-    let Some(threshold) = args.fail_on_regression else { return Vec::new() };
+    let threshold = args.fail_on_regression.map_or(FAR_WORSE, |threshold| threshold.fraction());
     let regressed = results.comparisons.iter().filter(|comparison| {
         let by = comparison.relative.map_or(f64::INFINITY, |(share, ..)| share.abs());
-        comparison.verdict == Verdict::Worse && by >= threshold.fraction()
+        comparison.verdict == Verdict::Worse && by >= threshold
     });
     regressed.map(|comparison| reports::describe_regression(results, comparison)).collect()
 }
 
 fn verdict(args: &CompareArgs, results: &StudyResults, gate: &Gate) -> results::Verdict {
-    if worse_metrics(args, results).is_empty() { gate.verdict() } else { results::Verdict::Fail }
+    match args.fail_on_regression {
+        _ if worse_metrics(args, results).is_empty() => gate.verdict(),
+        Some(_) => results::Verdict::Fail,
+        None => gate.verdict().worse(results::Verdict::Inconclusive),
+    }
 }
 
 fn gate_json(args: &CompareArgs, results: &StudyResults, gate: &Gate) -> serde_json::Value {
@@ -263,6 +271,11 @@ fn exit(args: &CompareArgs, results: &StudyResults, gate: &Gate, console: &Conso
     if fail_on == FailOn::AnythingButPass {
         gate.with(Change::Inconclusive).iter().for_each(|text| console.note(&format!("inconclusive: {text}")));
     }
-    worse_metrics(args, results).iter().for_each(|text| console.note(&format!("regression: {text}")));
+    for text in worse_metrics(args, results).iter().filter(|_| fail_on != FailOn::Nothing) {
+        console.note(&match args.fail_on_regression {
+            Some(_) => format!("regression: {text}"),
+            None => format!("inconclusive: {text}; say how much is acceptable with --fail-on-regression"),
+        });
+    }
     fail_on.exit(verdict(args, results, gate), Exit::Regression)
 }

@@ -261,6 +261,8 @@ impl<'a> CapacityAnalysis<'a> {
         if self.knobs.has(&relieved[0])
             && let Found::Limit(next) =
                 search.roughly(limit.factor(), self.grid.index(NEXT_LIMIT_STRIDE), 2 * INITIAL_REPLICATIONS)?
+            // More replicas can lower the limit, for example if each one then gets too few requests to notice a fault.
+            && next.factor() >= (1.0 - DECISIVE) * limit.factor()
         {
             let next = bottleneck::find((&system, &self.knobs), &next, &relieved, self.unit_rate(&next.below))?;
             capacity.bottlenecks.extend(next);

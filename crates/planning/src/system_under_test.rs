@@ -146,9 +146,14 @@ impl<'a> System<'a> {
     /// Describes `outcome` as a run that the user can repeat. `rate` is its request rate.
     pub(crate) fn recommend(&self, outcome: &PointOutcome, rate: f64) -> Recommended {
         let assessment = &outcome.trial.assessment;
+        let all: Vec<&String> = self.question.default_checks.iter().chain(&outcome.overrides).collect();
+        let path =
+            |set: &'_ String| set.split_once('=').map(|(path, _)| path.to_owned()).filter(|path| !path.ends_with('+'));
+        let is_last =
+            |at: &usize| path(all[*at]).is_none() || all[at + 1..].iter().all(|set| path(set) != path(all[*at]));
         Recommended {
             rate: rounded(rate),
-            set: self.question.default_checks.iter().chain(&outcome.overrides).cloned().collect(),
+            set: (0..all.len()).filter(is_last).map(|at| all[at].clone()).collect(),
             replications: assessment.replications(),
             verdict: assessment.verdict(),
         }

@@ -99,6 +99,7 @@ fn achievements(recommendation: &Recommendation) -> Vec<String> {
     let Some(best) = recommendation.outcomes.first() else { return Vec::new() };
     let mut sentences = Vec::from_iter(
         match (best.meets_slo(), best.meets_checks()) {
+            (_, Some(true)) if !best.is_acceptable => Some("The top change meets all checks, but not all conditions."),
             (Some(true), Some(true)) => Some("The top change meets the SLO and all checks."),
             (Some(true), _) => Some("The top change meets the SLO, but not all checks."),
             (None, Some(true)) => Some("The top change meets all checks. The scenario has no SLO."),

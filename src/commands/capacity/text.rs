@@ -74,8 +74,11 @@ impl CapacitySummary {
         if is_metastable_today {
             headline += " At today's load, it does not recover from a short overload.";
         }
-        if !capacity.conditions.is_empty() && capacity.verdict() == Verdict::Inconclusive {
+        if capacity.verdict() == Verdict::Inconclusive {
             headline += " The answer is inconclusive; see below.";
+            if capacity.conditions.is_empty() && !capacity.stopped_early {
+                notes.push(format!("Inconclusive: {}.", doubt(capacity, is_metastable_today)));
+            }
         }
         CapacitySummary {
             scenario: capacity.scenario.clone(),
@@ -109,6 +112,18 @@ impl CapacitySummary {
         let facts = self.facts.iter().map(|(label, fact)| format!("{label}: {}.", fact.trim_end_matches(['.', ':'])));
         let options = (!self.options.is_empty()).then(|| format!("Options: {}", self.options.join(" ")));
         facts.chain(options).chain(self.notes.iter().cloned()).collect()
+    }
+}
+
+/// Why the answer is inconclusive although no condition is, and what would decide it.
+fn doubt(capacity: &Capacity, is_metastable_today: bool) -> &'static str {
+    match capacity.status {
+        _ if is_metastable_today => {
+            "one burst of traffic would cause a lasting outage; limit retries or queues until the recovery limit is above \
+             today's load"
+        }
+        Status::PassesAtEveryLoad if capacity.sizing.is_none() => "no limit was found; add the one that the system has",
+        _ => "no run at this load passes clearly; use a longer run or more replications",
     }
 }
 

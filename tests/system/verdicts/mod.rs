@@ -3,6 +3,7 @@
 mod conditions;
 mod gates;
 mod generated;
+mod hidden_outages;
 mod recommendations;
 
 use serde_json::Value;

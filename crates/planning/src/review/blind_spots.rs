@@ -35,7 +35,7 @@ pub(super) fn of_change(change: &Change, is_modelled: bool, renames: &[Rename]) 
             Some("it can block clients outside these files")
         }
         ("", "workloads" | "faults") if !is_modelled => {
-            Some("both versions get the load and the faults of the old one")
+            Some("both versions get the load and the faults of the old one; test the new ones with `gameday run`")
         }
         ("", "") => None,
         _ if is_renamed && RENAMEABLE.split_whitespace().any(|renameable| renameable == kind) => None,

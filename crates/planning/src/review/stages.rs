@@ -133,7 +133,10 @@ impl<'a> ReviewStages<'a> {
         } else if self.comparison.background > BROKEN {
             let cause = idle[0].first().causes.first().map(|(_, claim)| format!(" ({claim})")).unwrap_or_default();
             let percent = 100.0 * self.comparison.background;
-            review.doubts.push(format!("The old version fails {percent:.0}% of its requests without any fault{cause}, which can hide a regression."));
+            review.doubts.push(format!(
+                "The old version fails {percent:.0}% of its requests without any fault{cause}, which can hide a \
+                 regression. Review against a version that works."
+            ));
         }
         review.cost = Some([0, 1].map(|side| resources(self.sides[side], self.scenarios[side], idle[side].first())));
         let gone = old.workloads.keys().filter(|name| !new.workloads.contains_key(*name));
