@@ -89,10 +89,11 @@ fn incident(incident: &IncidentRecord, count: usize, replications: usize) -> Con
     let (verdict, message, help) = match incident.ending {
         _ if harm.is_permanent() => (Verdict::Fail, format!("{what}: this harm cannot be undone"), accept),
         Ending::Lasting => (Verdict::Fail, format!("{what}: not recovered since {since}"), accept),
+        Ending::Chronic => (Verdict::Fail, format!("{what}: they fill much of the run, without any fault"), accept),
         _ => (
             Verdict::Inconclusive,
             format!("{what}: the run ends too soon to show a recovery from the incident at {since}"),
-            "lengthen the run".to_owned(),
+            "lengthen the run by a minute or more".to_owned(),
         ),
     };
     let message = message + &in_replications(count, replications);

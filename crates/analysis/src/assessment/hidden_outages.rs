@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize};
 use sim_core::Time;
 use sim_core::harm::Harm;
 use sim_core::metric_value::MetricValue;
+use sim_core::order::Order;
 use sim_core::results::Verdict;
 
 use super::evidence::whole_seconds;
@@ -27,8 +28,10 @@ const UNSERVED_MIN: u64 = 10;
 const DISCONNECTED_MAX: f64 = 0.01;
 /// This many restarts of one replica set are a crash loop, if no fault explains them.
 const RESTARTS_MIN: usize = 3;
-/// A crash loop has not ended if a pod restarted in this last fraction of the run.
-const RECENT: f64 = 1.0 / 3.0;
+/// A crash loop has ended after a pause of this multiple of its longest one. The back-off doubles each pause.
+const PAUSES_TO_END: f64 = 3.0;
+/// A fault that is active from the start leaves no healthy part of the run, if it lasts for this fraction of it.
+const LONG_FAULT: f64 = 2.0 / 3.0;
 /// The utilisation, in percent, at which slow responses are more likely to be queueing than design.
 const SATURATED: f64 = 95.0;
 const LONGER_RUN: &str = "lengthen the run";
@@ -139,7 +142,7 @@ fn slow_throughout(layout: &Layout<'_>, replication: &Replication, values: &[Met
     let measure = &replication.measure;
     let start = measure.run.steps.first().map_or(Time::ZERO, |step| step.end);
     let is_long = |record: &&InjectionRecord| {
-        let late_s = (1.0 - RECENT) * replication.end.as_secs_f64();
+        let late_s = LONG_FAULT * replication.end.as_secs_f64();
         record.begun <= start && record.ended.is_none_or(|ended| ended.as_secs_f64() >= late_s)
     };
     let fault = measure.chaos.injections.iter().find(is_long);
@@ -174,10 +177,12 @@ fn crash_loops(layout: &Layout<'_>, replication: &Replication) -> Vec<HiddenOuta
             restarts[usize::from(set.0)].push(incident);
         }
     }
-    let recent_s = (1.0 - RECENT) * replication.end.as_secs_f64();
     let sets = layout.pods.iter().zip(&measure.cluster.replica_sets).zip(restarts);
-    let loops = sets.filter_map(|((pods, meter), restarts)| {
-        let last = restarts.iter().max_by_key(|incident| incident.since)?;
+    let loops = sets.filter_map(|((pods, meter), mut restarts)| {
+        restarts.order_by_key(|incident| incident.since);
+        let last = restarts.last()?;
+        let pause = restarts.windows(2).map(|pair| pair[1].since.since(pair[0].since)).max()?;
+        let quiet_s = replication.end.since(last.since).as_secs_f64();
         let is_wanted = meter.counts.last().is_some_and(|(_, desired, _)| *desired > 0);
         let service = layout.scenario.services.get_index(usize::from(pods.service.0))?.0;
         let message = format!(
@@ -186,7 +191,8 @@ fn crash_loops(layout: &Layout<'_>, replication: &Replication) -> Vec<HiddenOuta
             whole_seconds(last.since.as_secs_f64()),
             last.cause.label().replace('_', " ")
         );
-        let is_loop = restarts.len() >= RESTARTS_MIN && last.since.as_secs_f64() >= recent_s;
+        let is_loop =
+            restarts.len() >= RESTARTS_MIN && quiet_s <= grace_s(replication).max(PAUSES_TO_END * pause.as_secs_f64());
         (is_wanted && is_loop).then(|| HiddenOutage::new(None, service, message, None))
     });
     loops.collect()

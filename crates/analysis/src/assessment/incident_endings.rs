@@ -4,8 +4,11 @@
 //! before the end has not had the time to. If earlier crashes of that kind recovered, the run has already shown what
 //! follows.
 
+use gameday_engine::measure::chaos::InjectionRecord;
 use gameday_engine::measure::objective::SlowBudget;
 use language::layout::Layout;
+use language::schema::{During, Workload};
+use models::traffic::Profile;
 use serde::{Deserialize, Serialize};
 use sim_core::harm::Harm;
 use sim_core::results::DegradedPeriod;
@@ -17,6 +20,8 @@ use crate::metrics::{Replication, detect_incidents};
 const GRACE: (f64, f64) = (30.0, 0.25);
 /// An earlier incident is comparable only if its peak was at least this fraction of the open incident's.
 const COMPARABLE_PEAK: f64 = 0.5;
+/// Incidents are chronic if they fill the first fraction of a run, and one of them lasts beyond the second.
+const CHRONIC: (f64, f64) = (0.25, 2.0 / 3.0);
 
 /// The seconds that the system gets to recover in this replication.
 pub(super) fn grace_s(replication: &Replication) -> f64 {
@@ -29,8 +34,10 @@ pub(super) enum Ending {
     Recovered,
     /// The incident is open, but is like earlier ones that recovered, or is a random busy period that the checks judge.
     Transient,
-    /// The incident is open, and the run ended too soon to show whether it recovers.
+    /// The run ended too soon to show whether the incident recovers, or stays recovered.
     TooRecent,
+    /// The incident paused, but such incidents fill much of a run in which nothing changes.
+    Chronic,
     /// The incident is open, or its harm cannot be undone.
     Lasting,
 }
@@ -51,8 +58,8 @@ impl<'a> Endings<'a> {
         if incident.harm().is_permanent() {
             return Ending::Lasting;
         }
-        if incident.to_s.is_some() {
-            return Ending::Recovered;
+        if let Some(to_s) = incident.to_s {
+            return self.of_closed(incident, to_s);
         }
         let injections = &self.replication.measure.chaos.injections;
         let active = || injections.iter().filter(|record| record.ended.is_none());
@@ -77,6 +84,60 @@ impl<'a> Endings<'a> {
                     && record.ended.is_some_and(|ended| self.end_s - ended.as_secs_f64() < self.grace_s)
             });
         if is_young || was_just_cleared { Ending::TooRecent } else { Ending::Lasting }
+    }
+
+    /// How an incident ended whose bad requests stopped at `to_s`. A pause is no recovery if nothing changed that would
+    /// explain one: a pool that is too small, or a breaker that flaps, also has quiet seconds.
+    fn of_closed(&self, incident: &DegradedPeriod, to_s: f64) -> Ending {
+        let scenario = self.layout.scenario;
+        let measure = &self.replication.measure;
+        let from_s = incident.from_s.unwrap_or(0.0);
+        let is_constant = |workload: &Workload| matches!(workload.rate, None | Some(Profile::Constant(_)));
+        let was_cleared = |record: &InjectionRecord| record.ended.is_some_and(|ended| ended.as_secs_f64() >= from_s);
+        if incident.harm() != Harm::Requests
+            || self.is_judged(incident)
+            || !scenario.workloads.values().all(is_constant)
+            || measure.chaos.injections.iter().any(was_cleared)
+        {
+            return Ending::Recovered;
+        }
+        let is_alike = |own: &&DegradedPeriod| (&own.kind, &own.subject) == (&incident.kind, &incident.subject);
+        let length_s = |own: &DegradedPeriod| own.to_s.unwrap_or(self.end_s) - own.from_s.unwrap_or(0.0);
+        let alike = || detect_incidents(self.layout, self.replication).iter().filter(is_alike);
+        let is_chronic = self.is_undisturbed()
+            && (alike().count() > 1 || measure.cluster.scalings.0.is_empty())
+            && alike().map(length_s).sum::<f64>() >= CHRONIC.0 * self.end_s
+            && to_s >= CHRONIC.1 * self.end_s;
+        if is_chronic {
+            Ending::Chronic
+        } else if self.end_s - to_s < self.grace_s && length_s(incident) > 2.0 * self.grace_s {
+            Ending::TooRecent
+        } else {
+            Ending::Recovered
+        }
+    }
+
+    /// Whether the system is undisturbed, and checks on the whole run say how many such bad requests are acceptable.
+    fn is_judged(&self, incident: &DegradedPeriod) -> bool {
+        let Some(index) = self.layout.scenario.workloads.get_index_of(&incident.subject) else { return false };
+        let objective = self.replication.measure.slow[index].objective;
+        self.is_undisturbed()
+            && self.layout.scenario.expect.iter().all(|expect| expect.during == During::Whole)
+            && (incident.failed == 0 || objective.failure_budget.is_some())
+            && (incident.late == 0 || objective.slow_budget != SlowBudget::Unstated || self.limits_latency())
+    }
+
+    fn limits_latency(&self) -> bool {
+        self.layout.scenario.expect.iter().any(|expect| {
+            let is_of_latency = |name: &String| name.contains("latency") || name.ends_with("p50");
+            expect.below.is_some() && expect.metric.as_ref().is_some_and(is_of_latency)
+        })
+    }
+
+    /// Whether the scenario has no fault, action or release.
+    fn is_undisturbed(&self) -> bool {
+        let scenario = self.layout.scenario;
+        scenario.injections().next().is_none() && scenario.releases.is_empty() && scenario.pipelines.is_empty()
     }
 
     /// Whether a fault is injected repeatedly, and the system has recovered from such an incident before.
@@ -109,24 +170,17 @@ impl<'a> Endings<'a> {
         let measure = &self.replication.measure;
         let Some(index) = scenario.workloads.get_index_of(&incident.subject) else { return false };
         let objective = measure.slow[index].objective;
-        let is_undisturbed = scenario.injections().next().is_none()
-            && scenario.releases.is_empty()
-            && scenario.pipelines.is_empty()
-            && measure.cluster.recoveries.0.is_empty();
-        let limits_latency = scenario.expect.iter().any(|expect| {
-            let is_of_latency = |name: &String| name.contains("latency") || name.ends_with("p50");
-            expect.below.is_some() && expect.metric.as_ref().is_some_and(is_of_latency)
-        });
         let has_recovered_before = self.has_comparable_recovery(incident);
         incident.harm() == Harm::Requests
             && incident.from_s.is_some()
-            && is_undisturbed
+            && self.is_undisturbed()
+            && measure.cluster.recoveries.0.is_empty()
             && super::pile_up::has_constant_load(scenario)
             && measure.workloads[index].steps.last().is_some_and(|step| step.ok > 0)
             && (incident.failed == 0 || is_young && objective.failure_budget.is_some())
             && (incident.late == 0
                 || objective.slow_budget != SlowBudget::Unstated
-                || limits_latency
+                || self.limits_latency()
                 || has_recovered_before)
     }
 }

@@ -109,7 +109,7 @@ fn a_window_without_samples_is_inconclusive() {
     // This window lies beyond the end of the run, as when a run is shortened.
     let late = self::checks(r#"(metric: "crowd.ok_share", above: "1%", during: Between("20min", "25min"))"#, 1);
     assert_eq!((late[0].verdict, late[0].value), (Verdict::Inconclusive, None));
-    assert_eq!(late[0].reason, "the window (20min to 25min) contains no measured sampling interval");
+    assert!(late[0].reason.starts_with("the window (20min to 25min) contains no measured sampling interval; move"));
     // A count from a single run has no confidence interval, so its value alone decides.
     assert_eq!((checks[2].verdict, checks[2].low), (Verdict::Fail, None));
 }
