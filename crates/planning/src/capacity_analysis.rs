@@ -3,6 +3,8 @@
 use std::cell::RefCell;
 use std::rc::Rc;
 
+use gameday_analysis::assessment::AssessedCheck;
+
 use crate::capacity_loss::{Loss, MEASURED_MAX, SETTLING};
 use crate::capacity_settings::{Question, Target};
 use crate::load_limit_search::{Found, Grid, Limit, Search};
@@ -21,6 +23,9 @@ const CURVE: [f64; 11] = [0.1, 0.25, 0.4, 0.55, 0.7, 0.8, 0.9, 1.0, 1.1, 1.25, 1
 const DECISIVE: f64 = 0.1;
 /// A resource counts as saturated at this utilisation, in percent, because its queue can then keep growing.
 const SATURATED: f64 = 98.0;
+/// If no check limits the load, the limit is the system's throughput, and a short run passes a little above that. The
+/// recommended load is then at most this fraction of the limit.
+const PHYSICAL_MARGIN: f64 = 0.95;
 /// The search for the next bottleneck first raises the load by this factor.
 const NEXT_LIMIT_STRIDE: f64 = 1.3;
 
@@ -150,6 +155,8 @@ impl<'a> CapacityAnalysis<'a> {
         };
         if let Some(limit) = &limit {
             if let Some(low) = limit.low.filter(|_| system.question.target.is_none()) {
+                let is_physical = limit.above.trial.assessment.checks().iter().all(AssessedCheck::is_acceptable);
+                let low = if is_physical { low.min((PHYSICAL_MARGIN * limit.factor()).max(low.min(1.0))) } else { low };
                 let outcome = system.test(&Point::new(low, &[]), limit.replications)?;
                 capacity.conditions = outcome.trial.assessment.doubts().cloned().collect();
                 capacity.recommended = Some(system.recommend(&outcome, low * self.unit_rate(&limit.below)));

@@ -45,8 +45,7 @@ impl CapacitySummary {
             headline = sized(sizing);
             options.extend(sizing.set.iter().map(|set| format!("--set {}", quoted(set))));
         } else {
-            let recommended =
-                |run: &Recommended| format!("at most {}, the highest load that clearly passes", rate(run.rate));
+            let recommended = |run: &Recommended| format!("at most {}, which clearly passes", rate(run.rate));
             facts.extend(capacity.recommended.iter().map(|run| ("Recommended", recommended(run))));
             let label = if capacity.status == Status::Limited { "Fails first" } else { "Check" };
             let shown =

@@ -163,3 +163,53 @@ fn a_release_whose_pods_are_never_ready_does_not_pass() {
     assert_eq!(run(&scratch, ""), ("inconclusive".to_owned(), message.to_owned()));
     assert_eq!(run(&scratch, "--set releases[0].version.startup=5s").0, "pass");
 }
+
+#[test]
+fn a_quiet_moment_at_the_end_is_no_recovery() {
+    let breaker = r#"CircuitBreaker(window: Calls(20), minimum_calls: 10, failures: "10%", wait: "20s", trials: 2)"#;
+    let scratch = scratch(
+        "chronic",
+        &format!(
+            r#"services: {{
+                "api": (workers: 32, endpoints: {{"get": [Call(to: "pay", policies: [{breaker}])]}}),
+                "pay": (workers: 16, error_rate: "1%", endpoints: {{"charge": [Work("20ms")]}}),
+            }},
+            workloads: {{"users": (to: "api/get", rate: "40/s")}}"#
+        ),
+    );
+    scratch
+        .write("s.ron", &scratch.read("s.ron").replace(SLO, r#"expect: [(metric: "pay.utilisation", below: "70%")]"#));
+    let results: Vec<_> = (1..=20).map(|seed| run(&scratch, &format!("--seed {seed}"))).collect();
+    assert!(results.iter().all(|(verdict, _)| verdict != "pass"), "{results:?}");
+    assert!(results.iter().any(|(_, message)| message.contains("fill much of the run")), "{results:?}");
+}
+
+#[test]
+fn capacity_recommends_less_than_the_throughput_if_no_check_limits_the_load() {
+    let scratch = scratch(
+        "throughput",
+        r#"services: {"api": (replicas: 2, workers: 2, endpoints: {"get": [Work("60ms")]})},
+        workloads: {"users": (to: "api/get", rate: "2/s", visit: (requests: 5, think: "2s"))}"#,
+    );
+    scratch.write("s.ron", &scratch.read("s.ron").replace(r#", within: "1s""#, ""));
+    let (_, capacity) = json(&scratch, "capacity s.ron");
+    assert!((55.0..4.0 / 0.06).contains(&capacity["recommended"]["rate"].as_f64().unwrap()), "{capacity}");
+}
+
+#[test]
+fn a_pool_that_stays_too_small_never_recovers() {
+    let scratch = scratch(
+        "pool",
+        r#"components: {"pool": Pool(to: "db", max: 2, timeout: "1s")},
+        services: {
+            "api": (workers: 100, endpoints: {"get": [Use(of: "pool", steps: [Call(to: "db")])]}),
+            "db": (workers: 16, endpoints: {"query": [Work(LogNormal(mean: "20ms", cv: 0.6))]}),
+        },
+        workloads: {"users": (to: "api/get", rate: "40/s")},
+        faults: [(what: Slow(3.0), target: (service: "db"), when: At("1min"))]"#,
+    );
+    let median = r#"--set expect=[(metric:"latency.p50",below:"2s")] --set faults=[] --set components.pool.max=1 --set workloads.users.rate=60/s"#;
+    for (seed, options) in (1..=20).flat_map(|seed| [(seed, "--set expect[0].during=BeforeFaults"), (seed, median)]) {
+        assert_ne!(run(&scratch, &format!("--seed {seed} {options}")).0, "pass", "seed {seed}, {options}");
+    }
+}

@@ -219,6 +219,12 @@ fn without_side_effects(mut found: Vec<Difference>) -> Vec<Difference> {
         }
         _ => true,
     });
+    // A consumer that fails in both versions gets more redeliveries if it is faster.
+    found.retain(|own| {
+        own.measure != Measure::Harm(Harm::Redelivery)
+            || matches!(own.drill.kind, Kind::NoFault | Kind::AsWritten)
+            || own.base.iter().all(|count| *count == 0.0)
+    });
     // The size of the harm says more than the condition that it fails.
     let is_condition = |own: &Difference| matches!(own.measure, Measure::Condition(_));
     let measured: Vec<Effect> = found.iter().filter(|own| !is_condition(own)).map(|own| own.effect).collect();
