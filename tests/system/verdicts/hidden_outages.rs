@@ -40,11 +40,47 @@ fn a_rare_endpoint_that_stays_down_fails_the_run() {
         workloads: {"users": (mix: {"web/browse": 499, "web/pay": 1}, rate: "100/s")},
         faults: [(what: Errors("100%"), target: (service: "pay"), when: At("30s"))]"#,
     );
-    assert_fails(&scratch, "", "requests of users to web/pay failed or hang");
+    assert_fails(&scratch, "", "requests of users to web/pay failed or took over 1s");
+    assert_fails(&scratch, r#"--set faults[0].what=Errors("50%") --set duration=10min"#, "web/pay");
+    assert_fails(&scratch, r#"--set faults[0].what=Slow(200.0) --set faults[0].when=At("90s")"#, "web/pay");
     assert_fails(&scratch, r#"--set faults[0].what=Errors("90%")"#, "web/pay");
     assert_fails(&scratch, "--set faults[0].what=Pause", "web/pay");
     assert_eq!(run(&scratch, "--set faults[0].lasts=1min").0, "pass");
     assert_eq!(run(&scratch, r#"--set allow=[Harm("users.requests")]"#).0, "pass");
+}
+
+#[test]
+fn a_rare_endpoint_may_be_slow_by_design() {
+    let scratch = scratch(
+        "report",
+        r#"services: {"web": (workers: None, endpoints: {
+            "browse": [Work("5ms")], "report": [Work(LogNormal(mean: "4s", cv: 0.5))],
+        })},
+        workloads: {"users": (mix: {"web/browse": 199, "web/report": 1}, rate: "100/s")}"#,
+    );
+    assert_eq!(run(&scratch, ""), ("pass".to_owned(), String::new()));
+}
+
+#[test]
+fn a_small_lasting_rise_of_bad_requests_needs_a_check() {
+    let scratch = scratch(
+        "rise",
+        r#"services: {"web": (replicas: 200, workers: None, endpoints: {"get": [Work("20ms")]})},
+        workloads: {"users": (to: "web/get", rate: "100/s")},
+        faults: [(what: Errors("100%"), target: (service: "web", count: 1), when: At("1min"))]"#,
+    );
+    let only = |metric: &str, limit: &str| format!(r#"--set expect=[(metric:"{metric}",below:"{limit}")]"#);
+    let slow = "--set faults[0].what=Slow(100.0)";
+    for (options, message) in [
+        (only("latency.p50", "1s"), "of the requests of users keep failing"),
+        (format!("{slow} {}", only("error_rate", "1%")), "of the requests of users keep taking over 1s"),
+    ] {
+        let found = run(&scratch, &options);
+        assert!(found.0 == "inconclusive" && found.1.contains(message), "{found:?}");
+        assert_eq!(run(&scratch, &format!("{options} --set faults[0].lasts=1min")).0, "pass");
+    }
+    // The SLO accepts 1%.
+    assert_eq!([run(&scratch, "").0, run(&scratch, slow).0], ["pass", "pass"]);
 }
 
 #[test]

@@ -116,7 +116,7 @@ impl Evidence {
         let named = layout.scenario.expect.iter().zip(&named).filter_map(|(expect, own)| Some((expect, own.as_ref()?)));
         let incidents = metrics::detect_incidents(layout, replication);
         let collector = Collector { layout, allowances: inputs.allowances(), named: named.collect(), incidents };
-        let endings = Endings::new(layout, replication);
+        let endings = Endings::new(layout, replication, incidents);
         let record = |incident: &DegradedPeriod| IncidentRecord {
             harm: incident.harm(),
             subject: incident.subject.clone(),

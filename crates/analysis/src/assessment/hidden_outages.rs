@@ -3,8 +3,9 @@
 //! For example, checkout is 0.5% of a workload and fails for good, clients never try to reconnect, or retries hide pods
 //! that keep crashing.
 
-use gameday_engine::measure::Calls;
 use gameday_engine::measure::chaos::InjectionRecord;
+use gameday_engine::measure::objective::SlowBudget;
+use gameday_engine::measure::slow::Outcomes;
 use language::layout::{Layout, each_call};
 use models::cluster::ReleaseId;
 use models::rollout::Phase;
@@ -14,16 +15,15 @@ use sim_core::Time;
 use sim_core::harm::Harm;
 use sim_core::metric_value::MetricValue;
 use sim_core::order::Order;
-use sim_core::results::Verdict;
+use sim_core::results::{DegradedPeriod, Verdict};
 
 use super::evidence::whole_seconds;
-use super::incident_endings::grace_s;
+use super::incident_endings::{Ending, Endings, grace_s};
 use super::pile_up::saturated;
 use crate::metrics::check_samples::CheckSample;
+use crate::metrics::incidents::requests::small_parts::{entry_incidents, lasting_rise};
 use crate::metrics::{Replication, detect_incidents};
 
-/// An endpoint is down if most of its last requests did not succeed. That takes at least this many of them.
-const UNSERVED_MIN: u64 = 10;
 /// The fraction of a workload's long-lived clients that may be disconnected at the end.
 const DISCONNECTED_MAX: f64 = 0.01;
 /// This many restarts of one replica set are a crash loop, if no fault explains them.
@@ -35,6 +35,7 @@ const LONG_FAULT: f64 = 2.0 / 3.0;
 /// The utilisation, in percent, at which slow responses are more likely to be queueing than design.
 const SATURATED: f64 = 95.0;
 const LONGER_RUN: &str = "lengthen the run";
+const STATE_LATENCY: &str = "say how long they may take, with an SLO that has `within`";
 
 /// Something that is, or may be, broken at the end of a replication.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -68,53 +69,77 @@ pub(super) fn detect(
     values: &[MetricValue],
     checks: &[CheckSample],
 ) -> Vec<HiddenOutage> {
-    let mut found = dead_endpoints(layout, replication);
+    let limits_latency = checks.iter().any(|check| check.rule.unit == "ms" && check.rule.below.is_some());
+    let mut found = broken_mix_entries(layout, replication);
     found.extend(absent_clients(layout, replication));
-    if !checks.iter().any(|check| check.rule.unit == "ms" && check.rule.below.is_some()) {
+    if !limits_latency {
         found.extend(slow_throughout(layout, replication, values));
     }
+    found.extend(unchecked_rises(layout, replication, limits_latency));
     found.extend(crash_loops(layout, replication));
     found.extend(releases_without_pods(layout, replication));
-    // An open incident already reports its symptoms, and `allow` accepts them with it.
-    let open = || detect_incidents(layout, replication).iter().filter(|own| own.to_s.is_none());
-    let is_reported = |outage: &HiddenOutage| match outage.harm {
-        Some(harm) => open().any(|own| own.harm() == harm && (own.subject == outage.subject || own.kind == "run")),
-        None => open().any(|own| matches!(own.harm(), Harm::Requests | Harm::BlockedRollout)),
+    // An incident with at least the same verdict already reports the symptoms, and `allow` accepts them with it.
+    let incidents = detect_incidents(layout, replication);
+    let endings = Endings::new(layout, replication, incidents);
+    let reports = |incident: &DegradedPeriod, outage: &HiddenOutage| {
+        let is_same = match outage.harm {
+            Some(harm) => incident.harm() == harm && (incident.subject == outage.subject || incident.kind == "run"),
+            None => matches!(incident.harm(), Harm::Requests | Harm::BlockedRollout),
+        };
+        is_same && endings.of(incident) >= if outage.missing.is_some() { Ending::TooRecent } else { Ending::Chronic }
     };
-    found.retain(|outage| !is_reported(outage));
+    found.retain(|outage| !incidents.iter().any(|incident| reports(incident, outage)));
     found
 }
 
-/// The entries of a workload's mix whose requests mostly fail or hang, since the last fault ended.
-fn dead_endpoints(layout: &Layout<'_>, replication: &Replication) -> Vec<HiddenOutage> {
-    let measure = &replication.measure;
-    let cleared = measure.chaos.injections.iter().filter(|_| !has_active_fault(replication));
-    let cleared = cleared.filter_map(|record| record.ended).max().unwrap_or(Time::ZERO);
+/// The entries of a workload's mix that have not recovered from an incident of their own.
+fn broken_mix_entries(layout: &Layout<'_>, replication: &Replication) -> Vec<HiddenOutage> {
     let mut sites = 0..;
     let mut found = Vec::new();
     each_call(layout.scenario, &mut |caller, to, _| {
-        let Some(counts) = sites.next().and_then(|site| measure.mix_entries.get(&site)) else { return };
-        let Some(last) = counts.last() else { return };
-        let ok = |calls: &Calls| calls.ended - calls.failed;
-        // The shortest end of the run that has enough time and enough requests to tell.
-        let ends = measure.run.steps.iter().zip(counts).rev().take_while(|(step, _)| step.end >= cleared);
-        let mut ends = ends.filter(|(step, _)| replication.end.since(step.end).as_secs_f64() >= grace_s(replication));
-        let end = ends.find_map(|(_, then)| {
-            let sent = last.begun - then.begun;
-            let unserved = sent.saturating_sub(ok(last) - ok(then));
-            (sent >= 2 * UNSERVED_MIN || unserved >= UNSERVED_MIN).then_some((sent, unserved))
-        });
-        if let Some((sent, unserved)) = end.filter(|(sent, unserved)| 2 * unserved > *sent) {
-            let workload = layout.caller(caller);
-            let message = format!("{unserved} of the last {sent} requests of {workload} to {to} failed or hang");
-            found.push(HiddenOutage::new(Some(Harm::Requests), workload, message, None));
+        let Some(entry) = sites.next().and_then(|site| replication.measure.mix_entries.get(&site)) else { return };
+        let workload = layout.caller(caller);
+        let incidents = entry_incidents(workload, entry);
+        let endings = Endings::new(layout, replication, &incidents);
+        let worst = incidents.iter().map(|own| (endings.of(own), own)).max_by_key(|(ending, _)| *ending);
+        if let Some((ending, incident)) = worst.filter(|(ending, _)| *ending >= Ending::TooRecent) {
+            let message = format!(
+                "{} of the last {} requests of {workload} to {to} failed or took over {}",
+                incident.size(),
+                incident.ended,
+                entry.requests.threshold
+            );
+            let missing = (ending == Ending::TooRecent).then_some(LONGER_RUN);
+            found.push(HiddenOutage::new(Some(Harm::Requests), workload, message, missing));
         }
     });
     found
 }
 
-fn has_active_fault(replication: &Replication) -> bool {
-    replication.measure.chaos.injections.iter().any(|record| record.ended.is_none())
+/// The workloads that have had more failed or slow requests ever since a fault or a release, if no check says how many
+/// are acceptable.
+fn unchecked_rises(layout: &Layout<'_>, replication: &Replication, limits_latency: bool) -> Vec<HiddenOutage> {
+    let measure = &replication.measure;
+    let faults = measure.chaos.injections.iter().filter(|record| record.ended.is_none()).map(|record| record.begun);
+    let Some(since) = faults.chain(measure.releases.log.iter().map(|(at, ..)| *at)).min() else { return Vec::new() };
+    let first = measure.run.steps.partition_point(|step| step.end <= since);
+    let mut found = Vec::new();
+    for ((name, meter), log) in layout.scenario.workloads.keys().zip(&measure.workloads).zip(&measure.slow) {
+        let mut test = |bad: fn(&Outcomes) -> u64, what: &str, missing: &str| {
+            found.extend(lasting_rise(meter, first, bad).map(|rate| {
+                let since = whole_seconds(since.as_secs_f64());
+                let message = format!("after {since}, {:.2}% of the requests of {name} {what}", 100.0 * rate);
+                HiddenOutage::new(Some(Harm::Requests), name, message, Some(missing))
+            }));
+        };
+        if log.objective.failure_budget.is_none() {
+            test(|step| step.failed, "keep failing", "say how many may fail, with an SLO");
+        }
+        if log.objective.slow_budget == SlowBudget::Unstated && !limits_latency {
+            test(|step| step.late, &format!("keep taking over {}", meter.threshold), STATE_LATENCY);
+        }
+    }
+    found
 }
 
 /// The workloads whose long-lived clients have not reconnected.
@@ -154,8 +179,7 @@ fn slow_throughout(layout: &Layout<'_>, replication: &Replication, values: &[Met
     let outage = slow.map(|((name, _), log)| {
         let threshold = log.objective.threshold;
         let message = format!("requests of {name} take over {threshold} throughout the run, while {suspect}");
-        let missing = "say how long they may take, with an SLO that has `within`";
-        HiddenOutage::new(Some(Harm::Requests), name, message, Some(missing))
+        HiddenOutage::new(Some(Harm::Requests), name, message, Some(STATE_LATENCY))
     });
     outage.collect()
 }

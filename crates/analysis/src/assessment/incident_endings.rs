@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use sim_core::harm::Harm;
 use sim_core::results::DegradedPeriod;
 
-use crate::metrics::{Replication, detect_incidents};
+use crate::metrics::Replication;
 
 /// The time that a system gets to recover before an open incident counts as unrecovered: a number of seconds, or this
 /// fraction of the measured run if that is shorter.
@@ -45,13 +45,15 @@ pub(super) enum Ending {
 pub(super) struct Endings<'a> {
     layout: &'a Layout<'a>,
     replication: &'a Replication,
+    /// The incidents that can be precedents for each other.
+    incidents: &'a [DegradedPeriod],
     end_s: f64,
     grace_s: f64,
 }
 
 impl<'a> Endings<'a> {
-    pub(super) fn new(layout: &'a Layout<'a>, replication: &'a Replication) -> Endings<'a> {
-        Endings { layout, replication, end_s: replication.end.as_secs_f64(), grace_s: grace_s(replication) }
+    pub(super) fn new(layout: &'a Layout<'a>, replication: &'a Replication, incidents: &'a [DegradedPeriod]) -> Self {
+        Endings { layout, replication, incidents, end_s: replication.end.as_secs_f64(), grace_s: grace_s(replication) }
     }
 
     pub(super) fn of(&self, incident: &DegradedPeriod) -> Ending {
@@ -103,7 +105,7 @@ impl<'a> Endings<'a> {
         }
         let is_alike = |own: &&DegradedPeriod| (&own.kind, &own.subject) == (&incident.kind, &incident.subject);
         let length_s = |own: &DegradedPeriod| own.to_s.unwrap_or(self.end_s) - own.from_s.unwrap_or(0.0);
-        let alike = || detect_incidents(self.layout, self.replication).iter().filter(is_alike);
+        let alike = || self.incidents.iter().filter(is_alike);
         let is_chronic = self.is_undisturbed()
             && (alike().count() > 1 || measure.cluster.scalings.0.is_empty())
             && alike().map(length_s).sum::<f64>() >= CHRONIC.0 * self.end_s
@@ -160,7 +162,7 @@ impl<'a> Endings<'a> {
                 && lasted_s.is_some_and(|lasted_s| lasted_s >= self.end_s - start_s)
                 && earlier.worst.0 >= COMPARABLE_PEAK * incident.worst.0
         };
-        detect_incidents(self.layout, self.replication).iter().any(is_comparable)
+        self.incidents.iter().any(is_comparable)
     }
 
     /// Whether the incident is a random busy period under constant load, in an undisturbed system that still responds,

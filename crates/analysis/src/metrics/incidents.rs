@@ -8,7 +8,7 @@ pub(crate) mod component_signals;
 mod harmful_event_counts;
 pub(super) mod queues;
 pub(super) mod replication_lag;
-pub(super) mod requests;
+pub(crate) mod requests;
 
 use language::layout::Layout;
 use sim_core::harm::Harm;

@@ -26,6 +26,8 @@ mod cpu;
 pub mod demand;
 mod detection;
 #[doc(hidden)]
+pub mod mix_entry;
+#[doc(hidden)]
 pub mod objective;
 #[doc(hidden)]
 pub mod pipeline;
@@ -42,7 +44,7 @@ pub mod windows;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
-use language::layout::{Caller, Layout, each_call};
+use language::layout::{Layout, each_call};
 use language::schema::{LIMIT_DEFAULT, Scenario, Workload};
 use models::outcome::Outcome;
 use models::place::RegionId;
@@ -62,6 +64,7 @@ use self::chaos::ChaosMeter;
 use self::cluster::{ClusterMeter, Log, MemberLog, RecoveryEnd};
 use self::component_metrics::{PolicyMeter, ReadingMeter};
 use self::demand::{Demand, Unsent};
+use self::mix_entry::MixEntry;
 use self::objective::Objective;
 use self::pipeline::Pushes;
 use self::release::ReleasesMeter;
@@ -104,9 +107,9 @@ pub struct Measure {
     /// Call counts, indexed by call site.
     #[doc(hidden)]
     pub sites: Vec<Calls>,
-    /// For each call site of a workload that has several, its cumulative counts at the end of each sampling interval.
+    /// The entries of each workload that has several, by call site.
     #[doc(hidden)]
-    pub mix_entries: BTreeMap<usize, Vec<Calls>>,
+    pub mix_entries: BTreeMap<usize, MixEntry>,
     #[doc(hidden)]
     pub cluster: ClusterMeter,
     #[doc(hidden)]
@@ -470,14 +473,6 @@ fn clients(workload: &Workload) -> Vec<ReadingMeter> {
     workload.clients.iter().flat_map(|_| &Clients::READINGS).map(ReadingMeter::new).collect()
 }
 
-/// Creates an empty series for each call site of a workload that has several.
-fn mix_entries(layout: &Layout<'_>) -> BTreeMap<usize, Vec<Calls>> {
-    let sites: Vec<_> = layout.sites.iter().enumerate().collect();
-    let callers = sites.chunk_by(|a, b| a.1.caller == b.1.caller);
-    let mixes = callers.filter(|sites| sites.len() > 1 && matches!(sites[0].1.caller, Caller::Workload(_)));
-    mixes.flatten().map(|(index, _)| (*index, Vec::new())).collect()
-}
-
 /// Creates a meter for each policy that reports metrics, named after the call that the policy wraps.
 fn policies(layout: &Layout<'_>) -> BTreeMap<PolicyId, PolicyMeter> {
     let mut meters = BTreeMap::<PolicyId, PolicyMeter>::new();
@@ -524,7 +519,7 @@ impl Measure {
             regions: vec![Meter::default(); regions],
             services: Objective::of_services(layout, &objectives).into_iter().map(ServiceMeter::new).collect(),
             sites: vec![Calls::default(); layout.sites.len()],
-            mix_entries: mix_entries(layout),
+            mix_entries: MixEntry::all(layout, &objectives),
             cluster: ClusterMeter { members: MemberLog::new(duration / 100), ..ClusterMeter::default() },
             windows: Windows::new(scenario),
             releases: ReleasesMeter::default(),
@@ -650,7 +645,7 @@ impl Measure {
         for service in &mut self.services {
             service.calls.close_step(step, &service.now);
         }
-        self.mix_entries.iter_mut().for_each(|(site, steps)| steps.push(self.sites[*site]));
+        self.mix_entries.iter_mut().for_each(|(site, entry)| entry.close_step(step, self.sites[*site]));
         let attempts =
             |service: &ServiceMeter| Attempts { sent: service.attempts, started: service.waits.count(), busy: 0 };
         self.causes.push(StepCauses {
@@ -704,6 +699,9 @@ impl Measure {
         }
         if let Some((workload, region)) = client {
             self.cell(workload, region).end(outcome, latency);
+            if latency > self.slow[usize::from(workload.0)].objective.threshold {
+                self.slow_mix_request(site, now, latency, Ending::of(outcome));
+            }
         }
         let calls = &mut self.sites[usize::from(site.0)];
         calls.ended += 1;
@@ -711,8 +709,7 @@ impl Measure {
         let meter = &mut self.services[usize::from(service.0)];
         meter.now.end(outcome, latency);
         if latency > meter.slow.objective.threshold {
-            let ending = if outcome.is_served() { Ending::Succeeded } else { Ending::Failed };
-            self.slow_call(usize::from(service.0), now, latency, ending);
+            self.slow_call(usize::from(service.0), now, latency, Ending::of(outcome));
         }
         if self.windows.are_wanted() {
             self.end_in_windows(now, service, client, (outcome, latency));

@@ -10,6 +10,7 @@
 
 use std::collections::BTreeMap;
 
+use models::outcome::Outcome;
 use models::place::RegionId;
 use models::requests::attribution::{DegradationCause, Kind};
 use sim_core::SimDuration;
@@ -74,6 +75,12 @@ pub(super) enum Ending {
     Unfinished,
     /// The request was in flight at the end of the run, and had waited longer than any successful request took.
     Hanging,
+}
+
+impl Ending {
+    pub(super) fn of(outcome: Outcome) -> Ending {
+        if outcome.is_served() { Ending::Succeeded } else { Ending::Failed }
+    }
 }
 
 /// The key by which slow requests are grouped.

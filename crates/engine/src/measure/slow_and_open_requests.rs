@@ -2,6 +2,7 @@
 
 use models::place::RegionId;
 use models::requests::attribution::DegradationCause;
+use models::requests::plan::SiteId;
 use models::requests::workload::WorkloadId;
 use models::world::World;
 use sim_core::{SimDuration, Time};
@@ -30,6 +31,16 @@ impl Measure {
     pub(super) fn slow_call(&mut self, service: usize, now: Time, latency: SimDuration, ending: Ending) {
         let slow = self.slow(&self.services[service].slow, now, latency, ending);
         self.services[service].slow.record(slow);
+    }
+
+    /// Logs a request from `site` if that is an entry of a `mix`, and the request took longer than its threshold.
+    #[inline(never)]
+    pub(super) fn slow_mix_request(&mut self, site: SiteId, now: Time, latency: SimDuration, ending: Ending) {
+        let site = usize::from(site.0);
+        let entry = self.mix_entries.get(&site).filter(|entry| latency > entry.slow.objective.threshold);
+        if let Some(slow) = entry.map(|entry| self.slow(&entry.slow, now, latency, ending)) {
+            self.mix_entries.entry(site).and_modify(|entry| entry.slow.record(slow));
+        }
     }
 
     /// Logs a client request that took longer than its threshold.
@@ -103,7 +114,7 @@ impl Measure {
         let slowest = |meter: &Meter| meter.sections.iter().map(|tally| tally.latency.max()).max().unwrap_or(0);
         let slowest: Vec<u64> = self.services.iter().map(|service| slowest(&service.calls)).collect();
         let counted_from = self.counted_from;
-        for (_, service, began) in world.open_calls().filter(|(.., began)| *began >= counted_from) {
+        for (site, service, began) in world.open_calls().filter(|(.., began)| *began >= counted_from) {
             let service = usize::from(service.0);
             let waited = now.since(began);
             let section = self.section(self.measured_from.unwrap_or(began), began);
@@ -111,9 +122,11 @@ impl Measure {
             let limit = meter.slow.objective.threshold;
             meter.calls.sections.get_mut(section).into_iter().for_each(|tally| tally.wait(waited, limit));
             self.windows.end(Stream::Service(service), Request { began, until: now, outcome: None, limit });
+            let ending = open_ending(waited, slowest[service]);
             if waited > limit {
-                self.slow_call(service, now, waited, open_ending(waited, slowest[service]));
+                self.slow_call(service, now, waited, ending);
             }
+            self.slow_mix_request(site, now, waited, ending);
         }
     }
 
@@ -121,6 +134,7 @@ impl Measure {
     /// thresholds. Then adds the requests that were not sent meanwhile.
     pub(super) fn finish_outcomes(&mut self) {
         let by_service: Vec<_> = self.services.iter_mut().map(|service| service.calls.resolve(&service.slow)).collect();
+        self.mix_entries.values_mut().for_each(|entry| _ = entry.requests.resolve(&entry.slow));
         let mut by_workload = Vec::new();
         for ((meter, log), workload) in self.workloads.iter_mut().zip(&self.slow).zip((0..).map(WorkloadId)) {
             let placed = meter.resolve(log);

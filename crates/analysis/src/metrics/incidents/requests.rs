@@ -10,6 +10,7 @@
 
 pub(in crate::metrics) mod elevated_rates;
 pub(in crate::metrics) mod pooled_workloads;
+pub(crate) mod small_parts;
 
 use std::ops::Range;
 

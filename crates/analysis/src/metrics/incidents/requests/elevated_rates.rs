@@ -123,6 +123,11 @@ fn difference(a: Count, b: Count) -> f64 {
     if is_uniform { 0.0 } else { a.evidence_against(both.rate()) + b.evidence_against(both.rate()) }
 }
 
+/// Whether two periods, which were not chosen by their rates, have significantly different rates.
+pub(super) fn differ(a: Count, b: Count) -> bool {
+    difference(a, b) >= SIGNIFICANT_THROUGHOUT
+}
+
 /// The segments whose rate is elevated, in order.
 pub(in crate::metrics) fn elevated(counts: &[Count], tolerance: Tolerance) -> Vec<Segment> {
     if counts.iter().all(|count| count.bad == 0.0) {
