@@ -80,4 +80,8 @@ fn a_sweep_recommends_only_what_passes_and_says_if_nothing_does() {
     let (code, none) = sweep("1,2", "");
     assert_eq!((code, none["verdict"].as_str(), none["winners"].as_array().map(Vec::len)), (99, Some("fail"), Some(0)));
     assert_eq!(sweep("1,2", " --no-fail").0, 0);
+    // Too few replicas have an alternative, but too much load has none.
+    let balancers = " --param services.web.balancer=RoundRobin,LeastConnections";
+    assert_eq!(sweep("1,6", balancers).0, 0);
+    assert_eq!(sweep("1,6", &format!("{balancers} --param workloads.users.rate=110/s,400/s")).0, 99);
 }

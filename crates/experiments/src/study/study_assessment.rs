@@ -1,5 +1,7 @@
 //! The verdict of a study: the assessment of each configuration, and of the ones that the study recommends.
 
+use std::collections::BTreeSet;
+
 use gameday_analysis::assessment::Assessment;
 use sim_core::results::Verdict;
 use sim_core::study::{Point, StudyResults};
@@ -45,7 +47,15 @@ impl StudyAssessment {
             let passing = acceptable.iter().copied().find(|point| passes(&points[*point]));
             winner.or(passing).or(acceptable.first().copied()).ok_or(group[0])
         };
-        let choices: Vec<_> = groups.iter().map(choice).collect();
+        let mut choices: Vec<_> = groups.iter().map(choice).collect();
+        // A group that is merely too small has an alternative: a group with other sizes, and otherwise the same values.
+        let others = |point: usize| {
+            let levels = results.factors.iter().zip(&results.points[point].levels);
+            Vec::from_iter(levels.filter(|(factor, _)| !is_size(&factor.path)).map(|(_, level)| *level))
+        };
+        let solved = groups.iter().zip(&choices).filter(|(_, choice)| choice.is_ok());
+        let solved: BTreeSet<_> = solved.map(|(group, _)| others(group[0])).collect();
+        choices.retain(|choice| choice.err().is_none_or(|first| !solved.contains(&others(first))));
         StudyAssessment::of_choices(plan, points, results, &choices)
     }
 
@@ -89,6 +99,15 @@ impl StudyAssessment {
             Answer::Recommended(point) if passes(&self.points[point]) => Verdict::Pass,
             _ => Verdict::Inconclusive,
         }
+    }
+}
+
+/// Whether the setting at `path` is a size that the team chooses, unlike the load or a fault.
+fn is_size(path: &str) -> bool {
+    match path.split('.').collect::<Vec<_>>()[..] {
+        ["services", _, "replicas" | "workers" | "cores"] | ["nodes", _, "count"] => true,
+        ["services", _, "autoscaler", .., bound] => ["min", "max"].contains(&bound),
+        _ => false,
     }
 }
 
