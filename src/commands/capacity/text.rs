@@ -62,6 +62,11 @@ impl CapacitySummary {
                            within 1 s, and the consumers of queues keep up.";
             notes.insert(0, default.to_owned());
         }
+        if !options.is_empty() {
+            let untested = "These sizes were not tested with a burst. Run `capacity` with them, and without --for, to find \
+                            their recovery limit.";
+            notes.push(untested.to_owned());
+        }
         notes.extend(
             capacity.stopped_early.then(|| "The work was stopped early, so this answer is incomplete.".to_owned()),
         );
@@ -196,6 +201,9 @@ fn sized(sizing: &Sizing) -> String {
 
 fn checks(label: &'static str, checks: &[CheckValue]) -> Vec<(&'static str, String)> {
     let describe = |check: &CheckValue| match check.value {
+        Some(value) if !check.passes && check.is_certain && !check.reason.is_empty() => {
+            format!("{}: {}; {}", check.check, quantity(value, &check.unit), check.reason)
+        }
         Some(value) => format!("{}: {}", check.check, quantity(value, &check.unit)),
         None => format!("{}: {}", check.check, check.reason),
     };
