@@ -15,7 +15,9 @@ pub fn reasons(checks: &[Check], conditions: &[Condition]) -> Vec<String> {
     let of_conditions = conditions.iter().map(|condition| (condition.verdict, condition.describe()));
     let mut all: Vec<_> = of_checks.chain(of_conditions).filter(|(verdict, _)| *verdict != Verdict::Pass).collect();
     all.order_by_key(|(verdict, _)| *verdict != Verdict::Fail);
-    let no_checks = (!has_criteria(checks, conditions)).then(|| NO_CHECKS.to_owned());
+    // A run that did not complete has not shown whether it has checks.
+    let is_complete = conditions.iter().all(|condition| condition.kind != ConditionKind::Incomplete);
+    let no_checks = (is_complete && !has_criteria(checks, conditions)).then(|| NO_CHECKS.to_owned());
     all.into_iter().map(|(_, text)| text).chain(no_checks).collect()
 }
 

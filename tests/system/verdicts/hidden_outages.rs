@@ -84,6 +84,49 @@ fn a_small_lasting_rise_of_bad_requests_needs_a_check() {
 }
 
 #[test]
+fn a_release_that_rejects_requests_or_slows_them_down_does_not_pass() {
+    let scratch = scratch(
+        "release",
+        r#"services: {"api": (replicas: 4, workers: None, pod: (termination: (pre_stop: "5s")), endpoints: {
+            "get": [Work("20ms")], "reject": [Answer(Invalid)],
+        })},
+        workloads: {"users": (to: "api/get", rate: "20/s")},
+        releases: [(service: "api", when: At("30s"), version: (name: "v2"))]"#,
+    );
+    let errors_only = r#"--set expect=[(metric:"error_rate",below:"1%")]"#;
+    assert_eq!(run(&scratch, errors_only).0, "pass");
+    assert_fails(&scratch, r#"--set releases[0].version.endpoints={"get":"reject"}"#, "rejected as invalid");
+    let slow = "--set releases[0].version.latency=12.0";
+    let found = run(&scratch, &format!("{slow} {errors_only}"));
+    assert!(found.0 == "inconclusive" && found.1.contains("take 240 ms on average, instead of 20 ms"), "{found:?}");
+    assert_eq!(run(&scratch, slow).0, "pass");
+}
+
+#[test]
+fn a_service_that_an_operator_leaves_saturated_does_not_pass() {
+    let scratch = scratch(
+        "scale-in",
+        r#"services: {"api": (replicas: 6, workers: 1, pod: (termination: (pre_stop: "5s")), endpoints: {"get": [Work("40ms")]})},
+        workloads: {"users": (to: "api/get", users: (count: 24, think: "500ms"))},
+        actions: [(do: Scale(service: "api", to: 1), when: At("1min"))]"#,
+    );
+    let found = run(&scratch, r#"--set expect=[(metric:"error_rate",below:"1%")]"#);
+    assert!(found.0 == "inconclusive" && found.1.contains("ms on average"), "{found:?}");
+}
+
+#[test]
+fn a_model_that_rejects_prompts_does_not_pass() {
+    let scratch = scratch(
+        "context",
+        r#"components: {"model": Llm(max_model_len: 64)},
+        services: {"chat": (workers: None, endpoints: {"ask": [Use(of: "model")]})},
+        workloads: {"users": (to: "chat/ask", rate: "1/s", prompt: (mean: 500), output: (mean: 5))}"#,
+    );
+    assert_fails(&scratch, "", "are rejected as invalid");
+    assert_eq!(run(&scratch, "--set components.model.max_model_len=16000").0, "pass");
+}
+
+#[test]
 fn clients_that_do_not_reconnect_fail_the_run() {
     let scratch = scratch(
         "clients",

@@ -7,7 +7,9 @@ use gameday_engine::measure::chaos::InjectionRecord;
 use gameday_engine::measure::objective::SlowBudget;
 use gameday_engine::measure::slow::Outcomes;
 use language::layout::{Layout, each_call};
+use language::schema::{Step, walk};
 use models::cluster::ReleaseId;
+use models::outcome::Outcome;
 use models::rollout::Phase;
 use models::self_healing::Affected;
 use serde::{Deserialize, Serialize};
@@ -21,7 +23,7 @@ use super::evidence::whole_seconds;
 use super::incident_endings::{Ending, Endings, grace_s};
 use super::pile_up::saturated;
 use crate::metrics::check_samples::CheckSample;
-use crate::metrics::incidents::requests::small_parts::{entry_incidents, lasting_rise};
+use crate::metrics::incidents::requests::small_parts::{entry_incidents, lasting_rise, lasting_slowdown};
 use crate::metrics::{Replication, detect_incidents};
 
 /// The fraction of a workload's long-lived clients that may be disconnected at the end.
@@ -34,6 +36,9 @@ const PAUSES_TO_END: f64 = 3.0;
 const LONG_FAULT: f64 = 2.0 / 3.0;
 /// The utilisation, in percent, at which slow responses are more likely to be queueing than design.
 const SATURATED: f64 = 95.0;
+/// From the first fraction of invalid requests, a check must accept them. From the second, they are an outage.
+const INVALID: (f64, f64) = (0.01, 0.25);
+const STATE_INVALID: &str = "say how many may be, with a check on `invalid`";
 const LONGER_RUN: &str = "lengthen the run";
 const STATE_LATENCY: &str = "say how long they may take, with an SLO that has `within`";
 
@@ -76,6 +81,7 @@ pub(super) fn detect(
         found.extend(slow_throughout(layout, replication, values));
     }
     found.extend(unchecked_rises(layout, replication, limits_latency));
+    found.extend(rejections(layout, replication));
     found.extend(crash_loops(layout, replication));
     found.extend(releases_without_pods(layout, replication));
     // An incident with at least the same verdict already reports the symptoms, and `allow` accepts them with it.
@@ -101,8 +107,15 @@ fn broken_mix_entries(layout: &Layout<'_>, replication: &Replication) -> Vec<Hid
         let workload = layout.caller(caller);
         let incidents = entry_incidents(workload, entry);
         let endings = Endings::new(layout, replication, &incidents);
-        let worst = incidents.iter().map(|own| (endings.of(own), own)).max_by_key(|(ending, _)| *ending);
-        if let Some((ending, incident)) = worst.filter(|(ending, _)| *ending >= Ending::TooRecent) {
+        // Without a fault, slow responses and a few bad seconds at the end come from the load. The whole workload is
+        // judged by those.
+        let is_load = |ending: Ending, own: &DegradedPeriod| {
+            let is_slow = own.late > own.failed && own.size() < own.ended;
+            endings.is_undisturbed() && (is_slow || ending == Ending::TooRecent)
+        };
+        let ended = incidents.iter().map(|own| (endings.of(own), own));
+        let open = ended.filter(|(ending, own)| *ending >= Ending::TooRecent && !is_load(*ending, own));
+        if let Some((ending, incident)) = open.max_by_key(|(ending, _)| *ending) {
             let message = format!(
                 "{} of the last {} requests of {workload} to {to} failed or took over {}",
                 incident.size(),
@@ -116,30 +129,67 @@ fn broken_mix_entries(layout: &Layout<'_>, replication: &Replication) -> Vec<Hid
     found
 }
 
-/// The workloads that have had more failed or slow requests ever since a fault or a release, if no check says how many
-/// are acceptable.
+/// The workloads whose requests have been worse ever since a fault, an action or a release, if no check says what is
+/// acceptable.
 fn unchecked_rises(layout: &Layout<'_>, replication: &Replication, limits_latency: bool) -> Vec<HiddenOutage> {
     let measure = &replication.measure;
-    let faults = measure.chaos.injections.iter().filter(|record| record.ended.is_none()).map(|record| record.begun);
-    let Some(since) = faults.chain(measure.releases.log.iter().map(|(at, ..)| *at)).min() else { return Vec::new() };
+    let faults = measure.chaos.injections.iter().map(|record| record.begun);
+    let actions = measure.chaos.actions.iter().map(|action| action.done);
+    let releases = measure.releases.log.iter().map(|(at, ..)| *at);
+    let Some(since) = faults.chain(actions).chain(releases).min() else { return Vec::new() };
     let first = measure.run.steps.partition_point(|step| step.end <= since);
+    let since = whole_seconds(since.as_secs_f64());
     let mut found = Vec::new();
     for ((name, meter), log) in layout.scenario.workloads.keys().zip(&measure.workloads).zip(&measure.slow) {
-        let mut test = |bad: fn(&Outcomes) -> u64, what: &str, missing: &str| {
-            found.extend(lasting_rise(meter, first, bad).map(|rate| {
-                let since = whole_seconds(since.as_secs_f64());
-                let message = format!("after {since}, {:.2}% of the requests of {name} {what}", 100.0 * rate);
-                HiddenOutage::new(Some(Harm::Requests), name, message, Some(missing))
-            }));
+        let mut add = |what: String, missing: Option<&str>| {
+            found.push(HiddenOutage::new(Some(Harm::Requests), name, format!("after {since}, {what}"), missing));
         };
-        if log.objective.failure_budget.is_none() {
-            test(|step| step.failed, "keep failing", "say how many may fail, with an SLO");
+        let part = |rate: f64| format!("{:.2}% of the requests of {name}", 100.0 * rate);
+        let rise = |bad: fn(&Outcomes) -> u64| {
+            lasting_rise(&mut meter.outcomes.iter().map(|own| (bad(own), own.all())), first)
+        };
+        if let Some(rate) = rise(|step| step.failed).filter(|_| log.objective.failure_budget.is_none()) {
+            add(format!("{} keep failing", part(rate)), Some("say how many may fail, with an SLO"));
         }
-        if log.objective.slow_budget == SlowBudget::Unstated && !limits_latency {
-            test(|step| step.late, &format!("keep taking over {}", meter.threshold), STATE_LATENCY);
+        let mut invalid = meter.steps.iter().map(|step| (step.invalid, step.ok + step.failed));
+        if let Some(rate) = lasting_rise(&mut invalid, first).filter(|_| !limits_invalid(layout)) {
+            add(format!("{} keep being rejected as invalid", part(rate)), (rate < INVALID.1).then_some(STATE_INVALID));
+        }
+        if log.objective.slow_budget != SlowBudget::Unstated || limits_latency {
+            continue;
+        } else if let Some(rate) = rise(|step| step.late) {
+            add(format!("{} keep taking over {}", part(rate), meter.threshold), Some(STATE_LATENCY));
+        } else if let Some(means) = lasting_slowdown(&meter.steps, first) {
+            let [before, after] = means.map(|mean| 1e3 * mean.as_secs_f64());
+            add(
+                format!("requests of {name} take {after:.0} ms on average, instead of {before:.0} ms"),
+                Some(STATE_LATENCY),
+            );
         }
     }
     found
+}
+
+fn limits_invalid(layout: &Layout<'_>) -> bool {
+    layout.scenario.expect.iter().filter_map(|expect| expect.metric.as_deref()).any(|name| name.ends_with("invalid"))
+}
+
+/// The workloads whose requests the system rejects as invalid, although no step says so. For example, a model server
+/// rejects the prompts that exceed its context. An SLO counts these as good responses.
+fn rejections(layout: &Layout<'_>, replication: &Replication) -> Vec<HiddenOutage> {
+    let mut is_intended = limits_invalid(layout);
+    for steps in layout.scenario.services.values().flat_map(|service| service.endpoints.values()) {
+        walk("", steps, &mut |_, step| is_intended |= matches!(step, Step::Answer(Outcome::Invalid)));
+    }
+    let workloads = layout.scenario.workloads.keys().zip(&replication.measure.workloads).filter(|_| !is_intended);
+    let rejected = workloads.filter_map(|(name, meter)| {
+        let total = meter.total();
+        let rate = total.count(Outcome::Invalid) as f64 / total.ended().max(1) as f64;
+        let message = format!("{:.2}% of the requests of {name} are rejected as invalid", 100.0 * rate);
+        let missing = (rate < INVALID.1).then_some(STATE_INVALID);
+        (rate > INVALID.0).then(|| HiddenOutage::new(Some(Harm::Requests), name, message, missing))
+    });
+    rejected.collect()
 }
 
 /// The workloads whose long-lived clients have not reconnected.

@@ -137,7 +137,7 @@ impl<'a> Endings<'a> {
     }
 
     /// Whether the scenario has no fault, action or release.
-    fn is_undisturbed(&self) -> bool {
+    pub(super) fn is_undisturbed(&self) -> bool {
         let scenario = self.layout.scenario;
         scenario.injections().next().is_none() && scenario.releases.is_empty() && scenario.pipelines.is_empty()
     }

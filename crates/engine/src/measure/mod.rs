@@ -206,6 +206,8 @@ pub struct StepMetrics {
     pub failed: u64,
     /// The successful requests that got a degraded response.
     pub degraded: u64,
+    /// The successful requests that were rejected as invalid (HTTP 4xx).
+    pub invalid: u64,
     /// p50, p95 and p99 in nanoseconds, if any request succeeded.
     pub quantiles: Option<[u64; 3]>,
     /// The mean latency of the successful requests in nanoseconds, or 0 if there are none.
@@ -424,6 +426,7 @@ impl Meter {
             ok: tally.ok(),
             failed: tally.failed(),
             degraded: tally.count(Outcome::Degraded),
+            invalid: tally.count(Outcome::Invalid),
             quantiles: (tally.ok() > 0).then(|| tally.latency.quantiles([0.5, 0.95, 0.99])),
             mean: tally.latency.mean(),
         });

@@ -64,7 +64,7 @@ const WORST: &[(&str, Option<Worst>)] = &[
     ("request-from-india", None),
     ("resilience-stack", Some(("buyers", 900.0, 1085.0, 57.0, "slow server at provider"))),
     ("restore-drill", Some(("visitors", 73_200.0, 75_900.0, 95.0, "rejected at orders"))),
-    ("retry-storm", Some(("clients", 26.0, END, 99.2, "overload at server < traffic at clients, metastable"))),
+    ("retry-storm", Some(("clients", 27.0, END, 99.9, "overload at server < traffic at clients, metastable"))),
     ("retry-storm-survives", Some(("clients", 32.0, 37.0, 38.0, "overload at server < traffic at clients"))),
     ("rolling-loses-requests", Some(("customers", 25.0, 79.0, 1.2, "connection refused at shop < rollout at shop"))),
     ("rolling-zero-downtime", None),
