@@ -4,6 +4,7 @@ use std::cell::RefCell;
 use std::rc::Rc;
 
 use gameday_analysis::assessment::AssessedCheck;
+use sim_core::results::Verdict;
 
 use crate::capacity_loss::{Loss, MEASURED_MAX, SETTLING};
 use crate::capacity_settings::{Question, Target};
@@ -14,7 +15,7 @@ use crate::sizing::size_settings::Knobs;
 use crate::system_under_test::{INITIAL_REPLICATIONS, Point, PointOutcome, System};
 use crate::variant_results::Trial;
 use crate::variant_runner::{Error, Halt, Runner, TrialRunner};
-use crate::{bottleneck, guess_sensitivity, overload_recovery, sizing};
+use crate::{bottleneck, guess_sensitivity, guessed_values, overload_recovery, sizing};
 
 /// The loads at which the load curve is sampled, as multiples of the maximum sustainable load.
 const CURVE: [f64; 11] = [0.1, 0.25, 0.4, 0.55, 0.7, 0.8, 0.9, 1.0, 1.1, 1.25, 1.5];
@@ -26,6 +27,8 @@ const SATURATED: f64 = 98.0;
 /// If no check limits the load, the limit is the system's throughput, and a short run passes a little above that. The
 /// recommended load is then at most this fraction of the limit.
 const PHYSICAL_MARGIN: f64 = 0.95;
+/// If the recommended load fails, it is multiplied by this factor, at most this many times.
+const BACK_OFF: (f64, u32) = (0.9, 5);
 /// The search for the next bottleneck first raises the load by this factor.
 const NEXT_LIMIT_STRIDE: f64 = 1.3;
 
@@ -105,7 +108,7 @@ fn assumptions(system: &System<'_>) -> Vec<String> {
             names.join(", ")
         ));
     }
-    if guess_sensitivity::has_guessed_rate(&system.question.loaded) {
+    if guessed_values::has_guessed_rate(&system.question.loaded) {
         notes.push("Today's rate is a guess, so the headroom and any multiple of today's load are too.".to_owned());
     }
     if system.settles() {
@@ -156,8 +159,16 @@ impl<'a> CapacityAnalysis<'a> {
         if let Some(limit) = &limit {
             if let Some(low) = limit.low.filter(|_| system.question.target.is_none()) {
                 let is_physical = limit.above.trial.assessment.checks().iter().all(AssessedCheck::is_acceptable);
-                let low = if is_physical { low.min((PHYSICAL_MARGIN * limit.factor()).max(low.min(1.0))) } else { low };
-                let outcome = system.test(&Point::new(low, &[]), limit.replications)?;
+                let mut low =
+                    if is_physical { low.min((PHYSICAL_MARGIN * limit.factor()).max(low.min(1.0))) } else { low };
+                let mut outcome = system.test(&Point::new(low, &[]), limit.replications)?;
+                // The interval of the limit follows from the checks, so a condition can still fail at its lower end.
+                for _ in 0..BACK_OFF.1 {
+                    if outcome.trial.assessment.verdict() == Verdict::Fail {
+                        low *= BACK_OFF.0;
+                        outcome = system.test(&Point::new(low, &[]), limit.replications)?;
+                    }
+                }
                 capacity.conditions = outcome.trial.assessment.doubts().cloned().collect();
                 capacity.recommended = Some(system.recommend(&outcome, low * self.unit_rate(&limit.below)));
             }

@@ -45,7 +45,10 @@ impl CapacitySummary {
             headline = sized(sizing);
             options.extend(sizing.set.iter().map(|set| format!("--set {}", quoted(set))));
         } else {
-            let recommended = |run: &Recommended| format!("at most {}, which clearly passes", rate(run.rate));
+            let recommended = |run: &Recommended| match run.verdict {
+                Verdict::Fail => format!("no load: a run at {} still fails", rate(run.rate)),
+                _ => format!("at most {}, which clearly passes", rate(run.rate)),
+            };
             facts.extend(capacity.recommended.iter().map(|run| ("Recommended", recommended(run))));
             let label = if capacity.status == Status::Limited { "Fails first" } else { "Check" };
             let shown =
@@ -231,7 +234,7 @@ fn recovery(recovery: &Recovery) -> String {
     let [length, within] = [recovery.overload_s, recovery.within_s].map(SimDuration::from_secs_f64);
     let overload = format!("{length} at {}", rate(recovery.overload_rate));
     if !recovery.is_metastable {
-        return format!("{}. Up to there, it recovers by itself from {overload}", rate(recovery.max_rate));
+        return format!("{}. Up to there, requests recover from {overload}", rate(recovery.max_rate));
     }
     let from = match recovery.max_rate {
         0.0 => "none. At any load".to_owned(),
