@@ -8,19 +8,20 @@
 //! Not included: distributions of quantities other than time, and correlated samples, which the traffic models provide.
 
 mod moments;
+mod percentiles;
 mod recordings;
 mod sampler;
 
 pub use recordings::{Recording, Recordings};
 pub use sampler::{Sampler, beta};
 use schema_derive::JsonSchema;
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 
 use crate::time::SimDuration;
 use crate::{SettingsError, forward_check};
 
 /// Probability distribution of a duration.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Serialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub enum Distribution {
     /// A fixed duration, such as `Constant("5ms")`.
@@ -32,7 +33,8 @@ pub enum Distribution {
         /// Maximum duration. It must be greater than `low`.
         high: SimDuration,
     },
-    /// Exponential (memoryless) distribution, as for the time between independent events.
+    /// Exponential (memoryless) distribution, as for the time between independent events. One percentile can stand in
+    /// place of the mean: `Exponential(p99: "200ms")`.
     Exponential {
         /// Mean duration.
         mean: SimDuration,
@@ -44,7 +46,8 @@ pub enum Distribution {
         /// Standard deviation before truncation.
         sd: SimDuration,
     },
-    /// Log-normal distribution, the usual shape of service times.
+    /// Log-normal distribution, the usual shape of service times. Two of `p50`, `p90`, `p95`, `p99` and `p999` can stand
+    /// in place of its fields: `LogNormal(p50: "20ms", p99: "200ms")`.
     LogNormal {
         /// Mean duration.
         mean: SimDuration,
@@ -60,7 +63,7 @@ pub enum Distribution {
         cv: f64,
     },
     /// Weibull distribution, for times to failure. A `shape` below 1 models early failures, 1 is exponential, and above
-    /// 1 models wear-out.
+    /// 1 models wear-out. Two percentiles can stand in place of its fields, as for `LogNormal`.
     Weibull {
         /// Mean duration.
         mean: SimDuration,
