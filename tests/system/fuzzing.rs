@@ -106,6 +106,7 @@ macro_rules! targets {
 targets! {
     ron: 200,
     overrides: 400,
+    composition: 600,
     kubernetes: 200,
     compose: 200,
     nginx: 200,

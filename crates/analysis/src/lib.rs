@@ -21,7 +21,9 @@ mod scenario_template;
 
 pub use progress::Progress;
 pub use prometheus_series::scraped_series;
-pub use scenario_loading::{explain, folder_of, known_metrics, load, load_from, parse, warnings, warnings_of};
+pub use scenario_loading::{
+    check_combinations, explain, folder_of, known_metrics, load, load_from, parse, warnings, warnings_of,
+};
 pub use scenario_template::Template;
 
 /// A hash of the sources of this crate that affect simulation results.

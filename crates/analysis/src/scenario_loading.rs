@@ -3,7 +3,7 @@
 use std::io::Read;
 use std::path::Path;
 
-use language::text::{Diagnostics, Source};
+use language::text::{Diagnostic, Diagnostics, Source};
 use language::{Loaded, layout, schema, validate};
 
 use crate::{Template, metrics};
@@ -25,8 +25,38 @@ pub fn load(path: &str, overrides: &[String]) -> Result<Loaded, Diagnostics> {
 ///
 /// Returns the same validation and syntax errors as [`load`].
 pub fn warnings(path: &str, overrides: &[String]) -> Result<Diagnostics, Diagnostics> {
-    let template = Template::read(path, overrides)?;
-    Ok(warnings_of(&template.load(&[])?, template.source()))
+    check_combinations(&crate::built_in::read(path)?.set_all(overrides)?, folder_of(path))
+}
+
+/// Validates the composed scenario `source` in each of its environments and experiments. Returns the warnings, or else
+/// the errors. Each appears once, however many combinations have it.
+#[doc(hidden)]
+pub fn check_combinations(source: &Source, folder: &Path) -> Result<Diagnostics, Diagnostics> {
+    let (mut warnings, mut errors) = (Vec::new(), Vec::new());
+    let combinations = source.combinations();
+    for combination in &combinations {
+        let overrides = if *combination == source.selection() { Vec::new() } else { combination.overrides() };
+        let checked = source.clone().set_all(&overrides).map_err(Diagnostics::from).and_then(|source| {
+            let template = Template::new(source, folder)?;
+            Ok(warnings_of(&template.load(&[])?, template.source()))
+        });
+        let all = if checked.is_ok() { &mut warnings } else { &mut errors };
+        let (Ok(found) | Err(found)) = checked;
+        for diagnostic in found.0 {
+            let known = all.iter().position(|(known, _): &(Diagnostic, Vec<String>)| *known == diagnostic);
+            let index = known.unwrap_or(all.len());
+            all.extend(known.is_none().then(|| (diagnostic, Vec::new())));
+            all[index].1.push(Vec::from_iter(combination.names()).join(", "));
+        }
+    }
+    let qualify = |(mut diagnostic, found_in): (Diagnostic, Vec<String>)| {
+        if found_in.len() < combinations.len() {
+            diagnostic.message += &format!(" (in {})", found_in[0]);
+        }
+        diagnostic
+    };
+    let qualified = |all: Vec<_>| Diagnostics(all.into_iter().map(qualify).collect());
+    if errors.is_empty() { Ok(qualified(warnings)) } else { Err(qualified(errors)) }
 }
 
 /// The [`warnings`] for a scenario that was loaded from `source`.
@@ -45,7 +75,8 @@ pub fn warnings_of(Loaded { scenario, inputs, .. }: &Loaded, source: &Source) ->
 ///
 /// Returns the same validation and syntax errors as [`load`].
 pub fn load_from(reader: &mut dyn Read, name: &str, overrides: &[String]) -> Result<Loaded, Diagnostics> {
-    Template::new(Source::read_from(reader, name)?.set_all(overrides)?, Path::new(""))?.load(&[])
+    let source = Source::read_from(reader, name)?.composed(Path::new(""), &crate::built_in::all())?;
+    Template::new(source.set_all(overrides)?, Path::new(""))?.load(&[])
 }
 
 /// Parses and validates the text of a scenario. Data files are relative to `folder`.

@@ -37,7 +37,9 @@ impl Template {
     ///
     /// Returns the first syntax or type error. Nothing is validated yet.
     pub fn new(source: Source, folder: &Path) -> Result<Template, Diagnostics> {
+        let source = source.composed(folder, &built_in::all())?;
         let files = built_in::data_files(source.name(), folder);
+        let files = if source.extends_built_in() { files.or_built_in(built_in::DATA) } else { files };
         Ok(Template(language::Template::new(source, files)?))
     }
 

@@ -8,6 +8,8 @@ pub mod codes;
 mod custom_strategies;
 #[doc(hidden)]
 pub mod definitions;
+#[doc(hidden)]
+pub mod examples;
 mod schema_reader;
 #[doc(hidden)]
 pub mod search;
@@ -87,6 +89,10 @@ pub fn file() -> Value {
         "minimum": 1,
         "default": sim_core::format::CURRENT,
     });
+    let composing: Value = serde_json::from_str(include_str!("catalog/composition.json")).expect("it is valid JSON");
+    for (name, field) in composing.as_object().into_iter().flatten() {
+        schema["properties"][name] = field.clone();
+    }
     schema
 }
 

@@ -61,7 +61,7 @@ pub struct Loaded {
     pub scenario: Scenario,
     /// The data files that the scenario refers to.
     pub inputs: Inputs,
-    /// The text of the scenario file, with overrides applied.
+    /// The text of the scenario, composed and with overrides applied.
     pub text: String,
     /// The input values that are assumptions rather than measurements, marked `// guess` in the file.
     pub guesses: Vec<Guess>,
@@ -91,14 +91,15 @@ impl Loaded {
     }
 }
 
-/// Parses and validates a scenario. Paths of data files are relative to `folder`. The metric names in `expect` are not
+/// Parses and validates a scenario. Paths of data files and of extended files are relative to `folder`. The metric names in `expect` are not
 /// checked here, because `gameday-analysis` defines them.
 ///
 /// # Errors
 ///
 /// The first syntax or type error, or else every validation error, each with its location.
 pub fn parse(source: &Source, folder: &Path) -> Result<Loaded, Diagnostics> {
-    check(Scenario::without_extensions(source)?, source, DataFiles::in_folder(folder))
+    let source = source.clone().composed(folder, outages::OUTAGES)?;
+    check(Scenario::without_extensions(&source)?, &source, DataFiles::in_folder(folder))
 }
 
 /// Reads the data files of a scenario that was parsed from `source`, and validates it.
@@ -162,7 +163,8 @@ impl Scenario {
         text::write("Scenario", self)
     }
 
-    /// Serialises the scenario to RON, and marks each value that `source` omits with `// default`.
+    /// Serialises the scenario to RON, and marks each value that `source` omits with `// default`. If `source` is
+    /// composed, the other values are marked with their file and line.
     pub fn explained(&self, source: &Source) -> String {
         text::write_explained("Scenario", self, source)
     }

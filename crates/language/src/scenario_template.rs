@@ -37,6 +37,7 @@ impl Template {
     ///
     /// The first syntax or type error.
     pub fn new(source: Source, files: DataFiles<'_>) -> Result<Template, Diagnostic> {
+        let source = source.composed(&files.path(""), crate::outages::OUTAGES)?;
         let scenario = Scenario::without_extensions(&source)?;
         let files = CachedFiles::new(files);
         Ok(Template { source, document: OnceLock::new(), scenario, files, hashed: OnceLock::new() })
@@ -85,6 +86,10 @@ impl Template {
         let mut document = self.document.get_or_init(|| Document::scanned(self.source.clone())).clone();
         overrides.iter().try_for_each(|argument| document.set(argument))?;
         let sections = Sections::from_overrides(overrides);
+        if sections.are_all() {
+            let source = document.source.composed(&self.files.get().path(""), crate::outages::OUTAGES)?;
+            return Ok((Scenario::without_extensions(&source)?, source));
+        }
         let excerpt = Scenario::without_extensions(&document.excerpt(&|field, key| sections.needs(field, key)))?;
         let mut scenario = self.scenario.clone();
         scenario.replace_sections(excerpt, &sections);

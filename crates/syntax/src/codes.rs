@@ -23,17 +23,17 @@ pub enum Code {
     InvalidValue = 7,
     /// A name refers to something that is not defined, such as a service, region or endpoint.
     UnknownReference = 8,
-    /// Calls between endpoints form a cycle.
+    /// Calls between endpoints form a cycle, or a scenario extends itself.
     Cycle = 9,
     /// The file is not valid RON, for example because of an unclosed bracket or a missing comma.
     Syntax = 10,
-    /// Brackets are nested more than 64 levels deep.
+    /// Brackets are nested more than 64 levels deep, or a chain of `extends` is more than 16 files long.
     Nesting = 11,
     /// A file cannot be read: it is missing, is a folder, or permission is denied.
     Io = 12,
     /// A file is not valid UTF-8.
     Encoding = 13,
-    /// A scenario file is larger than 32 MiB.
+    /// A scenario file is larger than 32 MiB, or its composition is too large.
     Size = 14,
     /// A file is empty or contains only comments.
     Empty = 15,

@@ -122,6 +122,12 @@ impl Diagnostic {
         self.excerpt.as_ref().map(|excerpt| excerpt.line.as_str())
     }
 
+    /// The part of the [line](Diagnostic::shown) that the diagnostic underlines.
+    #[doc(hidden)]
+    pub fn underlined(&self) -> Option<&str> {
+        self.excerpt.as_ref().map(|excerpt| &excerpt.line[excerpt.marked.clone()])
+    }
+
     /// Renders the diagnostic for a terminal, without a final line break. The text has ANSI escape codes if `color` is
     /// true.
     pub fn render(&self, color: bool) -> String {
@@ -188,7 +194,7 @@ impl Diagnostics {
         let outline = problems.first().and_then(|_| Outline::parse(source.text()).ok());
         let place = |problem| Diagnostic::locate(problem, source, outline.as_ref());
         let mut located: Vec<_> = problems.iter().map(place).collect();
-        located.sort_by_key(|diagnostic| (diagnostic.line, diagnostic.column));
+        located.sort_by_cached_key(|own| (source.is_composed().then(|| own.file.clone()), own.line, own.column));
         Diagnostics(located)
     }
 

@@ -5,9 +5,9 @@ use std::ops::Range;
 
 use crate::diagnostic::{Diagnostic, Problem};
 use crate::outline::{Body, Entry, Group, Kind, Node, Outline};
-use crate::scan;
-use crate::set::Edit;
+use crate::set::{Argument, Edit};
 use crate::source::Source;
+use crate::{composition, scan};
 
 /// RON source text to which `path=value` overrides can be applied.
 #[derive(Clone, Debug)]
@@ -35,12 +35,32 @@ impl Document {
 
     /// Applies the override `path=value`. See [`Source::set`].
     pub fn set(&mut self, argument: &str) -> Result<(), Diagnostic> {
+        self.source.arguments.push(argument.to_owned());
+        let Some(composition) = self.source.composition.clone().filter(|_| composition::is_composing(argument)) else {
+            return self.apply(self.source.arguments.len() - 1);
+        };
+        *self = Document::new(composition.flatten(&self.source)?);
+        for index in composition.first_argument..self.source.arguments.len() {
+            if !composition::is_composing(&self.source.arguments[index]) {
+                self.apply(index)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Edits the text according to the source's argument with this index.
+    fn apply(&mut self, index: usize) -> Result<(), Diagnostic> {
+        let text = self.source.arguments[index].clone();
         let outline = Outline { root: self.take_root()?, text: self.source.text() };
-        let edit = Edit::new(&outline, argument, self.source.argument_count())?;
-        let mut root = outline.root;
-        self.source.add_argument(argument);
-        self.source.replace(edit.replaced.clone(), &edit.parts);
-        self.root = root.update(&edit, self.source.text(), 0).map(|()| root);
+        let arguments = Argument::read(&text)?.expanded(&outline, 0)?;
+        self.root = Some(outline.root);
+        for argument in arguments {
+            let outline = Outline { root: self.take_root()?, text: self.source.text() };
+            let edit = Edit::new(&outline, &argument, index)?;
+            let mut root = outline.root;
+            self.source.replace(edit.replaced.clone(), &edit.parts);
+            self.root = root.update(&edit, self.source.text(), 0).map(|()| root);
+        }
         Ok(())
     }
 

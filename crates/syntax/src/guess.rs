@@ -1,89 +1,83 @@
 //! Finds placeholder values, which are marked by a trailing `// guess` comment.
 //!
 //! Importers and users mark inputs that have not been measured, and a run reports how many remain. A placeholder stops
-//! counting when its mark is removed or when `--set` overrides it.
+//! counting when its mark is removed, or when `--set` or an extending file replaces it.
 
-use std::cell::OnceCell;
+use std::collections::BTreeMap;
+use std::ops::Range;
 
 use crate::codes::Code;
 use crate::diagnostic::Problem;
-use crate::outline::{Kind, Outline};
-use crate::source::Source;
-
-/// The trailing comment that marks a line's value as guessed rather than measured.
-pub const GUESS: &str = "// guess";
+use crate::source::{Lines, Origin, Source};
+use crate::tree::{GUESS, Item};
 
 /// A scenario line whose value is marked `// guess`, meaning that it has not been measured.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Guess {
     /// The line number, from 1.
     pub line: usize,
-    /// The content of the line, without the mark.
+    /// The content of the line, without the mark. If the line is in an extended file, it starts with that file's name.
     pub text: String,
+}
+
+/// A guess, and the lines of the current text that have it. A guess in `defaults` is on many.
+pub struct MarkedLines {
+    /// The line as it was written.
+    pub guess: Guess,
+    /// The bytes of the first of the lines.
+    span: Range<usize>,
+    /// The values of [`Mark::line`](crate::tree::Mark::line).
+    pub lines: Vec<usize>,
 }
 
 impl Source {
     /// Returns the lines marked `// guess`, in file order.
     pub fn guesses(&self) -> Vec<Guess> {
-        self.marked()
-            .map(|(line, start, text)| Guess { line, text: self.text()[start..start + text].to_owned() })
-            .collect()
+        self.marked_lines().into_iter().map(|marked| marked.guess).collect()
     }
 
     /// Returns a warning located at the first line marked `// guess`, if there is one.
     pub fn guessed(&self) -> Option<Problem> {
-        let (_, start, len) = self.marked().next()?;
-        let message = match self.marked().count() {
+        let marked = self.marked_lines();
+        let span = marked.first()?.span.clone();
+        let message = match marked.len() {
             1 => "1 input is a placeholder".to_owned(),
             count => format!("{count} inputs are placeholders"),
         };
         let help = "replace the values marked `// guess` with measured ones, and remove the marks";
-        Some(Problem { span: Some(start..start + len), ..Problem::new(Code::Guess, "", message) }.help(help))
+        Some(Problem { span: Some(span), ..Problem::new(Code::Guess, "", message) }.help(help))
     }
 
-    /// For each marked line: its number, and the byte offset and length of the text before the mark.
-    fn marked(&self) -> impl Iterator<Item = (usize, usize, usize)> {
-        let outline = OnceCell::new();
-        let mut next = 0;
-        let mut has_long_string = false;
-        let text = if self.text().contains(GUESS) { self.text() } else { "" };
-        text.split_inclusive('\n').enumerate().filter_map(move |(index, line)| {
-            let begin = next;
-            next += line.len();
-            has_long_string = has_long_string || can_leave_string_open(line);
-            let before = line.trim_end().strip_suffix(GUESS)?.trim_end();
-            let text = before.trim_start();
-            let start = begin + before.len() - text.len();
-            // Ignore the mark on a comment-only line or inside a string.
-            let is_comment = text.is_empty() || text.starts_with("//");
-            let is_quoted = || {
-                let outline = outline.get_or_init(|| Outline::parse(self.text()).ok());
-                let innermost = outline.as_ref().map(|outline| outline.at(begin + before.len() + 1).1.node);
-                innermost.is_some_and(|node| matches!(node.kind, Kind::Text))
+    /// The guesses, each with the lines of the current text that it covers.
+    #[doc(hidden)]
+    pub fn marked_lines(&self) -> Vec<MarkedLines> {
+        let text = self.text();
+        let Some(Ok(root)) = text.contains(GUESS).then(|| Item::parse(self)) else { return Vec::new() };
+        let mut marks = BTreeMap::new();
+        root.walk(&mut |item| {
+            if let Some(mark) = item.mark().filter(|_| item.is_guess() && item.members().is_empty()) {
+                marks.insert(mark.line, item.origin);
+            }
+        });
+        let (lines, written) = (Lines::new(text), self.file_lines());
+        let mut found: BTreeMap<(usize, usize), MarkedLines> = BTreeMap::new();
+        for (number, origin) in marks {
+            let line = text[lines.start(number)..].lines().next().unwrap_or_default().trim_end();
+            let content = line.strip_suffix(GUESS).unwrap_or(line).trim_end();
+            let end = lines.start(number) + content.len();
+            let span = end - content.trim_start().len()..end;
+            let (file, line) = match origin {
+                Some(Origin::File(file, at) | Origin::Printed(file, at)) if self.composition.is_some() => {
+                    (file, written[file].number(at))
+                }
+                _ => (0, number),
             };
-            let is_text = is_comment || (has_long_string && is_quoted());
-            (!is_text && !self.is_replaced(begin..next)).then_some((index + 1, start, text.len()))
-        })
-    }
-}
-
-/// Whether `line` may start a string literal that continues on the next line. This cheap test avoids parsing most
-/// files.
-fn can_leave_string_open(line: &str) -> bool {
-    let mut bytes = line.bytes().peekable();
-    let mut is_open = false;
-    while let Some(byte) = bytes.next() {
-        match (byte, bytes.peek()) {
-            (b'"', _) => is_open = !is_open,
-            (b'\\', _) if is_open => _ = bytes.next(),
-            (b'/', Some(b'/')) if !is_open => break,
-            // Raw strings, character literals and block comments have other quoting rules. If one starts here, assume
-            // that a string may stay open.
-            (b'r', Some(b'"' | b'#')) | (b'\'', _) | (b'/', Some(b'*')) if !is_open => return true,
-            _ => {}
+            let prefix = if file == 0 { String::new() } else { format!("{}: ", self.files[file].name) };
+            let guess = Guess { line, text: prefix + &text[span.clone()] };
+            found.entry((file, line)).or_insert(MarkedLines { guess, span, lines: Vec::new() }).lines.push(number);
         }
+        found.into_values().collect()
     }
-    is_open
 }
 
 #[cfg(test)]
@@ -112,9 +106,10 @@ Scenario(
         assert_eq!(given.guesses().len(), 1);
         assert!(given.guessed().unwrap().message.contains("1 input is a placeholder"));
         assert_eq!(given.set("steps=[]").unwrap().guessed(), None);
-        // An override that only adds a field does not clear the line's `// guess` mark.
+        // A mark counts as long as one of the values that it covers remains.
         let line = Source::new("shop.ron", "Scenario(name: \"x\", rate: \"10/s\") // guess");
         assert_eq!(line.set("replications=2").unwrap().guesses().len(), 1);
-        assert_eq!(line.set("rate=5/s").unwrap().guesses().len(), 0);
+        assert_eq!(line.set("rate=5/s").unwrap().guesses().len(), 1);
+        assert_eq!(line.set("rate=5/s").unwrap().set("name=y").unwrap().guesses().len(), 0);
     }
 }

@@ -2,7 +2,8 @@
 //!
 //! A dot selects a struct field or map key, and `[i]` selects an element of a list or tuple. Enum variants are
 //! transparent: the field of `balancer: PowerOfChoices(choices: 2)` is at `balancer.choices`. Keys with special
-//! characters are quoted: `services."a.b".replicas`.
+//! characters are quoted: `services."a.b".replicas`. In an override, `*` in a key matches any characters, and `[*]`
+//! matches every element.
 
 use std::borrow::Cow;
 use std::fmt;
@@ -28,6 +29,14 @@ pub struct Path(pub Vec<Segment>);
 pub fn key(name: &str) -> Cow<'_, str> {
     let plain = |c: char| c.is_alphanumeric() || matches!(c, '_' | '-' | '/');
     if !name.is_empty() && name.chars().all(plain) { Cow::Borrowed(name) } else { Cow::Owned(quoted(name)) }
+}
+
+/// Whether `name` matches `pattern`, in which each `*` stands for any characters.
+pub(crate) fn matches(pattern: &str, name: &str) -> bool {
+    let Some((first, rest)) = pattern.split_once('*') else { return pattern == name };
+    let (middle, last) = rest.rsplit_once('*').unwrap_or(("", rest));
+    let inner = name.strip_prefix(first).and_then(|name| name.strip_suffix(last));
+    inner.and_then(|inner| middle.split('*').try_fold(inner, |rest, part| Some(rest.split_once(part)?.1))).is_some()
 }
 
 /// `text` between double quotes, as a string literal.
@@ -82,8 +91,12 @@ impl Path {
             }
             if let Some(rest) = text[at..].strip_prefix('[') {
                 let (index, _) = rest.split_once(']').ok_or(fail("unclosed `[`"))?;
-                let number = index.trim().parse().map_err(|_| fail("an index must be a whole number"))?;
-                segments.push((at, Segment::Index(number)));
+                segments.push(match index.trim() {
+                    "*" => (at, Segment::Key("*".to_owned())),
+                    number => {
+                        (at, Segment::Index(number.parse().map_err(|_| fail("an index must be a whole number"))?))
+                    }
+                });
                 at += index.len() + 2;
                 continue;
             }

@@ -22,12 +22,7 @@ fn syntax_error(span: Range<usize>, message: impl Into<String>) -> Problem {
 /// Scans a whole RON text: any attributes (`#![...]`), followed by exactly one value.
 pub(crate) fn document(text: &str) -> Result<Node, Problem> {
     let mut scanner = Scanner::new(text, 0);
-    scanner.blank()?;
-    while scanner.rest().starts_with('#') {
-        let len = scanner.rest().find(']').ok_or_else(|| scanner.error_here("unclosed attribute"))?;
-        scanner.at += len + 1;
-        scanner.blank()?;
-    }
+    scanner.header()?;
     let root = scanner.value()?;
     scanner.blank()?;
     match scanner.peek() {
@@ -35,6 +30,13 @@ pub(crate) fn document(text: &str) -> Result<Node, Problem> {
         Some(c @ (')' | ']' | '}')) => Err(scanner.error_here(format!("unmatched closing `{c}`"))),
         Some(_) => Err(scanner.error_here("unexpected text after the end of the value")),
     }
+}
+
+/// The name with which the value of a file starts, such as `Scenario`. The rest of the file need not be valid.
+pub fn root_name(text: &str) -> &str {
+    let mut scanner = Scanner::new(text, 0);
+    let rest = scanner.header().map_or("", |()| scanner.rest());
+    &rest[..rest.find(|c: char| !c.is_alphanumeric()).unwrap_or(rest.len())]
 }
 
 /// Scans `text` as exactly one value that is nested `depth` brackets deep. Returns `None` if it is malformed.
@@ -46,6 +48,16 @@ pub(crate) fn value(text: &str, depth: usize) -> Option<Node> {
 pub(crate) fn is_blank(text: &str) -> bool {
     let mut scanner = Scanner::new(text, 0);
     scanner.blank().is_ok() && scanner.peek().is_none()
+}
+
+/// The length of the comment at the start of `text`, without the line break that ends it. An unclosed comment extends to
+/// the end of the text.
+pub fn comment_len(text: &str) -> usize {
+    if text.starts_with("//") {
+        return text.find('\n').unwrap_or(text.len());
+    }
+    let mut scanner = Scanner::new(text, 0);
+    scanner.block_comment().map_or(text.len(), |()| scanner.at)
 }
 
 struct Scanner<'a> {
@@ -83,6 +95,16 @@ impl<'a> Scanner<'a> {
     fn error_here(&self, message: impl Into<String>) -> Problem {
         let len = self.peek().map_or(0, char::len_utf8);
         syntax_error(self.at..self.at + len, message)
+    }
+
+    /// Skips the comments and attributes before the value of a file.
+    fn header(&mut self) -> Result<(), Problem> {
+        self.blank()?;
+        while self.rest().starts_with('#') {
+            self.at += self.rest().find(']').ok_or_else(|| self.error_here("unclosed attribute"))? + 1;
+            self.blank()?;
+        }
+        Ok(())
     }
 
     /// Skips blanks and comments.

@@ -9,7 +9,7 @@ use crate::codes::Code;
 use crate::diagnostic::{Diagnostic, Location};
 use crate::document::Document;
 use crate::outline::{Body, Group, Kind, Node, Outline, is_identifier, is_number};
-use crate::path::{Path, Segment, outside_quotes, quoted};
+use crate::path::{self, Path, Segment, outside_quotes, quoted};
 use crate::scan;
 use crate::source::{Origin, Source};
 use crate::suggest::did_you_mean;
@@ -54,10 +54,9 @@ pub(crate) struct Edit {
 }
 
 impl Edit {
-    /// Computes the text edit for the `--set` override `argument`. `index` is its index among the overrides applied to
-    /// the source.
-    pub(crate) fn new(outline: &Outline<'_>, argument: &str, index: usize) -> Result<Edit, Diagnostic> {
-        let argument = Argument::read(argument)?;
+    /// Computes the text edit for an override without wildcards. `index` is its index among the overrides applied to the
+    /// source.
+    pub(crate) fn new(outline: &Outline<'_>, argument: &Argument<'_>, index: usize) -> Result<Edit, Diagnostic> {
         let names = argument.names();
         let (hit, rest) = outline.follow(&names);
         let value = argument.parts(index, rest.is_empty() && matches!(hit.node.kind, Kind::Text));
@@ -82,7 +81,8 @@ impl Edit {
 }
 
 /// A parsed `--set` argument.
-struct Argument<'a> {
+#[derive(Clone)]
+pub(crate) struct Argument<'a> {
     text: &'a str,
     /// The path's segments and where each begins in `text`.
     path: Vec<(usize, Segment)>,
@@ -91,7 +91,7 @@ struct Argument<'a> {
 }
 
 impl<'a> Argument<'a> {
-    fn read(text: &'a str) -> Result<Argument<'a>, Diagnostic> {
+    pub(crate) fn read(text: &'a str) -> Result<Argument<'a>, Diagnostic> {
         let fail = |at: usize, message: &str| {
             let end = text[at..].chars().next().map_or(at, |c| at + c.len_utf8());
             Diagnostic::at(Code::Override, Location { file: "--set", text, span: at..end }, message)
@@ -124,8 +124,42 @@ impl<'a> Argument<'a> {
         Ok(Argument { value: &argument.value[value.span.clone()], value_at: value_at + value.span.start, ..argument })
     }
 
-    fn names(&self) -> Vec<Segment> {
+    pub(crate) fn names(&self) -> Vec<Segment> {
         self.path.iter().map(|(_, segment)| segment.clone()).collect()
+    }
+
+    /// One argument for each value that the wildcards of the path match. Step `from` is the first that may be one.
+    pub(crate) fn expanded(&self, outline: &Outline<'_>, from: usize) -> Result<Vec<Argument<'a>>, Diagnostic> {
+        let is_wildcard = |(at, segment): &(usize, Segment)| {
+            matches!(segment, Segment::Key(name) if name.contains('*')) && !self.text[*at..].starts_with('"')
+        };
+        let Some(step) = (from..self.path.len()).find(|step| is_wildcard(&self.path[*step])) else {
+            return Ok(vec![self.clone()]);
+        };
+        let names = self.names();
+        let (hit, rest) = outline.follow(&names[..=step]);
+        let matched: Vec<Segment> = match (rest, &hit.node.kind) {
+            // A key that has an asterisk of its own matches only itself.
+            ([], _) => vec![names[step].clone()],
+            ([Segment::Key(pattern)], Kind::Group(Group { body: Body::List(items), .. })) if pattern == "*" => {
+                (0..items.len()).map(Segment::Index).collect()
+            }
+            ([Segment::Key(pattern)], _) => {
+                let keys = hit.node.entries().unwrap_or_default().iter().map(|entry| &entry.name);
+                keys.filter(|name| path::matches(pattern, name)).cloned().map(Segment::Key).collect()
+            }
+            _ => Vec::new(),
+        };
+        if matched.is_empty() {
+            return Err(self.path_not_found(outline, &names[..=step], hit.node, rest));
+        }
+        let mut expanded = Vec::new();
+        for segment in matched {
+            let mut argument = self.clone();
+            argument.path[step].1 = segment;
+            expanded.extend(argument.expanded(outline, step + 1)?);
+        }
+        Ok(expanded)
     }
 
     /// Whether the value is meant as RON, rather than as an unquoted string.
@@ -140,7 +174,7 @@ impl<'a> Argument<'a> {
     }
 
     /// The value as RON, with any missing quotes added. `for_text` is true if it replaces a string.
-    fn parts(&self, index: usize, for_text: bool) -> Vec<(String, Origin)> {
+    pub(crate) fn parts(&self, index: usize, for_text: bool) -> Vec<(String, Origin)> {
         let exact = Origin::Argument(index, self.value_at);
         // `None` stays unquoted, so that it can clear an optional string.
         let is_word = is_identifier(self.value) && self.value != "None";

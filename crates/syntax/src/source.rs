@@ -1,15 +1,16 @@
-//! The text of a scenario, with the origin of each byte: the file or a `--set` argument.
+//! The text of a scenario, with the origin of each byte: a file or a `--set` argument.
 //!
-//! Overrides edit the text, but diagnostics must quote what the user wrote. The text is therefore tracked in a piece
+//! Composition and overrides edit the text, but diagnostics must quote what the user wrote. The text is therefore tracked in a piece
 //! table, in which each piece records its origin.
 
 use std::fs::{self, File};
 use std::io::{self, Read};
 use std::ops::Range;
-use std::path::Path as FilePath;
+use std::path::{Path as FilePath, PathBuf};
 use std::sync::Arc;
 
 use crate::codes::Code;
+use crate::composition::Composition;
 use crate::diagnostic::{Diagnostic, Location, count};
 use crate::suggest::closest;
 use crate::{outages, scan};
@@ -20,22 +21,35 @@ const NAMES_SHOWN: usize = 10;
 /// The largest scenario file that is read, in bytes: 32 MiB.
 pub const SIZE_MAX: u64 = 32 << 20;
 
-/// The text of a scenario file, both in its original form and with overrides applied.
+/// The text of a scenario, both as it is written and with its composition and overrides applied.
 #[derive(Clone, Debug)]
 pub struct Source {
-    name: String,
     text: String,
-    file: Arc<str>,
-    arguments: Vec<String>,
-    /// The piece table: the length in bytes and the origin of each piece, in order.
+    /// The scenario's own file, followed by those that it extends.
+    pub(crate) files: Arc<[WrittenFile]>,
+    pub(crate) arguments: Vec<String>,
+    /// The piece table: the end offset and the origin of each piece, in order.
     pieces: Vec<(usize, Origin)>,
+    /// The layers from which the text was composed, if it was.
+    pub(crate) composition: Option<Arc<Composition>>,
+}
+
+/// A file as it is written.
+#[derive(Clone, Debug)]
+pub(crate) struct WrittenFile {
+    pub(crate) name: String,
+    pub(crate) text: Arc<str>,
+    /// The file's folder, relative to that of the scenario. `None` for a built-in scenario that is extended.
+    pub(crate) folder: Option<PathBuf>,
 }
 
 /// Where a piece of the edited scenario text came from.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Origin {
-    /// The file, starting at this byte offset.
-    File(usize),
+    /// A file: its index, and the starting byte offset in it.
+    File(usize, usize),
+    /// Text that the printer added. The fields are the file and the offset that diagnostics should point to.
+    Printed(usize, usize),
     /// An override: its index, and the starting byte offset in its argument.
     Argument(usize, usize),
     /// Punctuation that an override added, such as a quote or comma. The fields are the override's index, and the
@@ -45,11 +59,28 @@ pub(crate) enum Origin {
 
 impl Origin {
     /// The origin of the position that is `bytes` bytes later in the same piece.
-    fn after(self, bytes: usize) -> Origin {
+    pub(crate) fn after(self, bytes: usize) -> Origin {
         match self {
-            Origin::File(at) => Origin::File(at + bytes),
+            Origin::File(file, at) => Origin::File(file, at + bytes),
             Origin::Argument(index, at) => Origin::Argument(index, at + bytes),
-            Origin::Glue(..) => self,
+            Origin::Printed(..) | Origin::Glue(..) => self,
+        }
+    }
+
+    /// The origin of added text that points to this position.
+    pub(crate) fn pinned(self) -> Origin {
+        match self {
+            Origin::File(file, at) => Origin::Printed(file, at),
+            Origin::Argument(index, at) => Origin::Glue(index, at),
+            Origin::Printed(..) | Origin::Glue(..) => self,
+        }
+    }
+
+    /// The index of the file, unless the text came from an override.
+    pub(crate) fn file(self) -> Option<usize> {
+        match self {
+            Origin::File(file, _) | Origin::Printed(file, _) => Some(file),
+            Origin::Argument(..) | Origin::Glue(..) => None,
         }
     }
 }
@@ -58,16 +89,24 @@ impl Source {
     /// A source named `name` (for messages) with the text `text`.
     pub fn new(name: impl Into<String>, text: impl Into<String>) -> Source {
         let text: String = text.into();
-        let pieces = vec![(text.len(), Origin::File(0))];
-        Source { name: name.into(), file: text.as_str().into(), text, arguments: Vec::new(), pieces }
+        let file = WrittenFile { name: name.into(), text: text.as_str().into(), folder: Some(PathBuf::new()) };
+        let pieces = vec![(text.len(), Origin::File(0, 0))];
+        Source { text, files: Arc::new([file]), arguments: Vec::new(), pieces, composition: None }
     }
 
-    /// Reads the file at `path`. If there is none, reads the [built-in outage](outages) of that name.
+    /// A source with the same files and arguments, whose `text` consists of other `pieces` of them.
+    pub(crate) fn with_text(&self, text: String, pieces: Vec<(usize, Origin)>) -> Source {
+        let (files, composition) = (self.files.clone(), self.composition.clone());
+        Source { text, files, arguments: self.arguments.clone(), pieces, composition }
+    }
+
+    /// Reads the file at `path`, and merges it with the files that it extends. If there is none, reads the
+    /// [built-in outage](outages) of that name.
     ///
     /// # Errors
     ///
     /// The file is missing, a folder, unreadable, larger than [`SIZE_MAX`] (checked from its metadata if possible) or
-    /// not UTF-8, or it contains only comments.
+    /// not UTF-8, it contains only comments, or it cannot be composed.
     pub fn read(path: &str) -> Result<Source, Diagnostic> {
         Source::read_or_built_in(path, outages::OUTAGES)
     }
@@ -79,9 +118,17 @@ impl Source {
     ///
     /// The file is unreadable, too large, not UTF-8 or empty, as for [`Source::read`].
     pub fn read_or_built_in(path: &str, built_in: &[(&str, &str)]) -> Result<Source, Diagnostic> {
+        let folder = FilePath::new(path).parent().unwrap_or(FilePath::new(""));
+        Source::read_as_written(path, built_in)?.composed(folder, built_in)
+    }
+
+    /// Reads a file as [`read_or_built_in`](Source::read_or_built_in) does, but does not compose it.
+    #[doc(hidden)]
+    pub fn read_as_written(path: &str, built_in: &[(&str, &str)]) -> Result<Source, Diagnostic> {
         if let Some((_, text)) = built_in.iter().find(|(name, _)| *name == path && !FilePath::new(path).is_file()) {
             let local = format!("{path}.ron");
-            return if FilePath::new(&local).is_file() { Source::read(&local) } else { Ok(Source::new(path, *text)) };
+            let is_local = FilePath::new(&local).is_file();
+            return if is_local { Source::read_as_written(&local, &[]) } else { Ok(Source::new(path, *text)) };
         }
         let fail = |error: io::Error| unreadable(path, &error, built_in);
         let metadata = fs::metadata(path).map_err(fail)?;
@@ -121,7 +168,7 @@ impl Source {
 
     /// The file's name, as given.
     pub fn name(&self) -> &str {
-        &self.name
+        &self.files[0].name
     }
 
     /// The text, with its overrides.
@@ -146,86 +193,108 @@ impl Source {
         let mut text = String::new();
         let mut pieces = Vec::new();
         for (start, end) in starts.zip(ends) {
+            self.copy_pieces(start..end, &mut pieces);
             text.push_str(&self.text[start..end]);
-            pieces.extend(self.cut(start..end));
         }
-        Source { name: self.name.clone(), file: self.file.clone(), arguments: self.arguments.clone(), text, pieces }
+        self.with_text(text, pieces)
     }
 
     /// Maps `span` to its location in the original file or `--set` argument.
     pub(crate) fn place(&self, span: Range<usize>) -> Location<'_> {
-        let (origin, start) = self.origin(span.start);
-        let last = (!span.is_empty()).then(|| self.origin(span.end - 1)).filter(|last| last.0 == origin);
-        let span = start..last.map_or(start, |last| start.max(last.1 + 1));
+        let first = self.location(self.origin(span.start), 0);
+        let last = (!span.is_empty()).then(|| self.location(self.origin(span.end - 1), 1));
+        let end = last.filter(|last| std::ptr::eq(last.text, first.text)).map_or(0, |last| last.span.end);
+        Location { span: first.span.start..end.max(first.span.start), ..first }
+    }
+
+    /// The location of `len` bytes at `origin`.
+    pub(crate) fn location(&self, origin: Origin, len: usize) -> Location<'_> {
         match origin {
-            None => Location { file: &self.name, text: &self.file, span },
-            Some(index) => Location { file: "--set", text: &self.arguments[index], span },
+            Origin::File(file, at) | Origin::Printed(file, at) => {
+                Location { file: &self.files[file].name, text: &self.files[file].text, span: at..at + len }
+            }
+            Origin::Argument(index, at) | Origin::Glue(index, at) => {
+                Location { file: "--set", text: &self.arguments[index], span: at..at + len }
+            }
         }
+    }
+
+    /// Where each of the bytes at `offsets` was written: `shop.ron:12`, or `--set`.
+    #[doc(hidden)]
+    pub fn positions(&self, offsets: &[usize]) -> Vec<String> {
+        let lines = self.file_lines();
+        let position = |offset: &usize| match self.origin(*offset) {
+            Origin::File(file, at) | Origin::Printed(file, at) => {
+                format!("{}:{}", self.files[file].name, lines[file].number(at))
+            }
+            Origin::Argument(..) | Origin::Glue(..) => "--set".to_owned(),
+        };
+        offsets.iter().map(position).collect()
+    }
+
+    pub(crate) fn file_lines(&self) -> Vec<Lines> {
+        self.files.iter().map(|file| Lines::new(&file.text)).collect()
     }
 
     /// Whether the byte `offset` of the text came from an override.
     #[doc(hidden)]
     pub fn is_override(&self, offset: usize) -> bool {
-        self.origin(offset).0.is_some()
+        self.origin(offset).file().is_none()
     }
 
-    /// Whether an override has replaced any part of a line of the file. `span` is the line's current range, including
-    /// its line break.
-    pub(crate) fn is_replaced(&self, span: Range<usize>) -> bool {
-        let (None, last) = self.origin(span.end - 1) else { return true };
-        let begin = self.file.as_bytes()[..last].iter().rposition(|byte| *byte == b'\n').map_or(0, |end| end + 1);
-        let left = self.cut(span).into_iter().filter(|(_, origin)| matches!(origin, Origin::File(_)));
-        left.map(|(len, _)| len).sum::<usize>() < last + 1 - begin
+    /// Traces the byte at `offset` to its origin.
+    pub(crate) fn origin(&self, offset: usize) -> Origin {
+        let index = self.pieces.partition_point(|(end, _)| *end <= offset);
+        let origin = self.pieces.get(index).map(|(_, origin)| origin.after(offset - self.piece_start(index)));
+        origin.unwrap_or(Origin::File(0, self.files[0].text.len()))
     }
 
-    /// Traces the byte at `offset` to its origin. Returns the index of the `--set` override that supplied it (`None`
-    /// for the file), and its offset within that argument or file.
-    fn origin(&self, offset: usize) -> (Option<usize>, usize) {
-        let mut begin = 0;
-        for &(len, origin) in &self.pieces {
-            if offset < begin + len {
-                return match origin.after(offset - begin) {
-                    Origin::File(at) => (None, at),
-                    Origin::Argument(index, at) | Origin::Glue(index, at) => (Some(index), at),
-                };
-            }
-            begin += len;
-        }
-        (None, self.file.len())
-    }
-
-    /// The number of overrides that have been applied.
-    pub(crate) fn argument_count(&self) -> usize {
-        self.arguments.len()
-    }
-
-    /// Remembers an override's argument for messages.
-    pub(crate) fn add_argument(&mut self, argument: &str) {
-        self.arguments.push(argument.to_owned());
+    fn piece_start(&self, index: usize) -> usize {
+        index.checked_sub(1).map_or(0, |before| self.pieces[before].0)
     }
 
     /// Puts `parts` in place of the bytes `span`.
     pub(crate) fn replace(&mut self, span: Range<usize>, parts: &[(String, Origin)]) {
-        let mut pieces = self.cut(0..span.start);
-        pieces.extend(parts.iter().map(|(text, origin)| (text.len(), *origin)));
-        pieces.extend(self.cut(span.end..self.text.len()));
+        let mut pieces = Vec::with_capacity(self.pieces.len() + parts.len() + 1);
+        self.copy_pieces(0..span.start, &mut pieces);
+        parts.iter().for_each(|(text, origin)| add_piece(&mut pieces, text.len(), *origin));
+        self.copy_pieces(span.end..self.text.len(), &mut pieces);
         self.pieces = pieces;
         self.text.replace_range(span, &parts.iter().map(|(text, _)| text.as_str()).collect::<String>());
     }
 
-    /// Returns the piece table entries that cover the bytes `span`, trimmed to that range.
-    fn cut(&self, span: Range<usize>) -> Vec<(usize, Origin)> {
-        let mut cut = Vec::new();
-        let mut begin = 0;
-        for &(len, origin) in &self.pieces {
-            let from = span.start.max(begin);
-            let to = span.end.min(begin + len);
-            if from < to {
-                cut.push((to - from, origin.after(from - begin)));
-            }
-            begin += len;
+    /// Appends the pieces that cover the bytes `span` to `pieces`, trimmed to that range.
+    fn copy_pieces(&self, span: Range<usize>, pieces: &mut Vec<(usize, Origin)>) {
+        let mut from = span.start;
+        let mut index = self.pieces.partition_point(|(end, _)| *end <= from);
+        while from < span.end {
+            let (end, origin) = self.pieces[index];
+            add_piece(pieces, end.min(span.end) - from, origin.after(from - self.piece_start(index)));
+            from = end;
+            index += 1;
         }
-        cut
+    }
+}
+
+fn add_piece(pieces: &mut Vec<(usize, Origin)>, len: usize, origin: Origin) {
+    pieces.push((pieces.last().map_or(0, |(end, _)| *end) + len, origin));
+}
+
+/// The byte offsets at which the lines of a text start.
+pub(crate) struct Lines(Vec<usize>);
+
+impl Lines {
+    pub(crate) fn new(text: &str) -> Lines {
+        Lines([0].into_iter().chain(text.match_indices('\n').map(|(at, _)| at + 1)).collect())
+    }
+
+    /// The number of the line with the byte `offset`, from 1.
+    pub(crate) fn number(&self, offset: usize) -> usize {
+        self.0.partition_point(|start| *start <= offset)
+    }
+
+    pub(crate) fn start(&self, number: usize) -> usize {
+        self.0[number - 1]
     }
 }
 

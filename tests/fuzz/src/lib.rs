@@ -3,6 +3,7 @@
 //!
 //! `tests/system/fuzzing.rs` includes this file, so every test run compiles the targets and runs them briefly.
 
+use gameday_syntax::tree::Item;
 use import::File;
 use language::schema::Scenario;
 use language::text::{Outline, Source};
@@ -42,6 +43,29 @@ fn parse(source: &Source) {
     let _ = source.guesses();
     if let Err(diagnostic) = Scenario::from_source(source) {
         assert!(diagnostic.render(false).contains(&*diagnostic.file), "an error must name its file");
+    }
+}
+
+/// Fuzzes the formatter, composition, and the scanner with which an editor reads half-typed files.
+pub fn composition(data: &[u8]) {
+    let text = text(data);
+    gameday_editor::inspect(&text, text.floor_char_boundary(text.len() / 2));
+    let source = Source::new("fuzz.ron", &text);
+    let Ok(tree) = Item::parse(&source) else { return };
+    let formatted = tree.file();
+    let again = Item::parse(&Source::new("", &formatted)).expect("a formatted file is valid");
+    assert_eq!((again.compact(), again.file()), (tree.compact(), formatted));
+    // Only the built-in base can be extended, so that no file is opened.
+    let mut bases = Vec::new();
+    tree.get("extends").into_iter().for_each(|field| field.walk(&mut |item| bases.extend(item.as_string())));
+    if bases.iter().any(|base| base != "base") {
+        return;
+    }
+    let composed = source.composed(std::path::Path::new(""), &[("base", SCENARIO)]);
+    let selected = composed.and_then(|own| own.clone().set_all(&own.combinations()[0].overrides()));
+    match selected {
+        Ok(source) => parse(&source),
+        Err(diagnostic) => assert!(diagnostic.render(false).contains(&*diagnostic.file)),
     }
 }
 

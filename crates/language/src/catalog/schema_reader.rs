@@ -320,7 +320,8 @@ impl<'a> Types<'a> {
         }
         if let Some(fields) = self.fields(schema) {
             let has_example = |field: &Value| {
-                field.get("default").is_some_and(|set| !set.is_null()) || field.get("examples").is_some()
+                !self.is_compact && field.get("default").is_some_and(|set| !set.is_null())
+                    || field.get("examples").is_some()
             };
             let shown = fields.into_iter().filter(|(_, field, needed)| *needed || has_example(field));
             let shown = shown.map(|(name, field, _)| format!("{name}: {}", self.example(field)));

@@ -280,7 +280,8 @@ fn without(source: &Source, roles: &[Role]) -> Source {
 /// The names of the settings that are declared for the type `owner`.
 pub(crate) fn names(owner: Option<&str>) -> Vec<&'static str> {
     let fields = settings().iter().map(|setting| setting.field());
-    fields.filter(|field| Some(field.owner) == owner && field.role != Role::Details).map(Field::name).collect()
+    let declared = fields.filter(|field| Some(field.owner) == owner && field.role != Role::Details).map(Field::name);
+    declared.chain(gameday_syntax::composition::FIELDS.into_iter().filter(|_| owner == Some("Scenario"))).collect()
 }
 
 /// The JSON schema of a scenario, including the declared settings.

@@ -4,6 +4,8 @@
 
 use std::collections::BTreeSet;
 
+use gameday_syntax::composition;
+
 use super::Scenario;
 use crate::text::{Segment, Source, overridden_path};
 
@@ -18,6 +20,8 @@ pub(crate) struct Sections {
     fields: BTreeSet<String>,
     /// The keys of the changed entries, for each of [`MAPS`].
     entries: [BTreeSet<String>; 3],
+    /// Whether an override can change any section, as a parameter does.
+    are_all: bool,
 }
 
 impl Sections {
@@ -26,12 +30,17 @@ impl Sections {
         for argument in overrides {
             let mut path = overridden_path(argument).into_iter();
             let Some(Segment::Key(field)) = path.next() else { continue };
+            sections.are_all |= field.contains('*') || composition::FIELDS.contains(&field.as_str());
             match (MAPS.iter().position(|map| *map == field), path.next()) {
-                (Some(map), Some(Segment::Key(key))) => sections.entries[map].insert(key),
+                (Some(map), Some(Segment::Key(key))) if !key.contains('*') => sections.entries[map].insert(key),
                 _ => sections.fields.insert(field),
             };
         }
         sections
+    }
+
+    pub(crate) fn are_all(&self) -> bool {
+        self.are_all
     }
 
     fn entries_of(&self, field: &str) -> Option<&BTreeSet<String>> {
@@ -40,7 +49,7 @@ impl Sections {
 
     /// Whether the entry `key` of the map `field` is changed.
     pub(crate) fn contains(&self, field: &str, key: &str) -> bool {
-        self.fields.contains(field) || self.entries_of(field).is_some_and(|keys| keys.contains(key))
+        self.are_all || self.fields.contains(field) || self.entries_of(field).is_some_and(|keys| keys.contains(key))
     }
 
     /// Whether `field`, or its entry `key`, must be parsed again after the overrides, because it is changed or is

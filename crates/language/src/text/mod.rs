@@ -17,7 +17,7 @@ mod tests;
 pub use gameday_syntax::codes::Code;
 pub use gameday_syntax::diagnostic::{Diagnostic, Diagnostics, Problem};
 pub(crate) use gameday_syntax::document::Document;
-pub use gameday_syntax::guess::{GUESS, Guess};
+pub use gameday_syntax::guess::Guess;
 pub use gameday_syntax::outline::{Member, Outline};
 pub use gameday_syntax::path::key;
 #[doc(hidden)]
@@ -26,6 +26,7 @@ pub(crate) use gameday_syntax::path::{Path, Segment};
 pub(crate) use gameday_syntax::set::overridden_path;
 pub use gameday_syntax::source::{SIZE_MAX, Source};
 pub use gameday_syntax::suggest::{closest, did_you_mean};
+pub use gameday_syntax::tree::GUESS;
 pub use parse::{deserialize, parse};
 pub(crate) use write::{compact, inline};
 pub use write::{write, write_explained};

@@ -51,49 +51,61 @@ fn styled<T: Serialize>(value: &T, style: PrettyConfig) -> String {
 }
 
 /// Serialises `value` with [`write()`], and adds a `// default` comment to each field that is omitted in `source`, the
-/// text that `value` was parsed from.
+/// text that `value` was parsed from. If `source` is composed, each other value gets a comment with its file and line.
 pub fn write_explained<T: Serialize>(name: &str, value: &T, source: &Source) -> String {
     let text = write(name, value);
     let (Ok(resolved), Ok(given)) = (Outline::parse(&text), Outline::parse(source.text())) else { return text };
-    let mut ends = Vec::new();
-    collect_defaults(&resolved.root, &mut Path::default(), &given, &mut ends);
-    // Add one comment per line, even if several defaults end on it.
-    let mut lines: Vec<usize> = ends.into_iter().filter_map(|end| Some(end + text[end..].find('\n')?)).collect();
-    lines.sort_unstable();
-    lines.dedup();
-    let mut explained = String::with_capacity(text.len() + 16 * lines.len());
+    let mut values = Vec::new();
+    collect_values(&resolved.root, &mut Path::default(), &given, &mut values);
+    values.retain(|(_, written)| written.is_none() || source.is_composed());
+    let written: Vec<usize> = values.iter().filter_map(|(_, written)| *written).collect();
+    let mut positions = source.positions(&written).into_iter();
+    let mut explained = String::with_capacity(text.len() + 16 * values.len());
     let mut done = 0;
-    for end in lines {
-        explained.push_str(&text[done..end]);
-        explained.push_str(" // default");
-        done = end;
+    for (end, written) in values {
+        let position = written.and_then(|_| positions.next());
+        // Add one comment per line, even if several values end on it.
+        if let Some(line_end) = text[end..].find('\n').map(|len| end + len).filter(|line_end| *line_end > done) {
+            explained.extend([&text[done..line_end], " // ", position.as_deref().unwrap_or("default")]);
+            done = line_end;
+        }
     }
     explained + &text[done..]
 }
 
-/// Collects the end offsets of the fields that the original file, `given`, omits, so that they can be marked `//
-/// default`. Fields nested in an omitted field are skipped.
-fn collect_defaults(node: &Node, path: &mut Path, given: &Outline<'_>, ends: &mut Vec<usize>) {
-    let Kind::Group(group) = &node.kind else { return };
+/// Collects the end offset of each value below `node`, with its offset in the original text, `given`. A field that the
+/// original omits has none, and what is nested in it is skipped.
+fn collect_values(node: &Node, path: &mut Path, given: &Outline<'_>, values: &mut Vec<(usize, Option<usize>)>) {
+    let Kind::Group(group) = &node.kind else {
+        return values.push((node.span.end, Some(given.follow(&path.0).0.node.span.start)));
+    };
     match &group.body {
         Body::Struct(entries) | Body::Map(entries) => {
             for entry in entries {
                 path.0.push(Segment::Key(entry.name.clone()));
-                if given.follow(&path.0).1.is_empty() {
-                    collect_defaults(&entry.value, path, given, ends);
+                let (parent, missing) = given.follow(&path.0);
+                let is_derived =
+                    || parent.node.entries().unwrap_or_default().iter().any(|own| is_percentile(&own.name));
+                if missing.is_empty() || is_derived() {
+                    collect_values(&entry.value, path, given, values);
                 } else {
-                    ends.push(entry.value.span.end);
+                    values.push((entry.value.span.end, None));
                 }
                 path.0.pop();
             }
         }
-        Body::Tuple(items) if items.len() == 1 => collect_defaults(&items[0], path, given, ends),
+        Body::Tuple(items) if items.len() == 1 => collect_values(&items[0], path, given, values),
         Body::Tuple(items) | Body::List(items) => {
             for (index, item) in items.iter().enumerate() {
                 path.0.push(Segment::Index(index));
-                collect_defaults(item, path, given, ends);
+                collect_values(item, path, given, values);
                 path.0.pop();
             }
         }
     }
+}
+
+/// Whether `field` is a percentile, from which the parameters of a distribution are derived.
+fn is_percentile(field: &str) -> bool {
+    field.strip_prefix('p').is_some_and(|digits| digits.parse::<u16>().is_ok())
 }
