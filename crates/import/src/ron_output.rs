@@ -1,17 +1,11 @@
-//! Represents the scenario as a tree of values, each with its origin, and formats that tree as RON.
+//! Represents the scenario as entries that cite their origins in the configuration, and writes them as a RON tree.
 //!
-//! Values that fit stay on one line, and comments go above the value that they describe. An entry without an origin
-//! inherits its parent's.
+//! An entry without an origin inherits its parent's.
+
+use gameday_syntax::tree::{INDENT, Item, WIDTH, comment_lines};
 
 use crate::field_accounting::Citations;
 use crate::value_origin::{DraftValue, Origin, Sourced};
-
-/// The maximum line length.
-const WIDTH: usize = 120;
-const INDENT: &str = "    ";
-
-/// The comment that marks a guessed value in the scenario file. The `language` crate counts the lines that have it.
-const GUESS: &str = " // guess";
 
 /// A RON value.
 #[derive(Clone, Debug)]
@@ -48,7 +42,7 @@ enum Presence {
 
 /// Builds a quoted and escaped RON string.
 pub(crate) fn text(text: impl AsRef<str>) -> Ron {
-    Ron::Plain(format!("\"{}\"", text.as_ref().replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n")))
+    plain(Item::string(text.as_ref()).head())
 }
 
 pub(crate) fn plain(value: impl ToString) -> Ron {
@@ -247,122 +241,33 @@ impl Entry {
         self.is_value() && (!self.origins.is_empty() || self.children().iter().any(Entry::has_origins))
     }
 
-    /// Formats the entry as one line of at most `width`. Returns the line, and whether it contains a guess. Returns
-    /// `None` if the line does not fit, if a nested entry has comments, or if it would be unclear which value a `//
-    /// guess` mark refers to.
-    fn flat(&self, width: usize) -> Option<(String, bool)> {
-        let mut line = self.key.clone();
-        let mut has_guess = false;
-        match &self.value {
-            Ron::Plain(value) => line.push_str(value),
+    /// The entry as an item of a tree, `depth` levels below the root.
+    fn item(&self, depth: usize) -> Item {
+        let item = match &self.value {
+            Ron::Plain(value) => Item::literal(value),
             Ron::Group(name, open, entries) => {
-                let mut parts = Vec::new();
-                let mut left = width.checked_sub(line.len() + name.len())?;
-                for entry in written(entries) {
-                    let (part, is_guess) = entry.comments.is_empty().then(|| entry.flat(left))??;
-                    left = left.checked_sub(part.len())?;
-                    has_guess |= is_guess;
-                    parts.push(part);
-                }
-                if has_guess && parts.len() > 1 {
-                    return None;
-                }
-                line.push_str(&group(name, *open, &parts));
-                if line.len() > width {
-                    return None;
-                }
+                Item::group(name, *open, written(entries).map(|entry| entry.item(depth + 1)).collect())
             }
-        }
-        Some((line, has_guess || self.has_guess()))
-    }
-
-    fn write(&self, depth: usize, out: &mut String) {
-        let indent = INDENT.repeat(depth);
-        for comment in &self.comments {
-            write_comment(comment, &indent, out);
-        }
-        let mark = |is_guess| if is_guess { GUESS } else { "" };
-        let width = if depth == 0 { 0 } else { WIDTH.saturating_sub(indent.len() + 1 + GUESS.len()) };
-        if let Some((line, has_guess)) = self.flat(width) {
-            return out.extend([indent.as_str(), &line, ",", mark(has_guess), "\n"]);
-        }
-        let Ron::Group(name, open, entries) = &self.value else { unreachable!("a plain value is always flat") };
-        let mut opening = format!("{}{name}{open}", self.key);
-        let mut closing = close(*open).to_string();
-        let mut inner: Vec<&Entry> = written(entries).collect();
-        // If a group contains only one nested group, put their opening brackets on one line, and likewise their closing
-        // brackets.
-        while let [only] = inner[..]
-            && let Ron::Group(name, open, entries) = &only.value
-            && only.comments.is_empty()
-            && only.key.is_empty()
-            && !only.has_guess()
-        {
-            opening.push_str(&format!("{name}{open}"));
-            closing.insert(0, close(*open));
-            inner = written(entries).collect();
-        }
-        out.extend([indent.as_str(), &opening, "\n"]);
-        inner.iter().for_each(|entry| entry.write(depth + 1, out));
-        out.extend([indent.as_str(), &closing, if depth == 0 { "" } else { "," }, mark(self.has_guess()), "\n"]);
+        };
+        let mut item = if self.has_guess() { item.guessed() } else { item }.named(self.key.trim_end_matches(": "));
+        let width = WIDTH.saturating_sub(INDENT.len() * depth);
+        item.comments_mut().extend(self.comments.iter().flat_map(|comment| comment_lines(comment, width)));
+        item
     }
 }
 
 impl Ron {
     /// The value on one line, without comments.
     pub(crate) fn line(&self) -> String {
-        match self {
-            Ron::Plain(value) => value.clone(),
-            Ron::Group(name, open, entries) => {
-                let parts: Vec<String> =
-                    written(entries).map(|entry| format!("{}{}", entry.key, entry.value.line())).collect();
-                group(name, *open, &parts)
-            }
-        }
+        element(self.clone()).item(0).compact()
     }
-}
-
-fn group(name: &str, open: char, parts: &[String]) -> String {
-    let space = if open == '{' && !parts.is_empty() { " " } else { "" };
-    format!("{name}{open}{space}{}{space}{}", parts.join(", "), close(open))
-}
-
-fn close(open: char) -> char {
-    match open {
-        '(' => ')',
-        '[' => ']',
-        _ => '}',
-    }
-}
-
-/// Appends `comment` to `out`, wrapped to the line width.
-pub(crate) fn write_comment(comment: &str, indent: &str, out: &mut String) {
-    let mut line = format!("{indent}//");
-    // Continuation lines keep the comment's indentation. In a list item, they align with the first word.
-    let mut margin = " ".repeat(1 + comment.len() - comment.trim_start().len());
-    let empty = line.len();
-    for word in comment.split_whitespace() {
-        if line.len() > empty && line.len() + 1 + word.len() > WIDTH {
-            out.push_str(&line);
-            out.push('\n');
-            line = format!("{indent}//");
-            if comment.trim_start().starts_with("- ") {
-                margin = " ".repeat(3 + comment.len() - comment.trim_start().len());
-            }
-        }
-        line.push_str(if line.len() == empty { &margin } else { " " });
-        line.push_str(word);
-    }
-    out.push_str(&line);
-    out.push('\n');
 }
 
 /// Renders a scenario file: the `header` comments, followed by `root`.
 pub(crate) fn file(header: &[String], root: &Entry) -> String {
-    let mut out = String::new();
-    header.iter().for_each(|comment| write_comment(comment, "", &mut out));
-    root.write(0, &mut out);
-    out
+    let mut item = root.item(0);
+    item.comments_mut().splice(0..0, header.iter().flat_map(|comment| comment_lines(comment, WIDTH)));
+    item.file()
 }
 
 #[cfg(test)]

@@ -5,6 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+pub(crate) use gameday_syntax::tree::Provenance as Mark;
 use telemetry::Latency;
 
 use crate::distribution_fit::Shape;
@@ -44,13 +45,6 @@ pub(crate) struct Objection {
     pub(crate) is_mismatch: bool,
     /// The objection as a complete sentence.
     pub(crate) text: String,
-}
-
-/// Whether a value was measured or guessed. This is written as a comment beside the value in the scenario file.
-#[derive(Clone, Debug, PartialEq)]
-pub(crate) enum Mark {
-    Measured(String),
-    Guess,
 }
 
 /// A capacity limit or other property that calibration could not determine from the telemetry.

@@ -4,7 +4,7 @@ use language::schema::{Call, Step, walk};
 use language::text::key;
 use models::component::Component;
 
-use super::{Base, PROXY_TIME, service_path};
+use super::{Base, service_path};
 
 pub(crate) struct BaseEndpoint<'a> {
     pub(crate) name: &'a str,
@@ -128,7 +128,7 @@ fn role(base: &Base<'_>, path: &str, steps: &[Step], has_calls: bool) -> Role {
         let path = format!("{path}[{index}]");
         let is_open = base.is_open(&path);
         match step {
-            _ if base.span(&path).is_some_and(|span| base.line_after(span.end).contains(PROXY_TIME)) => {}
+            _ if base.is_proxy_time(&path) => {}
             Step::Work(_) | Step::Sleep(_) | Step::RecordedWork => {
                 has_time |= is_open || !matches!(step, Step::Sleep(_));
                 has_open_time |= is_open;

@@ -1,7 +1,7 @@
 //! The scenario that calibration starts from: its settings, its text, and which of its values may be replaced.
 //!
-//! This base scenario is imported from configuration, given with `--into`, or empty. A value may be replaced if its
-//! line is marked `// guess` or `// measured:`.
+//! This base scenario is imported from configuration, given with `--into`, or empty. A value may be replaced if it
+//! is marked `// guess` or `// measured:`.
 
 mod endpoints;
 mod guess_comment_scope;
@@ -9,16 +9,15 @@ mod service_matching;
 
 use std::ops::Range;
 
+use gameday_syntax::tree::{Item, Mark, Provenance};
 use language::schema::{Scenario, Service};
-use language::text::{Diagnostics, GUESS, Outline, Source, key};
+use language::text::{Diagnostics, Outline, Source, key};
 use models::component::Component;
 
 pub(crate) use self::endpoints::{BaseEndpoint, Role, Site};
 use self::guess_comment_scope::SharedLines;
 pub(crate) use self::service_matching::{Names, is_anonymous, words};
 
-/// The start of the comment that gives the source of a measured value.
-pub(crate) const MEASURED: &str = "// measured: ";
 /// The prefix of the comment that calibration writes beside a proxy's measured service time. A later calibration
 /// recognises proxies by this prefix.
 pub(crate) const PROXY_TIME: &str = "proxy overhead";
@@ -27,6 +26,7 @@ pub(crate) struct Base<'a> {
     pub(crate) source: &'a Source,
     pub(crate) scenario: &'a Scenario,
     outline: Outline<'a>,
+    pub(crate) tree: Item,
     pub(crate) shared_lines: SharedLines,
     /// The endpoints of the base scenario, indexed by service and then by endpoint, in the scenario's order.
     pub(crate) endpoints: Vec<Vec<BaseEndpoint<'a>>>,
@@ -35,7 +35,9 @@ pub(crate) struct Base<'a> {
 impl<'a> Base<'a> {
     pub(crate) fn new(source: &'a Source, scenario: &'a Scenario) -> Result<Base<'a>, Diagnostics> {
         let outline = Outline::parse(source.text()).map_err(|problem| Diagnostics::locate(&[problem], source))?;
-        let mut base = Base { source, scenario, outline, shared_lines: SharedLines::default(), endpoints: Vec::new() };
+        let tree = Item::parse(source)?;
+        let mut base =
+            Base { source, scenario, outline, tree, shared_lines: SharedLines::default(), endpoints: Vec::new() };
         base.shared_lines = SharedLines::new(&base);
         base.endpoints = endpoints::describe(&base);
         Ok(base)
@@ -72,30 +74,46 @@ impl<'a> Base<'a> {
         self.span(path).map(|span| &self.source.text()[span])
     }
 
-    /// The rest of the line after `offset`.
-    pub(crate) fn line_after(&self, offset: usize) -> &'a str {
-        self.source.text()[offset..].lines().next().unwrap_or_default()
-    }
-
-    /// The line up to `offset`.
-    pub(crate) fn line_before(&self, offset: usize) -> &'a str {
-        self.source.text()[..offset].rsplit('\n').next().unwrap_or_default()
-    }
-
-    /// Returns the rest of the line after `span`, which may hold a `// guess` or `// measured:` comment. Empty if that
-    /// comment belongs to another step on the line.
-    pub(crate) fn marked_rest(&self, span: &Range<usize>) -> &'a str {
-        if self.shared_lines.keeps(span, self.source.text()) { "" } else { self.line_after(span.end) }
+    /// The marks of the values that make up the one at `path`, if all have one. A mark on a longer value around it does
+    /// not count: a measured `Branch` has configured calls inside.
+    fn marks(&self, path: &str) -> Option<Vec<&Mark>> {
+        let item = self.tree.find(path).filter(|_| !self.shared_lines.keeps(path))?;
+        let mut marks = Vec::new();
+        item.walk(&mut |part| marks.extend(part.members().is_empty().then(|| part.mark())));
+        marks.into_iter().map(|mark| mark.filter(|mark| (item.line..=item.last_line).contains(&mark.line))).collect()
     }
 
     /// Whether the value is marked `// guess`.
     pub(crate) fn is_guess(&self, path: &str) -> bool {
-        self.span(path).is_some_and(|span| self.marked_rest(&span).trim_end().ends_with(GUESS))
+        self.marks(path).is_some_and(|marks| marks.iter().all(|mark| mark.provenance == Provenance::Guess))
     }
 
     /// Whether the value is marked as a guess or as an earlier measurement.
     pub(crate) fn is_open(&self, path: &str) -> bool {
-        self.is_guess(path) || self.span(path).is_some_and(|span| self.marked_rest(&span).contains(MEASURED))
+        self.marks(path).is_some()
+    }
+
+    /// Whether the step is marked as the measured overhead of a proxy.
+    pub(crate) fn is_proxy_time(&self, path: &str) -> bool {
+        let is_own = |mark: &&Mark| matches!(&mark.provenance, Provenance::Measured(from) if from.contains(PROXY_TIME));
+        self.marks(path).is_some_and(|marks| marks.iter().any(is_own))
+    }
+
+    /// Copies the value at `path` with its comments, and applies the (path, new text) `replacements` inside it.
+    pub(crate) fn copy(&self, path: &str, replacements: &[(String, String)]) -> Option<Item> {
+        let mut item = self.tree.find(path)?.clone().named("");
+        let whole = item.mark().filter(|_| self.is_open(path)).map(|mark| mark.provenance.clone());
+        if whole.is_none() {
+            item = item.unmarked();
+        }
+        for (inner, text) in replacements {
+            let inner = inner.strip_prefix(path).filter(|rest| rest.starts_with(['.', '[']));
+            if let Some(old) = inner.and_then(|inner| item.find_mut(inner.trim_start_matches('.'))) {
+                let mark = old.mark().filter(|_| whole.is_none()).map(|mark| mark.provenance.clone());
+                old.replace(mark.iter().fold(Item::new(text), Item::marked));
+            }
+        }
+        Some(whole.iter().fold(item, Item::marked))
     }
 
     /// Whether a step is a `Branch` with guessed weights, such as the traffic split between a gateway's paths.
@@ -104,11 +122,14 @@ impl<'a> Base<'a> {
         self.span(&weight).is_some() && (self.is_open(path) || self.is_unknown(&weight))
     }
 
-    /// Whether the setting at `path` is omitted, or is marked as guessed or measured. The mark counts only if the
-    /// setting is on a line of its own, because it could otherwise refer to another value.
+    /// Whether the setting at `path` is omitted, or is marked as guessed or measured. The mark counts only if it covers
+    /// none of the setting's neighbours, because it could otherwise refer to one of them.
     pub(crate) fn is_unknown(&self, path: &str) -> bool {
-        let is_alone = |span: Range<usize>| !self.line_before(span.start).contains(['(', ',']);
-        self.span(path).is_none_or(|span| is_alone(span) && self.is_open(path))
+        let Some(setting) = self.tree.find(path) else { return true };
+        let parent = path.rsplit_once('.').and_then(|(parent, _)| self.tree.find(parent));
+        let neighbours = parent.map_or(&[][..], Item::members).iter().filter(|own| own.name != setting.name);
+        let lines = Vec::from_iter(neighbours.filter_map(|own| Some(own.mark()?.line)));
+        self.marks(path).is_some_and(|marks| marks.iter().all(|mark| !lines.contains(&mark.line)))
     }
 }
 

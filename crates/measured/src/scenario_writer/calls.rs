@@ -4,10 +4,10 @@ use language::schema::Step;
 use models::policy::CallPolicy;
 
 use super::Writer;
-use super::ron::{Item, quoted};
+use super::ron::{Item, group, has_comment, is_open, quoted};
 use crate::base_scenario::{BaseEndpoint, Site};
 use crate::formatting::duration;
-use crate::inferred_model::{Body, Link, Mark, Retry};
+use crate::inferred_model::{Body, Link, Retry};
 
 /// The comment with which the importer marks nginx retries that apply only to idempotent methods.
 const IDEMPOTENT_ONLY: &str = "// Not for POST, LOCK or PATCH";
@@ -39,8 +39,8 @@ impl<'b> Writer<'_, 'b> {
         }
         match self.link(caller, service).is_some_and(|link| link.optional.contains(&(caller, callee))) {
             true => {
-                let of = Item::group("[", vec![self.arguments("(", caller, callee, 1)], "]").named("of");
-                Item::group("Fallback(", vec![of, Item::new("or_default: true")], ")")
+                let of = group("[", vec![self.arguments("(", caller, callee, 1)]).named("of");
+                group("Fallback(", vec![of, Item::literal("true").named("or_default")])
                     .measured("requests succeed although this call fails")
             }
             false => self.arguments("Call(", caller, callee, 1),
@@ -66,20 +66,19 @@ impl<'b> Writer<'_, 'b> {
     /// Writes the fields of a call, after the opening text `open`.
     pub(super) fn arguments(&self, open: &str, caller: usize, callee: usize, times: usize) -> Item {
         let mut fields = vec![Item::new(self.refer(callee)).named("to")];
-        fields.extend((times > 1).then(|| Item::new(format!("times: {}", times.min(usize::from(u16::MAX))))));
+        fields.extend((times > 1).then(|| Item::literal(times.min(usize::from(u16::MAX)).to_string()).named("times")));
         let policies = self.policies(caller, callee);
-        let has_guess = policies.iter().any(Item::has_guess);
         match &policies[..] {
-            [] => Item::group(open, fields, ")"),
+            [] => group(open, fields),
             // Keep a single guessed policy on the call's line for brevity, since every call to a data store has a
             // guessed timeout.
-            [only] if has_guess && only.clone().unmarked().lines_in_list().len() == 1 => {
-                fields.push(Item::group("[", vec![only.clone().unmarked()], "]").named("policies"));
-                Item::group(open, fields, ")").marked(&Mark::Guess)
+            [only] if only.is_guess() && !has_comment(only, "") => {
+                fields.push(group("[", vec![only.clone().unmarked()]).named("policies"));
+                group(open, fields).guessed()
             }
             _ => {
-                fields.push(Item::group("[", policies, "]").named("policies"));
-                Item::group(open, fields, ")")
+                fields.push(group("[", policies).named("policies"));
+                group(open, fields)
             }
         }
     }
@@ -93,7 +92,7 @@ impl<'b> Writer<'_, 'b> {
         if let Some((_, site)) = self.site(caller, service) {
             for (index, policy) in site.call.policies.iter().enumerate() {
                 let path = format!("{}.policies[{index}]", site.path);
-                policies.extend(Item::copy(self.base, &path, &[]).map(|item| (Some(policy), item)));
+                policies.extend(self.base.copy(&path, &[]).map(|item| (Some(policy), item)));
             }
         }
         let Some(link) = self.link(caller, service) else {
@@ -104,7 +103,7 @@ impl<'b> Writer<'_, 'b> {
                 Some(CallPolicy::Timeout(timeout)) => Some(timeout.0.as_secs_f64()),
                 _ => None,
             };
-            policies.retain(|(policy, item)| timeout(*policy).is_none() || !item.is_open());
+            policies.retain(|(policy, item)| timeout(*policy).is_none() || !is_open(item));
             if !policies
                 .iter()
                 .filter_map(|(policy, _)| timeout(*policy))
@@ -150,7 +149,7 @@ impl<'b> Writer<'_, 'b> {
         let is_unsafe = callee.is_some_and(|callee| {
             ["POST", "LOCK", "PATCH"].contains(&self.model.endpoints[callee].route.method.as_str())
         });
-        let is_limited = is_unsafe && Item::copy(self.base, path, &[])?.contains(IDEMPOTENT_ONLY);
+        let is_limited = is_unsafe && has_comment(self.base.tree.find(path)?, IDEMPOTENT_ONLY);
         let mut limit = |path: String| {
             replacements.extend(is_limited.then(|| (format!("{path}.retry_on"), "[ConnectFailure]".to_owned())))
         };
@@ -170,7 +169,7 @@ impl<'b> Writer<'_, 'b> {
                     || self.by_service[site.service].len() == self.base.endpoints[site.service].len());
             replacements.extend((!is_same).then(|| (format!("{}.to", site.path), reference)));
         }
-        Item::copy(self.base, path, &replacements)
+        self.base.copy(path, &replacements)
     }
 
     /// Finds the endpoint of `service` that serves the same route as `endpoint`.
@@ -201,7 +200,7 @@ fn add_retry(policies: &mut Vec<(Option<&CallPolicy>, Item)>, retry: &Retry) {
     });
     let mut attempts = retry.attempts;
     if let Some((index, own, item)) = configured {
-        if retry.is_in_proxy || own >= attempts && !item.is_open() {
+        if retry.is_in_proxy || own >= attempts && !is_open(item) {
             return;
         }
         attempts = attempts.max(own);

@@ -7,7 +7,7 @@ use models::component::Component;
 
 use super::Writer;
 use super::patch::Patch;
-use super::ron::{Item, quoted};
+use super::ron::{Item, group, is_open, quoted};
 use super::service_time::lock_name;
 use crate::base_scenario::component_path;
 use crate::formatting::{count, percent};
@@ -43,7 +43,7 @@ impl Writer<'_, '_> {
                 None => {
                     let to = Item::new(quoted(&self.model.services[*callee].name)).named("to");
                     let fields = vec![to, field("max", size, mark), field("timeout", "\"30s\"", &Mark::Guess)];
-                    all.push((pool.name.clone(), Item::group("Pool(", fields, ")")));
+                    all.push((pool.name.clone(), group("Pool(", fields)));
                 }
             }
         }
@@ -58,15 +58,11 @@ impl Writer<'_, '_> {
             all.into_iter().partition(|(name, _)| self.base.scenario.components.contains_key(name));
         known.iter().for_each(|(name, item)| patch.replace(&component_path(name), item));
         self.remove_unused(patch);
-        patch.extend(
-            "components",
-            ("{", "}"),
-            new.into_iter().map(|(name, item)| item.named(&quoted(&name))).collect(),
-        );
+        patch.extend("components", "{", new.into_iter().map(|(name, item)| item.named(&quoted(&name))).collect());
         let is_new = |queue: &&Queue| !self.base.scenario.components.contains_key(&queue.name);
         let check = |queue: &Queue| {
             let metric = quoted(&format!("{}.message_age.max", queue.name));
-            Item::new(format!("(metric: {metric}, below: \"{MESSAGE_AGE}\")")).marked(&Mark::Guess)
+            Item::new(format!("(metric: {metric}, below: \"{MESSAGE_AGE}\")")).guessed()
         };
         self.model.queues.iter().filter(is_new).map(check).collect()
     }
@@ -79,12 +75,12 @@ impl Writer<'_, '_> {
             Mark::Measured(format!("{} of {} lookups hit", percent(cache.hit_ratio), count(cache.lookups as f64)));
         let server = quoted(&self.model.services[cache.server].name);
         let fields = vec![
-            Item::new("shared: true"),
+            Item::literal("true").named("shared"),
             field("entries", entries, &mark),
             field("preloaded", entries, &mark),
             field("server", server, &Mark::Guess),
         ];
-        Item::group("Cache(", fields, ")")
+        group("Cache(", fields)
     }
 
     /// Returns the RON definition of a new queue. If the base scenario already has the queue, edits it in `patch`
@@ -117,25 +113,18 @@ impl Writer<'_, '_> {
                 let partitions = self.partitions(queue, &path, component);
                 let partitions =
                     partitions.map(|(partitions, _)| (format!("{path}.partitions"), partitions.to_string()));
-                Item::copy(
-                    self.base,
-                    &path,
-                    &Vec::from_iter(partitions.into_iter().chain([(format!("{path}.to"), to)])),
-                )
+                self.base.copy(&path, &Vec::from_iter(partitions.into_iter().chain([(format!("{path}.to"), to)])))
             }
             _ => Some(match queue.partitions {
-                Some(partitions) => Item::group(
-                    "Stream(",
-                    vec![field("to", to, &traced), field("partitions", partitions, &traced)],
-                    ")",
-                ),
-                None => Item::group(
+                Some(partitions) => {
+                    group("Stream(", vec![field("to", to, &traced), field("partitions", partitions, &traced)])
+                }
+                None => group(
                     "Queue(",
                     std::iter::once(field("to", to, &traced))
                         .chain(prefetch.map(|value| value.named("prefetch")))
                         .chain(deliveries)
                         .collect(),
-                    ")",
                 ),
             }),
         }
@@ -168,8 +157,8 @@ impl Writer<'_, '_> {
             let path = component_path(name);
             let checks = self.guessed_checks(name);
             let skipped: Vec<&str> = checks.iter().chain([&path]).map(String::as_str).collect();
-            let is_generated = Item::copy(self.base, &path, &[]).is_some_and(|item| item.is_open());
-            if is_generated && !mentions.has(name, &patch.ranges(&skipped)) {
+            let is_generated = self.base.copy(&path, &[]).is_some_and(|item| is_open(&item));
+            if is_generated && !patch.has_mention(&mentions, name, &skipped) {
                 skipped.iter().for_each(|path| patch.remove(path));
             }
         }

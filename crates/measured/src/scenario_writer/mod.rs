@@ -11,11 +11,13 @@ mod workloads;
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 
+use gameday_syntax::tree::one_line;
+
 use self::patch::Patch;
-use self::ron::{Item, quoted};
+use self::ron::{Item, group, quoted};
 use crate::Verdict;
 use crate::base_scenario::{Base, Role, service_path};
-use crate::inferred_model::{Body, Mark, Model};
+use crate::inferred_model::{Body, Model};
 use crate::load_profile::rate_text;
 use crate::validate::Validation;
 
@@ -34,13 +36,9 @@ pub(crate) fn scenario(base: &Base<'_>, model: &Model, validation: Option<&Valid
     let mut checks = writer.workloads(&mut patch);
     writer.services(&mut patch);
     checks.extend(writer.components(&mut patch));
-    patch.extend("expect", ("[", "]"), checks);
+    patch.extend("expect", "[", checks);
     if let Some(validation) = validation {
-        let record = record(model, validation);
-        match base.span("calibration") {
-            Some(_) => patch.replace("calibration", &record),
-            None => patch.append("", &[record.named("calibration")]),
-        }
+        patch.put("calibration", record(model, validation));
     }
     patch.apply()
 }
@@ -56,11 +54,7 @@ fn record(model: &Model, validation: &Validation) -> Item {
     };
     let peaks: Vec<Item> = model.workloads.iter().filter_map(peak).collect();
     let unknown = |entry: &crate::Unknown| {
-        Item::group(
-            "(",
-            vec![text("about", &entry.about), text("limit", &entry.limit), text("measure", &entry.measure)],
-            ")",
-        )
+        group("(", vec![text("about", &entry.about), text("limit", &entry.limit), text("measure", &entry.measure)])
     };
     let verdict = match validation.verdict {
         Verdict::Matches => "Matches",
@@ -70,11 +64,11 @@ fn record(model: &Model, validation: &Validation) -> Item {
     let mut fields = vec![
         Item::new(verdict).named("verdict"),
         text("summary", &validation.summary),
-        Item::group("{", model.workloads.iter().filter_map(rate).collect(), "}").named("rates"),
+        group("{", model.workloads.iter().filter_map(rate).collect()).named("rates"),
     ];
-    fields.extend((!peaks.is_empty()).then(|| Item::group("{", peaks, "}").named("peaks")));
-    fields.push(Item::group("[", model.unknowns.iter().map(unknown).collect(), "]").named("unknowns"));
-    Item::group("(", fields, ")")
+    fields.extend((!peaks.is_empty()).then(|| group("{", peaks).named("peaks")));
+    fields.push(group("[", model.unknowns.iter().map(unknown).collect()).named("unknowns"));
+    group("(", fields)
 }
 
 impl Writer<'_, '_> {
@@ -120,14 +114,15 @@ impl Writer<'_, '_> {
             let entry = |endpoint: &usize| {
                 let steps = steps.remove(endpoint)?;
                 let endpoint = &self.model.endpoints[*endpoint];
-                let item = Item::group("[", steps, "]").named(&quoted(&endpoint.name)).described(&endpoint.description);
+                let mut item = group("[", steps).named(&quoted(&endpoint.name));
                 let own = self.base.endpoints_of(index).iter().find(|own| own.name == endpoint.name);
-                Some(match own {
-                    Some(own) => item.commented_as(self.base, &own.path),
-                    None => item,
-                })
+                let kept = own.and_then(|own| self.base.tree.find(&own.path)).map_or(&[][..], Item::comments);
+                let is_described = kept.iter().all(String::is_empty) && !endpoint.description.is_empty();
+                item.comments_mut().extend_from_slice(kept);
+                item.comments_mut().extend(is_described.then(|| format!("// {}", one_line(&endpoint.description))));
+                Some(item)
             };
-            let endpoints = Item::group("{", self.by_service[index].iter().filter_map(entry).collect(), "}");
+            let endpoints = group("{", self.by_service[index].iter().filter_map(entry).collect());
             let settings = service.settings.iter().map(|(name, value, mark)| (*name, Item::new(value).marked(mark)));
             if self.base.service(index).is_some() {
                 let path = service_path(&service.name);
@@ -137,15 +132,14 @@ impl Writer<'_, '_> {
                 }
             } else if !self.by_service[index].is_empty() {
                 let has_workers = service.settings.iter().any(|(name, ..)| *name == "workers");
-                let unlimited = (!has_workers).then(|| ("workers", Item::new("None").marked(&Mark::Guess)));
+                let unlimited = (!has_workers).then(|| ("workers", Item::new("None").guessed()));
                 let fields = unlimited.into_iter().chain(settings).chain([("endpoints", endpoints)]);
                 new.push(
-                    Item::group("(", fields.map(|(name, value)| value.named(name)).collect(), ")")
-                        .named(&quoted(&service.name)),
+                    group("(", fields.map(|(name, value)| value.named(name)).collect()).named(&quoted(&service.name)),
                 );
             }
         }
-        patch.append("services", &new);
+        patch.extend("services", "{", new);
     }
 
     /// Whether calibration must rewrite this service's endpoints in the scenario file.

@@ -3,11 +3,11 @@
 //! The larger of the two has the measured distribution and the other is constant, so that their sum keeps its variance.
 
 use super::Writer;
-use super::ron::{Item, quoted};
+use super::ron::{Item, group, quoted};
 use crate::base_scenario::PROXY_TIME;
 use crate::distribution_fit::{SHORTEST, Shape};
 use crate::formatting::time;
-use crate::inferred_model::{Body, Cpu, Mark};
+use crate::inferred_model::{Body, Cpu};
 
 /// A `Work` or `Sleep` step shorter than this many seconds is omitted.
 const NEGLIGIBLE: f64 = 1e-5;
@@ -40,7 +40,7 @@ pub(super) fn step(name: &str, shape: &Shape) -> Item {
         [(_, only)] => Item::new(format!("{name}({only})")),
         all => {
             let parts = all.iter().map(|(weight, part)| Item::new(format!("({weight}, {part})"))).collect();
-            Item::group(&format!("{name}(Mixture(["), parts, "]))")
+            group(&format!("{name}(Mixture(["), parts)
         }
     }
 }
@@ -95,9 +95,9 @@ impl Writer<'_, '_> {
         let Some(lock) = service.lock.as_ref().filter(|_| !matches!(endpoint.body, Body::Forward(_))) else {
             // Mark the `Work` step as a guess if calibration had to reduce the service's CPU time, because the reduced
             // value is only an upper bound.
-            let is_guess = |item: &Item| service.refuted_cpu > 0.0 && item.contains("Work(");
+            let is_guess = |item: &Item| service.refuted_cpu > 0.0 && item.head() == "Work";
             let steps = split(&shape, cpu, [&cpu_source, &source]).into_iter();
-            return steps.map(|item| if is_guess(&item) { item.marked(&Mark::Guess) } else { item }).collect();
+            return steps.map(|item| if is_guess(&item) { item.guessed() } else { item }).collect();
         };
         // Scale down the locked fraction, because `total` includes the network overhead of calls, which is not spent
         // under the lock.
@@ -105,8 +105,7 @@ impl Writer<'_, '_> {
         let share = if share > FULLY_LOCKED { 1.0 } else { share };
         let inside = split(&shape.scaled(share), cpu * share, [&cpu_source, &source]);
         let of = Item::new(quoted(&lock_name(&service.name))).named("of");
-        let held =
-            Item::group("Use(", vec![of, Item::group("[", inside, "]").named("steps")], ")").measured(&lock.evidence);
+        let held = group("Use(", vec![of, group("[", inside).named("steps")]).measured(&lock.evidence);
         let rest = 1.0 - share;
         let outside = (rest > 0.0).then(|| split(&shape.scaled(rest), cpu * rest, [&cpu_source, &source]));
         std::iter::once(held).chain(outside.into_iter().flatten()).collect()

@@ -4,7 +4,7 @@ use language::schema::{Step, walk};
 use models::component::Component;
 
 use super::Writer;
-use super::ron::{Item, quoted};
+use super::ron::{Item, group, quoted};
 use super::service_time::{split, step};
 use crate::base_scenario::BaseEndpoint;
 use crate::distribution_fit::Shape;
@@ -20,16 +20,17 @@ const FAILURE_SHARE_MIN: f64 = 1e-7;
 
 fn branch(ways: Vec<(f64, Vec<Item>)>) -> Item {
     let way = |(share, steps): (f64, Vec<Item>)| {
-        let weight = Item::new(format!("weight: {}", significant(100.0 * share, if share > 0.99 { 5 } else { 3 })));
-        let steps = (!steps.is_empty()).then(|| Item::group("[", steps, "]").named("steps"));
-        Item::group("(", std::iter::once(weight).chain(steps).collect(), ")")
+        let weight =
+            Item::literal(significant(100.0 * share, if share > 0.99 { 5 } else { 3 }).to_string()).named("weight");
+        let steps = (!steps.is_empty()).then(|| group("[", steps).named("steps"));
+        group("(", std::iter::once(weight).chain(steps).collect())
     };
-    Item::group("Branch([", ways.into_iter().filter(|(share, _)| *share > 0.0).map(way).collect(), "])")
+    group("Branch([", ways.into_iter().filter(|(share, _)| *share > 0.0).map(way).collect())
 }
 
 fn using(component: &str, steps: Vec<Item>) -> Item {
-    let steps = (!steps.is_empty()).then(|| Item::group("[", steps, "]").named("steps"));
-    Item::group("Use(", std::iter::once(Item::new(quoted(component)).named("of")).chain(steps).collect(), ")")
+    let steps = (!steps.is_empty()).then(|| group("[", steps).named("steps"));
+    group("Use(", std::iter::once(Item::new(quoted(component)).named("of")).chain(steps).collect())
 }
 
 /// Repeats `step` so that it runs `times` times on average, using a `Branch` for the fractional part.
@@ -118,8 +119,7 @@ impl<'b> Writer<'_, 'b> {
         let mut time = Some(self.own_time(index, 0.0));
         let Some(own) = self.base_of(index) else {
             let time = time.filter(|time| !time.is_empty());
-            return time
-                .unwrap_or_else(|| vec![Item::new("Work(\"2ms\")").marked(&crate::inferred_model::Mark::Guess)]);
+            return time.unwrap_or_else(|| vec![Item::new("Work(\"2ms\")").guessed()]);
         };
         let is_timed = self.model.endpoints[index].time.is_some();
         let mut items = Vec::new();
@@ -225,7 +225,7 @@ impl<'b> Writer<'_, 'b> {
                 }
                 Node::Parallel(calls) => {
                     let arguments = calls.iter().map(|(callee, times)| self.arguments("(", caller, *callee, *times));
-                    let mut steps = vec![Item::group("All([", arguments.collect(), "])").measured(context.source)];
+                    let mut steps = vec![group("All([", arguments.collect()).measured(context.source)];
                     steps.extend((context.turn)());
                     let services: std::collections::BTreeSet<usize> =
                         calls.iter().map(|call| self.model.endpoints[call.0].service).collect();

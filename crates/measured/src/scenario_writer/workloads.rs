@@ -2,11 +2,11 @@
 
 use super::Writer;
 use super::patch::{Mentions, Patch};
-use super::ron::{Item, quoted};
+use super::ron::{Item, group, quoted};
 use crate::base_scenario::workload_path;
 use crate::duration_statistics::quantile;
 use crate::formatting::{duration, significant};
-use crate::inferred_model::{Mark, Workload};
+use crate::inferred_model::Workload;
 use crate::load_profile::rate_text;
 use crate::structure::guessed_keys;
 
@@ -21,13 +21,13 @@ impl Writer<'_, '_> {
     /// Writes the measured workloads to `patch`. Returns the `expect` entries to add for new workloads.
     pub(super) fn workloads(&self, patch: &mut Patch<'_, '_>) -> Vec<Item> {
         let keys = (!self.model.caches.is_empty())
-            .then(|| Item::new(format!("Uniform(keys: {})", guessed_keys(self.base))).marked(&Mark::Guess));
+            .then(|| Item::new(format!("Uniform(keys: {})", guessed_keys(self.base))).guessed());
         let mentions = if self.model.obsolete_workloads.is_empty() { Mentions::default() } else { patch.mentions() };
         for (name, own) in &self.base.scenario.workloads {
             let path = workload_path(name);
             let checks = self.guessed_checks(name);
             let skipped: Vec<&str> = checks.iter().chain([&path]).map(String::as_str).collect();
-            if self.model.obsolete_workloads.contains(name) && !mentions.has(name, &patch.ranges(&skipped)) {
+            if self.model.obsolete_workloads.contains(name) && !patch.has_mention(&mentions, name, &skipped) {
                 skipped.iter().for_each(|path| patch.remove(path));
                 continue;
             }
@@ -44,7 +44,7 @@ impl Writer<'_, '_> {
                 if let Some(within) =
                     measured.map(threshold).filter(|within| current.is_some_and(|own| own.as_secs_f64() < *within))
                 {
-                    patch.replace(&check, &Item::new(quoted(&duration(within))).marked(&Mark::Guess));
+                    patch.replace(&check, &Item::new(quoted(&duration(within))).guessed());
                 }
             }
         }
@@ -53,19 +53,19 @@ impl Writer<'_, '_> {
             !self.base.scenario.workloads.contains_key(&workload.name) && !workload.mix.is_empty()
         };
         let entry = |workload: &Workload| {
-            let guessed = || Item::new(quoted(&rate_text(self.model.guessed_rate(workload)))).marked(&Mark::Guess);
+            let guessed = || Item::new(quoted(&rate_text(self.model.guessed_rate(workload)))).guessed();
             let rate = rate(workload).unwrap_or_else(guessed).named("rate");
             let fields = [self.targets(workload), rate].into_iter().chain(keys.clone().map(|keys| keys.named("keys")));
-            Item::group("(", fields.collect(), ")").named(&quoted(&workload.name))
+            group("(", fields.collect()).named(&quoted(&workload.name))
         };
-        patch.append("workloads", &self.model.workloads.iter().filter(is_new).map(entry).collect::<Vec<_>>());
+        patch.extend("workloads", "{", self.model.workloads.iter().filter(is_new).map(entry).collect());
         let check = |workload: &Workload| {
             let text = format!(
                 "(slo: {}, good: \"99%\", within: \"{}\")",
                 quoted(&workload.name),
                 duration(threshold(workload))
             );
-            Item::new(text).marked(&Mark::Guess)
+            Item::new(text).guessed()
         };
         self.model.workloads.iter().filter(is_new).map(check).collect()
     }
@@ -78,14 +78,8 @@ impl Writer<'_, '_> {
         patch: &mut Patch<'_, '_>,
     ) {
         let rate_path = format!("{path}.rate");
-        match measured.and_then(rate) {
-            Some(rate) if self.base.is_open(&rate_path) => patch.replace(&rate_path, &rate),
-            // Rewrite the guessed rate unchanged, so that it keeps its `// guess` comment if another value on its line
-            // is replaced.
-            _ if self.base.is_guess(&rate_path) => {
-                Item::copy(self.base, &rate_path, &[]).iter().for_each(|rate| patch.replace(&rate_path, rate))
-            }
-            _ => {}
+        if let Some(rate) = measured.and_then(rate).filter(|_| self.base.is_open(&rate_path)) {
+            patch.replace(&rate_path, &rate);
         }
         let weight = |to: &String| format!("{path}.mix.{}", language::text::key(to));
         let is_open = own.mix.len() <= 1
@@ -135,7 +129,7 @@ impl Writer<'_, '_> {
         let entry = |(endpoint, share): &(usize, f64)| {
             Item::new(significant(100.0 * share, 3).max(WEIGHT_MIN).to_string()).named(&self.refer(*endpoint))
         };
-        Item::group("{", mix.iter().map(entry).collect(), "}").named("mix").measured(&workload.source)
+        group("{", mix.iter().map(entry).collect()).named("mix").measured(&workload.source)
     }
 }
 

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
+use gameday_syntax::tree::Item;
 use language::text::key;
 
 use super::{Assumed, Assumptions, TRAFFIC, call_policies, match_workloads, rename_workloads};
-use crate::ron_tree::Item;
 
 /// The fields whose values in the assumptions file always apply, even if the imported configuration sets them. The same
 /// holds for [`TRAFFIC`].
@@ -133,7 +133,7 @@ pub(crate) fn references_in(part: &Item) -> BTreeSet<String> {
     let mut found = BTreeSet::new();
     part.walk(&mut |item| {
         let is_reference = ["to", "of", "on", "dead_letters", "dead_letter", ""].contains(&item.name.as_str());
-        found.extend(item.as_str().filter(|_| is_reference).map(str::to_owned));
+        found.extend(item.as_string().filter(|_| is_reference));
         found.extend(item.all("mix").iter().map(|target| target.name.clone()));
     });
     found
@@ -145,7 +145,7 @@ fn checks(scenario: &mut Item, assumed: &[Item]) {
     let workloads: BTreeSet<String> = scenario.all("workloads").iter().map(|workload| workload.name.clone()).collect();
     let subjects: BTreeSet<_> = assumed.iter().map(subject).collect();
     let is_orphan =
-        |check: &Item| check.get("slo").and_then(Item::as_str).is_some_and(|name| !workloads.contains(name));
+        |check: &Item| check.get("slo").and_then(Item::as_string).is_some_and(|name| !workloads.contains(&name));
     let checks = scenario.entry("expect", "[]").members_mut();
     checks.retain(|check| !subjects.contains(&subject(check)) && !is_orphan(check));
     checks.extend(assumed.iter().cloned());

@@ -2,13 +2,12 @@
 
 use std::collections::BTreeMap;
 
+use gameday_syntax::tree::Item;
 use language::schema::split_reference;
-
-use crate::ron_tree::Item;
 
 /// If `item` is a call, returns the name of the called service.
 fn callee(item: &Item) -> Option<&str> {
-    item.get("to")?.as_str().map(|to| split_reference(to).0)
+    Some(split_reference(item.get("to")?.head().strip_prefix('"')?.strip_suffix('"')?).0)
 }
 
 /// Maps each called service to the policies of the first call to it, searching the endpoint `name` before the other
@@ -34,7 +33,7 @@ fn edit(item: &mut Item, configured: &BTreeMap<&str, &[Item]>, change: fn(&mut V
             item.remove("policies");
         }
     } else if is_affected {
-        item.members_mut().iter_mut().for_each(|member| edit(member, configured, change));
+        item.members_in_place().iter_mut().for_each(|member| edit(member, configured, change));
     }
 }
 

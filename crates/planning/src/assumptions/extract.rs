@@ -1,7 +1,8 @@
 //! Extracts the values that calibration changed in a scenario into a separate assumptions file.
 
+use gameday_syntax::tree::Item;
+
 use super::{SECTIONS, TRAFFIC, call_policies};
-use crate::ron_tree::Item;
 
 const HEADER: &str = "\
 // Measured rates, service times and calls. `gameday import` and `gameday review` apply them with --assume.

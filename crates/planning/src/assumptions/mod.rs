@@ -8,10 +8,10 @@ mod apply;
 mod call_policies;
 mod extract;
 
+use gameday_syntax::tree::Item;
 use language::text::{Code, Diagnostic, Diagnostics, Source, did_you_mean};
 
 pub(crate) use self::apply::references_in;
-use crate::ron_tree::Item;
 
 /// The allowed top-level fields of an assumptions file.
 const SECTIONS: [&str; 12] = [
@@ -122,9 +122,11 @@ impl Assumptions {
 }
 
 /// The services to which a workload sends its requests.
-pub(crate) fn entry_services(workload: &Item) -> std::collections::BTreeSet<&str> {
-    let mix = workload.all("mix").iter().map(|target| target.name.as_str());
-    mix.chain(workload.get("to").and_then(Item::as_str)).map(|to| language::schema::split_reference(to).0).collect()
+pub(crate) fn entry_services(workload: &Item) -> std::collections::BTreeSet<String> {
+    let mix = workload.all("mix").iter().map(|target| target.name.clone());
+    mix.chain(workload.get("to").and_then(Item::as_string))
+        .map(|to| language::schema::split_reference(&to).0.to_owned())
+        .collect()
 }
 
 /// Renames workloads by the (old, new) pairs in `names`, and updates the SLO checks that refer to them.
@@ -134,7 +136,7 @@ pub(crate) fn rename_workloads(scenario: &mut Item, names: &[(String, String)]) 
         renamed(&workload.name).into_iter().for_each(|name| workload.rename(name));
     }
     for check in scenario.at_mut(&["expect"]).into_iter().flat_map(Item::members_mut) {
-        if let Some(name) = check.get("slo").and_then(Item::as_str).and_then(renamed) {
+        if let Some(name) = check.get("slo").and_then(Item::as_string).and_then(|old| renamed(&old)) {
             let is_guess = check.is_guess();
             check.set("slo", if is_guess { Item::string(name).guessed() } else { Item::string(name) });
         }

@@ -8,13 +8,13 @@ use std::io::Read;
 use std::path::{self, PathBuf};
 
 use gameday_analysis::built_in;
+use gameday_syntax::tree::Item;
 use import::changes::{Action, Change};
 use language::inputs::Inputs;
 use language::schema::Scenario;
 use language::text::Source;
 
 use super::{Proposal, Side};
-use crate::ron_tree::Item;
 
 /// A data file whose content differs between the versions.
 pub(super) struct ChangedFile {
@@ -71,11 +71,11 @@ impl ChangedFile {
     pub(super) fn name_old_file(&self, item: &mut Item) -> bool {
         let Some(old) = &self.old else { return false };
         let mut is_named = false;
-        item.walk(&mut |value| is_named |= value.as_str() == self.name.as_str());
-        if item.as_str() == self.name.as_str() {
-            item.replace_value(old);
+        item.walk(&mut |value| is_named |= value.as_string() == self.name.as_string());
+        if item.as_string() == self.name.as_string() {
+            item.set_literal(old.head().to_owned());
         } else if is_named {
-            item.members_mut().iter_mut().for_each(|member| _ = self.name_old_file(member));
+            item.members_in_place().iter_mut().for_each(|member| _ = self.name_old_file(member));
         }
         is_named
     }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use gameday_syntax::tree::Item;
 use language::Loaded;
 use language::schema::{During, Expect, LIMIT_DEFAULT, Scenario};
 use language::text::{self, key};
@@ -11,7 +12,6 @@ use sim_core::{SimDuration, Time};
 use super::results::DrillName;
 use super::scope::{Part, Scope};
 use super::traffic_surge_size::Surge;
-use crate::ron_tree::Item;
 
 /// The time at which a fault drill injects its fault. If the service starts above its autoscaler's minimum, the later
 /// time `SETTLED` is used, so that the service can scale down first.

@@ -5,10 +5,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use gameday_syntax::tree::Item;
 use language::schema::split_reference;
 
 use crate::assumptions::{Assumptions, references_in};
-use crate::ron_tree::Item;
 
 const SECTIONS: [&str; 2] = ["services", "components"];
 
@@ -99,6 +99,21 @@ pub(super) fn apply(renames: &[Rename], scenario: &mut Item) {
         ends.rev().find_map(|end| Some(format!("{}{}", names.get(&text[..end])?, &text[end..])))
     };
     if !names.is_empty() {
-        scenario.replace_names(&renamed);
+        replace_names(scenario, &renamed);
+    }
+}
+
+/// Replaces every string and map key for which `renamed` returns a new name. Endpoint names, workload names and
+/// `metadata` are left unchanged.
+fn replace_names(item: &mut Item, renamed: &dyn Fn(&str) -> Option<String>) {
+    if ["metadata", "endpoint", "slo", "workload"].contains(&item.name.as_str()) {
+        return;
+    } else if let Some(name) = item.as_string().and_then(|name| renamed(&name)) {
+        item.set_literal(Item::string(&name).head().to_owned());
+    }
+    let has_names = item.bracket() == Some('{') && !["endpoints", "workloads"].contains(&item.name.as_str());
+    for member in item.members_in_place() {
+        replace_names(member, renamed);
+        renamed(&member.name).filter(|_| has_names).iter().for_each(|name| member.rename(name));
     }
 }

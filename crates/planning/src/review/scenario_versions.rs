@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
+use gameday_syntax::tree::Item;
 use import::changes::{Action, Change, Comparison};
 use import::layout::Snapshot;
 use import::summary::Position;
@@ -10,7 +11,6 @@ use language::text::{Diagnostics, Source, key};
 
 use super::renames::{self, Rename};
 use super::{Proposal, data_changes};
-use crate::ron_tree::Item;
 
 /// The [`Flaw`] kind of a file or object that cannot be read.
 pub(super) const UNREADABLE: &str = "error";

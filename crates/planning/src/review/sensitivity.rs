@@ -2,14 +2,14 @@
 
 use std::path::Path;
 
-use language::text::GUESS;
-use sim_core::{Bytes, Rate, SimDuration};
+use gameday_syntax::tree::Item;
+use sim_core::SimDuration;
 
 use super::comparison::DrillComparison;
 use super::drill::{Drill, Kind};
 use super::results::{DecisiveGuess, Effect, GuessReport};
 use super::shared_conditions::Candidate;
-use crate::guess_sensitivity::{has_word, scaled};
+use crate::guessed_values::{GuessedValue, changed};
 use crate::variant_runner::Halt;
 
 /// The initial number of seeds used to check whether a regression persists when a guessed input is halved or doubled.
@@ -18,19 +18,19 @@ const SEEDS_IF_WORSE: u32 = 3;
 /// A category of guessed values that are varied together, such as request rates or service times.
 struct Guess {
     name: &'static str,
-    /// The keywords that identify a line with this kind of guess.
-    words: &'static [&'static str],
-    /// Multiplies the values of this kind in a line of scenario text by a factor.
-    scale: fn(&str, f64) -> String,
+    /// The fields or variants that hold this kind of guess.
+    within: &'static [&'static str],
+    /// Multiplies a value of this kind by a factor.
+    scale: fn(&GuessedValue<'_>, f64) -> Option<Item>,
 }
 
 const RATES: &str = "request rates";
 const GUESSES: [Guess; 5] = [
-    Guess { name: RATES, words: &["rate:"], scale: scaled_amounts },
-    Guess { name: "service times", words: &["Work(", "Sleep("], scale: scaled },
-    Guess { name: "start-up times", words: &["startup:"], scale: scaled_startup },
-    Guess { name: "worker counts", words: &["workers:", "cores:"], scale: scaled },
-    Guess { name: "memory usage", words: &["base:"], scale: scaled_amounts },
+    Guess { name: RATES, within: &["rate"], scale: |value, factor| value.scaled_rate(factor) },
+    Guess { name: "service times", within: &["Work", "Sleep"], scale: |value, factor| value.scaled(factor) },
+    Guess { name: "start-up times", within: &["startup"], scale: scaled_startup },
+    Guess { name: "worker counts", within: &["workers", "cores"], scale: |value, factor| value.scaled(factor) },
+    Guess { name: "memory usage", within: &["base"], scale: |value, factor| value.scaled_size(factor) },
 ];
 /// When guessed start-up times are doubled, they are raised to at least this value, to model a node that must first
 /// pull the image.
@@ -166,27 +166,15 @@ impl Variation<'_> {
 
 /// Returns a copy of `version` with all guessed values of one `kind` multiplied by `factor`.
 fn varied(version: &Candidate, folder: &Path, kind: &Guess, factor: f64) -> Option<Candidate> {
-    let is_own = |line: &str| line.trim_end().ends_with(GUESS) && kind.words.iter().any(|word| has_word(line, word));
-    let line = |line: &str| if is_own(line) { (kind.scale)(line, factor) } else { line.to_owned() };
-    Candidate::new("", version.template.source().text().split_inclusive('\n').map(line).collect(), folder).ok()
+    let scale = |value: &GuessedValue<'_>| (kind.scale)(value, factor).filter(|_| value.is_within(kind.within));
+    Candidate::new("", changed(&Item::parse(version.template.source()).ok()?, &scale).file(), folder).ok()
 }
 
-/// Multiplies the request rates and memory sizes in a line of scenario text by `factor`.
-fn scaled_amounts(line: &str, factor: f64) -> String {
-    let part = |(index, text): (usize, &str)| match (index % 2 == 1, text.parse::<Rate>(), text.parse::<Bytes>()) {
-        (true, Ok(rate), _) => Rate::per_second(rate.as_per_second() * factor).to_string(),
-        (true, _, Ok(size)) => Bytes::new((size.count() as f64 * factor) as u64).to_string(),
-        _ => text.to_owned(),
-    };
-    line.split('"').enumerate().map(part).collect::<Vec<_>>().join("\"")
-}
-
-fn scaled_startup(line: &str, factor: f64) -> String {
-    let time = line.split_once("startup:").and_then(|(_, rest)| rest.split('"').nth(1));
-    match time.and_then(|text| Some((text, text.parse::<SimDuration>().ok()?))) {
-        Some((text, time)) if factor > 1.0 && time.scale(factor) < SLOW_STARTUP => {
-            line.replace(&format!("startup: \"{text}\""), &format!("startup: \"{SLOW_STARTUP}\""))
+fn scaled_startup(value: &GuessedValue<'_>, factor: f64) -> Option<Item> {
+    match value.duration() {
+        Some(time) if factor > 1.0 && value.item.name == "startup" && time.scale(factor) < SLOW_STARTUP => {
+            Some(Item::string(&SLOW_STARTUP.to_string()))
         }
-        _ => scaled(line, factor),
+        _ => value.scaled(factor),
     }
 }

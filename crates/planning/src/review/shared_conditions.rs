@@ -7,6 +7,7 @@ use std::path::Path;
 
 use gameday_analysis::Template;
 use gameday_experiments::study::gate;
+use gameday_syntax::tree::Item;
 use language::Loaded;
 use language::schema::{Expect, Scenario};
 use language::text::{self, Diagnostics, Source};
@@ -15,7 +16,6 @@ use sim_core::Bytes;
 use super::Proposal;
 use super::scenario_versions::{Flaw, Version};
 use crate::assumptions::{TRAFFIC, match_workloads, rename_workloads};
-use crate::ron_tree::Item;
 
 /// The guessed memory usage of a pod, as a fraction of its request in the old version.
 const MEMORY_USED: f64 = 0.6;
@@ -156,16 +156,7 @@ impl<'a> Conditions<'a> {
             let assumed = assumptions.apply(&source)?;
             (source, added, unused) = (Source::new(name, assumed.text), assumed.added, assumed.unused);
         }
-        if !self.proposal.overrides.is_empty() {
-            source = source.set_all(&self.proposal.overrides)?;
-            let kept: Vec<usize> = source.guesses().iter().map(|guess| guess.line).collect();
-            let line = |(number, line): (usize, &'_ str)| match kept.binary_search(&number) {
-                Ok(_) => format!("{line}\n"),
-                Err(_) => format!("{}\n", line.strip_suffix(text::GUESS).unwrap_or(line)),
-            };
-            source = Source::new(name, (1..).zip(source.text().lines()).map(line).collect::<String>());
-        }
-        Ok((Item::parse(&source)?, added, unused))
+        Ok((Item::parse(&source.set_all(&self.proposal.overrides)?)?, added, unused))
     }
 
     /// Gives `version` the traffic, checks and guessed values that all versions in the review share. Its data files are
@@ -189,7 +180,7 @@ impl<'a> Conditions<'a> {
         }
         if let Ok(Loaded { scenario: typed, inputs, .. }) = &candidate.loaded {
             let checks = text::write("", &gate::applicable_with(typed, inputs, &self.checks));
-            scenario.set("expect", Item::new(&Item::new(checks.trim()).compact()));
+            scenario.set("expect", Item::new(Item::new(checks.trim()).compact()));
             candidate = Candidate::new(name, scenario.file(), folder)?;
         }
         let has_real_nodes = scenario.all("nodes").iter().any(|pool| !pool.has_guess());
@@ -220,7 +211,7 @@ impl<'a> Conditions<'a> {
                 });
             };
             set(["pod", "startup"], old.at(&["pod", "startup"]).filter(|startup| startup.is_guess()).cloned());
-            let size = |path: [&str; 2]| old.at(&path)?.as_str()?.parse::<Bytes>().ok().map(Bytes::count);
+            let size = |path: [&str; 2]| old.at(&path)?.as_string()?.parse::<Bytes>().ok().map(Bytes::count);
             let request = size(["pod", "memory"]).filter(|size| *size > 0).or(size(["memory", "limit"]));
             let used = size(["memory", "base"])
                 .filter(|size| *size > 0)
@@ -239,7 +230,7 @@ impl<'a> Conditions<'a> {
             let count = pool.get("count").filter(|count| count.is_guess() && pool.get("scale").is_none());
             if let Some(count) = count.and_then(|count| count.compact().parse::<u32>().ok()).filter(|count| *count > 1)
             {
-                pool.set("count", Item::new(&count.max(self.nodes).to_string()).guessed());
+                pool.set("count", Item::new(count.max(self.nodes).to_string()).guessed());
             }
         }
     }

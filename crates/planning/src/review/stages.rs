@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use gameday_analysis::assessment::UNSCORED;
+use gameday_syntax::tree::Item;
 use language::schema::Scenario;
 use sim_core::condition::{Condition, ConditionKind};
 use sim_core::harm::Harm;
@@ -19,7 +20,6 @@ use super::sensitivity::{self, BROKEN, ProvisionalVerdict};
 use super::shared_conditions::Candidate;
 use super::traffic_surge_size::Surge;
 use crate::load_scaling::rounded;
-use crate::ron_tree::Item;
 use crate::variant_results::{Trial, check_name};
 use crate::variant_runner::{Halt, TrialRunner};
 

@@ -4,13 +4,14 @@
 //! doubling would not reveal lost capacity. In that case the surge is sized to bring the old version to 70%
 //! utilisation.
 
+use gameday_syntax::tree::Item;
 use language::Loaded;
-use language::schema::{Scenario, Step, walk};
-use language::text::{GUESS, Outline, key};
+use language::schema::{Step, walk};
+use language::text::key;
 
 use super::drill::{baseline_overrides, mean_rates};
 use super::shared_conditions::Candidate;
-use crate::guess_sensitivity::{has_guessed_rate, scaled};
+use crate::guessed_values::{self, changed, has_guessed_rate};
 use crate::load_scaling::rounded;
 use crate::variant_results::Trial;
 use crate::variant_runner::{Halt, TrialRunner};
@@ -139,27 +140,23 @@ impl Surge {
 
     /// Returns the overrides that rescale the guessed `Work` steps for this surge.
     fn work(&self, loaded: &Loaded) -> Vec<String> {
-        let change = |(service, path, text): (String, String, &str)| {
+        let change = |(service, path, step): (String, String, Item)| {
             let factor = if service == self.service { self.stretch } else { 1.0 / self.factor.max(1.0) };
-            format!("{path}={}", scaled(text, factor))
+            format!("{path}={}", changed(&step, &|value| value.scaled(factor)).compact())
         };
         if self.is_guessed { guessed_work(loaded).into_iter().map(change).collect() } else { Vec::new() }
     }
 }
 
-/// The service, the path and the text of each `Work` step that is a guess.
-fn guessed_work(loaded: &Loaded) -> Vec<(String, String, &str)> {
-    let (Loaded { scenario: Scenario { services, .. }, text, .. }, mut found) = (loaded, Vec::new());
-    let Ok(outline) = Outline::parse(text) else { return found };
-    for (name, service) in services {
+/// The service, the path and the value of each `Work` step that has a guess.
+fn guessed_work(loaded: &Loaded) -> Vec<(String, String, Item)> {
+    let scenario = guessed_values::tree(loaded);
+    let mut found = Vec::new();
+    for (name, service) in &loaded.scenario.services {
         for (endpoint, steps) in &service.endpoints {
             walk(&format!("services.{}.endpoints.{}", key(name), key(endpoint)), steps, &mut |path, step| {
-                let span = matches!(step, Step::Work(_)).then(|| outline.span(path)).flatten();
-                let is_marked =
-                    |end: usize| text[end..].lines().next().is_some_and(|rest| rest.trim_end().ends_with(GUESS));
-                found.extend(
-                    span.filter(|span| is_marked(span.end)).map(|span| (name.clone(), path.to_owned(), &text[span])),
-                );
+                let written = scenario.find(path).filter(|own| matches!(step, Step::Work(_)) && own.has_guess());
+                found.extend(written.map(|step| (name.clone(), path.to_owned(), step.clone())));
             });
         }
     }

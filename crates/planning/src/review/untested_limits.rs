@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use gameday_syntax::tree::Item;
 use language::layout::each_call;
 use language::schema::{Scenario, Service, Step, split_reference, walk};
 use language::text;
@@ -10,8 +11,7 @@ use models::component::Component;
 use models::policy::CallPolicy;
 
 use super::shared_conditions::Candidate;
-use crate::guess_sensitivity::has_guessed_rate;
-use crate::ron_tree::Item;
+use crate::guessed_values::has_guessed_rate;
 
 /// Returns a one-sentence warning for each new rate or connection limit that the review's simulations cannot test.
 pub(super) fn doubts(base: &Candidate, head: &Candidate) -> Vec<String> {
