@@ -1,0 +1,105 @@
+//! The files that the editor has open, and positions in them. The protocol counts columns in UTF-16 code units.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::path::{Path, PathBuf};
+
+use language::text::Source;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
+use serde_json::{Value, json};
+
+/// The characters that are escaped in the path of a URI.
+const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'/').remove(b'.').remove(b'-').remove(b'_').remove(b':');
+
+#[derive(Clone)]
+pub(crate) struct Document {
+    pub(crate) uri: String,
+    pub(crate) path: PathBuf,
+    pub(crate) text: String,
+}
+
+#[derive(Default)]
+pub(crate) struct Documents(BTreeMap<String, Document>);
+
+impl Documents {
+    pub(crate) fn put(&mut self, uri: &str, text: &str) {
+        let path = percent_decode_str(uri.strip_prefix("file://").unwrap_or(uri)).decode_utf8_lossy();
+        // A Windows path follows a slash: file:///C:/shop.ron.
+        let path = if cfg!(windows) { path.trim_start_matches('/') } else { &path };
+        // A byte order mark becomes a space, which has the same width in UTF-16.
+        let text = text.strip_prefix('\u{feff}').map_or(text.to_owned(), |rest| format!(" {rest}"));
+        self.0.insert(uri.to_owned(), Document { uri: uri.to_owned(), path: path.into(), text });
+    }
+
+    pub(crate) fn close(&mut self, uri: &str) {
+        self.0.remove(uri);
+    }
+
+    pub(crate) fn get(&self, uri: &str) -> Option<&Document> {
+        self.0.get(uri)
+    }
+
+    pub(crate) fn all(&self) -> impl Iterator<Item = &Document> {
+        self.0.values()
+    }
+
+    /// The scenario file at `path`, as the editor has it, or else as it is on disk.
+    pub(crate) fn read(&self, path: &Path) -> Option<Document> {
+        let path = identity(path);
+        self.all().find(|document| identity(&document.path) == path).cloned().or_else(|| {
+            let is_scenario = path.is_file() && path.extension()? == "ron";
+            let source = is_scenario.then(|| Source::read_as_written(path.to_str()?, &[]).ok())??;
+            let plain = path.to_str()?.trim_start_matches(r"\\?\").replace(std::path::MAIN_SEPARATOR, "/");
+            let uri = format!("file:///{}", utf8_percent_encode(plain.trim_start_matches('/'), ESCAPED));
+            Some(Document { uri, text: source.text().to_owned(), path })
+        })
+    }
+}
+
+/// A path that is the same for all names of a file.
+pub(crate) fn identity(path: &Path) -> PathBuf {
+    path.canonicalize().unwrap_or_else(|_| path.to_owned())
+}
+
+impl Document {
+    pub(crate) fn folder(&self) -> &Path {
+        self.path.parent().unwrap_or(Path::new(""))
+    }
+
+    /// The other `.ron` files in the document's folder, in order.
+    pub(crate) fn siblings(&self) -> Vec<PathBuf> {
+        let files = std::fs::read_dir(self.folder()).into_iter().flatten().flatten().map(|entry| entry.path());
+        let mut files = Vec::from_iter(files.filter(|path| path.extension().is_some_and(|own| own == "ron")));
+        files.retain(|path| *path != self.path);
+        files.sort_unstable();
+        files
+    }
+
+    /// The offset and the text of the line with this index.
+    pub(crate) fn line(&self, index: usize) -> (usize, &str) {
+        let start = self.text.split_inclusive('\n').take(index).map(str::len).sum();
+        (start, self.text[start..].lines().next().unwrap_or_default())
+    }
+
+    /// The byte offset of a position of the protocol.
+    pub(crate) fn offset(&self, position: &Value) -> usize {
+        let [line, column] = ["line", "character"].map(|name| position[name].as_u64().unwrap_or(0) as usize);
+        let (start, line) = self.line(line);
+        let mut units = 0;
+        let is_past = |(_, letter): &(usize, char)| {
+            units += letter.len_utf16();
+            units > column
+        };
+        start + line.char_indices().find(is_past).map_or(line.len(), |(at, _)| at)
+    }
+
+    /// The bytes `span` as a range of the protocol.
+    pub(crate) fn range(&self, span: Range<usize>) -> Value {
+        let position = |offset: usize| {
+            let before = &self.text[..self.text.floor_char_boundary(offset)];
+            let line = before.rsplit('\n').next().unwrap_or_default();
+            json!({ "line": before.matches('\n').count(), "character": line.encode_utf16().count() })
+        };
+        json!({ "start": position(span.start), "end": position(span.end) })
+    }
+}
