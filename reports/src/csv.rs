@@ -13,7 +13,7 @@ use std::fmt::Write as _;
 
 use sim_core::metric_value::Metric;
 use sim_core::results::{Results, Series};
-pub use study::study;
+pub use study::{configurations, study};
 
 /// Formats all metrics as CSV, one per row: `kind,subject,metric,value,low,high,unit`.
 pub fn summary(results: &Results) -> String {

@@ -33,6 +33,8 @@ pub(crate) struct StudyFolder {
 /// The verdict of a study and the findings behind it, for its report.
 #[derive(Debug)]
 pub(crate) struct Addition {
+    /// The verdict of each configuration of a sweep. Empty for a comparison.
+    pub(crate) verdicts: Vec<Option<Verdict>>,
     /// An object with further keys of `study.json`.
     pub(crate) json: serde_json::Value,
     pub(crate) headline: Option<(String, Verdict)>,
@@ -108,6 +110,9 @@ impl StudyFolder {
         }
         for (name, text) in reports::csv::study(results) {
             self.cells.folder.write(&name, text)?;
+        }
+        if let Some(Addition { verdicts, .. }) = addition.as_ref().filter(|own| !own.verdicts.is_empty()) {
+            self.cells.folder.write("configurations.csv", reports::csv::configurations(results, verdicts))?;
         }
         let variants = variants(plan, results, &self.cells);
         let plots = reports::study_plots(results, variants.as_ref());

@@ -81,6 +81,7 @@ impl StudyVerdict {
             self.verdict != Verdict::Pass && self.assessments.iter().flatten().any(Assessment::has_criteria);
         Addition {
             json: self.json(),
+            verdicts: self.assessments.iter().map(|own| own.as_ref().map(Assessment::verdict)).collect(),
             headline: is_headline.then(|| (self.headline(), self.verdict)),
             sentences: (!is_headline).then(|| self.headline()).into_iter().chain(rejected).collect(),
         }

@@ -1,8 +1,10 @@
 //! Writes a study as CSV: the estimates, every replication, the differences and the best configurations.
 
+use sim_core::results::Verdict;
 use sim_core::study::{Comparison, StudyResults};
 
 use super::{Table, number};
+use crate::failed_request_latency;
 
 /// Formats a sweep or comparison as CSV files, and returns (file name, text) pairs. Empty files are omitted.
 pub fn study(results: &StudyResults) -> Vec<(String, String)> {
@@ -49,6 +51,36 @@ fn replications(results: &StudyResults) -> String {
                 table.row(point.chain(run));
             }
         }
+    }
+    table.text()
+}
+
+/// Writes `configurations.csv`, with one row per configuration: `point,<factors or label>,verdict,<metrics>`.
+///
+/// A parameter that is a quantity is a number in its base unit. A cell is empty if its value was not measured, which
+/// includes a latency that stands in for failed requests. `verdicts` has one entry per configuration.
+#[doc(hidden)]
+pub fn configurations(results: &StudyResults, verdicts: &[Option<Verdict>]) -> String {
+    let factors = results.factors.iter().map(|factor| factor.name.clone());
+    let label = results.factors.is_empty().then(|| "label".to_owned());
+    let metrics = results.metrics.iter().map(|metric| metric.label());
+    let header =
+        ["point".to_owned()].into_iter().chain(factors).chain(label).chain(["verdict".to_owned()]).chain(metrics);
+    let mut table = Table::new(Vec::from_iter(header).iter().map(String::as_str));
+    for (index, (point, verdict)) in results.points.iter().zip(verdicts).enumerate() {
+        let mut cells = settings(results, index);
+        for ((cell, factor), level) in cells.iter_mut().zip(&results.factors).zip(&point.levels) {
+            let is_numeric = factor.levels.iter().all(|level| level.magnitude.is_some());
+            factor.levels[*level].magnitude.filter(|_| is_numeric).into_iter().for_each(|value| *cell = number(value));
+        }
+        cells.insert(0, index.to_string());
+        cells.push(verdict.map_or("", Verdict::label).to_owned());
+        for (metric, estimate) in point.estimates.iter().enumerate() {
+            let is_measured =
+                estimate.mean.is_finite() && !failed_request_latency::is_in_estimate(results, index, metric);
+            cells.push(if is_measured { number(estimate.mean) } else { String::new() });
+        }
+        table.row(cells);
     }
     table.text()
 }
