@@ -179,7 +179,7 @@ impl Cell {
             Some(Step { end_s: end_s?, ok: ok?, failed: failed?, p99_ms })
         };
         let (steps, metrics): (Vec<_>, Vec<_>) =
-            body.lines().partition(|line| matches!(fields(line), Some([STEP, _, _, _, _])));
+            body.lines().partition(|line| line.starts_with(STEP) && matches!(fields(line), Some([STEP, _, _, _, _])));
         Some(Cell {
             timeline: steps.into_iter().map(step).collect::<Option<_>>()?,
             figures: metrics.into_iter().map(metric).collect::<Option<_>>()?,
@@ -202,8 +202,12 @@ pub fn strip_checksum(text: &str) -> Option<&str> {
 }
 
 fn fields<const N: usize>(line: &str) -> Option<[&str; N]> {
-    let fields: Vec<&str> = line.split('\t').collect();
-    fields.try_into().ok()
+    let mut parts = line.split(['\t']);
+    let mut fields = [""; N];
+    for field in &mut fields {
+        *field = parts.next()?;
+    }
+    parts.next().is_none().then_some(fields)
 }
 
 fn escape(text: &str) -> String {
@@ -211,6 +215,9 @@ fn escape(text: &str) -> String {
 }
 
 fn unescape(text: &str) -> String {
+    if !text.contains('\\') {
+        return text.to_owned();
+    }
     let mut plain = String::with_capacity(text.len());
     let mut chars = text.chars();
     while let Some(c) = chars.next() {
